@@ -66,6 +66,7 @@ import { openForeignStore } from '../storage/objects/open-store.ts'
 import { openListener } from './open-listener.ts'
 import type { OpenListener } from './open-listener.ts'
 import { ShareCoordinator } from './share/coordinator.ts'
+import { localWrite, openDeadLetterTopic } from './share/dead-letter-topics.ts'
 import { TransactionCoordinator } from './transactions/coordinator.ts'
 
 /** A started broker. */
@@ -367,6 +368,8 @@ function startCoordinators(
     topics,
     isReadOnly: engine.isReadOnly,
     groupConfig,
+    openDeadLetterTopic: name => openDeadLetterTopic(name, { topics, config, write: localWrite(engine) }),
+    recordJobs: engine.recordJobs,
     hasMembers: groupId => groups.share.hasMembers(groupId),
     observe: (event, records) => metrics.shareRecords(event, records),
   })

@@ -1,7 +1,7 @@
 /**
  * ShareAcknowledge (key 79, versions 1–2): accepts, releases or rejects records of a share group, and answers when that is durable
- * (KIP-932). The acknowledgements of one partition succeed or fail together. v2 renews locks (KIP-1222). Left out: dead-letter topics
- * (KIP-1191).
+ * (KIP-932). The acknowledgements of one partition succeed or fail together. v2 renews locks (KIP-1222). Records that are given up can
+ * go to a dead-letter topic (KIP-1191).
  */
 import { KafkaError, errorMessage } from '../../protocol/errors.ts'
 import { ShareAcknowledge } from '../../protocol/messages/79-share-acknowledge.ts'

@@ -20,8 +20,8 @@ export const features: readonly Feature[] = [
   { name: 'group.version', min: 0, max: 1, finalized: 1 },
   /** Levels of Kafka's MetadataVersion, from 3.3-IV3 to 4.4-IV2. */
   { name: 'metadata.version', min: 7, max: 33, finalized: 33 },
-  /** 1 stands for the share groups of KIP-932. 2 would promise dead-letter topics (KIP-1191). */
-  { name: 'share.version', min: 0, max: 1, finalized: 1 },
+  /** 1 stands for the share groups of KIP-932, 2 for their dead-letter topics (KIP-1191). */
+  { name: 'share.version', min: 0, max: 2, finalized: 2 },
   /** 1 stands for the streams groups of KIP-1071. */
   { name: 'streams.version', min: 0, max: 1, finalized: 1 },
   /**

@@ -54,6 +54,20 @@ export const resourceConfigs: Readonly<Record<ConfigurableKind, readonly Resourc
       ),
     ),
     plain(
+      'errors.deadletterqueue.copy.record.enable',
+      'boolean',
+      'false',
+      flag,
+      'Whether a dead letter has the key and the value of its record.',
+    ),
+    plain(
+      'errors.deadletterqueue.topic.name',
+      'string',
+      '',
+      value => (value.trim().startsWith('__') ? "The name must not start with '__'" : null),
+      'The topic that gets a dead letter for each record that a share group rejects or gives up. Empty: none.',
+    ),
+    plain(
       'share.auto.offset.reset',
       'string',
       'latest',
@@ -117,8 +131,6 @@ export function defaultResourceConfig({ default: fallback }: ResourceConfigDefin
 
 export function unknownResourceConfig(resource: ConfigurableKind, name: string): Refusal {
   if (resource === 'client-metrics') return { code: KafkaError.INVALID_REQUEST, message: `Unknown client metrics configuration: ${name}` }
-  if (name.startsWith('errors.deadletterqueue.'))
-    return invalid(`Unsupported group config name: ${name}. There are no dead-letter topics here.`)
   if (name === 'streams.rack.aware.assignment.tags')
     return invalid(`Unsupported group config name: ${name}. Racks are not considered here.`)
   return invalid(`Unknown group config name: ${name}`)

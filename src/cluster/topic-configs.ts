@@ -90,7 +90,13 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     check: long(0n),
     documentation: 'Milliseconds for which a compacted topic keeps tombstones after the records that they delete are gone.',
   },
-  withoutEffect('errors.deadletterqueue.group.enable', 'boolean', 'false', flag, 'share groups have no dead-letter topics here.'),
+  {
+    name: 'errors.deadletterqueue.group.enable',
+    type: 'boolean',
+    default: 'false',
+    check: flag,
+    documentation: 'Whether share groups may use the topic for their dead letters.',
+  },
   {
     name: 'file.delete.delay.ms',
     type: 'long',

@@ -1,5 +1,5 @@
 /** Settings for share and streams groups. Most are defaults of group configs, with the range in which a group may choose its own value. */
-import { integer, kafka } from './setting.ts'
+import { flag, integer, kafka, text } from './setting.ts'
 import type { Setting } from './setting.ts'
 
 const MiB = 1024 * 1024
@@ -39,6 +39,17 @@ export const shareSettings = {
   ),
   'group.share.max.size': kafka(integer(200, 1, 1000, 'Most members of one share group.')),
   'group.share.max.share.sessions': kafka(integer(2000, 1, int32Max, 'Most share consumers that fetch at a time.')),
+  'errors.deadletterqueue.auto.create.topics.enable': kafka(
+    flag(false, 'Whether the dead-letter topic of a share group is created if it does not exist.'),
+  ),
+  'errors.deadletterqueue.topic.name.prefix': kafka(
+    text(
+      'dlq.',
+      /^[\w.-]*$/,
+      'letters, digits, dots, underscores and hyphens',
+      'How the names of dead-letter topics must begin. Empty: any name is allowed.',
+    ),
+  ),
   'share.coordinator.state.topic.num.partitions': kafka(
     integer(50, 1, 10_000, 'Partitions of __share_group_state. It has an effect only before the topic exists.'),
   ),

@@ -16,7 +16,7 @@ const minuteMs = 60_000
 
 /** Families of settings for what does not exist here: controllers, followers, tiers, ZooKeeper, tuning of newer groups, replication. */
 const ignoredFamilies =
-  /^(controller|errors\.deadletterqueue|group\.share|group\.streams|internal|kafka\.metrics|log\.remote|metadata|metrics|quota|remote|replica|replication\.quota|share|zookeeper)\./
+  /^(controller|group\.share|group\.streams|internal|kafka\.metrics|log\.remote|metadata|metrics|quota|remote|replica|replication\.quota|share|zookeeper)\./
 
 const ignored: ReadonlySet<string> = new Set(
   `add.partitions.to.txn.retry.backoff.max.ms add.partitions.to.txn.retry.backoff.ms alter.log.dirs.replication.quota.window.num

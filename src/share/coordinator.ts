@@ -12,6 +12,7 @@ import { Shards, unavailable } from '../internal-topics/shards.ts'
 import type { Lookup } from '../internal-topics/shards.ts'
 import { StateSize } from '../internal-topics/state-size.ts'
 import { RateLimiter } from '../logging.ts'
+import { Archiver } from './archiver.ts'
 import type { SharePartition } from './partition.ts'
 import type { ShareCoordinatorOptions, ShareLimits } from './ports.ts'
 import { ShareSessions } from './sessions.ts'
@@ -27,6 +28,7 @@ export class ShareCoordinator {
   readonly sessions: ShareSessions
   readonly #options: ShareCoordinatorOptions
   readonly #shards: Shards<ShareShard>
+  readonly #archiver: Archiver
   readonly #size: StateSize
   readonly #limiter: RateLimiter
   /** Topics whose start offsets could not be found, with the monotonic time of the next attempt. */
@@ -38,6 +40,7 @@ export class ShareCoordinator {
     this.#limiter = new RateLimiter(env.clock)
     this.#options = options
     this.#shards = new Shards(env.clock, partition => this.#open(partition))
+    this.#archiver = new Archiver(options)
     this.#size = new StateSize(config['share.state.bytes'], () => {
       const admitted = this.#limiter.admit('full')
       if (admitted !== null)
@@ -60,6 +63,7 @@ export class ShareCoordinator {
   /** Refuses further requests. Acknowledgements in progress are still answered, and records that are locked lose no attempt. */
   stop(): void {
     this.#sweepTimer?.cancel()
+    this.#archiver.stop()
     for (const shard of this.#shards.stop()) void shard.durable().then(() => shard.close())
   }
 
@@ -85,6 +89,7 @@ export class ShareCoordinator {
     return {
       deliveriesMax: Number(config('delivery.count.limit')),
       inFlightMax: Number(config('partition.max.record.locks')),
+      hasDeadLetterTopic: this.#options.groupConfig(groupId, 'errors.deadletterqueue.topic.name') !== '',
       lockMs: Number(config('record.lock.duration.ms')),
       mayRenew: config('renew.acknowledge.enable').toLowerCase() === 'true',
       isolation: config('isolation.level') === 'read_committed' ? 'readCommitted' : 'readUncommitted',
@@ -179,6 +184,7 @@ export class ShareCoordinator {
         partitionLog: await statePartitions.open(partition),
         size: this.#size,
         limitsOf: groupId => this.limitsOf(groupId),
+        onArchiving: (sharePartition, itsShard) => this.#archiver.add(sharePartition, itsShard),
         onFailed: reason => {
           log.warn({ partition, reason }, 'a partition of __share_group_state could not be written')
           this.#shards.drop(partition)

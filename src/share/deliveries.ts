@@ -5,6 +5,9 @@
  *         ▲                    │
  *         └────────────────────┘ release, timeout of the lock, end of the session
  *
+ * In a group with a dead-letter topic, records that are given up are archiving before they are done (KIP-1191). They stay in flight
+ * meanwhile, so a slow dead-letter topic slows the group down and nothing piles up.
+ *
  * Neighbours in the same state form one run. The runs cover all offsets from the start offset on; the last one is available and endless.
  * Every operation is one pass over the runs, of which there are at most about twice as many as records in flight.
  */
@@ -21,7 +24,12 @@ export interface Run extends Range {
   /** How often the records were acquired; 0 if they are done. */
   readonly deliveries: number
   readonly lock: Lock | null
+  /** Not null while the records wait for their dead letters. */
+  readonly archiving: Cause | null
 }
+
+/** Why records were given up. It is not stored, so it is unknown after a restart. */
+export type Cause = 'rejected' | 'exhausted' | 'unknown'
 
 export interface Lock {
   readonly memberId: string
@@ -51,6 +59,7 @@ export interface DeliveryLimits {
   readonly deliveriesMax: number
   /** Most records that were delivered and are not done. */
   readonly inFlightMax: number
+  readonly hasDeadLetterTopic?: boolean
 }
 
 export interface Demand {
@@ -63,7 +72,16 @@ export interface Demand {
 }
 
 /** What happened to records, for metrics. `archived`: their last attempt failed. */
-export type DeliveryEvent = 'acquired' | 'accepted' | 'released' | 'rejected' | 'renewed' | 'abandoned' | 'archived'
+export type DeliveryEvent =
+  | 'acquired'
+  | 'accepted'
+  | 'released'
+  | 'rejected'
+  | 'renewed'
+  | 'abandoned'
+  | 'archived'
+  | 'dead_lettered'
+  | 'dead_letter_dropped'
 
 const EVENTS: readonly (DeliveryEvent | null)[] = [null, 'accepted', 'released', 'rejected', 'renewed']
 
@@ -106,6 +124,11 @@ export class Deliveries {
     return this.#revision
   }
 
+  /** The runs that wait for their dead letters. */
+  get archiving(): Run[] {
+    return this.#runs.filter(isArchiving)
+  }
+
   /** Returns the number of offsets below `endOffset` that are not done. */
   lag(endOffset: number): number {
     return this.#runs.reduce((sum, { first, end, isDone }) => (isDone ? sum : sum + Math.max(0, Math.min(end, endOffset) - first)), 0)
@@ -135,7 +158,7 @@ export class Deliveries {
       const wanted = isAlone ? 1 : demand.completesBatch ? Infinity : demand.records - total
       const end = Math.min(run.end, first + wanted, deliveries === 1 ? first + space : Infinity)
       if (end <= first) break
-      changes.push({ first, end, isDone: false, deliveries, lock: demand.lock })
+      changes.push({ first, end, isDone: false, deliveries, lock: demand.lock, archiving: null })
       acquired.push({ first, end, deliveries, batch })
       total += end - first
       if (deliveries === 1) space -= end - first
@@ -161,6 +184,7 @@ export class Deliveries {
       const event = EVENTS[type] ?? null
       if (event !== null) this.#observe(event, run.end - run.first)
       if (type === Acknowledge.RENEW) return { ...run, lock }
+      if (type === Acknowledge.REJECT) return givenUp(run, 'rejected', limits)
       return type === Acknowledge.RELEASE ? this.#failed(run, limits) : done(run)
     })
     this.#replace(changes)
@@ -172,6 +196,12 @@ export class Deliveries {
     const over = this.#runs.filter(({ lock }) => lock !== null && isOver(lock))
     for (const { first, end } of over) this.#observe('abandoned', end - first)
     this.#replace(over.map(run => this.#failed(run, limits)))
+  }
+
+  /** Finishes the records of ascending ranges that wait for their dead letters. */
+  archive(ranges: Iterable<Range>): void {
+    const runs = Array.from(this.#within(ranges), ([, run]) => run)
+    this.#replace(runs.filter(isArchiving).map(done))
   }
 
   /** Gives up the available records that the log no longer has. Locked ones can still be acknowledged. */
@@ -187,10 +217,10 @@ export class Deliveries {
     this.#replace(this.#runs)
   }
 
-  #failed(run: Run, { deliveriesMax }: DeliveryLimits): Run {
-    if (run.deliveries < deliveriesMax) return available(run, run.deliveries)
+  #failed(run: Run, limits: DeliveryLimits): Run {
+    if (run.deliveries < limits.deliveriesMax) return available(run, run.deliveries)
     this.#observe('archived', run.end - run.first)
-    return done(run)
+    return givenUp(run, 'exhausted', limits)
   }
 
   /** Yields the parts of runs that lie in each of the ascending ranges. */
@@ -200,8 +230,8 @@ export class Deliveries {
     for (const range of ranges) {
       for (let first = Math.max(range.first, this.startOffset); first < range.end;) {
         while (runs[index]!.end <= first) index++
-        const { end, isDone, deliveries, lock } = runs[index]!
-        yield [range, { first, end: Math.min(end, range.end), isDone, deliveries, lock }]
+        const { end, isDone, deliveries, lock, archiving } = runs[index]!
+        yield [range, { first, end: Math.min(end, range.end), isDone, deliveries, lock, archiving }]
         first = end
       }
     }
@@ -243,23 +273,31 @@ export function isDeliveredAlone(deliveries: number, { deliveriesMax }: Delivery
 
 /** Returns a run of records that can be acquired. */
 export function available({ first, end }: Range, deliveries: number): Run {
-  return { first, end, isDone: false, deliveries, lock: null }
+  return { first, end, isDone: false, deliveries, lock: null, archiving: null }
 }
 
 /** Returns a run of records that are never delivered again. */
 export function done({ first, end }: Range): Run {
-  return { first, end, isDone: true, deliveries: 0, lock: null }
+  return { first, end, isDone: true, deliveries: 0, lock: null, archiving: null }
 }
 
-function isAvailable({ isDone, lock }: Run): boolean {
-  return !isDone && lock === null
+function givenUp(run: Run, cause: Cause, { hasDeadLetterTopic }: DeliveryLimits): Run {
+  return hasDeadLetterTopic === true ? { ...run, lock: null, archiving: cause } : done(run)
+}
+
+function isArchiving({ archiving }: Run): boolean {
+  return archiving !== null
+}
+
+function isAvailable({ isDone, lock, archiving }: Run): boolean {
+  return !isDone && lock === null && archiving === null
 }
 
 /** Joins equal neighbours, and leaves out what is done at the beginning. */
 function append(runs: Run[], run: Run): void {
   const last = runs.at(-1)
   if (last === undefined && run.isDone) return
-  if (last?.isDone === run.isDone && last.deliveries === run.deliveries && last.lock === run.lock)
+  if (last?.isDone === run.isDone && last.deliveries === run.deliveries && last.lock === run.lock && last.archiving === run.archiving)
     runs[runs.length - 1] = { ...last, end: run.end }
   else runs.push(run)
 }

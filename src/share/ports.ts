@@ -1,5 +1,6 @@
 /** What the delivery of records to share groups needs from the rest of the broker; the composition root provides it. */
 import type { Env } from '../../storage/env.ts'
+import type { RecordJobs } from '../../storage/partition/record-jobs.ts'
 import type { ReadRequest } from '../../storage/partition/types.ts'
 import type { Topics } from '../cluster/topics.ts'
 import type { Config } from '../config/settings.ts'
@@ -16,6 +17,21 @@ export interface ShareLimits extends DeliveryLimits {
   readonly reset: string
 }
 
+/** `refused`: another attempt would fail too. `unavailable`: it may succeed, and this one may have. */
+export interface DeadLetterFailure {
+  readonly kind: 'refused' | 'unavailable'
+  readonly reason: string
+}
+
+/** A topic that takes dead letters. */
+export interface DeadLetterTopic {
+  readonly kind: 'open'
+  readonly partitions: number
+  readonly batchBytesMax: number
+  /** Appends a record batch. Resolves with null when it is durable. */
+  readonly write: (partition: number, batch: Uint8Array) => Promise<DeadLetterFailure | null>
+}
+
 export interface ShareCoordinatorOptions {
   readonly env: Env
   readonly log: GroupLogger
@@ -24,6 +40,8 @@ export interface ShareCoordinatorOptions {
   readonly statePartitions: OffsetsPartitions
   readonly snapshots: SnapshotStore
   readonly topics: Pick<Topics, 'partition' | 'byId'>
+  readonly openDeadLetterTopic: (name: string) => Promise<DeadLetterTopic | DeadLetterFailure>
+  readonly recordJobs: RecordJobs
   /** Whether the store takes no writes. Nothing is delivered then, because nothing could be acknowledged. */
   readonly isReadOnly: boolean
   /** Returns a config of a group, or its default. */

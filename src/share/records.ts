@@ -15,6 +15,7 @@ import type { Run } from './deliveries.ts'
 
 const SNAPSHOT = 0
 const AVAILABLE = 0
+const ARCHIVING = 3
 const ARCHIVED = 4
 const INT32_MAX = 0x7fff_ffff
 const VERSIONS = { max: 0, flexibleSince: 0 }
@@ -47,11 +48,12 @@ export function stateRecord(of: ShareKey, runs: readonly Run[] | null, nowMs: nu
   if (runs === null) return { key: encodeKey(of), value: null }
   const stateBatches = []
   let complete = 0
-  for (const { first, end, isDone, deliveries, lock } of runs) {
+  for (const { first, end, isDone, deliveries, lock, archiving } of runs) {
     const deliveryCount = lock === null ? deliveries : deliveries - 1
     if (isDone) complete += end - first
     else if (deliveryCount === 0) continue
-    stateBatches.push({ firstOffset: first, lastOffset: end - 1, deliveryState: isDone ? ARCHIVED : AVAILABLE, deliveryCount })
+    const deliveryState = isDone ? ARCHIVED : archiving === null ? AVAILABLE : ARCHIVING
+    stateBatches.push({ firstOffset: first, lastOffset: end - 1, deliveryState, deliveryCount })
   }
   const fields = { startOffset: runs[0]!.first, deliveryCompleteCount: Math.min(complete, INT32_MAX), stateBatches }
   return { key: encodeKey(of), value: encodeValue(0, { ...fields, createTimestamp: nowMs, writeTimestamp: nowMs }) }
@@ -68,9 +70,10 @@ export function decodeStateRecord(record: RecordBytes): { readonly key: ShareKey
   if (record.value === null) return { key: decodeKey(reader), state: null }
   const { startOffset, stateBatches } = decodeValue(record.value)
   let end = startOffset
-  const runs = stateBatches.map(({ firstOffset: first, lastOffset, deliveryState, deliveryCount }) => {
+  const runs = stateBatches.map(({ firstOffset: first, lastOffset, deliveryState, deliveryCount }): Run => {
     if (first < end || lastOffset < first) throw new ProtocolError('the offsets of a share partition do not ascend')
     end = lastOffset + 1
+    if (deliveryState === ARCHIVING) return { ...available({ first, end }, deliveryCount), archiving: 'unknown' }
     return deliveryState === AVAILABLE ? available({ first, end }, deliveryCount) : done({ first, end })
   })
   return { key: decodeKey(reader), state: { startOffset, runs } }

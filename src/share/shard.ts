@@ -19,6 +19,8 @@ import { StateWriter } from './state-writer.ts'
 export interface ShareShardOptions
   extends Pick<ShareCoordinatorOptions, 'env' | 'log' | 'snapshots' | 'observe'>, Pick<PartitionHost, 'size' | 'limitsOf'> {
   readonly partitionLog: PartitionLog
+  /** Called with a share partition that has records which wait for their dead letters, after it was loaded or has changed. */
+  readonly onArchiving: (partition: SharePartition, shard: ShareShard) => void
   /** Called when the shard cannot be used any more. */
   readonly onFailed: (reason: string) => void
 }
@@ -42,7 +44,15 @@ export class ShareShard {
     this.#log = new StateLog(partitionLog, env)
     this.#writer = new StateWriter({ log: this.#log, clock: env.clock, onFailed, onAppended: records => this.#considerSnapshot(records) })
     this.#snapshots = new PartitionSnapshots({ env, log, partitionLog, store: snapshots })
-    this.#host = { clock: env.clock, size, limitsOf, store: partition => this.#writer.store(partition) }
+    this.#host = {
+      clock: env.clock,
+      size,
+      limitsOf,
+      store: partition => {
+        this.#writer.store(partition)
+        this.#reportArchiving(partition)
+      },
+    }
   }
 
   /** The share partitions of a group by their `placeKey`. */
@@ -103,6 +113,7 @@ export class ShareShard {
     if (damaged > 0)
       this.#options.log.warn({ partition: this.#log.partition, records: damaged }, 'records of __share_group_state could not be read')
     this.#considerSnapshot(this.#log.endOffset - fromOffset)
+    for (const partition of this) this.#reportArchiving(partition)
   }
 
   close(): void {
@@ -110,6 +121,10 @@ export class ShareShard {
     this.#writer.close()
     for (const partition of this) partition.close()
     this.#groups.clear()
+  }
+
+  #reportArchiving(partition: SharePartition): void {
+    if (partition.deliveries.archiving.length > 0) this.#options.onArchiving(partition, this)
   }
 
   #add(key: ShareKey, { startOffset, runs }: StoredState): SharePartition {

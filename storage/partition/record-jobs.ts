@@ -5,6 +5,7 @@
 import type { TransferListItem } from 'node:worker_threads'
 import { downConvert, upConvert } from '../../protocol/records/message-set.ts'
 import type { DownConvertOptions } from '../../protocol/records/message-set.ts'
+import { pickRecords } from '../../protocol/records/pick-records.ts'
 import type { Clock } from '../env.ts'
 import { JobThread } from '../job-thread.ts'
 import { judgeBatch } from './append-rules.ts'
@@ -17,6 +18,7 @@ const functions = {
   judgeBatch,
   findTimestamp,
   maxTimestampOf,
+  pickRecords,
   upConvert,
   downConvertBatch: (batch: Uint8Array, options: DownConvertOptions) => downConvert([batch], options),
 }

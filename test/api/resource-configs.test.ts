@@ -100,10 +100,10 @@ describe('configs of a group', () => {
     await removeStore(broker.store)
   })
 
-  test('features that are missing are named in the refusal', onlyHere, async () => {
+  test('an internal topic cannot be named for dead letters', async () => {
     assert.match(
-      (await alter(subject.client, GROUP, 'g', [['errors.deadletterqueue.topic.name', SET, 'dlq.g']])).errorMessage ?? '',
-      /no dead-letter topics/,
+      (await alter(subject.client, GROUP, 'g', [['errors.deadletterqueue.topic.name', SET, '__consumer_offsets']])).errorMessage ?? '',
+      /must not start with '__'/,
     )
   })
 })

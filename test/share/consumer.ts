@@ -108,9 +108,9 @@ export class ShareConsumer {
     return groups[0]!.topics.flatMap(({ partitions }) => partitions.map(({ startOffset, lag }) => [startOffset, lag]))
   }
 
-  /** Sets configs of the group, whose names begin with `share.`. Returns the name of the error. */
-  async configure(values: Readonly<Record<string, string>>): Promise<string> {
-    const configs = Object.entries(values).map(([name, value]) => ({ name: `share.${name}`, value, configOperation: 0 }))
+  /** Sets configs of the group, whose names begin with `prefix`. Returns the name of the error. */
+  async configure(values: Readonly<Record<string, string>>, prefix = 'share.'): Promise<string> {
+    const configs = Object.entries(values).map(([name, value]) => ({ name: prefix + name, value, configOperation: 0 }))
     const resources = [{ resourceType: 32, resourceName: this.groupId, configs }]
     return errorName((await this.client.send(IncrementalAlterConfigs, 1, { resources, validateOnly: false })).responses[0]!.errorCode)
   }

@@ -21,6 +21,7 @@ function stage(bytesMax = Infinity) {
       size: new StateSize(bytesMax, () => {}),
       limitsOf: () => ({ deliveriesMax: 5, inFlightMax: 100 }),
       observe() {},
+      onArchiving() {},
       onFailed: () => shard.close(),
     })
     await shard.load()

@@ -6,6 +6,7 @@ import { groupConfigOf } from '../../src/cluster/resource-config-definitions.ts'
 import { defaultConfig } from '../../src/config/settings.ts'
 import { ShareCoordinator } from '../../src/share/coordinator.ts'
 import { placeKey } from '../../src/share/records.ts'
+import { inlineRecordJobs } from '../../storage/partition/record-jobs.ts'
 import type { PartitionLog } from '../../storage/partition/types.ts'
 import { MemoryLog, VirtualEnv } from '../groups/support.ts'
 import { ORDERS, USERS } from '../groups/world.ts'
@@ -31,6 +32,8 @@ for (const [name, trouble] of Object.entries(troubles)) {
       statePartitions: { count: 1, exists: () => true, open: async () => new MemoryLog(0) },
       snapshots: { load: async () => null, save: async () => {} },
       topics: { partition: id => logs.get(id)!, byId: id => topics.get(id)! },
+      openDeadLetterTopic: () => assert.fail(),
+      recordJobs: inlineRecordJobs,
       isReadOnly: false,
       groupConfig: (_, key) => groupConfigOf(key, { 'share.auto.offset.reset': 'by_duration:PT1H' }, config),
       hasMembers: async () => true,

@@ -1,0 +1,40 @@
+/** Copies the keys and values at chosen offsets out of record batches. */
+import { baseOffset, iterateBatches, lastOffset } from './batch.ts'
+import { RecordCursor } from './record.ts'
+import type { DecodedRecord } from './record.ts'
+
+export interface PickedRecords {
+  readonly byOffset: ReadonlyMap<number, Pick<DecodedRecord, 'key' | 'value'>>
+  /** The search ended before this offset. Chosen offsets below it that are not in the map have no record. */
+  readonly endOffset: number
+}
+
+/**
+ * Opens the batches that cover one of the ascending `offsets`. Stops when it has copied `bytesEnough`, or after the batch with which it has
+ * opened as much.
+ *
+ * @throws RecordFormatError, DecompressionError
+ */
+export function pickRecords(batches: Uint8Array, offsets: readonly number[], bytesEnough: number): PickedRecords {
+  const byOffset = new Map<number, Pick<DecodedRecord, 'key' | 'value'>>()
+  const cursor = new RecordCursor()
+  let [index, endOffset, opened, copied] = [0, 0, 0, 0]
+  const chosenFrom = (offset: number): number => {
+    while (index < offsets.length && offsets[index]! < offset) index++
+    return offsets[index] ?? Infinity
+  }
+  for (const { start } of iterateBatches(batches)) {
+    endOffset = lastOffset(batches, start) + 1
+    if (chosenFrom(baseOffset(batches, start)) >= endOffset) continue
+    cursor.reset(batches, start)
+    while (cursor.next()) {
+      opened += cursor.size
+      if (chosenFrom(cursor.offset) !== cursor.offset) continue
+      byOffset.set(cursor.offset, { key: cursor.key()?.slice() ?? null, value: cursor.value()?.slice() ?? null })
+      copied += cursor.size
+      if (copied >= bytesEnough) return { byOffset, endOffset: cursor.offset + 1 }
+    }
+    if (opened >= bytesEnough) break
+  }
+  return { byOffset, endOffset }
+}

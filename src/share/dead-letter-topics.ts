@@ -1,0 +1,73 @@
+/** Finds, creates and appends to the topics that take the dead letters of share groups (KIP-1191). */
+import { KafkaError } from '../../protocol/errors.ts'
+import type { StorageEngine } from '../../storage/engine/engine.ts'
+import { isAttached } from '../../storage/journal/locations.ts'
+import type { Topics } from '../cluster/topics.ts'
+import type { Config } from '../config/settings.ts'
+import type { DeadLetterFailure, DeadLetterTopic } from './ports.ts'
+
+const ENABLED = 'errors.deadletterqueue.group.enable'
+const CREATED_WITH = new Map([
+  [ENABLED, 'true'],
+  ['message.timestamp.type', 'CreateTime'],
+])
+const TIMEOUT_MS = 20_000
+
+/** Appends a record batch to a partition. Resolves with null when it is durable. */
+export type BatchWrite = (topicId: string, partition: number, batch: Uint8Array) => Promise<DeadLetterFailure | null>
+
+export interface DeadLetterTopicOptions {
+  readonly topics: Pick<Topics, 'byName' | 'create'>
+  readonly config: Config
+  readonly write: BatchWrite
+}
+
+/** Returns the topic if it may take dead letters. Creates it if it is missing and the settings allow that. */
+export async function openDeadLetterTopic(
+  name: string,
+  { topics, config, write }: DeadLetterTopicOptions,
+): Promise<DeadLetterTopic | DeadLetterFailure> {
+  const prefix = config['errors.deadletterqueue.topic.name.prefix']
+  if (!name.startsWith(prefix)) return refused(`the name of the topic does not begin with ${prefix}`)
+  if (topics.byName(name) === null && config['errors.deadletterqueue.auto.create.topics.enable']) {
+    const outcome = await topics.create({ name, partitions: -1, replicationFactor: -1, configs: CREATED_WITH }, { timeoutMs: TIMEOUT_MS })
+    if (outcome.kind === 'error' && outcome.code !== KafkaError.TOPIC_ALREADY_EXISTS)
+      return outcome.code === KafkaError.REQUEST_TIMED_OUT ? unavailable(outcome.message) : refused(outcome.message)
+  }
+  const topic = topics.byName(name)
+  if (topic === null) return refused('the topic does not exist')
+  if (isAttached(topic)) return refused('the topic is an attached table')
+  if (topic.configs[ENABLED] !== 'true') return refused(`the topic does not have ${ENABLED}=true`)
+  return {
+    kind: 'open',
+    partitions: topic.partitions,
+    batchBytesMax: Number(topic.configs['max.message.bytes'] ?? config['message.max.bytes']),
+    write: (partition, batch) => write(topic.id, partition, batch),
+  }
+}
+
+/** Returns a function that writes to the partitions which this broker leads. Like a producer, it waits for room in the lane (P8). */
+export function localWrite(engine: Pick<StorageEngine, 'partition' | 'appends'>): BatchWrite {
+  return async (topicId, partition, batch) => {
+    const log = engine.partition(topicId, partition)
+    if (log === null) return unavailable('the partition is not open on this broker')
+    const judged = await log.judgeLarge(batch, 'client')
+    if (judged.kind !== 'accepted') return refused(judged.reason)
+    return await new Promise(resolve => {
+      engine.appends.wait(TIMEOUT_MS, new AbortController().signal, hasRoom => {
+        if (!hasRoom) return resolve(unavailable('the broker waits for its object store'))
+        const outcome = log.appendJudged(judged, { origin: 'client' })
+        if (outcome.kind !== 'appended') return resolve(unavailable(outcome.kind))
+        log.whenDurable(outcome.lastOffset, end => resolve(end === 'durable' ? null : unavailable(end)))
+      })
+    })
+  }
+}
+
+function refused(reason: string): DeadLetterFailure {
+  return { kind: 'refused', reason }
+}
+
+function unavailable(reason: string): DeadLetterFailure {
+  return { kind: 'unavailable', reason }
+}
