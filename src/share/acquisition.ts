@@ -204,7 +204,7 @@ export class Acquisition {
   }
 
   #acquire(source: Source, read: PartitionFetch): void {
-    const { session, limits, isStrict, maxBytes, clock } = this.#options
+    const { session, limits, isStrict, minBytes, maxBytes, clock } = this.#options
     if (this.#bytes > 0 && this.#bytes + read.bytes > maxBytes) return
     const from = read.source
     const heldBefore = this.held.length
@@ -225,6 +225,11 @@ export class Acquisition {
     const bytes = records.reduce((sum, { length }) => sum + length, 0)
     this.#bytes += bytes
     for (const { first, end, deliveries } of acquired) this.#recordsLeft -= isDeliveredAlone(deliveries, limits) ? Infinity : end - first
+    if (bytes > 0 && this.#bytes >= minBytes) {
+      // All members have all partitions. Of those that start together, the first would take a short backlog and leave the others idle.
+      if (session.hasAcquired !== true) this.#recordsLeft = 0
+      session.hasAcquired = true
+    }
     this.results.set(source, { errorCode, records, acquiredRecords: acquiredRecordsOf(acquired), bytes, from })
     this.#moveToEnd(source)
   }

@@ -32,6 +32,8 @@ export interface ShareSession extends Member {
   readonly signal: AbortSignal
   /** Whether a fetch is in progress. */
   isFetching: boolean
+  /** Whether one of its fetches has acquired records. */
+  hasAcquired?: boolean
 }
 
 interface Entry {

@@ -56,6 +56,16 @@ describe('delivery', () => {
     await reaches(one, 5, 1)
   })
 
+  test('the first response of a member leaves the other partitions to members that start with it', async () => {
+    const topic = await createTopic(subject.client, { partitions: 3 })
+    const member = new ShareConsumer(await subject.connect(), topic.name, topic)
+    await member.configure({ 'auto.offset.reset': 'earliest' })
+    for (const partition of [0, 1, 2]) await produceOk(subject.client, topic, batchOf(['a']), { partition })
+    assert.equal(await (await member.join()).next(), 'a:1')
+    // Kafka may still be loading a partition.
+    if (!onKafka) assert.equal(await member.next(), 'a:1 a:1')
+  })
+
   test('a released record comes again until its limit, the last time alone', async () => {
     const [one, two] = await group(['a b c'], { 'delivery.count.limit': '3' })
     await one.next()
