@@ -34,6 +34,20 @@ export function laneCheckpointKey(brokerId: number, incarnation: Incarnation, se
   return `${laneCheckpointPrefix(brokerId, incarnation)}${digits20(seq)}`
 }
 
+export function laneTransferPrefix(brokerId: number, incarnation: Incarnation): string {
+  return `${lanePrefix(brokerId, incarnation)}transfers/`
+}
+
+/** The state of topics that the owner of a lane has moved to another broker. */
+export function laneTransferKey(brokerId: number, incarnation: Incarnation, number: number): string {
+  return `${laneTransferPrefix(brokerId, incarnation)}${digits20(number)}`
+}
+
+/** Overwritten while its broker process lives; a hint. */
+export function heartbeatKey(incarnation: Incarnation): string {
+  return `meta/brokers/${incarnation}`
+}
+
 /** A segment whose index is damaged, so that the partitions of its records are unknown. */
 export function quarantinedSegmentKey(brokerId: number, incarnation: Incarnation, seq: LogVersion): string {
   return `quarantine/${laneSegmentKey(brokerId, incarnation, seq)}`

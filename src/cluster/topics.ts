@@ -64,8 +64,7 @@ export class Topics {
 
   /** The leader epoch, which is the same for all partitions of a topic; -1 if the topic is not open yet. Opens no partition log. */
   leaderEpochOf(topicId: string): number {
-    const { engine } = this.#deps
-    return engine.topic(topicId) === null ? -1 : engine.incarnation
+    return this.#deps.engine.topic(topicId)?.leaderEpoch ?? -1
   }
 
   /** Checks the specification and creates the topic, unless `validateOnly` is set. The topic is durable and usable when this resolves. */

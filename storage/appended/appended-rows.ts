@@ -38,7 +38,8 @@ export class AppendedRows<Topic extends AppendedTopic> {
   readonly #work = new Map<Uuid, Work>()
   /** Topics whose files have not been checked since a VACUUM. */
   readonly #vacuumed = new WeakSet<Topic>()
-  #starting: Promise<unknown> | null = null
+  /** Topics that are being taken over. The promise resolves when they are started. */
+  readonly #held = new WeakMap<Topic, PromiseWithResolvers<void>>()
   #isStarted = false
 
   /** `committed` is called after each hand-over. */
@@ -48,19 +49,28 @@ export class AppendedRows<Topic extends AppendedTopic> {
     this.#handOver = new HandOver(deps)
   }
 
-  /** To be called after the recovery, before partitions are served. Settles what a predecessor has left, or goes on trying. Never rejects. */
+  /** Leaves topics alone until `start` is called for them. */
+  hold(topics: readonly Topic[]): void {
+    for (const topic of topics) this.#held.set(topic, Promise.withResolvers())
+  }
+
+  /** To be called after the recovery of topics. Settles what a predecessor has left, or goes on trying. Never rejects. */
   async start(topics: readonly Topic[]): Promise<void> {
-    this.#starting = atOnce(SETTLED_AT_ONCE, topics.filter(isUnsettled), topic => this.#handOver.settle(topic).catch(() => undefined))
-    await this.#starting
+    const unsettled = topics.filter(topic => !topic.deleted && isUnsettled(topic))
+    await atOnce(SETTLED_AT_ONCE, unsettled, topic => this.#handOver.settle(topic).catch(() => undefined))
     this.#isStarted = true
-    for (const topic of topics) this.changed(topic)
+    for (const topic of topics) {
+      this.#held.get(topic)?.resolve()
+      this.#held.delete(topic)
+      if (!topic.deleted) this.changed(topic)
+    }
   }
 
   /** To be called when commits of other writers were read. */
   changed(topic: Topic): void {
     const running = this.#work.get(topic.id)
     if (running !== undefined) running.isDue = true
-    else if (this.#isStarted && this.#hasWork(topic)) {
+    else if (this.#isStarted && !this.#held.has(topic) && this.#hasWork(topic)) {
       const work: Work = { isDue: true, done: Promise.resolve(), step: Promise.withResolvers() }
       this.#work.set(topic.id, work)
       work.done = work.done.then(() => this.#run(topic, work))
@@ -85,8 +95,9 @@ export class AppendedRows<Topic extends AppendedTopic> {
   }
 
   /** Resolves when readers can rely on the snapshot of the table (`SnapshotView.misleadsReaders`), or nothing can be done about it. */
-  async repaired({ id, table }: Topic): Promise<void> {
-    await this.#starting
+  async repaired(topic: Topic): Promise<void> {
+    const { id, table } = topic
+    await this.#held.get(topic)?.promise
     while (this.#work.has(id) && table.snapshot.misleadsReaders) await this.#work.get(id)!.step.promise
   }
 

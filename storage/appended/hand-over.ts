@@ -129,7 +129,7 @@ export class HandOver {
     for (const [log, rows] of counts) {
       if (turns.isOver) await turns.next()
       const first = Math.max(log.logEndOffset, wanted?.get(log.partition) ?? 0)
-      if (log.state !== 'open') throw closed()
+      if (log.refusal !== null) throw closed()
       log.reserve(first + rows)
       firstOffsets.set(log.partition, first)
     }

@@ -8,13 +8,25 @@ import type { LaneId } from '../lane/types.ts'
 import type { ProducerSnapshot } from '../partition/producer-state.ts'
 import type { EpochStart } from '../partition/leader-epochs.ts'
 import type { TransactionsSnapshot } from '../partition/transactions.ts'
-import type { Offset } from '../types.ts'
+import type { LogVersion, Offset, Uuid } from '../types.ts'
 import type { TopicCommit } from './control-rows.ts'
 
 const FORMAT = 3
 /** Up to format 2, the batches of a producer were arrays, and there were no commits. Format 1 had no transactions. */
 const NESTED_BATCHES_UNTIL = 2
 const ROWS_PER_PIECE = 1000
+
+/** Every line after the header begins with the id of its topic. */
+const LINE_START = '{"t":"'
+
+type LinesByTopic = ReadonlyMap<Uuid, readonly string[]>
+
+interface Header {
+  readonly format?: unknown
+  readonly partitions?: number
+  readonly commits?: number
+  readonly asOf?: number
+}
 
 type UnflushedRow = readonly [
   baseOffset: number,
@@ -158,9 +170,14 @@ function rowOf(batch: UnflushedBatch): UnflushedRow {
   ]
 }
 
-/** `partitions` is the number of partitions whose lines are in `lines`, in pieces. */
-export function encodeCheckpoint(partitions: number, lines: readonly Uint8Array[], commits: readonly TopicCommit[] = []): Uint8Array[] {
-  const header = JSON.stringify({ format: FORMAT, partitions, commits: commits.length })
+/** `partitions` is the number of partitions whose lines are in `lines`, in pieces. `asOf`: see `CheckpointReader`. */
+export function encodeCheckpoint(
+  partitions: number,
+  lines: readonly Uint8Array[],
+  commits: readonly TopicCommit[] = [],
+  asOf?: LogVersion,
+): Uint8Array[] {
+  const header = JSON.stringify({ format: FORMAT, partitions, commits: commits.length, asOf })
   return [Buffer.from(`${header}\n`), ...lines, ...commits.map(encodeCommitLine)]
 }
 
@@ -170,19 +187,47 @@ function encodeCommitLine({ topicId, version, commitId, body }: TopicCommit): Ui
   return Buffer.from(`${JSON.stringify(line)}\n`)
 }
 
+/** Decodes the lines of some topics, because each of several successors needs only a part of a checkpoint. */
+export class CheckpointReader {
+  /** The checkpoint has all bundles that the journal had given to its writer up to this version. Infinity if it lacks none. */
+  readonly asOf: LogVersion
+  readonly #format: number
+  readonly #partitions: LinesByTopic
+  readonly #commits: LinesByTopic
+
+  /** Throws CheckpointFormatError. */
+  constructor(body: Uint8Array) {
+    const lines = Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString().split('\n')
+    const { format, partitions, commits = 0, asOf = Infinity } = JSON.parse(lines[0] ?? '') as Header
+    if (typeof format !== 'number' || format < 1 || format > FORMAT) {
+      throw new CheckpointFormatError(`the lane checkpoint has format ${String(format)}, this version reads formats up to ${FORMAT}`)
+    }
+    const rest = lines.slice(1).filter(line => line !== '')
+    if (partitions === undefined || rest.length !== partitions + commits)
+      throw new CheckpointFormatError('the lane checkpoint lacks partitions or commits')
+    this.asOf = asOf
+    this.#format = format
+    this.#partitions = Map.groupBy(rest.slice(0, partitions), topicOfLine)
+    this.#commits = Map.groupBy(rest.slice(partitions), topicOfLine)
+  }
+
+  *partitions(topicIds: Iterable<Uuid> = this.#partitions.keys()): Generator<PartitionCheckpoint, void> {
+    for (const id of topicIds) for (const line of this.#partitions.get(id) ?? []) yield decodePartition(line, this.#format)
+  }
+
+  commits(topicIds: Iterable<Uuid> = this.#commits.keys()): TopicCommit[] {
+    return [...topicIds].flatMap(id => (this.#commits.get(id) ?? []).map(decodeCommitLine))
+  }
+}
+
+/** Decodes all lines. Throws CheckpointFormatError. */
 export function decodeCheckpoint(body: Uint8Array): LaneState {
-  const lines = Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString().split('\n')
-  const { format, partitions, commits = 0 } = JSON.parse(lines[0] ?? '') as { format?: unknown; partitions?: number; commits?: number }
-  if (typeof format !== 'number' || format < 1 || format > FORMAT) {
-    throw new CheckpointFormatError(`the lane checkpoint has format ${String(format)}, this version reads formats up to ${FORMAT}`)
-  }
-  const rest = lines.slice(1).filter(line => line !== '')
-  if (partitions === undefined || rest.length !== partitions + commits)
-    throw new CheckpointFormatError('the lane checkpoint lacks partitions or commits')
-  return {
-    partitions: rest.slice(0, partitions).map(line => decodePartition(line, format)),
-    commits: rest.slice(partitions).map(decodeCommitLine),
-  }
+  const reader = new CheckpointReader(body)
+  return { partitions: [...reader.partitions()], commits: reader.commits() }
+}
+
+function topicOfLine(line: string): Uuid {
+  return line.slice(LINE_START.length, line.indexOf('"', LINE_START.length))
 }
 
 function decodeCommitLine(text: string): TopicCommit {

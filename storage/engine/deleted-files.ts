@@ -77,11 +77,11 @@ export class DeletedFiles {
   readonly #deps: Dependencies
   readonly #files: DataFiles
   readonly #committedFiles: CommittedFiles
-  readonly #lanes: () => readonly SearchedLane[]
+  readonly #lanes: () => Promise<readonly SearchedLane[]>
   readonly #signal: AbortSignal
 
   /** `lanes` returns those that may have flushed batches. `signal` ends the check; the next start begins it again. */
-  constructor(deps: Dependencies, committedFiles: CommittedFiles, lanes: () => readonly SearchedLane[], signal: AbortSignal) {
+  constructor(deps: Dependencies, committedFiles: CommittedFiles, lanes: () => Promise<readonly SearchedLane[]>, signal: AbortSignal) {
     const { env, store, workers, options, observer } = deps
     this.#deps = deps
     this.#files = new DataFiles({
@@ -124,7 +124,7 @@ export class DeletedFiles {
     })
     if (gaps.size === 0) return
     const searches = Array.from(new Set([...gaps.values()].flat().map(({ search }) => search)))
-    const batches = await this.#untilAnswered(() => findBatches(this.#deps.store, this.#lanes(), searches))
+    const batches = await this.#untilAnswered(async () => findBatches(this.#deps.store, await this.#lanes(), searches))
     await atOnce(RESTORED_AT_ONCE, [...gaps], ([one, missing]) => this.#refill(one, missing, batches))
   }
 

@@ -5,6 +5,7 @@ import type { DeltaTable } from '../delta/table.ts'
 import type { Env } from '../env.ts'
 import type { FlushObserver } from '../flush/flush-observer.ts'
 import type { FlushOptions } from '../flush/flush-schedule.ts'
+import type { Registration } from '../journal/cluster-changes.ts'
 import type { TopicRecord } from '../journal/entries.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { LaneObserver, LaneOptions } from '../lane/types.ts'
@@ -84,6 +85,8 @@ export interface EngineDependencies {
   readonly recordJobs: RecordJobs
   readonly configOf: (topic: TopicRecord) => TopicLogConfig
   readonly options: EngineOptions
+  /** Absent if no client connects to the process. */
+  readonly registration?: Registration
   readonly observer: EngineObserver
   /** Called once when another process has taken over: nothing is acknowledged any more. */
   readonly onFenced: (reason: string) => void

@@ -1,25 +1,22 @@
 /**
- * The storage engine of one broker process: the partition logs of all topics, the lane that they share, the flusher that turns them into
- * tables, and the background tasks around them. It owns recovery: a start takes the next incarnation, fences the lanes before it, reads
- * the newest checkpoint and what came after, and writes a checkpoint of its own before it serves.
+ * The storage engine of one broker process: the partition logs of the topics that it leads, the lane that they share, the flusher that turns
+ * them into tables, and the background tasks around them. A start takes the next incarnation, recovers the topics that the journal gives it,
+ * and writes a checkpoint of its own before it serves.
  */
 import type { DeltaTable } from '../delta/table.ts'
 import type { Env } from '../env.ts'
-import type { JournalChange } from '../journal/entries.ts'
-import type { JournalState } from '../journal/state.ts'
-import { untilAnswered } from '../log/until-answered.ts'
+import { internalBundle } from '../journal/cluster-changes.ts'
+import { isLive } from '../journal/cluster-state.ts'
 import type { SearchedLane } from '../lane/find-batches.ts'
 import { LaneWriter } from '../lane/lane-writer.ts'
 import { readBatches } from '../lane/read-batches.ts'
 import type { LaneId, LaneRef } from '../lane/types.ts'
 import { CommittedFiles } from '../flush/committed-files.ts'
 import { FlushSchedule } from '../flush/flush-schedule.ts'
-import { unflushedBytes } from '../flush/table-position.ts'
 import { ColumnWidening } from '../maintenance/column-widening.ts'
 import { TableMaintenance } from '../maintenance/table-maintenance.ts'
 import { Retention } from '../maintenance/retention.ts'
 import { StoreError } from '../objects/object-store.ts'
-import { currentEnd } from '../partition/current-end.ts'
 import { HotCache } from '../partition/hot-cache.ts'
 import type { PartitionHost, StoredPartitionLog } from '../partition/log.ts'
 import type { ColdReads } from '../partition/log-reads.ts'
@@ -29,20 +26,24 @@ import type { Incarnation, LogVersion, Offset, Uuid } from '../types.ts'
 import { AppendGate } from './append-gate.ts'
 import { BackgroundLoops } from './background-loops.ts'
 import { CommitCopies } from './commit-copies.ts'
-import { logStartControl } from './control-rows.ts'
 import type { TopicCommit } from './control-rows.ts'
+import { DeadLanes } from './dead-lanes.ts'
+import { deleteRecords } from './delete-records.ts'
+import type { DeleteRecordsOutcome } from './delete-records.ts'
 import { DeletedFiles } from './deleted-files.ts'
 import type { EngineDependencies } from './engine-dependencies.ts'
 import { FlushBacklog } from './flush-backlog.ts'
 import { LaneCheckpoints } from './lane-checkpoints.ts'
 import { LaneRetention } from './lane-retention.ts'
-import { restoreLogs } from './log-restoration.ts'
+import { LedBundles } from './led-bundles.ts'
 import { LostTables } from './lost-tables.ts'
+import { announceServing, announceStop, reasonToEnd, register } from './membership.ts'
 import { OpenTopics } from './open-topics.ts'
 import { OtherWriters } from './other-writers.ts'
-import { readLanes, recover, ownsTopic, successorOf } from './recovery.ts'
-import type { RecoveredState } from './recovered-state.ts'
+import { Settlement } from './settlement.ts'
+import { TableResumption } from './table-resumption.ts'
 import type { TopicLogs } from './topic-logs.ts'
+import { Transfers } from './transfers.ts'
 
 /** Share of the cache that unflushed batches may take: evicted ones have to be read back from the lane to be flushed. */
 const backlogOfCache = 3 / 4
@@ -54,13 +55,6 @@ const CHECKPOINT_REST_MAX_MS = 30_000
 
 /** Interval of the check which tables are due for a clean-up or a search for orphaned files. Each check searches a part of a large table. */
 const MAINTENANCE_CHECK_MS = 60_000
-
-export type DeleteRecordsOutcome =
-  /** Durable. `logStartOffset` is where the log begins now, which may be after the requested offset. */
-  | { readonly kind: 'deleted'; readonly logStartOffset: Offset }
-  | { readonly kind: 'outOfRange' }
-  /** This process no longer leads the partition, or the partition does not exist. */
-  | { readonly kind: 'notLeader' }
 
 export class StorageEngine implements PartitionHost {
   readonly env: Env
@@ -85,14 +79,16 @@ export class StorageEngine implements PartitionHost {
   /** True if this process writes nothing, because the store takes no writes. The lanes belong to other processes then. */
   readonly isReadOnly: boolean
   #fenced = false
-  /** True from the end of recovery to the beginning of `close`: only then do durable batches start flushes. */
-  #flushing = false
+  #isClosing = false
   readonly #stop = new AbortController()
   readonly #loops: BackgroundLoops
-  #tablesCreated: Promise<void> = Promise.resolve()
-  #filesRestored: Promise<void> = Promise.resolve()
-  /** Those of earlier incarnations, as of the start. */
-  #oldLanes: readonly SearchedLane[] = []
+  /** What this process leads. */
+  readonly bundles: LedBundles
+  readonly #deadLanes: DeadLanes
+  readonly #transfers: Transfers
+  readonly #settlement: Settlement
+  readonly #resumption: TableResumption
+  #upkeep: Promise<void> = Promise.resolve()
   readonly #lostTables: LostTables
   readonly #deletedFiles: DeletedFiles
 
@@ -102,6 +98,7 @@ export class StorageEngine implements PartitionHost {
     this.env = deps.env
     this.lane = { brokerId: deps.options.nodeId, incarnation }
     const { observer } = deps
+    const shared = { ...deps, incarnation, isReadOnly, signal: this.#stop.signal, warn: observer.warn.bind(observer) }
     this.#loops = new BackgroundLoops(deps.env.clock, this.#stop.signal, err =>
       observer.warn('a background task failed and will be tried again', { err }),
     )
@@ -125,24 +122,26 @@ export class StorageEngine implements PartitionHost {
       onFenced: () => this.#onFenced('another broker process took over the lane'),
     })
     const commitKept = (commit: TopicCommit): void => {
-      this.#topics.get(commit.topicId)?.table.markKept([commit])
+      this.#writable(commit.topicId)?.table.markKept([commit])
       this.#copies.drop(commit)
     }
     this.#copies = new CommitCopies(this.#writer, commitKept)
     this.#checkpoints = new LaneCheckpoints({
       store: deps.store,
       env: deps.env,
-      journal: deps.journal,
       writer: this.#writer,
       retention: this.retainedLane,
-      logs: () => this.#logs(),
-      commits: () => this.#recentCommits(),
+      topics: () => this.#topics.values().filter(({ phase }) => phase !== 'recovering'),
       commitKept,
       producerExpirationMs: deps.options.producerExpirationMs,
       flushedKeptMs: deps.options.flushedKeptMs,
       signal: this.#stop.signal,
     })
-    const lanes = (): readonly SearchedLane[] => [...this.#oldLanes, { lane: this.lane, endSeq: this.#writer.committedSeq }]
+    this.#deadLanes = new DeadLanes(shared)
+    const lanes = async (): Promise<SearchedLane[]> => [
+      ...(await this.#deadLanes.inherited()),
+      { lane: this.lane, endSeq: this.#writer.committedSeq },
+    ]
     this.#lostTables = new LostTables(deps, lanes, this.#stop.signal)
     this.#topics = new OpenTopics({
       env: deps.env,
@@ -151,22 +150,26 @@ export class StorageEngine implements PartitionHost {
       checkpoints: deps.checkpoints,
       parquet: deps.workers,
       host: this,
-      leaderEpoch: incarnation,
+      epochOf: bundle => this.bundles.epochOf(bundle),
       sharesFiles: deps.options.sharesFiles,
       configOf: deps.configOf,
       configured: topic => this.#flushes.reconfigured(topic),
-      dropped: topic => {
-        for (const log of topic.logs) this.#checkpoints.changed(log)
-        const handedOver = this.tables.appended.done(topic.id).then(() => this.#committedFiles.forget(topic.id))
-        return Promise.all([handedOver, this.#flushes.forget(topic.id), this.#maintenance.forget(topic.id)])
+      dropped: async ({ id, logs }) => {
+        for (const log of logs) this.#checkpoints.changed(log)
+        await Promise.all([this.tables.appended.done(id), this.#flushes.forget(id), this.#maintenance.forget(id)])
+        await this.#committedFiles.forget(id)
       },
-      keepCopies: (topicId, copies) => this.#copies.keep(copies.map(copy => ({ topicId, ...copy }))),
+      keepCopies: async (topicId, copies) => {
+        // The next leader would not know of the copies.
+        if (this.#writable(topicId) === null) throw new StoreError('unavailable', 'the topic is closed, so no commit can follow')
+        await this.#copies.keep(copies.map(copy => ({ topicId, ...copy })))
+      },
       recordsInLanes: (topic, files, endOf) => this.#lostTables.recordsInLanes(topic, files, endOf),
       restoreFile: (topicId, path) => this.#committedFiles.restore(topicId, path),
       vacuumed: topicId => this.tables.vacuumed(topicId),
       foreignChanged: topicId => this.tables.changed(topicId),
       repaired: topicId => this.tables.repaired(topicId),
-      mayRemake: async topicId => !isReadOnly && (await ownsTopic(deps.journal, incarnation, topicId)),
+      mayRemake: topicId => this.#ownsTopic(topicId),
       warn: (message, fields) => observer.warn(message, fields),
       signal: this.#stop.signal,
     })
@@ -222,33 +225,53 @@ export class StorageEngine implements PartitionHost {
         if (topic !== null) await this.#deletedFiles.restore([topic])
       },
       widen: (topic, columns) => widening.widen(topic, columns),
-      ownsTopic: topicId => ownsTopic(deps.journal, this.incarnation, topicId),
+      ownsTopic: topicId => this.#ownsTopic(topicId),
       heldBack: (topic, bytes) => this.#backlog.setHeldBack(topic.id, bytes),
       committed: (topic, files) => {
+        if (topic.deleted) return
         this.#copies.add(topic.table.unkeptCommits.map(copy => ({ topicId: topic.id, ...copy })))
         this.#committedFiles.keep(topic, files)
         const logs = this.#topics.get(topic.id)
         if (logs !== null) this.#maintenance.committed(logs)
       },
     })
+    const parts = { ...shared, topics: this.#topics, checkpoints: this.#checkpoints }
+    this.#transfers = new Transfers({ ...parts, writer: this.#writer })
+    this.#settlement = new Settlement({ ...parts, clock: deps.env.clock })
+    this.#resumption = new TableResumption({
+      ...parts,
+      appended: this.tables.appended,
+      committedFiles: this.#committedFiles,
+      deletedFiles: this.#deletedFiles,
+      lostTables: this.#lostTables,
+      flushes: this.#flushes,
+      maintenance: this.#maintenance,
+    })
+    this.bundles = new LedBundles({
+      ...parts,
+      transfers: this.#transfers,
+      settlement: this.#settlement,
+      resumption: this.#resumption,
+      fence: lane => this.#deadLanes.fence(lane),
+      flush: async topic => (topic.phase === 'flushing' ? this.#flushes.flushNow(topic) : undefined),
+      checkpoint: () => this.#inTurn(() => this.#checkpoints.force()),
+    })
   }
 
   /**
-   * Takes over the store. Resolves when everything that was acknowledged before can be served. If the store does not answer or is full,
+   * Joins the cluster. Resolves when the topics that this process has got can be served. If the store does not answer or is full,
    * tries again until the signal aborts. Throws StoreError.
    */
   static async start(deps: EngineDependencies, host: Readonly<Record<string, string>>, signal?: AbortSignal): Promise<StorageEngine> {
-    const changes = (state: JournalState): JournalChange[] => [
-      ...(state.clusterId === null ? [{ type: 'cluster-created' as const, clusterId: deps.env.uuid() }] : []),
-      { type: 'incarnation-started', brokerId: deps.options.nodeId, host },
-    ]
-    const outcome = await deps.journal.append(changes, signal === undefined ? {} : { signal })
-    if (outcome.kind !== 'appended') throw new Error(`the broker could not register in the journal: ${outcome.kind}`)
-    const engine = new StorageEngine(deps, outcome.version, false)
+    const engine = new StorageEngine(deps, await register(deps, host, signal), false)
     const giveUp = (): void => engine.#stop.abort()
     signal?.addEventListener('abort', giveUp, { once: true })
     try {
-      await engine.#recover()
+      await engine.bundles.start(async () => {
+        await engine.#checkpoints.begin()
+        await announceServing(deps.journal, engine.incarnation, engine.#stop.signal)
+        engine.#copies.open()
+      })
     } catch (error) {
       giveUp()
       throw error
@@ -256,7 +279,6 @@ export class StorageEngine implements PartitionHost {
       signal?.removeEventListener('abort', giveUp)
     }
     engine.#startLoops()
-    engine.#tablesCreated = engine.#topics.createMissingTables()
     return engine
   }
 
@@ -265,13 +287,10 @@ export class StorageEngine implements PartitionHost {
    * `onFenced` is called. Throws StoreError.
    */
   static async startReadOnly(deps: EngineDependencies): Promise<StorageEngine> {
-    const { env, store, journal, observer, options } = deps
-    const engine = new StorageEngine(deps, Math.max(0, ...journal.state.incarnations.keys()), true)
+    const engine = new StorageEngine(deps, Math.max(0, ...deps.journal.state.incarnations.keys()), true)
     engine.#writer.abandon()
-    const state = await untilAnswered(env, () => readLanes(store, env, journal))
-    await engine.#restore(state)
-    engine.#loops.every(options.journalPollMs, () => engine.#pollJournal())
-    observer.info('read without taking over', { incarnation: engine.incarnation, topics: engine.#topics.size })
+    await engine.bundles.start(async () => undefined)
+    engine.#followJournal()
     return engine
   }
 
@@ -305,17 +324,25 @@ export class StorageEngine implements PartitionHost {
     })
   }
 
-  topics(): Iterable<TopicLogs> {
-    return this.#topics.values()
+  /** The topics that this process serves. */
+  topics(): IteratorObject<TopicLogs> {
+    return this.#topics.values().filter(topic => topic.isServed)
   }
 
+  /** Null if this process does not serve the topic. */
   topic(id: Uuid): TopicLogs | null {
-    return this.#topics.get(id)
+    const topic = this.#topics.get(id)
+    return topic?.isServed === true ? topic : null
   }
 
-  /** The log of a partition; null if this process knows no such partition. */
+  /** The log of a partition; null if this process serves no such partition. */
   partition(topicId: Uuid, partition: number): StoredPartitionLog | null {
-    return this.#topics.get(topicId)?.partition(partition) ?? null
+    return this.topic(topicId)?.partition(partition) ?? null
+  }
+
+  /** Transfers that this lane keeps for new leaders. */
+  get heldTransfers(): number {
+    return this.#transfers.size
   }
 
   /** Present time between two flushes of a topic, milliseconds; see `FlushSchedule.intervalMs`. */
@@ -338,33 +365,26 @@ export class StorageEngine implements PartitionHost {
    * resolves, consumers no longer see the records. Their rows leave the table soon after. Throws StoreErrors.
    */
   async deleteRecords(topicId: Uuid, partition: number, below: Offset | null): Promise<DeleteRecordsOutcome> {
-    const log = this.partition(topicId, partition)
-    if (log === null || this.#fenced) return { kind: 'notLeader' }
-    const waiting = (below ?? Infinity) > log.highWatermark ? currentEnd(log, this.env.clock) : null
-    // Clients try again after this outcome.
-    if (waiting !== null && !(await waiting)) return { kind: 'notLeader' }
-    const offset = below ?? log.highWatermark
-    if (offset < 0 || offset > log.highWatermark) return { kind: (await this.confirmLeadership()) ? 'outOfRange' : 'notLeader' }
-    if (offset <= log.logStartOffset) return { kind: 'deleted', logStartOffset: log.logStartOffset }
-    return await new Promise(resolve => {
-      const callbacks = {
-        durable: () => {
-          log.moveLogStart(offset)
-          this.#checkpoints.changed(log)
-          const topic = this.#topics.get(topicId)
-          if (topic !== null) this.#maintenance.trim(topic)
-          resolve({ kind: 'deleted', logStartOffset: log.logStartOffset })
-        },
-        failed: () => resolve({ kind: 'notLeader' }),
-      }
-      if (!this.#writer.appendControl(logStartControl({ topicId, partition, offset }), callbacks)) resolve({ kind: 'notLeader' })
+    const topic = this.topic(topicId)
+    const log = topic?.partition(partition) ?? null
+    if (topic === null || log === null || this.#fenced) return { kind: 'notLeader' }
+    return await deleteRecords(topic, log, below, {
+      clock: this.env.clock,
+      writer: this.#writer,
+      confirmLeadership: () => this.confirmLeadership(),
+      moved: () => {
+        this.#checkpoints.changed(log)
+        this.#maintenance.trim(topic)
+      },
     })
   }
 
-  /** Brings the partition logs in line with the journal: opens those of new topics, closes and purges those of deleted ones. */
+  /** Brings the partition logs in line with the journal. The engine calls it after each entry. */
   syncTopics(): void {
-    if (this.isReadOnly) this.#topics.open()
-    else this.#topics.sync()
+    if (this.#stop.signal.aborted) return
+    const reason = reasonToEnd(this.#deps.journal.state, this.lane.brokerId, this.incarnation, this.isReadOnly)
+    if (reason === null) this.bundles.sync()
+    else this.#onFenced(reason)
   }
 
   // ---- PartitionHost ----------------------------------------------------------------------------------------------------------
@@ -387,7 +407,10 @@ export class StorageEngine implements PartitionHost {
     this.#checkpoints.changed(log)
     this.#backlog.add(log.topicId, bytes)
     const topic = this.#topics.get(log.topicId)
-    if (topic !== null && this.#flushing) this.#flushes.touch(topic, bytes)
+    if (topic?.phase === 'flushing' && !this.#isClosing) {
+      topic.bytesIn += bytes
+      this.#flushes.touch(topic, bytes)
+    }
     this.cache.trim()
   }
 
@@ -410,56 +433,24 @@ export class StorageEngine implements PartitionHost {
     this.#deps.observer.warn('records could not be read; the consumer tries again', { topic, partition, fromOffset, err: error })
   }
 
-  // ---- start and recovery -----------------------------------------------------------------------------------------------------
-
-  async #recover(): Promise<void> {
-    const { store, env, journal, observer } = this.#deps
-    const startedMs = env.clock.monotonic()
-    // Tried until the store answers: this process has registered, so its predecessor stops, and no broker would be left without it.
-    const { signal } = this.#stop
-    const recovered = await untilAnswered(env, () => recover(store, env, journal, this.lane, signal), {
-      signal,
-      onRetry: err => observer.warn('the object store does not answer during the recovery, which goes on when it does', { err }),
-    })
-    await this.#restore(recovered)
-    await this.#checkpoints.begin()
-    this.#copies.open()
-    this.#topics.sync()
-    this.#oldLanes = recovered.lanes.map(({ lane, fenceSeq }) => ({ lane, endSeq: fenceSeq }))
-    this.#filesRestored = Promise.all([
-      this.#deletedFiles.restore(this.#topics.values()),
-      this.#lostTables.restore(this.#topics.values()),
-    ]).then(() => this.#checkpoints.collectOld(recovered.lanes))
-    this.#flushing = true
-    for (const topic of this.#topics.values()) {
-      const bytes = unflushedBytes(topic)
-      if (bytes > 0) this.#flushes.touch(topic, bytes)
-      if (topic.table.recentCommits.length === 0) continue
-      this.#committedFiles.keep(topic, [])
-      this.#maintenance.noticed(topic)
-    }
-    await this.tables.appended.start([...this.#topics.values()])
-    observer.info('recovered', {
-      incarnation: this.incarnation,
-      topics: this.#topics.size,
-      lanes: recovered.lanes.length,
-      segments: recovered.segments,
-      batches: recovered.batches.length,
-      millis: Math.round(env.clock.monotonic() - startedMs),
-    })
+  /** The topic if this process may still write to its table. */
+  #writable(topicId: Uuid): TopicLogs | null {
+    const topic = this.#topics.get(topicId)
+    return topic?.deleted === false ? topic : null
   }
 
-  async #restore(state: RecoveredState): Promise<void> {
-    const { journal, observer } = this.#deps
-    const warn = observer.warn.bind(observer)
-    await restoreLogs(
-      { env: this.env, journal, incarnation: this.incarnation, topics: this.#topics, isReadOnly: this.isReadOnly, warn },
-      state,
-    )
+  /** Reads the journal. Returns false if the topic has another leader or is deleted. Throws StoreErrors. */
+  async #ownsTopic(topicId: Uuid): Promise<boolean> {
+    const { journal } = this.#deps
+    if (this.isReadOnly) return false
+    await journal.poll()
+    return isLive(journal.state, this.incarnation) && journal.state.topics.has(topicId) && this.#writable(topicId) !== null
   }
 
   async #tableOf(topicId: Uuid): Promise<DeltaTable | null> {
     const topic = this.#topics.get(topicId)
+    // To a read that began before the move, a missing table would look like a gap in the offsets.
+    if (topic === null && this.#deps.journal.state.topics.has(topicId)) throw new StoreError('unavailable', 'the topic has another leader')
     if (topic === null) return null
     await topic.ensureTable()
     return topic.table
@@ -475,29 +466,28 @@ export class StorageEngine implements PartitionHost {
       () => this.checkpoint(),
       tookMs => Math.min(CHECKPOINT_RESTS * tookMs, CHECKPOINT_REST_MAX_MS),
     )
-    loops.every(options.journalPollMs, () => this.#pollJournal())
+    this.#followJournal()
     const { retentionCheckIntervalMs, cleanerBackoffMs } = options
-    if (retentionCheckIntervalMs !== undefined) loops.every(retentionCheckIntervalMs, () => this.#retention.check(this.#topics.values()))
-    if (cleanerBackoffMs !== undefined) loops.every(cleanerBackoffMs, () => this.#maintenance.cleanDirty(this.#topics.values()))
-    loops.every(MAINTENANCE_CHECK_MS, async () => this.#maintenance.checkAll(this.#topics.values()))
+    if (retentionCheckIntervalMs !== undefined) loops.every(retentionCheckIntervalMs, () => this.#retention.check(this.#flushingTopics()))
+    if (cleanerBackoffMs !== undefined) loops.every(cleanerBackoffMs, () => this.#maintenance.cleanDirty(this.#flushingTopics()))
+    loops.every(MAINTENANCE_CHECK_MS, async () => this.#maintenance.checkAll(this.#flushingTopics()))
   }
 
   /**
-   * Returns false if another process has taken over, or if this one only reads. If it returns true, no process had taken over before the call,
-   * so everything that was acknowledged until then was known here. Reads the journal. Throws StoreErrors.
+   * Returns false if this process is fenced or only reads. If it returns true, a log that is still open knew everything that was acknowledged
+   * before the call. Reads the journal. Throws StoreErrors.
    */
   async confirmLeadership(): Promise<boolean> {
     if (this.isReadOnly) return false
-    if (!this.#fenced) await this.#pollJournal()
+    if (!this.#fenced) await this.#deps.journal.poll()
     return !this.#fenced
   }
 
-  /** Opens and closes topics that other processes created or deleted. Finds out about a successor, also if this process writes nothing. */
-  async #pollJournal(): Promise<void> {
-    await this.#deps.journal.poll()
-    const successor = successorOf(this.#deps.journal, this.incarnation)
-    if (successor !== null) this.#onFenced(`incarnation ${successor} took over`)
-    else this.syncTopics()
+  #followJournal(): void {
+    const { journal, options } = this.#deps
+    journal.watch(() => this.syncTopics())
+    this.syncTopics()
+    this.#loops.every(options.journalPollMs, async () => void (await journal.poll()))
   }
 
   #onFenced(reason: string): void {
@@ -507,14 +497,15 @@ export class StorageEngine implements PartitionHost {
     this.#writer.abandon()
     this.#backlog.release()
     for (const log of this.#logs()) log.close()
+    void this.bundles.close()
     void this.#flushes.close()
     void this.#maintenance.close()
     void this.#committedFiles.close()
     this.#deps.onFenced(reason)
   }
 
-  #recentCommits(): TopicCommit[] {
-    return Array.from(this.#topics.values()).flatMap(({ id, table }) => table.recentCommits.map(copy => ({ topicId: id, ...copy })))
+  #flushingTopics(): Iterable<TopicLogs> {
+    return [...this.#topics.values().filter(({ phase }) => phase === 'flushing')]
   }
 
   *#logs(): Generator<StoredPartitionLog, void> {
@@ -529,24 +520,39 @@ export class StorageEngine implements PartitionHost {
 
   /** Writes the recovery state if anything changed, then deletes lane segments that nothing needs any more (P5). */
   async checkpoint(): Promise<void> {
-    if (!this.isReadOnly) await this.#checkpoints.run()
+    if (this.isReadOnly) return
+    await this.#inTurn(async () => {
+      await this.#settlement.run()
+      await this.#transfers.collect()
+      await this.#checkpoints.run()
+    })
+    if (this.bundles.epochOf(internalBundle) !== null) await this.#deadLanes.retireUnneeded()
+  }
+
+  /** Runs one task on the checkpoints at a time. */
+  #inTurn(task: () => Promise<void>): Promise<void> {
+    return (this.#upkeep = this.#upkeep.catch(() => undefined).then(task))
   }
 
   /**
-   * Stops in order: makes everything durable that was accepted, flushes tables as far as time allows, writes a last checkpoint.
+   * Stops in order: makes everything durable that was accepted, flushes tables as far as time allows, writes a last checkpoint,
+   * and leaves the topics that were not moved before to the other brokers.
    * @param timeoutMs limit for all of it
    */
   async close(timeoutMs: number): Promise<void> {
-    this.#flushing = false
+    this.#isClosing = true
     const bound = new AbortController()
     const timer = this.env.clock.schedule(timeoutMs, () => bound.abort())
     const over = aborted(bound.signal)
     try {
       if (!this.#fenced && !this.isReadOnly) {
         await Promise.race([this.#writer.flush(), over])
-        await this.#flushes.drain(this.#topics.values(), bound.signal)
+        await this.#flushes.drain(this.#flushingTopics(), bound.signal)
         if (!bound.signal.aborted) await Promise.race([this.checkpoint().catch(() => undefined), over])
         await Promise.race([this.#writer.close(), over])
+        this.#stop.abort()
+        // Without the entry, others take over after the session timeout.
+        await announceStop(this.#deps.journal, this.incarnation, bound.signal).catch(() => undefined)
       }
     } finally {
       this.#stop.abort()
@@ -561,8 +567,8 @@ export class StorageEngine implements PartitionHost {
           this.tables.appended.close(),
           this.#topics.close(),
           this.#loops.ended(),
-          this.#tablesCreated,
-          this.#filesRestored,
+          this.bundles.close(),
+          this.#resumption.close(),
         ]),
         over,
       ])

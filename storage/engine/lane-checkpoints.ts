@@ -1,13 +1,10 @@
 /**
  * Writes the checkpoints of the lane, and deletes what they make superfluous: a segment is deleted when a recovery no longer reads it, all of
- * its batches have been in their tables for a while (P5) and it is not kept for consumers. The lane of an earlier incarnation is retired when
- * nothing is left in it.
+ * its batches have been in their tables for a while (P5), no transfer refers to it, and it is not kept for consumers.
  */
-import { atOnce } from '../at-once.ts'
 import { REPLACEABLE_MS } from '../delta/recent-commits.ts'
 import type { Env } from '../env.ts'
-import type { Journal } from '../journal/journal.ts'
-import { checkpointSeqs, checkpointsKept, writeCheckpoint } from '../lane/checkpoint-store.ts'
+import { checkpointsKept, writeCheckpoint } from '../lane/checkpoint-store.ts'
 import { LaneCollector } from '../lane/collector.ts'
 import type { LaneWriter } from '../lane/lane-writer.ts'
 import type { LaneId } from '../lane/types.ts'
@@ -25,23 +22,17 @@ import { emptyControl } from './control-rows.ts'
 import type { TopicCommit } from './control-rows.ts'
 import type { LaneRetention } from './lane-retention.ts'
 import { LaneUsage } from './lane-usage.ts'
-import type { RecoveredLane } from './recovery.ts'
-
-/** Lanes of earlier incarnations that are collected at once. */
-const LANES_AT_ONCE = 8
+import type { TopicLogs } from './topic-logs.ts'
 
 export interface LaneCheckpointsConfig {
   readonly store: ObjectStore
   readonly env: Env
-  readonly journal: Journal
   readonly writer: LaneWriter
   /** Null if flushed segments are not kept. */
   readonly retention: LaneRetention | null
-  /** All partitions of the process. */
-  readonly logs: () => Iterable<StoredPartitionLog>
-  /** Commits of all tables that another writer may still replace. */
-  readonly commits: () => readonly TopicCommit[]
-  /** Called for each of these commits when it is in a durable checkpoint. */
+  /** All topics that the process has recovered or created. */
+  readonly topics: () => Iterable<TopicLogs>
+  /** Called for each commit that another writer may still replace, when it is in a durable checkpoint. */
   readonly commitKept: (commit: TopicCommit) => void
   readonly producerExpirationMs: number
   /** How long a segment is kept after its last batch was flushed (`lane-usage.ts`). Default: as long as commits are copied. */
@@ -52,10 +43,9 @@ export interface LaneCheckpointsConfig {
 
 /** Segments that must stay, as of the state of one checkpoint. */
 interface NeededSegments {
-  readonly own: ReadonlySet<LogVersion>
+  readonly all: ReadonlySet<LogVersion>
   /** Those with unflushed batches. */
-  readonly ownUnflushed: ReadonlySet<LogVersion>
-  readonly old: readonly { readonly old: RecoveredLane; readonly needed: ReadonlySet<LogVersion> }[]
+  readonly unflushed: ReadonlySet<LogVersion>
 }
 
 /** State of a partition in a checkpoint: encoded, or still to be encoded. */
@@ -65,12 +55,14 @@ export class LaneCheckpoints {
   readonly #deps: LaneCheckpointsConfig
   readonly #lane: LaneId
   readonly #collector: LaneCollector
-  readonly #flushedKeptMs: number
+  readonly flushedKeptMs: number
   readonly #usage: LaneUsage
-  /** Lanes of earlier incarnations that still hold unflushed batches or segments to delete. */
-  #oldLanes: readonly RecoveredLane[] = []
+  /** Segments that transfers refer to. */
+  readonly #held = new Set<ReadonlySet<LogVersion>>()
+  #asOf: LogVersion = 0
+  #count = 0
   /** Lines of partitions that have not changed since the last checkpoint. */
-  readonly #lines = new Map<PartitionLog, PartitionLine>()
+  readonly #lines = new WeakMap<PartitionLog, PartitionLine>()
   readonly #rows = new WeakMap<PartitionLog, KeptRows>()
   /** Checkpoints of this lane that are in the store, ascending. */
   readonly #seqs: LogVersion[] = []
@@ -87,20 +79,21 @@ export class LaneCheckpoints {
   constructor(deps: LaneCheckpointsConfig) {
     this.#deps = deps
     this.#lane = deps.writer.lane
-    this.#flushedKeptMs = deps.flushedKeptMs ?? REPLACEABLE_MS
-    this.#usage = new LaneUsage(deps.env.clock, this.#flushedKeptMs)
+    this.flushedKeptMs = deps.flushedKeptMs ?? REPLACEABLE_MS
+    this.#usage = new LaneUsage(deps.env.clock, this.flushedKeptMs)
     this.#collector = new LaneCollector({ store: deps.store, lane: this.#lane, of: { kind: 'live', firstSeq: deps.writer.nextSeq } })
   }
 
   /** Must be called when segment `seq` holds one more batch of this size that is not in its table. */
   retain(lane: LaneId, seq: LogVersion, bytes: number): void {
-    this.#usage.retain(lane, seq, bytes)
+    // Other lanes keep their segments until the bundle is settled.
+    if (lane.incarnation === this.#lane.incarnation) this.#usage.retain(seq, bytes)
     if (lane === this.#lane) this.#deps.retention?.add(seq, bytes)
   }
 
   /** Must be called when such a batch is in its table, or its topic was deleted. */
   release(lane: LaneId, seq: LogVersion): void {
-    this.#usage.release(lane, seq)
+    if (lane.incarnation === this.#lane.incarnation) this.#usage.release(seq)
   }
 
   /** Must be called when the state of a partition has changed: the next checkpoint encodes it again. */
@@ -109,22 +102,44 @@ export class LaneCheckpoints {
     this.#lines.delete(log)
   }
 
-  /**
-   * Writes the first checkpoint of the lane. Nothing may be acknowledged before it is durable, because recovery reads the newest lane that
-   * has a checkpoint.
-   */
+  /** Checkpoints that were written so far. */
+  get count(): number {
+    return this.#count
+  }
+
+  /** Must be called when `topics` returns all that the journal has given to this process up to a version. */
+  recovered(version: LogVersion): void {
+    this.#asOf = version
+    this.#dirty = true
+  }
+
+  /** Writes the first checkpoint of the lane. Nothing may be appended to the lane before it is durable. */
   async begin(): Promise<void> {
     await this.#write()
   }
 
-  /**
-   * Must be called when a recovery no longer needs the flushed batches in the lanes of earlier incarnations. They are collected when batches
-   * that were flushed before the start have been kept long enough. Resolves then, or when the signal is aborted.
-   */
-  async collectOld(lanes: readonly RecoveredLane[]): Promise<void> {
-    await this.#deps.env.clock.sleep(this.#flushedKeptMs, this.#deps.signal)
-    this.#oldLanes = lanes
+  /** Keeps segments until `unhold` is called with the same set. They must have unflushed batches now. */
+  hold(segments: ReadonlySet<LogVersion>): void {
+    this.#held.add(segments)
+  }
+
+  unhold(segments: ReadonlySet<LogVersion>): void {
+    this.#held.delete(segments)
     this.#collectionDue = true
+  }
+
+  /** The state of topics as of this call, in the format of a checkpoint. */
+  async encodeTransfer(topics: readonly TopicLogs[]): Promise<Uint8Array[]> {
+    const partitions = this.#partitions(topics.flatMap(({ logs }) => logs))
+    const commits = recentCommits(topics)
+    // Without the rows that are kept for checkpoints, because one may be being encoded.
+    return encodeCheckpoint(partitions.length, await this.#encode(partitions, () => undefined), commits)
+  }
+
+  /** Like `run`, but writes a checkpoint also if nothing changed. */
+  async force(): Promise<void> {
+    this.#dirty = true
+    await this.run()
   }
 
   /** Writes the recovery state if anything changed, then deletes segments that are no longer needed. One call runs at a time. */
@@ -137,9 +152,9 @@ export class LaneCheckpoints {
   /** The store is full: deletes all flushed segments that can go, also if no checkpoint can be written. */
   async makeRoom(): Promise<void> {
     const needed = this.#needed
-    if (needed === null || needed.own === needed.ownUnflushed) return
+    if (needed === null || needed.all === needed.unflushed) return
     this.#deps.retention?.clear()
-    this.#needed = { ...needed, own: needed.ownUnflushed }
+    this.#needed = { ...needed, all: needed.unflushed }
     try {
       await this.#collect()
     } catch (error) {
@@ -170,13 +185,15 @@ export class LaneCheckpoints {
     // No `await` until the state of all partitions is taken: it must be that of one lane position.
     const seq = writer.committedSeq
     this.#dirty = false
-    const logs = [...this.#deps.logs()]
+    const asOf = this.#asOf
+    const topics = [...this.#deps.topics()]
+    const logs = topics.flatMap(topic => topic.logs)
     expireProducers(logs, env.clock.now(), producerExpirationMs)
     const partitions = this.#partitions(logs)
     const needed = this.#neededSegments()
-    const commits = this.#deps.commits()
+    const commits = recentCommits(topics)
     try {
-      const body = encodeCheckpoint(partitions.length, await this.#encode(partitions), commits)
+      const body = encodeCheckpoint(partitions.length, await this.#encode(partitions, log => this.#rowsOf(log)), commits, asOf)
       const written = await writeCheckpoint(store, env, this.#lane, seq, body, { signal })
       if (written !== 'written') throw new Error(`the checkpoint of the lane was not written: ${written}`)
     } catch (error) {
@@ -184,6 +201,7 @@ export class LaneCheckpoints {
       throw error
     }
     this.#seqs.push(seq)
+    this.#count++
     this.#needed = needed
     for (const commit of commits) this.#deps.commitKept(commit)
   }
@@ -212,7 +230,10 @@ export class LaneCheckpoints {
   }
 
   /** Encodes in slices of a few milliseconds: thousands of partitions or many unflushed batches take longer than clients should wait. */
-  async #encode(partitions: readonly (readonly [PartitionLog, PartitionLine])[]): Promise<Uint8Array[]> {
+  async #encode(
+    partitions: readonly (readonly [PartitionLog, PartitionLine])[],
+    rowsOf: (log: PartitionLog) => KeptRows | undefined,
+  ): Promise<Uint8Array[]> {
     const turns = new Turns(this.#deps.env.clock)
     const lines: Uint8Array[] = []
     for (const [log, state] of partitions) {
@@ -221,7 +242,7 @@ export class LaneCheckpoints {
         continue
       }
       const line: Uint8Array[] = []
-      for (const piece of encodePartition(state, this.#rowsOf(log))) {
+      for (const piece of encodePartition(state, rowsOf(log))) {
         line.push(piece)
         if (turns.isOver) await turns.next()
       }
@@ -241,11 +262,7 @@ export class LaneCheckpoints {
   }
 
   #neededSegments(): NeededSegments {
-    return {
-      own: this.#usage.needed(this.#lane),
-      ownUnflushed: this.#usage.unflushed(this.#lane),
-      old: this.#oldLanes.map(old => ({ old, needed: this.#usage.needed(old.lane) })),
-    }
+    return { all: this.#usage.needed(), unflushed: this.#usage.unflushed() }
   }
 
   /** One collection runs at a time. */
@@ -254,42 +271,26 @@ export class LaneCheckpoints {
     await this.#collecting
   }
 
-  /**
-   * Deletes segments that are below the oldest checkpoint that is kept, without unflushed batches, and not kept for consumers. Retires old
-   * lanes that are empty.
-   */
+  /** Deletes segments that are below the oldest checkpoint that is kept, without unflushed batches, not held and not kept for consumers. */
   async #deleteSegments(): Promise<void> {
-    const { store, journal, retention, signal } = this.#deps
+    const { store, retention, signal } = this.#deps
     const needed = this.#needed
     if (needed === null || signal.aborted) return
     retention?.trim()
     const firstKept = retention?.firstSeq ?? Infinity
     // Consumers must not look for records in segments that are gone.
-    if (firstKept > this.#firstKept) for (const log of this.#deps.logs()) log.forgetSegments(firstKept)
+    if (firstKept > this.#firstKept) for (const { logs } of this.#deps.topics()) for (const log of logs) log.forgetSegments(firstKept)
     this.#firstKept = firstKept
     const { brokerId, incarnation } = this.#lane
     const old = this.#seqs.slice(0, -checkpointsKept)
     if (old.length > 0) await store.delete(old.map(seq => laneCheckpointKey(brokerId, incarnation, seq)))
     this.#seqs.splice(0, old.length)
-    await this.#collector.collect({ belowSeq: this.#seqs[0]!, isNeeded: seq => seq >= firstKept || needed.own.has(seq) })
-    const finished: RecoveredLane[] = []
-    await atOnce(LANES_AT_ONCE, needed.old, async ({ old: dead, needed: still }) => {
-      await dead.collector.collect({ belowSeq: dead.fenceSeq, isNeeded: seq => still.has(seq) })
-      if (still.size > 0 || !dead.collector.isFinished) return
-      await this.#deleteCheckpoints(dead.lane)
-      finished.push(dead)
-    })
-    if (finished.length === 0) return
-    await journal.append(state =>
-      finished
-        .filter(({ lane }) => state.incarnations.has(lane.incarnation))
-        .map(({ lane }) => ({ type: 'incarnation-retired' as const, incarnation: lane.incarnation })),
-    )
-    this.#oldLanes = this.#oldLanes.filter(other => !finished.includes(other))
+    const isNeeded = (seq: LogVersion): boolean =>
+      seq >= firstKept || needed.all.has(seq) || this.#held.values().some(held => held.has(seq))
+    await this.#collector.collect({ belowSeq: this.#seqs[0]!, isNeeded })
   }
+}
 
-  async #deleteCheckpoints(lane: LaneId): Promise<void> {
-    const seqs = await checkpointSeqs(this.#deps.store, lane)
-    if (seqs.length > 0) await this.#deps.store.delete(seqs.map(seq => laneCheckpointKey(lane.brokerId, lane.incarnation, seq)))
-  }
+function recentCommits(topics: readonly TopicLogs[]): TopicCommit[] {
+  return topics.flatMap(({ id, table }) => table.recentCommits.map(copy => ({ topicId: id, ...copy })))
 }

@@ -15,7 +15,6 @@ export class LaneTail {
   readonly batches: RecoveredBatch[] = []
   readonly logStarts: LogStart[] = []
   readonly #parts: CommitPart[] = []
-  segments = 0
 
   get commits(): TopicCommit[] {
     return joinCommits(this.#parts)
@@ -26,7 +25,6 @@ export class LaneTail {
     const options = { toSeq, concurrency: READS_AT_ONCE, ...(onLost && { onLost }) }
     for await (const segment of scanSegments(store, lane, fromSeq, options)) {
       if (segment.kind !== 'segment') break
-      this.segments++
       for (const row of segment.rows) this.batches.push({ row, ref: { lane, seq: segment.seq, start: row.start, end: row.end } })
       for (const row of segment.controls) {
         const control = readControl(row)

@@ -1,12 +1,11 @@
 /**
- * Knows which segments of the lanes are still needed (P5): those with batches that are not in a table, and for a while those whose batches
+ * Knows which segments of the own lane are still needed (P5): those with batches that are not in a table, and for a while those whose batches
  * were flushed, because another program may delete the new data files (`deleted-files.ts`).
  */
 import type { Clock } from '../env.ts'
-import type { LaneId } from '../lane/types.ts'
 import type { LogVersion } from '../types.ts'
 
-/** Bytes of batches in the flushed segments that are kept of each lane. */
+/** Bytes of batches in the flushed segments that are kept. */
 const FLUSHED_BYTES_MAX = 1024 * 1024 * 1024
 
 interface SegmentUse {
@@ -20,19 +19,12 @@ interface FlushedSegment {
   readonly atMs: number
 }
 
-interface Usage {
-  readonly lane: LaneId
-  readonly unflushed: Map<LogVersion, SegmentUse>
-  /** In the order in which they were flushed. */
-  flushed: FlushedSegment[]
-}
-
 export class LaneUsage {
   readonly #clock: Clock
   readonly #flushedKeptMs: number
-  readonly #lanes = new Map<string, Usage>()
-  /** The lane of the last call, which is almost always that of the next one too. */
-  #last: Usage | null = null
+  readonly #unflushed = new Map<LogVersion, SegmentUse>()
+  /** In the order in which they were flushed. */
+  #flushed: FlushedSegment[] = []
 
   /** `flushedKeptMs`: how long segments are kept after their last batch was flushed. */
   constructor(clock: Clock, flushedKeptMs: number) {
@@ -41,56 +33,40 @@ export class LaneUsage {
   }
 
   /** Counts one more unflushed batch in segment `seq`. */
-  retain(lane: LaneId, seq: LogVersion, bytes: number): void {
-    const { unflushed } = this.#of(lane)
-    const use = unflushed.get(seq)
-    if (use === undefined) unflushed.set(seq, { unflushed: 1, bytes })
+  retain(seq: LogVersion, bytes: number): void {
+    const use = this.#unflushed.get(seq)
+    if (use === undefined) this.#unflushed.set(seq, { unflushed: 1, bytes })
     else {
       use.unflushed++
       use.bytes += bytes
     }
   }
 
-  release(lane: LaneId, seq: LogVersion): void {
-    const { unflushed, flushed } = this.#of(lane)
-    const use = unflushed.get(seq)
+  release(seq: LogVersion): void {
+    const use = this.#unflushed.get(seq)
     if (use === undefined || --use.unflushed > 0) return
-    unflushed.delete(seq)
-    flushed.push({ seq, bytes: use.bytes, atMs: this.#clock.monotonic() })
+    this.#unflushed.delete(seq)
+    this.#flushed.push({ seq, bytes: use.bytes, atMs: this.#clock.monotonic() })
   }
 
   /** Whether segments are kept that will not be needed later, although nothing else changes. */
   get isKeepingFlushed(): boolean {
-    for (const { flushed } of this.#lanes.values()) if (flushed.length > 0) return true
-    return false
+    return this.#flushed.length > 0
   }
 
-  /** Segments of a lane with batches that are not in a table, as of now. */
-  unflushed(lane: LaneId): ReadonlySet<LogVersion> {
-    return new Set(this.#of(lane).unflushed.keys())
+  /** Segments with batches that are not in a table, as of now. */
+  unflushed(): ReadonlySet<LogVersion> {
+    return new Set(this.#unflushed.keys())
   }
 
-  /** Segments of a lane that must not be deleted, as of now. */
-  needed(lane: LaneId): ReadonlySet<LogVersion> {
-    const usage = this.#of(lane)
+  /** Segments that must not be deleted, as of now. */
+  needed(): ReadonlySet<LogVersion> {
     const sinceMs = this.#clock.monotonic() - this.#flushedKeptMs
     let bytes = 0
     const isOver = (segment: FlushedSegment): boolean => segment.atMs <= sinceMs || (bytes += segment.bytes) > FLUSHED_BYTES_MAX
-    usage.flushed = usage.flushed.slice(usage.flushed.findLastIndex(isOver) + 1)
-    const seqs = new Set(usage.unflushed.keys())
-    for (const { seq } of usage.flushed) seqs.add(seq)
+    this.#flushed = this.#flushed.slice(this.#flushed.findLastIndex(isOver) + 1)
+    const seqs = new Set(this.#unflushed.keys())
+    for (const { seq } of this.#flushed) seqs.add(seq)
     return seqs
-  }
-
-  #of(lane: LaneId): Usage {
-    if (this.#last?.lane === lane) return this.#last
-    const name = `${lane.brokerId}/${lane.incarnation}`
-    let usage = this.#lanes.get(name)
-    if (usage === undefined) {
-      usage = { lane, unflushed: new Map(), flushed: [] }
-      this.#lanes.set(name, usage)
-    }
-    if (usage.lane === lane) this.#last = usage
-    return usage
   }
 }

@@ -1,86 +1,115 @@
-/**
- * Fills the partition logs of a process that starts: with the state of the lanes, and with what the tables say about which of it is flushed.
- */
+/** Fills the logs of topics that this process takes over: with the state of the lanes, and with what the tables say is flushed. */
 import { atOnce } from '../at-once.ts'
 import type { Env } from '../env.ts'
 import { adoptFlushed, settledEnd } from '../flush/table-position.ts'
+import { isLive } from '../journal/cluster-state.ts'
 import type { Journal } from '../journal/journal.ts'
 import { untilAnswered } from '../log/until-answered.ts'
 import type { StoredPartitionLog } from '../partition/log.ts'
+import { Turns } from '../turns.ts'
 import type { Incarnation, Uuid } from '../types.ts'
 import { LostOffsets } from './lost-offsets.ts'
-import type { OpenTopics } from './open-topics.ts'
 import type { RecoveredState } from './recovered-state.ts'
-import { SupersededError, successorOf } from './recovery.ts'
+import { SupersededError } from './recovery.ts'
+import type { TopicLogs } from './topic-logs.ts'
 
 /** Tables that are read at once. */
-const TABLES_AT_ONCE = 16
+const TABLES_AT_ONCE = 32
+
+type Warn = (message: string, fields: Readonly<Record<string, unknown>>) => void
+type TopicsById = ReadonlyMap<Uuid, TopicLogs>
 
 export interface LogRestorationDependencies {
   readonly env: Env
   readonly journal: Journal
   readonly incarnation: Incarnation
-  readonly topics: OpenTopics
-  /** True if the lanes belong to another process, which may go on writing. */
+  /** True if the lanes belong to other processes, which may go on writing. */
   readonly isReadOnly: boolean
-  readonly warn: (message: string, fields: Readonly<Record<string, unknown>>) => void
+  readonly warn: Warn
 }
 
-/** Throws StoreErrors, and SupersededError if the tables have records of a successor. */
+/**
+ * Returns whether offsets were skipped because records are lost. Throws StoreErrors, and SupersededError if the tables have records of a
+ * successor.
+ */
 export async function restoreLogs(
   deps: LogRestorationDependencies,
-  { partitions, batches, logStarts, commits, lost, intactFrom }: RecoveredState,
-): Promise<void> {
-  const { env, topics, isReadOnly, warn } = deps
-  const logOf = (topicId: Uuid, partition: number): StoredPartitionLog | null => topics.get(topicId)?.partition(partition) ?? null
-  topics.open()
-  let lostOffsets = lost.length === 0 ? null : new LostOffsets(warn, lost, intactFrom)
-  for (const state of partitions) logOf(state.topicId, state.partition)?.restore(state)
-  const nowMs = env.clock.now()
-  for (const [i, batch] of batches.entries()) {
-    const topic = topics.get(batch.row.topicId)
-    const log = topic?.partition(batch.row.partition)
-    if (!topic || !log) continue
-    lostOffsets?.beforeReplay(log, topic.name, batch, i)
-    log.replay(batch.row, batch.ref, nowMs)
+  topics: readonly TopicLogs[],
+  states: readonly RecoveredState[],
+): Promise<boolean> {
+  const { isReadOnly, warn } = deps
+  const byId = new Map(topics.map(topic => [topic.id, topic]))
+  const topicsOf = ({ topicIds }: RecoveredState): TopicLogs[] => Array.from(topicIds, id => byId.get(id)!)
+  const losses = new Map<RecoveredState, LostOffsets>()
+  for (const state of states) {
+    if (state.lost.length > 0) losses.set(state, new LostOffsets(warn, state.lost, state.intactFrom))
+    await replay(deps.env, byId, state, losses.get(state))
+    // Producers wait during a planned move, and a transfer is complete, so its tables are read later.
+    for (const topic of topicsOf(state)) topic.isTransferred = state.isPlanned && !isReadOnly
   }
-  for (const commit of commits) topics.get(commit.topicId)?.table.adoptRecentCommits([commit])
-  if (lostOffsets === null && !(await adoptTables(deps))) {
+  const unproven = states.filter(state => !losses.has(state) && (!state.isPlanned || isReadOnly))
+  // If this process only reads, the owners of the lanes may have written more meanwhile.
+  if (!(await adoptTables(unproven.flatMap(topicsOf), warn)) && !isReadOnly) {
+    await untilAnswered(deps.env, () => deps.journal.poll())
+    if (!isLive(deps.journal.state, deps.incarnation)) throw new SupersededError(deps.incarnation)
     const reason = 'a table has more records than the lanes, from which objects were removed, or which come from an older copy'
-    lostOffsets = new LostOffsets(warn, [{ lane: null, seq: null, reason, quarantine: null }], Infinity)
+    const lostOffsets = new LostOffsets(warn, [{ lane: null, seq: null, reason, quarantine: null }], Infinity)
+    for (const state of unproven) losses.set(state, lostOffsets)
   }
-  if (lostOffsets !== null && !isReadOnly) {
-    await lostOffsets.skip(topics.values())
-    await adoptTables(deps)
+  for (const [state, lostOffsets] of isReadOnly ? [] : losses) {
+    await lostOffsets.skip(topicsOf(state))
+    await adoptTables(topicsOf(state), warn)
   }
-  for (const { topicId, partition, offset } of logStarts) {
-    const log = logOf(topicId, partition)
-    if (lostOffsets !== null) log?.skipTo(offset)
-    log?.moveLogStart(offset)
+  for (const state of states) {
+    for (const { topicId, partition, offset } of state.logStarts) {
+      const log = logOf(byId, topicId, partition)
+      if (losses.has(state)) log?.skipTo(offset)
+      log?.moveLogStart(offset)
+    }
   }
+  return losses.size > 0
+}
+
+/** Works in slices, because this process may be serving other topics. */
+async function replay({ clock }: Env, topics: TopicsById, state: RecoveredState, lostOffsets: LostOffsets | undefined): Promise<void> {
+  const turns = new Turns(clock)
+  for (const partition of state.partitions) {
+    logOf(topics, partition.topicId, partition.partition)?.restore(partition)
+    if (turns.isOver) await turns.next()
+  }
+  const nowMs = clock.now()
+  for (const [i, batch] of state.batches.entries()) {
+    const log = logOf(topics, batch.row.topicId, batch.row.partition)
+    if (log === null) continue
+    lostOffsets?.beforeReplay(log, topics.get(log.topicId)!.name, batch, i)
+    log.replay(batch.row, batch.ref, nowMs)
+    if (turns.isOver) await turns.next()
+  }
+  for (const commit of state.commits) topics.get(commit.topicId)!.table.adoptRecentCommits([commit])
+}
+
+/** Null if the topic was deleted during its recovery. */
+function logOf(topics: TopicsById, topicId: Uuid, partition: number): StoredPartitionLog | null {
+  const topic = topics.get(topicId)!
+  return topic.deleted ? null : topic.partition(partition)
 }
 
 /**
  * Takes over from the tables what is flushed. Only tables of topics with unflushed batches are read. Returns false if a table has more than
- * the lanes.
+ * the lanes. Never rejects.
  */
-async function adoptTables({ env, journal, incarnation, topics, isReadOnly, warn }: LogRestorationDependencies): Promise<boolean> {
-  const unflushed = [...topics.values()].filter(topic => topic.logs.some(log => log.unflushedBytes > 0))
+export async function adoptTables(topics: readonly TopicLogs[], warn: Warn): Promise<boolean> {
+  const unflushed = topics.filter(topic => topic.logs.some(log => log.unflushedBytes > 0))
   let isComplete = true
   await atOnce(TABLES_AT_ONCE, unflushed, async topic => {
     try {
-      if (!(await topic.readTable())) return
+      if (topic.deleted || !(await topic.readTable()) || topic.deleted) return
     } catch (error) {
       warn('the table of a topic could not be read at start; its records are served from the lanes', { topic: topic.name, err: error })
       return
     }
     if (topic.table.isLoaded) for (const log of topic.logs) log.settle(settledEnd(topic, log))
-    // If this process only reads, the owner of the lanes may have written more meanwhile.
-    if (adoptFlushed(topic) === null || isReadOnly) return
-    await untilAnswered(env, () => journal.poll())
-    const successor = successorOf(journal, incarnation)
-    if (successor !== null) throw new SupersededError(incarnation, successor)
-    isComplete = false
+    if (adoptFlushed(topic) !== null) isComplete = false
   })
   return isComplete
 }

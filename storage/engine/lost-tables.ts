@@ -37,16 +37,16 @@ type Found = readonly (readonly [SearchedPartition, readonly FoundBatch[]])[]
 
 export class LostTables {
   readonly #deps: DeletedFilesDependencies
-  readonly #lanes: () => readonly SearchedLane[]
+  readonly #lanes: () => Promise<readonly SearchedLane[]>
   readonly #signal: AbortSignal
   readonly #files: DataFiles
   /** Settles when the search after the start is over, which looks for the records of all lost tables at once. */
   #searched: Promise<void> = Promise.resolve()
   /** What it has found, by topic id. */
-  #found: ReadonlyMap<Uuid, Found> = new Map()
+  readonly #found = new Map<Uuid, Found>()
 
   /** `lanes` returns those that may have flushed batches. */
-  constructor(deps: DeletedFilesDependencies, lanes: () => readonly SearchedLane[], signal: AbortSignal) {
+  constructor(deps: DeletedFilesDependencies, lanes: () => Promise<readonly SearchedLane[]>, signal: AbortSignal) {
     const { env, store, workers, options, observer } = deps
     this.#deps = deps
     this.#lanes = lanes
@@ -84,7 +84,7 @@ export class LostTables {
         if (!topic.deleted && !this.#signal.aborted) observer.warn('a lost table could not be made anew yet', { topic: topic.name, err })
       }
     })
-    this.#found = new Map()
+    for (const { id } of lost) this.#found.delete(id)
   }
 
   /**
@@ -118,12 +118,14 @@ export class LostTables {
       if (topic.table.isLoaded || topic.deleted) return
       if (!(await this.#untilAnswered(() => hasBeginning(this.#deps.store, topic.table.location)))) lost.push(topic)
     })
-    if (lost.length > 0) this.#found = Map.groupBy(await this.#find(lost.flatMap(partitionsOf)), ([{ topicId }]) => topicId)
+    if (lost.length === 0) return lost
+    for (const [id, found] of Map.groupBy(await this.#find(lost.flatMap(partitionsOf)), ([{ topicId }]) => topicId))
+      this.#found.set(id, found)
     return lost
   }
 
   #find(partitions: readonly SearchedPartition[]): Promise<ReadonlyMap<SearchedPartition, readonly FoundBatch[]>> {
-    return this.#untilAnswered(() => findBatches(this.#deps.store, this.#lanes(), partitions, BATCHES_MAX))
+    return this.#untilAnswered(async () => findBatches(this.#deps.store, await this.#lanes(), partitions, BATCHES_MAX))
   }
 
   #untilAnswered<T>(task: () => Promise<T>): Promise<T> {

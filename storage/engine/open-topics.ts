@@ -1,6 +1,6 @@
 /**
- * The topics of this process, kept in line with the journal: opens the logs of new topics, closes those of deleted ones, and removes the
- * data of deleted topics from the store.
+ * The topics that this process leads, kept in line with the journal: opens the logs of new topics, closes those of topics that were deleted
+ * or have moved, and removes the data of deleted topics from the store.
  */
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import type { Txn } from '../delta/actions.ts'
@@ -9,6 +9,9 @@ import type { CommitCopy } from '../delta/recent-commits.ts'
 import { remainingFiles } from '../delta/remaining-files.ts'
 import { DeltaTable, flushAppId } from '../delta/table.ts'
 import type { Env } from '../env.ts'
+import { internalBundle } from '../journal/cluster-changes.ts'
+import type { BundleId } from '../journal/cluster-changes.ts'
+import { bundleOf } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
 import type { Journal } from '../journal/journal.ts'
 import { isAttached, ownLocation } from '../journal/locations.ts'
@@ -17,7 +20,7 @@ import type { ObjectStore } from '../objects/object-store.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { PartitionHost } from '../partition/log.ts'
 import type { TopicLogConfig } from '../partition/types.ts'
-import type { Incarnation, LogVersion, Uuid } from '../types.ts'
+import type { LogVersion, Uuid } from '../types.ts'
 import type { LostTables } from './lost-tables.ts'
 import { purgeTopic } from './purge.ts'
 import { TableCreation } from './table-creation.ts'
@@ -32,13 +35,14 @@ export interface OpenTopicsConfig {
   readonly checkpoints: CheckpointEngine
   readonly parquet: Pick<ParquetCodec, 'offsetRange'>
   readonly host: PartitionHost
-  readonly leaderEpoch: Incarnation
+  /** The leader epoch of a bundle that this process serves, else null. */
+  readonly epochOf: (bundle: BundleId) => number | null
   /** See `EngineOptions`. */
   readonly sharesFiles?: boolean | undefined
   readonly configOf: (topic: TopicRecord) => TopicLogConfig
   /** Called after the configuration of a topic may have changed. */
   readonly configured: (topic: TopicLogs) => void
-  /** Called when a topic was deleted. Resolves when this process writes nothing to its table any more. */
+  /** Called when a topic was deleted or has moved. Resolves when this process writes nothing to its table any more. */
   readonly dropped: (topic: TopicLogs) => Promise<unknown>
   /** See `TableOptions`. */
   readonly keepCopies: (topicId: Uuid, copies: readonly CommitCopy[]) => Promise<void>
@@ -70,17 +74,16 @@ export class OpenTopics {
   #syncedVersion: LogVersion = 0
   /** Removals of deleted topics that run or are done. */
   readonly #purges = new Map<Uuid, Promise<void>>()
-  /** For each topic that was deleted while this process ran: resolves when nothing is written to its table any more. */
+  /** For each topic that was just closed: resolves when nothing is written to its table any more. */
   readonly #leaving = new Map<Uuid, Promise<unknown>>()
 
   constructor(deps: OpenTopicsConfig) {
-    const { env, store, checkpoints, host, leaderEpoch, warn, signal } = deps
+    const { env, store, checkpoints, host, warn, signal } = deps
     this.#deps = deps
     this.#tables = new TableCreation({ env, store, warn, signal })
     this.#places = new TablePlaces({ env, store, warn, signal })
     this.#topicDeps = {
       host,
-      leaderEpoch,
       sharesFiles: deps.sharesFiles,
       warn,
       tableOf: ({ id, name, location }) =>
@@ -127,10 +130,7 @@ export class OpenTopics {
     return { adds: [...adds, ...fromLanes], txns: Array.from(ends, ([appId, version]) => ({ appId, version })) }
   }
 
-  get size(): number {
-    return this.#topics.size
-  }
-
+  /** Also a topic that is not served yet. */
   get(id: Uuid): TopicLogs | null {
     return this.#topics.get(id)?.logs ?? null
   }
@@ -139,16 +139,34 @@ export class OpenTopics {
     for (const { logs } of this.#topics.values()) yield logs
   }
 
-  /** Opens all topics of the journal without removing anything. Called by recovery, which then fills the logs. */
-  open(): void {
-    for (const record of this.#deps.journal.state.topics.values()) this.#open(record)
+  /** The open topics of a bundle. */
+  of(bundle: BundleId): TopicLogs[] {
+    if (bundle === internalBundle) return [...this.values().filter(({ record }) => record.internal)]
+    const topic = this.get(bundle)
+    return topic === null ? [] : [topic]
   }
 
-  /**
-   * Called after recovery: creates the tables that an earlier process had no time to create. Resolves when all topics have been checked.
-   */
-  async createMissingTables(): Promise<void> {
-    await this.#tables.beginMissing([...this.values()].filter(({ record }) => !record.internal && !isAttached(record)))
+  /** Opens the topics of a bundle for a recovery, which then fills their logs. */
+  receive(bundle: BundleId, epoch: number): TopicLogs[] {
+    const topics = this.#recordsOf(bundle).map(record => this.#open(record, epoch))
+    for (const topic of topics) topic.phase = 'recovering'
+    return topics
+  }
+
+  /** Closes the topics of a bundle that has left. */
+  release(bundle: BundleId): void {
+    for (const topic of this.of(bundle)) this.#drop(topic)
+    if (bundle === internalBundle) this.#places.forget()
+  }
+
+  /** Resolves when the work has ended that began while these bundles were led here before. */
+  async released(bundles: readonly BundleId[]): Promise<void> {
+    await Promise.all(bundles.flatMap(bundle => this.#recordsOf(bundle).flatMap(({ id }) => this.#leaving.get(id) ?? [])))
+  }
+
+  /** Called after a recovery: creates the tables that an earlier leader had no time to create. Resolves when all have been checked. */
+  async createMissingTables(topics: readonly TopicLogs[]): Promise<void> {
+    await this.#tables.beginMissing(topics.filter(({ record }) => !record.internal && !isAttached(record)))
   }
 
   /** See `TableCreation.isVacant`. */
@@ -166,18 +184,20 @@ export class OpenTopics {
   /**
    * Opens topics that were created since the last call, closes and removes those that were deleted. Cheap if the journal has not changed.
    */
-  sync(): void {
-    const { version, topics, deletedTopics } = this.#deps.journal.state
-    if (version === this.#syncedVersion) return
+  sync({ isForced = false } = {}): void {
+    const { journal, host, epochOf } = this.#deps
+    const { version, topics, deletedTopics } = journal.state
+    if (version === this.#syncedVersion && !isForced) return
     this.#syncedVersion = version
     for (const record of topics.values()) {
-      const topic = this.#open(record)
-      // The tables of internal topics are created with their first flush: most are never queried. Attached tables belong to other programs.
-      if (topic !== null && !record.internal && !isAttached(record)) this.#tables.begin(topic)
+      const known = this.#topics.get(record.id)
+      if (known === undefined) this.#openNew(record)
+      else this.#update(known, record)
     }
+    if (host.isReadOnly) return
     for (const { logs } of this.#topics.values()) if (!topics.has(logs.id)) this.#drop(logs)
-    for (const record of deletedTopics.values()) this.#purge(record)
-    this.#places.update(topics.values())
+    for (const record of deletedTopics.values()) if (epochOf(bundleOf(record)) !== null) this.#purge(record)
+    if (epochOf(internalBundle) !== null) this.#places.update(topics.values())
   }
 
   /** Resolves when no removal runs any more; the signal must have been aborted. */
@@ -185,26 +205,38 @@ export class OpenTopics {
     await Promise.all([this.#tables.close(), this.#places.close(), ...this.#purges.values()])
   }
 
-  /** Returns the topic if it was not open before. */
-  #open(record: TopicRecord): TopicLogs | null {
+  #recordsOf(bundle: BundleId): TopicRecord[] {
+    const { topics } = this.#deps.journal.state
+    if (bundle === internalBundle) return [...topics.values().filter(({ internal }) => internal)]
+    return topics.has(bundle) ? [topics.get(bundle)!] : []
+  }
+
+  #open(record: TopicRecord, epoch: number): TopicLogs {
+    const logs = new TopicLogs(this.#topicDeps, record, this.#deps.configOf(record), epoch)
+    this.#topics.set(record.id, { logs, resources: this.#deps.journal.state.resources })
+    return logs
+  }
+
+  #openNew(record: TopicRecord): void {
+    const epoch = this.#deps.epochOf(bundleOf(record))
+    if (epoch === null) return
+    const topic = this.#open(record, epoch)
+    // The tables of internal topics are created with their first flush: most are never queried. Attached tables belong to other programs.
+    if (!record.internal && !isAttached(record) && !this.#deps.host.isReadOnly) this.#tables.begin(topic)
+  }
+
+  #update(known: OpenTopic, record: TopicRecord): void {
     const { journal, configOf, configured } = this.#deps
     const { resources } = journal.state
-    const known = this.#topics.get(record.id)
     // Must be cheap: after a change of one topic, it is done for each of ten thousand others.
-    if (known?.logs.record === record && known.resources === resources) return null
+    if (known.logs.record === record && known.resources === resources) return
     const config = configOf(record)
-    if (known === undefined) {
-      const logs = new TopicLogs(this.#topicDeps, record, config)
-      this.#topics.set(record.id, { logs, resources })
-      return logs
-    }
     known.resources = resources
     const { logs } = known
     logs.record = record
     logs.config = config
     for (const log of logs.logs) log.setConfig(config)
     configured(logs)
-    return null
   }
 
   async #moveTable({ id, name, location }: TopicRecord): Promise<TopicRecord | null> {
@@ -218,8 +250,10 @@ export class OpenTopics {
   #drop(topic: TopicLogs): void {
     topic.deleted = true
     this.#topics.delete(topic.id)
-    this.#leaving.set(topic.id, Promise.all([this.#deps.dropped(topic), this.#tables.settled(topic.id)]))
-    for (const log of topic.logs) log.delete()
+    const ended = Promise.all([this.#deps.dropped(topic), this.#tables.settled(topic.id)]).finally(() => this.#leaving.delete(topic.id))
+    this.#leaving.set(topic.id, ended)
+    const state = this.#deps.journal.state.topics.has(topic.id) ? 'notLeader' : 'deleted'
+    for (const log of topic.logs) log.delete(state)
   }
 
   #purge(record: TopicRecord): void {
@@ -237,7 +271,6 @@ export class OpenTopics {
     // A running flush could still write files after the removal.
     await this.#leaving.get(id)
     const done = await purgeTopic(store, env, location, signal)
-    this.#leaving.delete(id)
     if (done) await journal.append(state => (state.deletedTopics.has(id) ? [{ type: 'topic-purged', id }] : []))
   }
 }

@@ -1,7 +1,7 @@
-/** The state that a start reads from the lanes. */
+/** The state that a new leader reads from the lanes. */
 import type { LaneId, LaneRef, LaneRow } from '../lane/types.ts'
 import type { PartitionCheckpoint } from '../partition/partition-checkpoint.ts'
-import type { LogVersion } from '../types.ts'
+import type { LogVersion, Uuid } from '../types.ts'
 import type { LogStart, TopicCommit } from './control-rows.ts'
 
 /** A lane and its end. `fenceSeq` is Infinity for a lane that was not fenced: it ends where no segment follows. */
@@ -16,7 +16,11 @@ export interface RecoveredBatch {
 }
 
 export interface RecoveredState {
-  readonly partitions: readonly PartitionCheckpoint[]
+  readonly topicIds: ReadonlySet<Uuid>
+  /** All of it comes from the transfer of a planned move. */
+  readonly isPlanned: boolean
+  /** Decoded while they are iterated, which is possible once. */
+  readonly partitions: Iterable<PartitionCheckpoint>
   /** Batches after the checkpoint, in lane order. */
   readonly batches: readonly RecoveredBatch[]
   /**
@@ -26,7 +30,6 @@ export interface RecoveredState {
   readonly logStarts: readonly LogStart[]
   /** Commits that another writer may have replaced, or may still replace. */
   readonly commits: readonly TopicCommit[]
-  readonly segments: number
   /** Empty unless the lanes were damaged from outside. */
   readonly lost: readonly LostObject[]
   /** Nothing was lost after the batch with this index; Infinity if that is not known. */

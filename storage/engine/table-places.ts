@@ -36,6 +36,11 @@ export class TablePlaces {
     if (this.#wanted !== this.#written) this.#writing ??= this.#write().finally(() => (this.#writing = null))
   }
 
+  /** Another broker writes the object from now on, so the next `update` must read it again. */
+  forget(): void {
+    this.#written = null
+  }
+
   /** Resolves when nothing is being written any more; the signal must have been aborted. */
   async close(): Promise<void> {
     await this.#writing

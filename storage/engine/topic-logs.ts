@@ -14,8 +14,6 @@ import type { Uuid } from '../types.ts'
 
 export interface TopicDependencies {
   readonly host: PartitionHost
-  /** The incarnation of this process. */
-  readonly leaderEpoch: number
   readonly tableOf: (topic: TopicRecord) => DeltaTable
   /** See `EngineOptions`. */
   readonly sharesFiles?: boolean | undefined
@@ -34,12 +32,23 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
   readonly logs: StoredPartitionLog[] = []
   readonly transactions = new TopicTransactions()
   config: TopicLogConfig
+  readonly leaderEpoch: number
+  /** From `recovered` on it is in checkpoints, from `serving` on clients use it, and from `flushing` on its table is written. */
+  phase: 'recovering' | 'recovered' | 'serving' | 'flushing' = 'flushing'
+  /** It came by a planned move, and its table was not read for the recovery. */
+  isTransferred = false
+  /** It is deleted, or on its way to another leader: no work on its table begins any more. */
   deleted = false
+  /** Bytes of batches that have become durable under this leader. */
+  bytesIn = 0
+  /** Moves of log starts that are not durable yet. */
+  pendingControls = 0
   readonly #deps: TopicDependencies
   readonly #byNumber: (StoredPartitionLog | undefined)[] = []
   #creating: Promise<void> | null = null
 
-  constructor(deps: TopicDependencies, record: TopicRecord, config: TopicLogConfig) {
+  constructor(deps: TopicDependencies, record: TopicRecord, config: TopicLogConfig, leaderEpoch: number) {
+    this.leaderEpoch = leaderEpoch
     this.#deps = deps
     this.#record = record
     this.config = config
@@ -78,14 +87,30 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
     return this.config.retention
   }
 
+  get isServed(): boolean {
+    return this.phase === 'serving' || this.phase === 'flushing'
+  }
+
+  /** Whether something was accepted that is not durable yet. */
+  get hasPending(): boolean {
+    return this.pendingControls > 0 || this.logs.some(log => log.durableEnd < log.logEndOffset)
+  }
+
+  /** Refuses appends, and ends the work on the table. */
+  seal(): void {
+    this.deleted = true
+    for (const log of this.logs) log.seal()
+  }
+
   /** The log of a partition, which is opened if it is not open yet; null if the topic has no such partition. */
   partition(partition: number): StoredPartitionLog | null {
     const known = this.#byNumber[partition]
     if (known !== undefined) return known
     if (!Number.isInteger(partition) || partition < 0 || partition >= this.record.partitions) return null
-    const log = new StoredPartitionLog(this.#deps.host, this.id, partition, this.#deps.leaderEpoch, this.config, this.transactions)
+    const log = new StoredPartitionLog(this.#deps.host, this.id, partition, this.leaderEpoch, this.config, this.transactions)
     this.#byNumber[partition] = log
     this.logs.push(log)
+    if (this.deleted) log.seal()
     return log
   }
 
@@ -150,7 +175,7 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
         location: moved.location,
       })
     }
-    throw new Error(`the topic ${this.name} was deleted`)
+    throw new Error(`the topic ${this.name} was deleted or has another leader`)
   }
 
   /** Flushed offsets that no file of the table covers, as text, for the operator. Compaction and transactions leave gaps, too. */

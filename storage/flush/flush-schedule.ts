@@ -116,6 +116,11 @@ export class FlushSchedule {
     for (const state of waiting) if (state.bytesSinceStart * 2 * waiting.length >= bytes && state.dueAtMs > this.#now()) this.#arm(state, 0)
   }
 
+  /** Flushes a topic now, unless nothing waits. Never rejects. */
+  async flushNow(topic: FlushableTopic): Promise<void> {
+    if (!this.#isClosed && !topic.deleted && flushableBytes(topic) > 0) await this.#run(this.#stateOf(topic))
+  }
+
   /** Flushes everything that is durable now, for an orderly stop. Resolves when that is done or the signal is aborted. */
   async drain(topics: Iterable<FlushableTopic>, signal: AbortSignal): Promise<void> {
     const { promise: over, resolve: end } = Promise.withResolvers<void>()

@@ -142,7 +142,10 @@ export class Flusher {
       if (ahead !== null) this.#writeAhead(topic, plan)
       const fractions = prepared.files.flatMap(({ encoded }) => encoded.values?.fractions ?? [])
       if (fractions.length > 0 && !topic.deleted) await this.#deps.widen?.(topic, fractions)
-      if (topic.deleted) return 0
+      if (topic.deleted) {
+        await this.#files.discard(topic, prepared.files)
+        return 0
+      }
       const outcome = await this.#commit(topic, changeOf(prepared, topic, this.#deps.env))
       switch (outcome.kind) {
         case 'committed':

@@ -5,6 +5,8 @@
 import type { LogEntry } from '../log/put-if-absent-log.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { Incarnation, LogVersion, Uuid } from '../types.ts'
+import { decodeClusterChange } from './cluster-changes.ts'
+import type { ClusterChange } from './cluster-changes.ts'
 import type { JsonFields } from './json-fields.ts'
 import { jsonFields } from './json-fields.ts'
 
@@ -21,11 +23,9 @@ export interface JournalEntry extends LogEntry {
 
 export type JournalChange =
   | { readonly type: 'cluster-created'; readonly clusterId: Uuid }
-  /** A broker process started. The version of this entry is its incarnation. `host` is informational: hostname, pid, software version. */
-  | { readonly type: 'incarnation-started'; readonly brokerId: number; readonly host: Readonly<Record<string, string>> }
-  /** Everything in its lane has been taken over or flushed: no recovery reads it again. */
-  | { readonly type: 'incarnation-retired'; readonly incarnation: Incarnation }
-  | { readonly type: 'topic-created'; readonly topic: TopicRecord }
+  | ClusterChange
+  /** If `leader` is absent or does not serve, the leader of the internal topics leads the new one. */
+  | { readonly type: 'topic-created'; readonly topic: TopicRecord; readonly leader?: Incarnation }
   | { readonly type: 'topic-deleted'; readonly id: Uuid }
   /** The data of a deleted topic has been removed from the store. */
   | { readonly type: 'topic-purged'; readonly id: Uuid }
@@ -90,10 +90,10 @@ export function decodeChange(value: unknown, version: LogVersion): JournalChange
   return changeOf(jsonFields(value, where), where)
 }
 
-export function assertFormat(fields: JsonFields, where: string): void {
+export function assertFormat(fields: JsonFields, where: string, newest: number = journalFormat): void {
   const format = fields.count('v')
-  if (format !== journalFormat) {
-    throw new StoreError('unsupported', `${where} has format ${format}, this release reads format ${journalFormat}: use a newer release`)
+  if (format < 1 || format > newest) {
+    throw new StoreError('unsupported', `${where} has format ${format}, this release reads format ${newest}: use a newer release`)
   }
 }
 
@@ -102,12 +102,8 @@ function changeOf(fields: JsonFields, where: string): JournalChange {
   switch (type) {
     case 'cluster-created':
       return { type, clusterId: fields.string('clusterId') }
-    case 'incarnation-started':
-      return { type, brokerId: fields.count('brokerId'), host: fields.strings('host') }
-    case 'incarnation-retired':
-      return { type, incarnation: fields.count('incarnation') }
     case 'topic-created':
-      return { type, topic: decodeTopic(fields.object('topic')) }
+      return { type, topic: decodeTopic(fields.object('topic')), ...(fields.has('leader') && { leader: fields.count('leader') }) }
     case 'topic-deleted':
     case 'topic-purged':
       return { type, id: fields.string('id') }
@@ -125,8 +121,11 @@ function changeOf(fields: JsonFields, where: string): JournalChange {
     }
     case 'producer-ids-allocated':
       return { type, from: fields.count('from'), to: fields.count('to'), incarnation: fields.count('incarnation') }
-    default:
+    default: {
+      const change = decodeClusterChange(type, fields)
+      if (change !== null) return change
       throw new StoreError('unsupported', `${where} has a change of the unknown type ${JSON.stringify(type)}: use a newer release`)
+    }
   }
 }
 

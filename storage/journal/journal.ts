@@ -67,6 +67,7 @@ export class Journal {
   readonly #options: JournalOptions
   readonly #log: PutIfAbsentLog<JournalEntry>
   readonly #closing = new AbortController()
+  readonly #listeners = new Set<() => void>()
   #state: JournalState
   #queue: Pending[] = []
   #pump: Promise<void> | null = null
@@ -108,6 +109,14 @@ export class Journal {
   /** Everything that has been read so far. Immutable. */
   get state(): JournalState {
     return this.#state
+  }
+
+  /**
+   * Calls the listener after `state` has changed, before the append or poll that changed it resolves. Returns a function that ends this.
+   */
+  watch(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
   }
 
   /**
@@ -183,7 +192,7 @@ export class Journal {
   /** Appends a batch of changes as one entry. Builds them anew whenever another writer has taken the number of the entry. */
   async #commit(batch: Pending[]): Promise<void> {
     try {
-      for (;;) {
+      for (let losses = 0; ;) {
         const proposed = this.#propose(batch)
         if (proposed.changes.length === 0) {
           // A refusal may be based on an old state: if there are newer entries, the batch is built again.
@@ -202,6 +211,9 @@ export class Journal {
           case 'lost':
             this.#applied(version, outcome.winner)
             for (const pending of batch) if (pending.stage === 'sent') pending.stage = 'queued'
+            // After a second loss, this process is far behind or other writers compete. A read costs less than a write that fails.
+            if (++losses > 2) await this.#env.clock.sleep(backoffMs(this.#env, losses - 2, 5, 200), this.#closing.signal)
+            if (losses > 1) await this.#pollFor(batch)
             break
           case 'aborted':
             for (const pending of batch) abandon(pending)
@@ -256,6 +268,7 @@ export class Journal {
     if (version <= this.#state.version) return
     this.#state = applyEntry(this.#state, version, entry)
     this.#changesSinceSnapshot += entry.changes.length
+    for (const listener of this.#listeners) queueMicrotask(listener)
   }
 
   #wallMs(): number {

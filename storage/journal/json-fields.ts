@@ -15,6 +15,8 @@ export interface JsonFields {
   object(name: string): JsonFields
   list<T>(name: string, item: (fields: JsonFields) => T): readonly T[]
   stringList(name: string): readonly string[]
+  countList(name: string): readonly number[]
+  oneOf<T extends string>(name: string, values: readonly T[]): T
   optionalString(name: string): string | null
 }
 
@@ -57,6 +59,16 @@ export function jsonFields(value: unknown, where: string): JsonFields {
       const field = at(name)
       if (!Array.isArray(field) || field.some(v => typeof v !== 'string')) throw wrong(name, 'a list of strings')
       return field as string[]
+    },
+    countList: name => {
+      const field = at(name)
+      if (!Array.isArray(field) || field.some(v => !Number.isSafeInteger(v) || v < 0)) throw wrong(name, 'a list of counts')
+      return field as number[]
+    },
+    oneOf: (name, values) => {
+      const known = values.find(one => one === at(name))
+      if (known === undefined) throw wrong(name, `one of ${values.join(', ')}`)
+      return known
     },
     optionalString: name => {
       const field = at(name)

@@ -3,10 +3,13 @@
  * same state. A change that does not fit (a topic deleted twice, a name or location taken twice) is void for every broker, so a bug
  * in one writer cannot make their states differ.
  */
-import type { Incarnation, LogVersion, Uuid } from '../types.ts'
-import { assertNever } from '../types.ts'
+import type { LogVersion, Uuid } from '../types.ts'
+import { clusterLevel } from './cluster-changes.ts'
+import { ClusterFold } from './cluster-fold.ts'
+import { decodeCluster, encodeCluster } from './cluster-state.ts'
+import type { ClusterState } from './cluster-state.ts'
 import type { JournalChange, JournalEntry, ResourceKind, TopicRecord } from './entries.ts'
-import { assertFormat, decodeTopic, journalFormat, resourceKindOf } from './entries.ts'
+import { assertFormat, decodeTopic, resourceKindOf } from './entries.ts'
 import type { JsonFields } from './json-fields.ts'
 import { jsonFields } from './json-fields.ts'
 import { isRemembered, locationKey } from './locations.ts'
@@ -14,7 +17,10 @@ import { isRemembered, locationKey } from './locations.ts'
 /** Number of the first journal entry; 0 stands for "nothing yet", so no incarnation and no epoch is 0. */
 export const firstJournalVersion: LogVersion = 1
 
-export interface JournalState {
+/** Format 1 had no leaders. A release that knows only that one reads the entries instead, and stops at `level-raised`. */
+const snapshotFormat = 2
+
+export interface JournalState extends ClusterState {
   /** Newest entry that is folded in; 0 for none. */
   readonly version: LogVersion
   /** Commit id of that entry; empty for none. */
@@ -35,19 +41,10 @@ export interface JournalState {
   readonly locations: ReadonlySet<string>
   /** The same locations as {@link locationKey} returns them. */
   readonly locationKeys: ReadonlySet<string>
-  /** Broker processes whose lane has not been retired, the oldest first. */
-  readonly incarnations: ReadonlyMap<Incarnation, IncarnationRecord>
   /** Resources other than topics that have configs, by {@link resourceKey}. */
   readonly resources: ReadonlyMap<string, ResourceRecord>
   /** First producer id that was not allocated yet. */
   readonly nextProducerId: number
-}
-
-export interface IncarnationRecord {
-  readonly incarnation: Incarnation
-  readonly brokerId: number
-  readonly host: Readonly<Record<string, string>>
-  readonly startedMs: number
 }
 
 export interface ResourceRecord {
@@ -68,7 +65,9 @@ export const emptyJournalState: JournalState = {
   deletedTopics: new Map(),
   locations: new Set(),
   locationKeys: new Set(),
+  level: 1,
   incarnations: new Map(),
+  leaders: new Map(),
   resources: new Map(),
   nextProducerId: 0,
 }
@@ -77,6 +76,14 @@ export const emptyJournalState: JournalState = {
 export function applyEntry(state: JournalState, version: LogVersion, entry: JournalEntry): JournalState {
   const fold = new JournalFold(state)
   fold.entry(version, entry)
+  return fold.state
+}
+
+/** The state as it is after a raise of its level, for a process that cannot write one. */
+export function withLeaders(state: JournalState): JournalState {
+  if (state.level === clusterLevel) return state
+  const fold = new JournalFold(state)
+  fold.change(state.version, 0, { type: 'level-raised', level: clusterLevel })
   return fold.state
 }
 
@@ -101,6 +108,12 @@ export class JournalFold {
   #state: JournalState
   /** Collections that belong to this fold and may be changed in place. */
   readonly #own = new Set<unknown>()
+  readonly #cluster = new ClusterFold({
+    state: () => this.#state,
+    incarnations: () => this.#map('incarnations'),
+    leaders: () => this.#map('leaders'),
+    setLevel: level => (this.#state = { ...this.#state, level }),
+  })
 
   constructor(state: JournalState) {
     this.#state = state
@@ -131,18 +144,10 @@ export class JournalFold {
         if (state.clusterId !== null) return false
         this.#state = { ...state, clusterId: change.clusterId }
         return true
-      case 'incarnation-started': {
-        // The version names the incarnation, so an entry starts one at most.
-        if (state.incarnations.has(version)) return false
-        const started = { incarnation: version, brokerId: change.brokerId, host: change.host, startedMs: atMs }
-        this.#map('incarnations').set(version, started)
-        return true
-      }
-      case 'incarnation-retired':
-        if (!state.incarnations.has(change.incarnation)) return false
-        return this.#map('incarnations').delete(change.incarnation)
       case 'topic-created':
-        return this.#createTopic(change.topic)
+        if (!this.#createTopic(change.topic)) return false
+        this.#cluster.topicCreated(change.topic, change.leader)
+        return true
       case 'topic-deleted': {
         const topic = state.topics.get(change.id)
         if (topic === undefined) return false
@@ -154,12 +159,14 @@ export class JournalFold {
           this.#map('topicNamesByCollisionKey').delete(collisionKey(topic.name))
         }
         this.#map('deletedTopics').set(change.id, topic)
+        this.#cluster.topicDeleted(change.id)
         return true
       }
       case 'topic-purged': {
         const topic = state.deletedTopics.get(change.id)
         if (topic === undefined) return false
         if (!isRemembered(topic.location)) this.#forgetLocation(topic.location)
+        this.#cluster.topicPurged(change.id)
         return this.#map('deletedTopics').delete(change.id)
       }
       case 'topic-moved': {
@@ -204,7 +211,7 @@ export class JournalFold {
         this.#state = { ...state, nextProducerId: change.to }
         return true
       default:
-        return assertNever(change)
+        return this.#cluster.change(version, atMs, change)
     }
   }
 
@@ -265,7 +272,7 @@ export class JournalFold {
   }
 }
 
-type MapName = 'topics' | 'topicIdsByName' | 'topicNamesByCollisionKey' | 'deletedTopics' | 'incarnations' | 'resources'
+type MapName = 'topics' | 'topicIdsByName' | 'topicNamesByCollisionKey' | 'deletedTopics' | 'incarnations' | 'leaders' | 'resources'
 
 /** Names and values of configs, in characters. */
 export function lengthOf(configs: Readonly<Record<string, string>>): number {
@@ -284,14 +291,14 @@ export function encodeSnapshot(state: JournalState): Uint8Array {
   for (const topic of state.topics.values()) inUse.add(topic.location)
   for (const topic of state.deletedTopics.values()) inUse.add(topic.location)
   const snapshot = {
-    v: journalFormat,
+    v: snapshotFormat,
     version: state.version,
     commitId: state.commitId,
     clusterId: state.clusterId,
     topics: [...state.topics.values()],
     deletedTopics: [...state.deletedTopics.values()],
     retiredLocations: [...state.locations].filter(location => !inUse.has(location)),
-    incarnations: [...state.incarnations.values()],
+    ...encodeCluster(state),
     resources: [...state.resources.values()],
     nextProducerId: state.nextProducerId,
   }
@@ -301,15 +308,9 @@ export function encodeSnapshot(state: JournalState): Uint8Array {
 /** Throws for anything that {@link encodeSnapshot} did not write. */
 export function decodeSnapshot(bytes: Uint8Array): JournalState {
   const fields = jsonFields(JSON.parse(new TextDecoder().decode(bytes)), 'journal snapshot')
-  assertFormat(fields, 'journal snapshot')
+  assertFormat(fields, 'journal snapshot', snapshotFormat)
   const topics = fields.list('topics', decodeTopic)
   const deletedTopics = fields.list('deletedTopics', decodeTopic)
-  const incarnations = fields.list('incarnations', (item): IncarnationRecord => ({
-    incarnation: item.count('incarnation'),
-    brokerId: item.count('brokerId'),
-    host: item.strings('host'),
-    startedMs: item.count('startedMs'),
-  }))
   const resources = fields.has('resources') ? fields.list('resources', decodeResource) : []
   const locations = new Set(fields.stringList('retiredLocations').filter(isRemembered))
   for (const topic of topics) locations.add(topic.location)
@@ -327,7 +328,7 @@ export function decodeSnapshot(bytes: Uint8Array): JournalState {
     deletedTopics: new Map(deletedTopics.map(topic => [topic.id, topic])),
     locations,
     locationKeys: new Set(Array.from(locations, locationKey)),
-    incarnations: new Map(incarnations.map(item => [item.incarnation, item])),
+    ...decodeCluster(fields),
     resources: new Map(resources.map(item => [resourceKey(item.resource, item.name), item])),
     nextProducerId: fields.count('nextProducerId'),
   }

@@ -25,7 +25,7 @@ import type { CreateOnceOptions } from '../log/create-once.ts'
 import { listPages } from '../objects/list-pages.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { StoreError } from '../objects/object-store.ts'
-import { laneCheckpointKey, laneCheckpointPrefix } from '../paths.ts'
+import { laneCheckpointKey, laneCheckpointPrefix, laneTransferKey } from '../paths.ts'
 import type { LogVersion } from '../types.ts'
 import { checkpointBytesMax } from './limits.ts'
 import { seqOf } from './listing.ts'
@@ -100,6 +100,27 @@ export async function newestCheckpoint(
   }
   if (damaged !== null) throw new CheckpointsDamagedError(damaged)
   return null
+}
+
+/** Writes a transfer, which has the format of a checkpoint with its number in place of `seq`. May be repeated. Throws StoreErrors. */
+export async function writeTransfer(
+  store: ObjectStore,
+  env: Pick<Env, 'clock'>,
+  lane: LaneId,
+  number: number,
+  body: readonly Uint8Array[],
+): Promise<void> {
+  const chunks = encodeCheckpoint(lane, number, new Uint8Array(commitIdBytes), env.clock.now(), body)
+  await store.put(laneTransferKey(lane.brokerId, lane.incarnation, number), chunks)
+}
+
+/** Returns the body of a transfer, or the reason why there is none. Throws StoreErrors. */
+export async function readTransfer(store: ObjectStore, lane: LaneId, number: number): Promise<Uint8Array | string> {
+  const key = laneTransferKey(lane.brokerId, lane.incarnation, number)
+  const bytes = await store.get(key)
+  if (bytes === null) return `${key} is missing`
+  const result = decodeCheckpoint(bytes, lane, number)
+  return typeof result === 'string' ? `${key} is damaged (${result})` : result
 }
 
 /** Seqs of all checkpoint objects of the lane, intact or not, ascending. */

@@ -40,9 +40,10 @@ export async function findBatches(
   batchesMax = Infinity,
 ): Promise<Map<SearchedPartition, readonly FoundBatch[]>> {
   const found = new Map(partitions.map(partition => [partition, [] as FoundBatch[]]))
-  const incomplete = new Map(partitions.map(partition => [nameOf(partition), partition]))
   let count = 0
   for (const { lane, endSeq } of lanes.toReversed()) {
+    // A topic may have left a lane and returned, so each lane is searched for all partitions.
+    const incomplete = new Map(partitions.map(partition => [nameOf(partition), partition]))
     const seqs: LogVersion[] = []
     for await (const { seq, kind } of listSegments(store, lane, 0)) if (kind === 'segment' && seq < endSeq) seqs.push(seq)
     while (seqs.length > 0 && incomplete.size > 0 && count < batchesMax) {
@@ -65,7 +66,7 @@ export async function findBatches(
       }
     }
   }
-  for (const batches of found.values()) batches.reverse()
+  for (const batches of found.values()) batches.sort((a, b) => a.row.baseOffset - b.row.baseOffset)
   return found
 }
 

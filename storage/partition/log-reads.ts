@@ -178,7 +178,7 @@ export class LogReads {
    */
   async #readBeyondEnd(request: ReadRequest): Promise<ReadOutcome> {
     try {
-      if (!(await this.#host.confirmLeadership())) return { kind: 'notLeader' }
+      if (!(await this.#host.confirmLeadership()) || this.#log.state !== 'open') return { kind: 'notLeader' }
     } catch (error) {
       return this.#unavailable(request, error)
     }

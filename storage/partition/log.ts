@@ -61,6 +61,8 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
   readonly #host: PartitionHost
   #config: TopicLogConfig
   #state: 'open' | 'notLeader' | 'deleted' = 'open'
+  #isSealed = false
+  #isReleased = false
   #logStart: Offset = 0
   #flushed: Offset = 0
   #tableEnd: Offset = 0
@@ -101,6 +103,10 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
 
   get state(): 'open' | 'notLeader' | 'deleted' {
     return this.#state
+  }
+  /** Why nothing can be appended; null if the log is open and not sealed. */
+  get refusal(): 'notLeader' | 'deleted' | null {
+    return this.#state !== 'open' ? this.#state : this.#isSealed ? 'notLeader' : null
   }
   get transactions(): PartitionTransactions | null {
     return this.#transactions
@@ -214,7 +220,7 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
 
   /** `memory`: the buffer of the accepted bytes, or null if the garbage collector frees it. */
   #append(judged: AcceptedBatch | RefusedAppend, nowMs: number, memory: BatchMemory | null, options: AppendOptions): AppendOutcome {
-    if (this.#state !== 'open') return { kind: this.#state }
+    if (this.refusal !== null) return { kind: this.refusal }
     if (this.#host.isReadOnly) return { kind: 'readOnly' }
     if (options.origin === 'client' && this.#host.isStuck(this.topicId)) return { kind: 'readOnly', reason: STUCK }
     if (judged.kind !== 'accepted') return judged
@@ -229,7 +235,7 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
   }
 
   appendMarker(marker: TransactionMarker): MarkerAppend {
-    if (this.#state !== 'open') return { kind: this.#state }
+    if (this.refusal !== null) return { kind: this.refusal }
     if (this.#host.isReadOnly) return { kind: 'readOnly' }
     const refusal = this.refusalOf(marker)
     if (refusal !== null) return refusal
@@ -277,7 +283,7 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
   batchDurable(batch: PendingBatch, lane: LaneId, seq: LogVersion, start: number): void {
     this.batches.setDurable(batch.number, lane, seq, start)
     // A deleted topic does not need its batches in the lane.
-    if (this.#state === 'deleted') return
+    if (this.#isReleased) return
     if (batch.baseOffset !== this.#durableEnd) {
       // To acknowledge what follows would hide the gap.
       this.#close('notLeader')
@@ -304,6 +310,11 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
     this.#close('notLeader')
   }
 
+  /** Refuses appends from now on. What was accepted still becomes durable, and reads go on. */
+  seal(): void {
+    this.#isSealed = true
+  }
+
   /** Refuses appends and reads from now on. Waiting callers are called at once. */
   close(): void {
     this.#close('notLeader')
@@ -314,9 +325,10 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
     this.#unflushedSince.durable(baseOffset, this.#host.env.clock.monotonic())
   }
 
-  /** The topic is gone: memory is freed and the lanes no longer keep its batches. */
-  delete(): void {
-    this.#close('deleted')
+  /** The topic is deleted or has another leader: memory is freed and the lanes no longer keep its batches for this log. */
+  delete(state: 'notLeader' | 'deleted' = 'deleted'): void {
+    this.#isReleased = true
+    this.#close(state)
     // The lane still writes batches that are not durable. The cache evicts those later.
     const durable = this.batches.run(this.batches.first, this.batches.firstAtOrAfter(this.#durableEnd))
     const unflushed = this.batches.firstAtOrAfter(this.#flushed) - this.batches.first
@@ -403,7 +415,7 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
    */
   markFlushed(offset: Offset, tableEnd: Offset = offset): void {
     // A flush may end after its topic was deleted. `delete` has released the batches: segments count how many of theirs are still needed.
-    if (this.#state === 'deleted') return
+    if (this.#isReleased) return
     this.settle(tableEnd)
     const { batches } = this
     // If something follows the last batch, it is lost.
@@ -426,11 +438,11 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
   #retain(flushed: BatchRun): void {
     const { retainedLane } = this.#host
     if (retainedLane === null) return
-    const { lane, firstSeq, extentBytesMin } = retainedLane
+    const { firstSeq, extentBytesMin } = retainedLane
     const retained = (this.#retained ??= new RetainedBatches())
     for (let i = 0; i < flushed.length; i++) {
       const { seq, start, end } = flushed.ref(i)
-      if (seq < firstSeq || flushed.lane(i).incarnation !== lane.incarnation || isReservation(flushed.attributes(i))) continue
+      if (seq < firstSeq || flushed.leaderEpoch(i) !== this.leaderEpoch || isReservation(flushed.attributes(i))) continue
       retained.add({ firstOffset: flushed.baseOffset(i), lastOffset: flushed.lastOffset(i), seq, start, end })
     }
     while (retained.isTooFine(extentBytesMin, this.#transactions?.abortedCount ?? 0)) {

@@ -1,0 +1,83 @@
+/** The lanes of fenced incarnations: finds their ends, and empties and retires those that no hop names any more (P5). */
+import { atOnce } from '../at-once.ts'
+import type { Env } from '../env.ts'
+import { isLive, openHops } from '../journal/cluster-state.ts'
+import type { Journal } from '../journal/journal.ts'
+import { LaneCollector } from '../lane/collector.ts'
+import { fenceLane } from '../lane/fence.ts'
+import type { SearchedLane } from '../lane/find-batches.ts'
+import type { LaneId } from '../lane/types.ts'
+import { listPages } from '../objects/list-pages.ts'
+import type { ObjectStore } from '../objects/object-store.ts'
+import { heartbeatKey, laneCheckpointPrefix, laneTransferPrefix } from '../paths.ts'
+import type { Incarnation, LogVersion } from '../types.ts'
+
+const LANES_AT_ONCE = 8
+
+export interface DeadLanesConfig {
+  readonly store: ObjectStore
+  readonly env: Env
+  readonly journal: Journal
+  readonly incarnation: Incarnation
+  readonly signal: AbortSignal
+}
+
+export class DeadLanes {
+  readonly #deps: DeadLanesConfig
+  readonly #ends = new Map<Incarnation, LogVersion>()
+
+  constructor(deps: DeadLanesConfig) {
+    this.#deps = deps
+  }
+
+  /** Fences a lane unless that is done, and returns its end. The journal must say that its owner is fenced. Throws StoreErrors. */
+  async fence(lane: LaneId): Promise<LogVersion> {
+    const { store, env, journal, incarnation, signal } = this.#deps
+    for (const known of this.#ends.keys()) if (!journal.state.incarnations.has(known)) this.#ends.delete(known)
+    const end = this.#ends.get(lane.incarnation) ?? (await fenceLane(store, env, lane, 0, incarnation, signal)).fenceSeq
+    this.#ends.set(lane.incarnation, end)
+    return end
+  }
+
+  /** The lanes of other incarnations that may still have batches of the topics that this one leads. Throws StoreErrors. */
+  async inherited(): Promise<SearchedLane[]> {
+    const { journal, incarnation: own } = this.#deps
+    const { leaders, incarnations } = journal.state
+    const hops = [...new Set(leaders.values())].flatMap(leadership => (leadership.leader === own ? leadership.hops : []))
+    const lanes = new Map<Incarnation, SearchedLane>()
+    for (const { incarnation, transfer } of hops.filter(hop => hop.incarnation !== own)) {
+      const lane = { brokerId: incarnations.get(incarnation)!.brokerId, incarnation }
+      const endSeq = Math.max(lanes.get(incarnation)?.endSeq ?? 0, transfer?.endSeq ?? (await this.fence(lane)))
+      lanes.set(incarnation, { lane, endSeq })
+    }
+    return [...lanes.values()]
+  }
+
+  /** Any number of brokers may do this at the same time. Throws StoreErrors. */
+  async retireUnneeded(): Promise<void> {
+    const { journal, signal } = this.#deps
+    const { state } = journal
+    const named = new Set(openHops(state).map(hop => hop.incarnation))
+    const unneeded = [...state.incarnations.values()].filter(({ incarnation }) => !isLive(state, incarnation) && !named.has(incarnation))
+    if (unneeded.length === 0) return
+    await atOnce(LANES_AT_ONCE, unneeded, ({ brokerId, incarnation }) => this.#empty({ brokerId, incarnation }))
+    await journal.append(
+      ({ incarnations }) =>
+        unneeded.flatMap(({ incarnation }) =>
+          incarnations.has(incarnation) ? [{ type: 'incarnation-retired' as const, incarnation }] : [],
+        ),
+      { signal },
+    )
+  }
+
+  async #empty(lane: LaneId): Promise<void> {
+    const { store, signal } = this.#deps
+    const fenceSeq = await this.fence(lane)
+    await new LaneCollector({ store, lane, of: { kind: 'dead', fenceSeq } }).collect({ belowSeq: fenceSeq, isNeeded: () => false }, signal)
+    if (signal.aborted) return
+    const keys = [heartbeatKey(lane.incarnation)]
+    for (const prefixOf of [laneCheckpointPrefix, laneTransferPrefix])
+      for await (const page of listPages(store, prefixOf(lane.brokerId, lane.incarnation))) keys.push(...page.map(({ key }) => key))
+    await store.delete(keys)
+  }
+}

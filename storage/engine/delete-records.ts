@@ -1,0 +1,50 @@
+/** Moves the log start of a partition, with a control row in the lane. */
+import type { Clock } from '../env.ts'
+import type { LaneWriter } from '../lane/lane-writer.ts'
+import { currentEnd } from '../partition/current-end.ts'
+import type { StoredPartitionLog } from '../partition/log.ts'
+import type { Offset } from '../types.ts'
+import { logStartControl } from './control-rows.ts'
+import type { TopicLogs } from './topic-logs.ts'
+
+export type DeleteRecordsOutcome =
+  /** Durable. `logStartOffset` is where the log begins now, which may be after the requested offset. */
+  | { readonly kind: 'deleted'; readonly logStartOffset: Offset }
+  | { readonly kind: 'outOfRange' }
+  /** This process no longer leads the partition, or the partition does not exist. */
+  | { readonly kind: 'notLeader' }
+
+interface Dependencies {
+  readonly clock: Clock
+  readonly writer: LaneWriter
+  readonly confirmLeadership: () => Promise<boolean>
+  /** Called in the turn in which the log start moves. */
+  readonly moved: () => void
+}
+
+/** See `StorageEngine.deleteRecords`. */
+export async function deleteRecords(
+  topic: TopicLogs,
+  log: StoredPartitionLog,
+  below: Offset | null,
+  deps: Dependencies,
+): Promise<DeleteRecordsOutcome> {
+  const waiting = (below ?? Infinity) > log.highWatermark ? currentEnd(log, deps.clock) : null
+  // Clients try again after this outcome.
+  if ((waiting !== null && !(await waiting)) || log.refusal !== null) return { kind: 'notLeader' }
+  const offset = below ?? log.highWatermark
+  if (offset < 0 || offset > log.highWatermark) return { kind: (await deps.confirmLeadership()) ? 'outOfRange' : 'notLeader' }
+  if (offset <= log.logStartOffset) return { kind: 'deleted', logStartOffset: log.logStartOffset }
+  const { promise, resolve } = Promise.withResolvers<DeleteRecordsOutcome>()
+  const callbacks = {
+    durable: () => {
+      log.moveLogStart(offset)
+      deps.moved()
+      resolve({ kind: 'deleted', logStartOffset: log.logStartOffset })
+    },
+    failed: () => resolve({ kind: 'notLeader' }),
+  }
+  topic.pendingControls++
+  if (!deps.writer.appendControl(logStartControl({ topicId: topic.id, partition: log.partition, offset }), callbacks)) callbacks.failed()
+  return await promise.finally(() => topic.pendingControls--)
+}

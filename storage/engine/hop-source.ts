@@ -1,0 +1,70 @@
+/**
+ * Reads what an earlier leader has left: a transfer, or the newest checkpoint of its lane and the segments after it.
+ *
+ * Objects may be missing or damaged: a program deleted or changed them, restored a part of a bucket, or a disk lost them. Everything that is
+ * left counts, and the rest is reported. There is no setting that forbids this: to serve makes the loss no larger.
+ */
+import { CheckpointsDamagedError, newestCheckpoint, readTransfer } from '../lane/checkpoint-store.ts'
+import type { LaneCheckpoint } from '../lane/checkpoint-store.ts'
+import { listSegments } from '../lane/listing.ts'
+import type { LaneId } from '../lane/types.ts'
+import type { ObjectStore } from '../objects/object-store.ts'
+import { laneSegmentKey, quarantinedSegmentKey } from '../paths.ts'
+import type { LogVersion } from '../types.ts'
+import { CheckpointReader } from './checkpoint-codec.ts'
+import { LaneTail } from './lane-tail.ts'
+import type { EndedLane, LostObject, RecoveredBatch } from './recovered-state.ts'
+
+export interface HopSource {
+  readonly checkpoint: CheckpointReader | null
+  readonly tail: LaneTail
+  readonly lost: readonly LostObject[]
+}
+
+/** Throws StoreErrors. */
+export async function readTransferSource(store: ObjectStore, lane: LaneId, number: number): Promise<HopSource> {
+  const body = await readTransfer(store, lane, number)
+  const tail = new LaneTail()
+  if (typeof body !== 'string') return { checkpoint: new CheckpointReader(body), tail, lost: [] }
+  return { checkpoint: null, tail, lost: [{ lane, seq: null, reason: body, quarantine: null }] }
+}
+
+/** `hasServed`: the lane is known to have had a checkpoint. Throws StoreErrors. */
+export async function readLaneSource(store: ObjectStore, { lane, fenceSeq }: EndedLane, hasServed: boolean): Promise<HopSource> {
+  const lost: LostObject[] = []
+  const note = (seq: LogVersion | null, reason: string): void => void lost.push({ lane, seq, reason, quarantine: null })
+  let found: LaneCheckpoint | null = null
+  try {
+    found = await newestCheckpoint(store, lane)
+    // The first checkpoint is there before the first segment.
+    if (found === null && (hasServed || (fenceSeq > 0 && fenceSeq !== Infinity))) note(null, 'the checkpoints are missing')
+  } catch (error) {
+    if (!(error instanceof CheckpointsDamagedError)) throw error
+    note(null, error.message)
+  }
+  const tail = new LaneTail()
+  await tail.read(store, lane, found?.seq ?? (await firstSegment(store, lane)), fenceSeq, (seq, { message }) => note(seq, message))
+  return { checkpoint: found === null ? null : new CheckpointReader(found.body), tail, lost }
+}
+
+/** Whether a batch of the source comes after everything that it has lost. */
+export function followsLosses({ lost }: HopSource, { ref }: RecoveredBatch): boolean {
+  return lost.every(({ seq }) => seq !== null && seq < ref.seq)
+}
+
+/** Copies a damaged segment to `quarantine/`, since its lane is deleted later. Throws StoreErrors. */
+export async function quarantine(store: ObjectStore, object: LostObject): Promise<LostObject> {
+  const { lane, seq } = object
+  if (lane === null || seq === null) return object
+  const bytes = await store.get(laneSegmentKey(lane.brokerId, lane.incarnation, seq))
+  if (bytes === null) return object
+  const key = quarantinedSegmentKey(lane.brokerId, lane.incarnation, seq)
+  await store.put(key, [bytes])
+  return { ...object, quarantine: key }
+}
+
+/** The segments before it were collected, as far as is known. Infinity if there is none. */
+async function firstSegment(store: ObjectStore, lane: LaneId): Promise<LogVersion> {
+  for await (const { seq, kind } of listSegments(store, lane, 0)) if (kind === 'segment') return seq
+  return Infinity
+}

@@ -1,0 +1,237 @@
+/**
+ * The bundles that this process leads, kept in line with the journal (docs/CLUSTER.md):
+ *
+ *   elsewhere ── the journal names this process ──► arriving ── recovered ──► serving ── `move` ──► leaving ── the journal ──► elsewhere
+ *
+ * A bundle without hops has nothing to recover, and is served at once.
+ */
+import type { BundleId } from '../journal/cluster-changes.ts'
+import type { JournalState } from '../journal/state.ts'
+import { withLeaders } from '../journal/state.ts'
+import { backoffMs } from '../log/create-once.ts'
+import { untilAnswered } from '../log/until-answered.ts'
+import type { Incarnation } from '../types.ts'
+import type { EngineObserver } from './engine-dependencies.ts'
+import type { LaneCheckpoints } from './lane-checkpoints.ts'
+import { restoreLogs } from './log-restoration.ts'
+import type { OpenTopics } from './open-topics.ts'
+import { recover } from './recovery.ts'
+import type { RecoveryDependencies } from './recovery.ts'
+import type { Settlement } from './settlement.ts'
+import type { TableResumption } from './table-resumption.ts'
+import type { TopicLogs } from './topic-logs.ts'
+import type { Transfers } from './transfers.ts'
+
+export type BundleStatus = 'elsewhere' | 'arriving' | 'serving' | 'leaving'
+
+/** Must not throw. */
+export type BundleListener = (bundle: BundleId, status: BundleStatus) => void
+
+export interface LedBundlesConfig extends RecoveryDependencies {
+  readonly topics: OpenTopics
+  readonly checkpoints: LaneCheckpoints
+  readonly transfers: Transfers
+  readonly settlement: Settlement
+  readonly resumption: TableResumption
+  /** Flushes a topic once. Never rejects. */
+  readonly flush: (topic: TopicLogs) => Promise<void>
+  /** Writes a checkpoint of the lane. */
+  readonly checkpoint: () => Promise<void>
+  readonly observer: Pick<EngineObserver, 'info' | 'warn'>
+  readonly signal: AbortSignal
+}
+
+interface LedBundle {
+  readonly id: BundleId
+  readonly epoch: number
+  status: BundleStatus
+}
+
+/** A move waits this long for a flush, which spares the new leader reads from this lane. Producers do not wait meanwhile. */
+const FLUSH_WAIT_MS = 1000
+
+export class LedBundles {
+  readonly #deps: LedBundlesConfig
+  readonly #bundles = new Map<BundleId, LedBundle>()
+  readonly #listeners = new Set<BundleListener>()
+  #seen: JournalState['leaders'] | null = null
+  #isStarted = false
+  #takingOver: Promise<void> | null = null
+
+  constructor(deps: LedBundlesConfig) {
+    this.#deps = deps
+  }
+
+  /** Logs accept records only while their bundle is `serving`. They can still be read while it is `leaving`. */
+  statusOf(bundle: BundleId): BundleStatus {
+    return this.#bundles.get(bundle)?.status ?? 'elsewhere'
+  }
+
+  /** The leader epoch of a bundle that is `serving`, else null. */
+  epochOf(bundle: BundleId): number | null {
+    const led = this.#bundles.get(bundle)
+    return led?.status === 'serving' ? led.epoch : null
+  }
+
+  /**
+   * Calls the listener after each change of a status, and returns a function that ends this. For `leaving` it is called before the logs are
+   * sealed, in the same turn of the event loop.
+   */
+  watch(listener: BundleListener): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
+  }
+
+  /**
+   * Recovers the bundles that the start of this process has given it. `beforeServing` must write the first checkpoint of the lane.
+   * Throws StoreErrors and SupersededError.
+   */
+  async start(beforeServing: () => Promise<void>): Promise<void> {
+    const { resumed } = await this.#takeOver(beforeServing)
+    await resumed
+    this.#isStarted = true
+    this.sync()
+  }
+
+  /** To be called when the journal has new entries, unless they fence this process. */
+  sync(): void {
+    if (!this.#isStarted || this.#deps.signal.aborted) return
+    if (this.#follow() && this.#takingOver === null) this.#takingOver = this.#takeOverAll()
+  }
+
+  /**
+   * Gives those of the bundles that are `serving` to another broker. Resolves when they have left, or when this process is fenced or stops.
+   * If `to` no longer serves, they arrive here again. Several moves may run at once.
+   */
+  async move(bundles: readonly BundleId[], to: Incarnation): Promise<void> {
+    const { env, topics, transfers, settlement, flush, observer, signal } = this.#deps
+    const served = (): LedBundle[] => [...new Set(bundles)].flatMap(id => (this.statusOf(id) === 'serving' ? [this.#bundles.get(id)!] : []))
+    const over = new AbortController()
+    const flushes = served().flatMap(({ id }) => topics.of(id).map(flush))
+    await Promise.race([Promise.all(flushes), env.clock.sleep(FLUSH_WAIT_MS, over.signal)])
+    over.abort()
+    const leaving = served()
+    if (leaving.length === 0 || signal.aborted || this.#deps.isReadOnly) return
+    const startedMs = env.clock.monotonic()
+    for (const led of leaving) led.status = 'leaving'
+    for (const { id } of leaving) settlement.forget(id)
+    this.#announce(leaving)
+    const moved = leaving.flatMap(({ id }) => topics.of(id))
+    await transfers.send(new Map(leaving.map(({ id, epoch }) => [id, epoch])), moved, to)
+    if (!signal.aborted) observer.info('moved', { topics: moved.length, to, millis: Math.round(env.clock.monotonic() - startedMs) })
+  }
+
+  /** This process is fenced or stops: all bundles are `elsewhere`. Resolves when no recovery runs; the signal must have been aborted. */
+  async close(): Promise<void> {
+    const all = [...this.#bundles.values()]
+    this.#bundles.clear()
+    for (const led of all) led.status = 'elsewhere'
+    this.#announce(all)
+    await this.#takingOver
+  }
+
+  /** Applies the journal. Returns whether bundles are arriving that were not before. */
+  #follow(): boolean {
+    const { journal, incarnation, topics, settlement, isReadOnly } = this.#deps
+    const { leaders } = withLeaders(journal.state)
+    const changed: LedBundle[] = []
+    if (leaders !== this.#seen) {
+      this.#seen = leaders
+      for (const led of this.#bundles.values()) {
+        const now = leaders.get(led.id)
+        if (isReadOnly || (now?.leader === incarnation && now.epoch === led.epoch)) continue
+        this.#bundles.delete(led.id)
+        settlement.forget(led.id)
+        topics.release(led.id)
+        led.status = 'elsewhere'
+        changed.push(led)
+      }
+      for (const [id, { leader, epoch, hops }] of leaders) {
+        if ((leader !== incarnation && !isReadOnly) || this.#bundles.has(id)) continue
+        const led: LedBundle = { id, epoch, status: hops.length > 0 || !this.#isStarted ? 'arriving' : 'serving' }
+        this.#bundles.set(id, led)
+        changed.push(led)
+      }
+    }
+    if (this.#isStarted) topics.sync()
+    this.#announce(changed)
+    return changed.some(({ status }) => status === 'arriving')
+  }
+
+  #arriving(): LedBundle[] {
+    return [...this.#bundles.values()].filter(({ status }) => status === 'arriving')
+  }
+
+  /** Never rejects. */
+  async #takeOverAll(): Promise<void> {
+    const { env, checkpoint, observer, signal } = this.#deps
+    // Offsets that were skipped are in no segment, so only a checkpoint tells a successor of them.
+    const beforeServing = async (hasSkipped: boolean): Promise<void> => {
+      for (let attempt = 1; hasSkipped && !signal.aborted; attempt++) {
+        try {
+          return await checkpoint()
+        } catch (err) {
+          await pause(attempt, err)
+        }
+      }
+    }
+    const pause = async (attempt: number, err: unknown): Promise<void> => {
+      if (!signal.aborted) observer.warn('topics could not be taken over from another broker yet; their clients wait', { err })
+      await env.clock.sleep(backoffMs(env, attempt, 100, 10_000), signal)
+    }
+    let failures = 0
+    do await this.#takeOver(beforeServing).catch((err: unknown) => pause(++failures, err))
+    while (this.#arriving().length > 0 && !signal.aborted)
+    this.#takingOver = null
+  }
+
+  /** Recovers all bundles that are arriving, and serves them. `resumed` resolves when their tables are written again. */
+  async #takeOver(beforeServing: (hasSkipped: boolean) => Promise<void>): Promise<{ readonly resumed: Promise<void> }> {
+    const { env, journal, incarnation, topics, checkpoints, resumption, settlement, observer, isReadOnly, signal } = this.#deps
+    const startedMs = env.clock.monotonic()
+    this.#follow()
+    const { version } = journal.state
+    const arriving = this.#arriving()
+    await topics.released(arriving.map(({ id }) => id))
+    const received = new Map(arriving.map(led => [led, topics.receive(led.id, led.epoch)]))
+    const all = [...received.values()].flat()
+    if (!isReadOnly) resumption.hold(all)
+    const { batches, hasSkipped } = await this.#restore(all).catch((error: unknown) => {
+      for (const { id } of arriving) topics.release(id)
+      throw error
+    })
+    // In one turn: a checkpoint that is as of this version must have these topics.
+    for (const topic of all) topic.phase = 'recovered'
+    checkpoints.recovered(version)
+    await beforeServing(hasSkipped)
+    signal.throwIfAborted()
+    const serving = arriving.filter(({ status }) => status === 'arriving')
+    for (const led of serving) led.status = 'serving'
+    for (const topic of all) topic.phase = 'serving'
+    topics.sync({ isForced: true })
+    const checked = (): void => {
+      const isUnsettled = ({ id, status }: LedBundle): boolean => status === 'serving' && journal.state.leaders.get(id)?.hops.length !== 0
+      for (const led of serving.filter(isUnsettled)) settlement.add(led.id, led.epoch, received.get(led)!)
+    }
+    const resumed = isReadOnly ? Promise.resolve() : resumption.resume(all, checked)
+    this.#announce(serving)
+    const millis = Math.round(env.clock.monotonic() - startedMs)
+    observer.info(isReadOnly ? 'read without taking over' : 'recovered', { incarnation, topics: all.length, batches, millis })
+    return { resumed }
+  }
+
+  async #restore(topics: readonly TopicLogs[]): Promise<{ readonly batches: number; readonly hasSkipped: boolean }> {
+    const { env, observer, signal } = this.#deps
+    const ids = topics.map(({ id }) => id)
+    const states = await untilAnswered(env, () => recover(this.#deps, ids), {
+      signal,
+      onRetry: err => observer.warn('the object store does not answer during the recovery, which goes on when it does', { err }),
+    })
+    const hasSkipped = await restoreLogs({ ...this.#deps, warn: observer.warn.bind(observer) }, topics, states)
+    return { batches: states.reduce((sum, { batches }) => sum + batches.length, 0), hasSkipped }
+  }
+
+  #announce(changed: readonly LedBundle[]): void {
+    for (const { id, status } of changed) for (const listener of this.#listeners) listener(id, status)
+  }
+}

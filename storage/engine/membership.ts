@@ -1,0 +1,48 @@
+/** What a process writes to the journal about itself: that it has started, serves, and has stopped. */
+import { clusterLevel } from '../journal/cluster-changes.ts'
+import { isLive } from '../journal/cluster-state.ts'
+import type { JournalChange } from '../journal/entries.ts'
+import type { Journal } from '../journal/journal.ts'
+import type { JournalState } from '../journal/state.ts'
+import type { Incarnation } from '../types.ts'
+import type { EngineDependencies } from './engine-dependencies.ts'
+import { SupersededError } from './recovery.ts'
+
+/** Returns the new incarnation. Creates the cluster, or raises its level, if necessary. Throws StoreErrors, and an Error after the signal. */
+export async function register(
+  { env, journal, options, registration }: EngineDependencies,
+  host: Readonly<Record<string, string>>,
+  signal?: AbortSignal,
+): Promise<Incarnation> {
+  const changes = (state: JournalState): JournalChange[] => [
+    ...(state.clusterId === null ? [{ type: 'cluster-created' as const, clusterId: env.uuid() }] : []),
+    ...(state.level < clusterLevel ? [{ type: 'level-raised' as const, level: clusterLevel }] : []),
+    { type: 'incarnation-started', brokerId: options.nodeId, host, level: clusterLevel, ...registration },
+  ]
+  const outcome = await journal.append(changes, signal === undefined ? {} : { signal })
+  if (outcome.kind !== 'appended') throw new Error(`the broker could not register in the journal: ${outcome.kind}`)
+  return outcome.version
+}
+
+/** Must succeed before the process acknowledges anything. Throws like `register`, and SupersededError. */
+export async function announceServing(journal: Journal, incarnation: Incarnation, signal: AbortSignal): Promise<void> {
+  const outcome = await journal.append(state => (isLive(state, incarnation) ? [{ type: 'incarnation-serving', incarnation }] : []), {
+    signal,
+  })
+  if (!isLive(journal.state, incarnation)) throw new SupersededError(incarnation)
+  if (outcome.kind !== 'appended') throw new Error(`the broker could not register in the journal: ${outcome.kind}`)
+}
+
+/** Lets other brokers, or the next one that starts, take over without a timeout. Throws StoreErrors. */
+export async function announceStop(journal: Journal, incarnation: Incarnation, signal: AbortSignal): Promise<void> {
+  const stopped: JournalChange = { type: 'incarnation-fenced', incarnation, by: incarnation, why: 'stopped', to: [] }
+  await journal.append(state => (isLive(state, incarnation) ? [stopped] : []), { signal })
+}
+
+/** Why a process must end, for its operator; null if it may go on. A process that only reads ends when a later one has started. */
+export function reasonToEnd(state: JournalState, brokerId: number, own: Incarnation, isReadOnly: boolean): string | null {
+  if (!isReadOnly && isLive(state, own)) return null
+  const later = [...state.incarnations.values()].find(other => other.incarnation > own && (isReadOnly || other.brokerId === brokerId))
+  if (later !== undefined) return `incarnation ${later.incarnation} took over`
+  return isReadOnly ? null : 'the other brokers took over, because they saw no heartbeat'
+}

@@ -1,0 +1,78 @@
+/**
+ * Tells the journal when bundles no longer need the lanes of their earlier leaders. That is so when all inherited batches have been in their
+ * tables for a while, and both checkpoints that the own lane keeps were written after their flush.
+ */
+import type { Clock } from '../env.ts'
+import type { BundleId } from '../journal/cluster-changes.ts'
+import type { Journal } from '../journal/journal.ts'
+import { checkpointsKept } from '../lane/checkpoint-store.ts'
+import type { StoredPartitionLog } from '../partition/log.ts'
+import type { Incarnation } from '../types.ts'
+import type { LaneCheckpoints } from './lane-checkpoints.ts'
+import type { TopicLogs } from './topic-logs.ts'
+
+export interface SettlementConfig {
+  readonly clock: Clock
+  readonly journal: Journal
+  readonly incarnation: Incarnation
+  readonly checkpoints: LaneCheckpoints
+  readonly signal: AbortSignal
+}
+
+interface Unsettled {
+  readonly epoch: number
+  readonly topics: readonly TopicLogs[]
+  /** When it was first seen without inherited batches, and how many checkpoints the lane had then. */
+  flushed: { readonly atMs: number; readonly checkpoints: number } | null
+}
+
+export class Settlement {
+  readonly #deps: SettlementConfig
+  readonly #unsettled = new Map<BundleId, Unsettled>()
+
+  constructor(deps: SettlementConfig) {
+    this.#deps = deps
+  }
+
+  /** To be called for a recovered bundle when its tables were checked for missing files. */
+  add(bundle: BundleId, epoch: number, topics: readonly TopicLogs[]): void {
+    this.#unsettled.set(bundle, { epoch, topics, flushed: null })
+  }
+
+  /** Must be called before a bundle is moved, because its transfer may refer to the earlier lanes. */
+  forget(bundle: BundleId): void {
+    this.#unsettled.delete(bundle)
+  }
+
+  /** Settles what is due. Must not run while a regular checkpoint is written. Throws StoreErrors. */
+  async run(): Promise<void> {
+    const { clock, journal, incarnation, checkpoints, signal } = this.#deps
+    const due = new Map<BundleId, Unsettled>()
+    let checkpointsMin = 0
+    for (const [bundle, one] of this.#unsettled) {
+      if (one.flushed === null && one.topics.some(topic => topic.logs.some(hasInherited))) continue
+      one.flushed ??= { atMs: clock.monotonic(), checkpoints: checkpoints.count }
+      if (clock.monotonic() - one.flushed.atMs < checkpoints.flushedKeptMs) continue
+      due.set(bundle, one)
+      checkpointsMin = Math.max(checkpointsMin, one.flushed.checkpoints + checkpointsKept)
+    }
+    if (due.size === 0) return
+    while (checkpoints.count < checkpointsMin && !signal.aborted) await checkpoints.force()
+    await journal.append(
+      ({ leaders }) => {
+        const bundles = [...due.keys()].filter(
+          id => leaders.get(id)?.leader === incarnation && leaders.get(id)!.epoch === due.get(id)!.epoch,
+        )
+        return bundles.length === 0 ? [] : [{ type: 'bundles-settled', incarnation, bundles }]
+      },
+      { signal },
+    )
+    for (const [bundle, one] of due) if (this.#unsettled.get(bundle) === one) this.#unsettled.delete(bundle)
+  }
+}
+
+function hasInherited({ batches, flushedOffset, unflushedBytes, leaderEpoch }: StoredPartitionLog): boolean {
+  if (unflushedBytes === 0) return false
+  const first = batches.firstAtOrAfter(flushedOffset)
+  return batches.run(first, first + 1).leaderEpoch(0) !== leaderEpoch
+}

@@ -1,0 +1,107 @@
+/**
+ * The old leader's side of planned moves. It seals the logs, waits until what they have accepted is durable, writes their state to a
+ * transfer, and names that in the journal. The transfer and the segments that it refers to stay until no hop names it (P5).
+ *
+ * Sealed logs are never opened again. If the target has gone meanwhile, the bundles move to their old leader, which recovers them.
+ */
+import type { Env } from '../env.ts'
+import type { BundleId, TransferRef } from '../journal/cluster-changes.ts'
+import { openHops } from '../journal/cluster-state.ts'
+import type { JournalChange } from '../journal/entries.ts'
+import type { Journal } from '../journal/journal.ts'
+import type { JournalState } from '../journal/state.ts'
+import { writeTransfer } from '../lane/checkpoint-store.ts'
+import type { LaneWriter } from '../lane/lane-writer.ts'
+import { backoffMs } from '../log/create-once.ts'
+import type { ObjectStore } from '../objects/object-store.ts'
+import { StoreError } from '../objects/object-store.ts'
+import { laneTransferKey } from '../paths.ts'
+import type { Incarnation, LogVersion } from '../types.ts'
+import type { LaneCheckpoints } from './lane-checkpoints.ts'
+import type { TopicLogs } from './topic-logs.ts'
+
+export interface TransfersConfig {
+  readonly store: ObjectStore
+  readonly env: Env
+  readonly journal: Journal
+  readonly writer: LaneWriter
+  readonly checkpoints: LaneCheckpoints
+  readonly warn: (message: string, fields: Readonly<Record<string, unknown>>) => void
+  readonly signal: AbortSignal
+}
+
+/** Bundles with the epochs at which they are led. */
+export type Epochs = ReadonlyMap<BundleId, number>
+
+export class Transfers {
+  readonly #deps: TransfersConfig
+  /** Transfers about which the journal has decided, by number, with the segments that they hold. */
+  readonly #decided = new Map<number, ReadonlySet<LogVersion>>()
+  #next = 0
+
+  constructor(deps: TransfersConfig) {
+    this.#deps = deps
+  }
+
+  /** Transfers that new leaders may still need. */
+  get size(): number {
+    return this.#decided.size
+  }
+
+  /** Moves bundles, whose topics are `topics`. Resolves when the journal has the move, or when this process is fenced or stops. */
+  async send(bundles: Epochs, topics: readonly TopicLogs[], to: Incarnation): Promise<void> {
+    const { store, env, journal, writer, checkpoints, signal } = this.#deps
+    for (const topic of topics) topic.seal()
+    if (topics.some(topic => topic.hasPending)) await writer.flush()
+    if (writer.state !== 'open') return
+    const transfer = { number: this.#next++, endSeq: writer.committedSeq }
+    const segments = unflushedSegments(topics, writer.lane.incarnation)
+    checkpoints.hold(segments)
+    const body = await checkpoints.encodeTransfer(topics)
+    await this.#insist(() => writeTransfer(store, env, writer.lane, transfer.number, body))
+    await this.#insist(() => journal.append(state => this.#changes(state, bundles, to, transfer), { signal }))
+    if (!signal.aborted) this.#decided.set(transfer.number, segments)
+  }
+
+  /** Deletes the transfers that no hop names any more, and releases their segments. Throws StoreErrors. */
+  async collect(): Promise<void> {
+    const { store, journal, writer, checkpoints } = this.#deps
+    const { brokerId, incarnation } = writer.lane
+    for (const [number, segments] of this.#decided) {
+      if (openHops(journal.state).some(hop => hop.incarnation === incarnation && hop.transfer?.number === number)) continue
+      await store.delete([laneTransferKey(brokerId, incarnation, number)])
+      this.#decided.delete(number)
+      checkpoints.unhold(segments)
+    }
+  }
+
+  #changes({ leaders, incarnations }: JournalState, epochs: Epochs, to: Incarnation, transfer: TransferRef): JournalChange[] {
+    const from = this.#deps.writer.lane.incarnation
+    const bundles = [...epochs.keys()].filter(id => leaders.get(id)?.leader === from && leaders.get(id)!.epoch === epochs.get(id))
+    if (bundles.length === 0) return []
+    return [{ type: 'bundles-moved', from, to: incarnations.get(to)?.status === 'serving' ? to : from, bundles, transfer }]
+  }
+
+  /** Repeats a write also if the store refuses it: no other way leads to logs that accept records. */
+  async #insist(write: () => Promise<unknown>): Promise<void> {
+    const { env, warn, signal } = this.#deps
+    for (let attempt = 1; !signal.aborted; attempt++) {
+      try {
+        return void (await write())
+      } catch (err) {
+        if (!(err instanceof StoreError)) throw err
+        warn('a move of topics to another broker waits for the store; their producers wait, too', { err })
+      }
+      await env.clock.sleep(backoffMs(env, attempt, 20, 2000), signal)
+    }
+  }
+}
+
+function unflushedSegments(topics: readonly TopicLogs[], incarnation: Incarnation): ReadonlySet<LogVersion> {
+  const seqs = new Set<LogVersion>()
+  for (const { batches, flushedOffset } of topics.flatMap(topic => topic.logs)) {
+    const run = batches.run(batches.firstAtOrAfter(flushedOffset), batches.end)
+    for (let i = 0; i < run.length; i++) if (run.lane(i).incarnation === incarnation) seqs.add(run.laneSeq(i))
+  }
+  return seqs
+}

@@ -1,0 +1,127 @@
+/** The changes of the journal that say which brokers run and which of them leads a topic (docs/FORMATS.md, "Journal"). */
+import { StoreError } from '../objects/object-store.ts'
+import type { Incarnation, LogVersion } from '../types.ts'
+import type { JsonFields } from './json-fields.ts'
+
+/** The highest level of a cluster that this release understands. At level 1 the newest incarnation leads everything; level 2 has leaders. */
+export const clusterLevel = 2
+
+/** Names topics that always have the same leader: the id of one topic, or {@link internalBundle}. */
+export type BundleId = string
+
+/** The bundle of all internal topics. Its leader is the coordinator of all groups and transactions. */
+export const internalBundle: BundleId = 'internal'
+
+/** An advertised listener. */
+export interface BrokerEndpoint {
+  readonly name: string
+  readonly host: string
+  readonly port: number
+}
+
+/** What clients and other brokers need to know of a broker process. */
+export interface Registration {
+  readonly endpoints: readonly BrokerEndpoint[]
+  readonly rack?: string
+  /** The public key with which the process proves to other brokers who it is. */
+  readonly key?: string
+}
+
+/** An object in the lane of a leader with the state of the bundles that it has given away. */
+export interface TransferRef {
+  readonly number: number
+  /** Their batches are in segments below it. */
+  readonly endSeq: LogVersion
+}
+
+/** `replaced`: a process with the same broker id has started. `silent`: its heartbeat has stopped. `stopped`: it has ended in order. */
+export type FenceReason = (typeof fenceReasons)[number]
+export const fenceReasons = ['replaced', 'silent', 'stopped'] as const
+
+export type ClusterChange =
+  | { readonly type: 'level-raised'; readonly level: number }
+  /**
+   * A broker process started. The version of this entry is its incarnation. It replaces a process with the same broker id, and leads its
+   * bundles and those without a leader. `host` is informational. `level` is the highest that its release understands; 1 if absent.
+   */
+  | ({
+      readonly type: 'incarnation-started'
+      readonly brokerId: number
+      readonly host: Readonly<Record<string, string>>
+      readonly level?: number
+    } & Partial<Registration>)
+  /** The first checkpoint of its lane is durable. It has acknowledged nothing before this change. */
+  | { readonly type: 'incarnation-serving'; readonly incarnation: Incarnation }
+  /** It is about to stop, and takes no more bundles. */
+  | { readonly type: 'incarnation-draining'; readonly incarnation: Incarnation }
+  /** It is dead for good. Its bundles go to those of `to` in turn, or to the other brokers if none of these serves. Void if `by` is dead. */
+  | {
+      readonly type: 'incarnation-fenced'
+      readonly incarnation: Incarnation
+      readonly by: Incarnation
+      readonly why: FenceReason
+      readonly to: readonly Incarnation[]
+    }
+  /** No recovery reads its lane again, of which only fences and walls are left. */
+  | { readonly type: 'incarnation-retired'; readonly incarnation: Incarnation }
+  /** A planned move: `from` has stopped to accept records of the bundles. `to` may be `from` itself. */
+  | {
+      readonly type: 'bundles-moved'
+      readonly from: Incarnation
+      readonly to: Incarnation
+      readonly bundles: readonly BundleId[]
+      readonly transfer: TransferRef
+    }
+  /** The lane of their leader has all that a recovery of these bundles needs. */
+  | { readonly type: 'bundles-settled'; readonly incarnation: Incarnation; readonly bundles: readonly BundleId[] }
+
+/** Returns null if `type` is not that of a cluster change. Throws StoreError 'invalid', or 'unsupported' for a level that is too high. */
+export function decodeClusterChange(type: string, fields: JsonFields): ClusterChange | null {
+  switch (type) {
+    case 'level-raised':
+      return { type, level: decodeLevel(fields) }
+    case 'incarnation-started': {
+      const started = { type, brokerId: fields.count('brokerId'), host: fields.strings('host') }
+      return fields.has('level') ? { ...started, level: fields.count('level'), ...decodeRegistration(fields) } : started
+    }
+    case 'incarnation-serving':
+    case 'incarnation-draining':
+    case 'incarnation-retired':
+      return { type, incarnation: fields.count('incarnation') }
+    case 'incarnation-fenced': {
+      const why = fields.oneOf('why', fenceReasons)
+      return { type, incarnation: fields.count('incarnation'), by: fields.count('by'), why, to: fields.countList('to') }
+    }
+    case 'bundles-moved': {
+      const transfer = decodeTransferRef(fields.object('transfer'))
+      return { type, from: fields.count('from'), to: fields.count('to'), bundles: fields.stringList('bundles'), transfer }
+    }
+    case 'bundles-settled':
+      return { type, incarnation: fields.count('incarnation'), bundles: fields.stringList('bundles') }
+    default:
+      return null
+  }
+}
+
+export function decodeLevel(fields: JsonFields): number {
+  const level = fields.count('level')
+  if (level <= clusterLevel) return level
+  throw new StoreError('unsupported', `the cluster has level ${level}, this release understands level ${clusterLevel}: use a newer release`)
+}
+
+export function decodeRegistration(fields: JsonFields): Registration {
+  const endpointOf = (item: JsonFields): BrokerEndpoint => ({
+    name: item.string('name'),
+    host: item.string('host'),
+    port: item.count('port'),
+  })
+  return {
+    endpoints: fields.has('endpoints') ? fields.list('endpoints', endpointOf) : [],
+    ...(fields.has('rack') && { rack: fields.string('rack') }),
+    ...(fields.has('key') && { key: fields.string('key') }),
+  }
+}
+
+export function decodeTransferRef(fields: JsonFields): TransferRef {
+  return { number: fields.count('number'), endSeq: fields.count('endSeq') }
+}

@@ -1,0 +1,171 @@
+/**
+ * The rules by which changes of the journal decide who leads (docs/CLUSTER.md). Every broker may propose a change; the order of the entries
+ * settles which of two contradicting ones counts.
+ */
+import { assertNever } from '../types.ts'
+import type { Incarnation, LogVersion } from '../types.ts'
+import { internalBundle } from './cluster-changes.ts'
+import type { BundleId, ClusterChange, FenceReason } from './cluster-changes.ts'
+import { isLive, liveIncarnations, noLeader } from './cluster-state.ts'
+import type { ClusterState, Hop, IncarnationRecord, Leadership } from './cluster-state.ts'
+import type { TopicRecord } from './entries.ts'
+
+type Change<Type> = Extract<ClusterChange, { type: Type }>
+
+/** A state that is being changed. The functions return collections that may be changed in place. */
+export interface ClusterDraft {
+  state(): ClusterState & Readonly<Record<'topics' | 'deletedTopics', ReadonlyMap<string, TopicRecord>>>
+  incarnations(): Map<Incarnation, IncarnationRecord>
+  leaders(): Map<BundleId, Leadership>
+  setLevel(level: number): void
+}
+
+export class ClusterFold {
+  readonly #draft: ClusterDraft
+
+  constructor(draft: ClusterDraft) {
+    this.#draft = draft
+  }
+
+  /** Applies one change of entry `version`; returns false if it is void. */
+  change(version: LogVersion, atMs: number, change: ClusterChange): boolean {
+    switch (change.type) {
+      case 'level-raised':
+        return this.#raiseLevel(version, change.level)
+      case 'incarnation-started':
+        return this.#start(version, atMs, change)
+      case 'incarnation-serving':
+        return this.#advance(change.incarnation, 'starting', 'serving')
+      case 'incarnation-draining':
+        return this.#advance(change.incarnation, 'serving', 'draining')
+      case 'incarnation-fenced':
+        if (!isLive(this.#state, change.incarnation) || !isLive(this.#state, change.by)) return false
+        this.#fence(version, change.incarnation, change.why, this.#successors(change))
+        return true
+      case 'incarnation-retired':
+        return this.#retire(change.incarnation)
+      case 'bundles-moved':
+        return this.#move(version, change)
+      case 'bundles-settled':
+        if (!this.#leadsAll(change.incarnation, change.bundles)) return false
+        this.#replace(change.bundles, leadership => ({ ...leadership, hops: [] }))
+        return true
+      default:
+        return assertNever(change)
+    }
+  }
+
+  /** The leader of a new topic is `wanted` if that serves, else the leader of the internal topics. */
+  topicCreated({ id, internal }: TopicRecord, wanted: Incarnation = noLeader): void {
+    const coordinator = this.#state.leaders.get(internalBundle)
+    if (internal || coordinator === undefined) return
+    const leader = this.#isServing(wanted) ? wanted : coordinator.leader
+    this.#draft.leaders().set(id, { leader, epoch: leader, hops: [] })
+  }
+
+  /** A deleted topic needs no lane, but keeps a leader, which purges it. */
+  topicDeleted(id: string): void {
+    if (this.#state.leaders.has(id)) this.#replace([id], leadership => ({ ...leadership, hops: [] }))
+  }
+
+  topicPurged(id: string): void {
+    if (this.#state.leaders.has(id)) this.#draft.leaders().delete(id)
+  }
+
+  get #state(): ReturnType<ClusterDraft['state']> {
+    return this.#draft.state()
+  }
+
+  /** At level 1 every incarnation led all topics, so each becomes a hop of all bundles. */
+  #raiseLevel(version: LogVersion, level: number): boolean {
+    const { incarnations, topics, deletedTopics } = this.#state
+    if (this.#state.level !== 1 || level !== 2) return false
+    this.#draft.setLevel(level)
+    const hops = Array.from(incarnations.keys(), incarnation => ({ incarnation, epoch: incarnation }))
+    for (const { incarnation } of hops) this.#setStatus(incarnation, 'replaced')
+    const leadership = { leader: noLeader, epoch: version, hops }
+    const leaders = this.#draft.leaders().set(internalBundle, leadership)
+    for (const { id, internal } of [...topics.values(), ...deletedTopics.values()]) if (!internal) leaders.set(id, leadership)
+    for (const id of deletedTopics.keys()) this.topicDeleted(id)
+    return true
+  }
+
+  #start(version: LogVersion, atMs: number, { type: _, ...change }: Change<'incarnation-started'>): boolean {
+    const { level = 1, endpoints = [] } = change
+    // The version names the incarnation, so an entry starts one at most.
+    if (this.#state.incarnations.has(version) || level < this.#state.level) return false
+    const predecessor = liveIncarnations(this.#state).find(({ brokerId }) => brokerId === change.brokerId)
+    this.#draft.incarnations().set(version, { incarnation: version, ...change, level, endpoints, startedMs: atMs, status: 'starting' })
+    if (this.#state.level === 1) return true
+    if (predecessor !== undefined) this.#fence(version, predecessor.incarnation, 'replaced', [version])
+    this.#replace(this.#bundlesOf(noLeader), ({ hops }) => ({ leader: version, epoch: version, hops }))
+    return true
+  }
+
+  #advance(incarnation: Incarnation, from: IncarnationRecord['status'], to: IncarnationRecord['status']): boolean {
+    if (this.#state.incarnations.get(incarnation)?.status !== from) return false
+    this.#setStatus(incarnation, to)
+    return true
+  }
+
+  /** Those of `to` that serve, else all others that serve, else all others that live. */
+  #successors({ incarnation: dead, to }: Change<'incarnation-fenced'>): readonly Incarnation[] {
+    const live = liveIncarnations(this.#state).flatMap(({ incarnation }) => (incarnation === dead ? [] : [incarnation]))
+    const serving = live.filter(incarnation => this.#isServing(incarnation))
+    return [to.filter(incarnation => serving.includes(incarnation)), serving, live].find(some => some.length > 0) ?? [noLeader]
+  }
+
+  #fence(version: LogVersion, incarnation: Incarnation, why: FenceReason, successors: readonly Incarnation[]): void {
+    const hasServed = this.#state.incarnations.get(incarnation)!.status !== 'starting'
+    this.#setStatus(incarnation, why)
+    // Sorted, because the order of the map depends on the snapshot from which a broker has started.
+    const bundles = this.#bundlesOf(incarnation).sort()
+    for (const [leader, share] of Map.groupBy(bundles, (_, i) => successors[i % successors.length]!))
+      this.#pass(version, share, leader, hasServed ? { incarnation } : null)
+  }
+
+  #move(version: LogVersion, { from, to, bundles, transfer }: Change<'bundles-moved'>): boolean {
+    if (!this.#leadsAll(from, bundles) || (to !== from && !this.#isServing(to))) return false
+    this.#pass(version, [...new Set(bundles)], to, { incarnation: from, transfer })
+    return true
+  }
+
+  /** Gives bundles to another leader. `hop` is null if the old one has written nothing. */
+  #pass(version: LogVersion, bundles: readonly BundleId[], leader: Incarnation, hop: Omit<Hop, 'epoch'> | null): void {
+    this.#replace(bundles, ({ epoch, hops }) => ({ leader, epoch: version, hops: hop === null ? hops : [...hops, { ...hop, epoch }] }))
+    for (const bundle of bundles) if (this.#state.deletedTopics.has(bundle)) this.topicDeleted(bundle)
+  }
+
+  #retire(incarnation: Incarnation): boolean {
+    const { level, incarnations, leaders } = this.#state
+    if (!incarnations.has(incarnation) || (level > 1 && isLive(this.#state, incarnation))) return false
+    for (const { hops } of leaders.values()) if (hops.some(hop => hop.incarnation === incarnation)) return false
+    return this.#draft.incarnations().delete(incarnation)
+  }
+
+  /** Bundles that share a leadership object share the new one, too. */
+  #replace(bundles: readonly BundleId[], next: (leadership: Leadership) => Leadership): void {
+    const replaced = new Map<Leadership, Leadership>()
+    for (const bundle of bundles) {
+      const old = this.#state.leaders.get(bundle)!
+      if (!replaced.has(old)) replaced.set(old, next(old))
+      this.#draft.leaders().set(bundle, replaced.get(old)!)
+    }
+  }
+
+  #bundlesOf(incarnation: Incarnation): BundleId[] {
+    return [...this.#state.leaders].flatMap(([bundle, { leader }]) => (leader === incarnation ? [bundle] : []))
+  }
+
+  #leadsAll(incarnation: Incarnation, bundles: readonly BundleId[]): boolean {
+    return incarnation !== noLeader && bundles.every(bundle => this.#state.leaders.get(bundle)?.leader === incarnation)
+  }
+
+  #isServing(incarnation: Incarnation): boolean {
+    return this.#state.incarnations.get(incarnation)?.status === 'serving'
+  }
+
+  #setStatus(incarnation: Incarnation, status: IncarnationRecord['status']): void {
+    this.#draft.incarnations().set(incarnation, { ...this.#state.incarnations.get(incarnation)!, status })
+  }
+}

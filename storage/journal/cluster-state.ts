@@ -1,0 +1,117 @@
+/** The part of the journal's state that says which brokers run and what they lead, and its form in snapshots. */
+import type { Incarnation } from '../types.ts'
+import { decodeLevel, decodeRegistration, decodeTransferRef, fenceReasons, internalBundle } from './cluster-changes.ts'
+import type { BundleId, Registration, TransferRef } from './cluster-changes.ts'
+import type { TopicRecord } from './entries.ts'
+import type { JsonFields } from './json-fields.ts'
+
+export interface ClusterState {
+  /** See `clusterLevel`. */
+  readonly level: number
+  /** Broker processes whose lane has not been retired, the oldest first. */
+  readonly incarnations: ReadonlyMap<Incarnation, IncarnationRecord>
+  /** From level 2 on: the internal bundle, and those of all topics that are not purged. */
+  readonly leaders: ReadonlyMap<BundleId, Leadership>
+}
+
+const liveStatuses = ['starting', 'serving', 'draining'] as const
+const statuses = [...liveStatuses, ...fenceReasons] as const
+
+export interface IncarnationRecord extends Registration {
+  readonly incarnation: Incarnation
+  readonly brokerId: number
+  readonly host: Readonly<Record<string, string>>
+  readonly startedMs: number
+  readonly level: number
+  /** One of three steps in the life of a process, or the reason for which it was fenced. */
+  readonly status: (typeof statuses)[number]
+}
+
+export interface Leadership {
+  /** A live incarnation, or {@link noLeader} if there is none at all. */
+  readonly leader: Incarnation
+  /** The leader epoch: the version of the entry that gave the bundle to its leader, or the leader's incarnation for a new topic. */
+  readonly epoch: number
+  /** Where the bundle was led since it was last settled, the oldest first. */
+  readonly hops: readonly Hop[]
+}
+
+export interface Hop {
+  readonly incarnation: Incarnation
+  readonly epoch: number
+  /** Absent if the incarnation was fenced: then the state is in its checkpoints and segments. */
+  readonly transfer?: TransferRef
+}
+
+export const noLeader: Incarnation = 0
+
+export function bundleOf({ id, internal }: Pick<TopicRecord, 'id' | 'internal'>): BundleId {
+  return internal ? internalBundle : id
+}
+
+/** Whether an incarnation has not been fenced. Its process may be dead all the same. */
+export function isLive({ incarnations }: ClusterState, incarnation: Incarnation): boolean {
+  const status = incarnations.get(incarnation)?.status
+  return liveStatuses.some(live => live === status)
+}
+
+/** The oldest first. Their broker ids differ. */
+export function liveIncarnations(state: ClusterState): IncarnationRecord[] {
+  return [...state.incarnations.values()].filter(({ incarnation }) => isLive(state, incarnation))
+}
+
+const hopsByLeaders = new WeakMap<ClusterState['leaders'], readonly Hop[]>()
+
+/** The hops of all bundles, one for each lane and transfer. Only for states that no longer change, because the result is cached. */
+export function openHops({ leaders }: ClusterState): readonly Hop[] {
+  let hops = hopsByLeaders.get(leaders)
+  if (hops === undefined) {
+    const distinct = new Map<string, Hop>()
+    for (const leadership of new Set(leaders.values())) for (const hop of leadership.hops) distinct.set(sourceOf(hop), hop)
+    hopsByLeaders.set(leaders, (hops = [...distinct.values()]))
+  }
+  return hops
+}
+
+/** Equal for hops whose state is in the same objects. */
+export function sourceOf({ incarnation, transfer }: Hop): string {
+  return transfer === undefined ? `${incarnation}` : `${incarnation}/${transfer.number}`
+}
+
+/** Bundles with equal leadership share an element of `leaders`. */
+export function encodeCluster({ level, incarnations, leaders }: ClusterState): object {
+  const alike = Map.groupBy(leaders, ([, leadership]) => JSON.stringify(leadership))
+  return {
+    level,
+    incarnations: [...incarnations.values()],
+    leaders: Array.from(alike.values(), group => ({ ...group[0]![1], bundles: group.map(([bundle]) => bundle) })),
+  }
+}
+
+/** Throws StoreError. */
+export function decodeCluster(fields: JsonFields): ClusterState {
+  const incarnations = new Map(fields.list('incarnations', decodeIncarnation).map(record => [record.incarnation, record]))
+  if (!fields.has('level')) return { level: 1, incarnations, leaders: new Map() }
+  const leaders = fields.list('leaders', item => {
+    const leadership = { leader: item.count('leader'), epoch: item.count('epoch'), hops: item.list('hops', decodeHop) }
+    return item.stringList('bundles').map(bundle => [bundle, leadership] as const)
+  })
+  return { level: decodeLevel(fields), incarnations, leaders: new Map(leaders.flat()) }
+}
+
+function decodeIncarnation(fields: JsonFields): IncarnationRecord {
+  return {
+    incarnation: fields.count('incarnation'),
+    brokerId: fields.count('brokerId'),
+    host: fields.strings('host'),
+    startedMs: fields.count('startedMs'),
+    level: fields.has('level') ? fields.count('level') : 1,
+    status: fields.has('status') ? fields.oneOf('status', statuses) : 'starting',
+    ...decodeRegistration(fields),
+  }
+}
+
+function decodeHop(fields: JsonFields): Hop {
+  const hop = { incarnation: fields.count('incarnation'), epoch: fields.count('epoch') }
+  return fields.has('transfer') ? { ...hop, transfer: decodeTransferRef(fields.object('transfer')) } : hop
+}
