@@ -50,7 +50,7 @@ export class Transfers {
 
   /** Moves bundles, whose topics are `topics`. Resolves when the journal has the move, or when this process is fenced or stops. */
   async send(bundles: Epochs, topics: readonly TopicLogs[], to: Incarnation): Promise<void> {
-    const { store, env, journal, writer, checkpoints, signal } = this.#deps
+    const { store, journal, writer, checkpoints, signal } = this.#deps
     for (const topic of topics) topic.seal()
     if (topics.some(topic => topic.hasPending)) await writer.flush()
     if (writer.state !== 'open') return
@@ -58,7 +58,7 @@ export class Transfers {
     const segments = unflushedSegments(topics, writer.lane.incarnation)
     checkpoints.hold(segments)
     const body = await checkpoints.encodeTransfer(topics)
-    await this.#insist(() => writeTransfer(store, env, writer.lane, transfer.number, body))
+    await this.#insist(() => writeTransfer(store, writer.lane, transfer.number, body))
     await this.#insist(() => journal.append(state => this.#changes(state, bundles, to, transfer), { signal }))
     if (!signal.aborted) this.#decided.set(transfer.number, segments)
   }

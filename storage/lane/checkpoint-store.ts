@@ -103,14 +103,8 @@ export async function newestCheckpoint(
 }
 
 /** Writes a transfer, which has the format of a checkpoint with its number in place of `seq`. May be repeated. Throws StoreErrors. */
-export async function writeTransfer(
-  store: ObjectStore,
-  env: Pick<Env, 'clock'>,
-  lane: LaneId,
-  number: number,
-  body: readonly Uint8Array[],
-): Promise<void> {
-  const chunks = encodeCheckpoint(lane, number, new Uint8Array(commitIdBytes), env.clock.now(), body)
+export async function writeTransfer(store: ObjectStore, lane: LaneId, number: number, body: readonly Uint8Array[]): Promise<void> {
+  const chunks = encodeCheckpoint(lane, number, new Uint8Array(commitIdBytes), 0, body)
   await store.put(laneTransferKey(lane.brokerId, lane.incarnation, number), chunks)
 }
 

@@ -104,7 +104,10 @@ describe('journal fold', () => {
       { type: 'incarnation-started', brokerId: 7, host: { pid: '2' } },
       { type: 'incarnation-retired', incarnation: 2 },
     )
-    assert.deepEqual([...state.incarnations.values()], [{ incarnation: 3, brokerId: 7, host: { pid: '2' }, startedMs: 1002 }])
+    assert.deepEqual(
+      [...state.incarnations.values()],
+      [{ incarnation: 3, brokerId: 7, host: { pid: '2' }, startedMs: 1002, level: 1, status: 'starting', endpoints: [] }],
+    )
   })
 
   it('ignores changes that do not fit', () => {
