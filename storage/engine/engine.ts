@@ -7,15 +7,9 @@ import type { DeltaTable } from '../delta/table.ts'
 import type { Env } from '../env.ts'
 import { internalBundle } from '../journal/cluster-changes.ts'
 import { isLive } from '../journal/cluster-state.ts'
-import type { SearchedLane } from '../lane/find-batches.ts'
 import { LaneWriter } from '../lane/lane-writer.ts'
 import { readBatches } from '../lane/read-batches.ts'
 import type { LaneId, LaneRef } from '../lane/types.ts'
-import { CommittedFiles } from '../flush/committed-files.ts'
-import { FlushSchedule } from '../flush/flush-schedule.ts'
-import { ColumnWidening } from '../maintenance/column-widening.ts'
-import { TableMaintenance } from '../maintenance/table-maintenance.ts'
-import { Retention } from '../maintenance/retention.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { HotCache } from '../partition/hot-cache.ts'
 import type { PartitionHost, StoredPartitionLog } from '../partition/log.ts'
@@ -30,18 +24,16 @@ import type { TopicCommit } from './control-rows.ts'
 import { DeadLanes } from './dead-lanes.ts'
 import { deleteRecords } from './delete-records.ts'
 import type { DeleteRecordsOutcome } from './delete-records.ts'
-import { DeletedFiles } from './deleted-files.ts'
 import type { EngineDependencies } from './engine-dependencies.ts'
 import { FlushBacklog } from './flush-backlog.ts'
 import { LaneCheckpoints } from './lane-checkpoints.ts'
 import { LaneRetention } from './lane-retention.ts'
 import { LedBundles } from './led-bundles.ts'
-import { LostTables } from './lost-tables.ts'
 import { announceServing, announceStop, reasonToEnd, register } from './membership.ts'
 import { OpenTopics } from './open-topics.ts'
-import { OtherWriters } from './other-writers.ts'
+import type { OtherWriters } from './other-writers.ts'
 import { Settlement } from './settlement.ts'
-import { TableResumption } from './table-resumption.ts'
+import { TableWork } from './table-work.ts'
 import type { TopicLogs } from './topic-logs.ts'
 import { Transfers } from './transfers.ts'
 
@@ -53,9 +45,6 @@ const backlogBytesMin = 64 * 1024 * 1024
 const CHECKPOINT_RESTS = 20
 const CHECKPOINT_REST_MAX_MS = 30_000
 
-/** Interval of the check which tables are due for a clean-up or a search for orphaned files. Each check searches a part of a large table. */
-const MAINTENANCE_CHECK_MS = 60_000
-
 export class StorageEngine implements PartitionHost {
   readonly env: Env
   readonly cache: HotCache
@@ -66,10 +55,7 @@ export class StorageEngine implements PartitionHost {
   readonly #deps: EngineDependencies
   readonly #topics: OpenTopics
   readonly #backlog: FlushBacklog
-  readonly #flushes: FlushSchedule
-  readonly #maintenance: TableMaintenance
-  readonly #retention: Retention
-  readonly #committedFiles: CommittedFiles
+  readonly #work: TableWork
   readonly #writer: LaneWriter
   /** Null if flushed segments are not kept for consumers. */
   readonly retainedLane: LaneRetention | null
@@ -87,10 +73,7 @@ export class StorageEngine implements PartitionHost {
   readonly #deadLanes: DeadLanes
   readonly #transfers: Transfers
   readonly #settlement: Settlement
-  readonly #resumption: TableResumption
   #upkeep: Promise<void> = Promise.resolve()
-  readonly #lostTables: LostTables
-  readonly #deletedFiles: DeletedFiles
 
   private constructor(deps: EngineDependencies, incarnation: Incarnation, isReadOnly: boolean) {
     this.#deps = deps
@@ -138,11 +121,6 @@ export class StorageEngine implements PartitionHost {
       signal: this.#stop.signal,
     })
     this.#deadLanes = new DeadLanes(shared)
-    const lanes = async (): Promise<SearchedLane[]> => [
-      ...(await this.#deadLanes.inherited()),
-      { lane: this.lane, endSeq: this.#writer.committedSeq },
-    ]
-    this.#lostTables = new LostTables(deps, lanes, this.#stop.signal)
     this.#topics = new OpenTopics({
       env: deps.env,
       store: deps.store,
@@ -153,19 +131,18 @@ export class StorageEngine implements PartitionHost {
       epochOf: bundle => this.bundles.epochOf(bundle),
       sharesFiles: deps.options.sharesFiles,
       configOf: deps.configOf,
-      configured: topic => this.#flushes.reconfigured(topic),
+      configured: topic => this.#work.flushes.reconfigured(topic),
       dropped: async ({ id, logs }) => {
         for (const log of logs) this.#checkpoints.changed(log)
-        await Promise.all([this.tables.appended.done(id), this.#flushes.forget(id), this.#maintenance.forget(id)])
-        await this.#committedFiles.forget(id)
+        await this.#work.forget(id)
       },
       keepCopies: async (topicId, copies) => {
         // The next leader would not know of the copies.
         if (this.#writable(topicId) === null) throw new StoreError('unavailable', 'the topic is closed, so no commit can follow')
         await this.#copies.keep(copies.map(copy => ({ topicId, ...copy })))
       },
-      recordsInLanes: (topic, files, endOf) => this.#lostTables.recordsInLanes(topic, files, endOf),
-      restoreFile: (topicId, path) => this.#committedFiles.restore(topicId, path),
+      recordsInLanes: (topic, files, endOf) => this.#work.lostTables.recordsInLanes(topic, files, endOf),
+      restoreFile: (topicId, path) => this.#work.committedFiles.restore(topicId, path),
       vacuumed: topicId => this.tables.vacuumed(topicId),
       foreignChanged: topicId => this.tables.changed(topicId),
       repaired: topicId => this.tables.repaired(topicId),
@@ -175,85 +152,29 @@ export class StorageEngine implements PartitionHost {
     })
     this.cache = new HotCache(deps.options.cacheBytes)
     const backlogBytesMax = deps.options.backlogBytesMax ?? Math.max(backlogBytesMin, deps.options.cacheBytes * backlogOfCache)
-    this.#backlog = new FlushBacklog(backlogBytesMax, () => this.#flushes.hurry(), deps.options.heldBackBatchesMax)
+    this.#backlog = new FlushBacklog(backlogBytesMax, () => this.#work.flushes.hurry(), deps.options.heldBackBatchesMax)
     this.appends = new AppendGate(deps.env.clock, this)
     this.cold = deps.coldReads(topicId => this.#tableOf(topicId))
-    this.#committedFiles = new CommittedFiles({
-      env: deps.env,
-      store: deps.store,
-      trouble: (...args) => deps.observer.flush.trouble(...args),
-    })
-    this.tables = new OtherWriters(deps, {
-      topicOf: topicId => this.#topics.get(topicId),
-      committedFiles: this.#committedFiles,
-      committed: topic => this.#maintenance.committed(topic),
-      signal: this.#stop.signal,
-    })
-    this.#deletedFiles = new DeletedFiles({ ...deps, appended: this.tables.appended }, this.#committedFiles, lanes, this.#stop.signal)
-    this.#maintenance = new TableMaintenance({
-      env: deps.env,
-      store: deps.maintenanceStore ?? deps.store,
-      parquet: deps.workers,
-      checkpoints: deps.checkpoints,
-      options: deps.options.maintenance,
-      observer: deps.observer.maintenance,
-      committedFiles: this.#committedFiles,
-    })
-    this.#retention = new Retention({
-      clock: deps.env.clock,
-      deleteRecords: (topic, partition, below) => this.deleteRecords(topic.id, partition, below),
-      locateRows: topic => this.#maintenance.locateRows(topic),
-      trim: topic => this.#maintenance.trim(topic),
-      observer: deps.observer,
-      signal: this.#stop.signal,
-    })
-    const widening = new ColumnWidening({
-      ...deps,
-      parquet: deps.workers,
-      options: deps.options.flush,
-      committedFiles: this.#committedFiles,
-    })
-    this.#flushes = new FlushSchedule({
-      env: deps.env,
-      store: deps.store,
-      workers: deps.workers,
-      readLane: refs => this.readLane(refs),
-      options: deps.options.flush,
-      observer: deps.observer.flush,
-      inherited: async ({ id }) => {
-        const topic = this.#topics.get(id)
-        if (topic !== null) await this.#deletedFiles.restore([topic])
-      },
-      widen: (topic, columns) => widening.widen(topic, columns),
+    this.#work = new TableWork(deps, {
+      topics: this.#topics,
+      copies: this.#copies,
+      backlog: this.#backlog,
+      lanes: async () => [...(await this.#deadLanes.inherited()), { lane: this.lane, endSeq: this.#writer.committedSeq }],
       ownsTopic: topicId => this.#ownsTopic(topicId),
-      heldBack: (topic, bytes) => this.#backlog.setHeldBack(topic.id, bytes),
-      committed: (topic, files) => {
-        if (topic.deleted) return
-        this.#copies.add(topic.table.unkeptCommits.map(copy => ({ topicId: topic.id, ...copy })))
-        this.#committedFiles.keep(topic, files)
-        const logs = this.#topics.get(topic.id)
-        if (logs !== null) this.#maintenance.committed(logs)
-      },
+      deleteRecords: (...args) => this.deleteRecords(...args),
+      signal: this.#stop.signal,
     })
+    this.tables = this.#work.otherWriters
     const parts = { ...shared, topics: this.#topics, checkpoints: this.#checkpoints }
     this.#transfers = new Transfers({ ...parts, writer: this.#writer })
     this.#settlement = new Settlement({ ...parts, clock: deps.env.clock })
-    this.#resumption = new TableResumption({
-      ...parts,
-      appended: this.tables.appended,
-      committedFiles: this.#committedFiles,
-      deletedFiles: this.#deletedFiles,
-      lostTables: this.#lostTables,
-      flushes: this.#flushes,
-      maintenance: this.#maintenance,
-    })
     this.bundles = new LedBundles({
       ...parts,
       transfers: this.#transfers,
       settlement: this.#settlement,
-      resumption: this.#resumption,
+      resumption: this.#work.resumption,
       fence: lane => this.#deadLanes.fence(lane),
-      flush: async topic => (topic.phase === 'flushing' ? this.#flushes.flushNow(topic) : undefined),
+      flush: async topic => (topic.phase === 'flushing' ? this.#work.flushes.flushNow(topic) : undefined),
       checkpoint: () => this.#inTurn(() => this.#checkpoints.force()),
     })
   }
@@ -347,7 +268,7 @@ export class StorageEngine implements PartitionHost {
 
   /** Present time between two flushes of a topic, milliseconds; see `FlushSchedule.intervalMs`. */
   flushIntervalMs(topic: TopicLogs): number {
-    return this.#flushes.intervalMs(topic)
+    return this.#work.flushes.intervalMs(topic)
   }
 
   /** Whether a location for a new topic is free of files. */
@@ -374,7 +295,7 @@ export class StorageEngine implements PartitionHost {
       confirmLeadership: () => this.confirmLeadership(),
       moved: () => {
         this.#checkpoints.changed(log)
-        this.#maintenance.trim(topic)
+        this.#work.maintenance.trim(topic)
       },
     })
   }
@@ -409,7 +330,7 @@ export class StorageEngine implements PartitionHost {
     const topic = this.#topics.get(log.topicId)
     if (topic?.phase === 'flushing' && !this.#isClosing) {
       topic.bytesIn += bytes
-      this.#flushes.touch(topic, bytes)
+      this.#work.flushes.touch(topic, bytes)
     }
     this.cache.trim()
   }
@@ -467,10 +388,7 @@ export class StorageEngine implements PartitionHost {
       tookMs => Math.min(CHECKPOINT_RESTS * tookMs, CHECKPOINT_REST_MAX_MS),
     )
     this.#followJournal()
-    const { retentionCheckIntervalMs, cleanerBackoffMs } = options
-    if (retentionCheckIntervalMs !== undefined) loops.every(retentionCheckIntervalMs, () => this.#retention.check(this.#flushingTopics()))
-    if (cleanerBackoffMs !== undefined) loops.every(cleanerBackoffMs, () => this.#maintenance.cleanDirty(this.#flushingTopics()))
-    loops.every(MAINTENANCE_CHECK_MS, async () => this.#maintenance.checkAll(this.#flushingTopics()))
+    this.#work.startLoops(loops, options)
   }
 
   /**
@@ -498,14 +416,8 @@ export class StorageEngine implements PartitionHost {
     this.#backlog.release()
     for (const log of this.#logs()) log.close()
     void this.bundles.close()
-    void this.#flushes.close()
-    void this.#maintenance.close()
-    void this.#committedFiles.close()
+    void this.#work.close()
     this.#deps.onFenced(reason)
-  }
-
-  #flushingTopics(): Iterable<TopicLogs> {
-    return [...this.#topics.values().filter(({ phase }) => phase === 'flushing')]
   }
 
   *#logs(): Generator<StoredPartitionLog, void> {
@@ -547,7 +459,7 @@ export class StorageEngine implements PartitionHost {
     try {
       if (!this.#fenced && !this.isReadOnly) {
         await Promise.race([this.#writer.flush(), over])
-        await this.#flushes.drain(this.#flushingTopics(), bound.signal)
+        await this.#work.drain(bound.signal)
         if (!bound.signal.aborted) await Promise.race([this.checkpoint().catch(() => undefined), over])
         await Promise.race([this.#writer.close(), over])
         this.#stop.abort()
@@ -559,19 +471,7 @@ export class StorageEngine implements PartitionHost {
       this.#writer.abandon()
       this.#backlog.release()
       for (const log of this.#logs()) log.close()
-      await Promise.race([
-        Promise.all([
-          this.#flushes.close(),
-          this.#maintenance.close(),
-          this.#committedFiles.close(),
-          this.tables.appended.close(),
-          this.#topics.close(),
-          this.#loops.ended(),
-          this.bundles.close(),
-          this.#resumption.close(),
-        ]),
-        over,
-      ])
+      await Promise.race([Promise.all([this.#work.close(), this.#topics.close(), this.#loops.ended(), this.bundles.close()]), over])
       timer.cancel()
     }
   }

@@ -153,7 +153,7 @@ export class LedBundles {
         changed.push(led)
       }
     }
-    if (this.#isStarted) topics.sync()
+    if (this.#isStarted) topics.sync({ isForced: changed.length > 0 })
     this.#announce(changed)
     return changed.some(({ status }) => status === 'arriving')
   }

@@ -141,7 +141,7 @@ export class OpenTopics {
 
   /** The open topics of a bundle. */
   of(bundle: BundleId): TopicLogs[] {
-    if (bundle === internalBundle) return [...this.values().filter(({ record }) => record.internal)]
+    if (bundle === internalBundle) return [...this.values()].filter(({ record }) => record.internal)
     const topic = this.get(bundle)
     return topic === null ? [] : [topic]
   }
@@ -207,7 +207,7 @@ export class OpenTopics {
 
   #recordsOf(bundle: BundleId): TopicRecord[] {
     const { topics } = this.#deps.journal.state
-    if (bundle === internalBundle) return [...topics.values().filter(({ internal }) => internal)]
+    if (bundle === internalBundle) return [...topics.values()].filter(({ internal }) => internal)
     return topics.has(bundle) ? [topics.get(bundle)!] : []
   }
 

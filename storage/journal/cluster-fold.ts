@@ -90,8 +90,8 @@ export class ClusterFold {
     return true
   }
 
-  #start(version: LogVersion, atMs: number, { type: _, ...change }: Change<'incarnation-started'>): boolean {
-    const { level = 1, endpoints = [] } = change
+  #start(version: LogVersion, atMs: number, started: Change<'incarnation-started'>): boolean {
+    const { type: _type, level = 1, endpoints = [], ...change } = started
     // The version names the incarnation, so an entry starts one at most.
     if (this.#state.incarnations.has(version) || level < this.#state.level) return false
     const predecessor = liveIncarnations(this.#state).find(({ brokerId }) => brokerId === change.brokerId)

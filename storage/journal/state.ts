@@ -139,6 +139,7 @@ export class JournalFold {
   /** Applies one change of entry `version`; returns false if it is void. */
   change(version: LogVersion, atMs: number, change: JournalChange): boolean {
     const state = this.#state
+    // oxlint-disable-next-line typescript/switch-exhaustiveness-check -- `ClusterFold` accepts only the types that are left
     switch (change.type) {
       case 'cluster-created':
         if (state.clusterId !== null) return false

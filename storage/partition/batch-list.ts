@@ -225,6 +225,22 @@ export class BatchList {
     return new BatchRun(this, this.#rows, this.#lanes, from - this.#origin, from, to - from)
   }
 
+  /**
+   * The batches in [fromOffset, endOffset), up to `bytesMax` but at least one; null if there is none. If the caller knows their size,
+   * `bytesOfAll` saves adding it up.
+   */
+  flushRun(fromOffset: Offset, endOffset: Offset, bytesMax: number, bytesOfAll: number | null): FlushRun | null {
+    const first = this.firstAtOrAfter(fromOffset)
+    const end = this.firstAtOrAfter(endOffset)
+    if (first >= end) return null
+    if (bytesOfAll !== null && bytesOfAll <= bytesMax) return { fromOffset, endOffset, batches: this.run(first, end), bytes: bytesOfAll }
+    let to = first
+    let bytes = 0
+    while (to < end && (to === first || bytes + this.batchBytes(to) <= bytesMax)) bytes += this.batchBytes(to++)
+    // Offsets of lost records may follow the last batch.
+    return { fromOffset, endOffset: to === end ? endOffset : this.lastOffset(to - 1) + 1, batches: this.run(first, to), bytes }
+  }
+
   #append(row: LaneRow, bytes: number): number {
     if (this.#end > this.#first && row.baseOffset <= this.lastOffset(this.#end - 1)) {
       throw new RangeError(`a batch at offset ${row.baseOffset} after one that ends at ${this.lastOffset(this.#end - 1)}`)

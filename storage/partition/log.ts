@@ -387,20 +387,8 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
 
   /** The stable batches from `fromOffset` on, up to `bytesMax` but at least one; null if there is none. */
   flushRun(bytesMax: number, fromOffset: Offset = this.#tableEnd): FlushRun | null {
-    const batches = this.batches
-    const first = batches.firstAtOrAfter(fromOffset)
-    const end = batches.firstAtOrAfter(this.stableEnd)
-    if (first >= end) return null
-    if (fromOffset === this.#flushed && this.#unflushedBytes <= bytesMax && this.stableEnd === this.#durableEnd) {
-      // The run takes everything, so no sizes have to be added up.
-      return { fromOffset, endOffset: this.#durableEnd, batches: batches.run(first, end), bytes: this.#unflushedBytes }
-    }
-    let to = first
-    let bytes = 0
-    while (to < end && (to === first || bytes + batches.batchBytes(to) <= bytesMax)) bytes += batches.batchBytes(to++)
-    // Offsets of lost records may follow the last batch.
-    const endOffset = to === end ? this.stableEnd : batches.lastOffset(to - 1) + 1
-    return { fromOffset, endOffset, batches: batches.run(first, to), bytes }
+    const isAll = fromOffset === this.#flushed && this.stableEnd === this.#durableEnd
+    return this.batches.flushRun(fromOffset, this.stableEnd, bytesMax, isAll ? this.#unflushedBytes : null)
   }
 
   /** Stable batches below `endOffset` that are not flushed. */
@@ -440,11 +428,7 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
     if (retainedLane === null) return
     const { firstSeq, extentBytesMin } = retainedLane
     const retained = (this.#retained ??= new RetainedBatches())
-    for (let i = 0; i < flushed.length; i++) {
-      const { seq, start, end } = flushed.ref(i)
-      if (seq < firstSeq || flushed.leaderEpoch(i) !== this.leaderEpoch || isReservation(flushed.attributes(i))) continue
-      retained.add({ firstOffset: flushed.baseOffset(i), lastOffset: flushed.lastOffset(i), seq, start, end })
-    }
+    retained.addRun(flushed, firstSeq, this.leaderEpoch)
     while (retained.isTooFine(extentBytesMin, this.#transactions?.abortedCount ?? 0)) {
       retained.forgetOldest()
       this.#forgetTransactions()

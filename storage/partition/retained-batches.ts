@@ -5,6 +5,8 @@
  * There may be gaps: the table has everything that is missing here.
  */
 import type { LogVersion, Offset } from '../types.ts'
+import type { BatchRun } from './batch-list.ts'
+import { isReservation } from './markers.ts'
 import { RowQueue } from './row-queue.ts'
 
 const FIRST_OFFSET = 0
@@ -57,6 +59,15 @@ export class RetainedBatches {
       return
     }
     rows.push(batch.firstOffset, batch.lastOffset, batch.seq, batch.start, batch.end)
+  }
+
+  /** Adds the batches that were written at `leaderEpoch`, and so to the own lane, in segments from `firstSeq` on. */
+  addRun(flushed: BatchRun, firstSeq: LogVersion, leaderEpoch: number): void {
+    for (let i = 0; i < flushed.length; i++) {
+      const { seq, start, end } = flushed.ref(i)
+      if (seq < firstSeq || flushed.leaderEpoch(i) !== leaderEpoch || isReservation(flushed.attributes(i))) continue
+      this.add({ firstOffset: flushed.baseOffset(i), lastOffset: flushed.lastOffset(i), seq, start, end })
+    }
   }
 
   /**

@@ -31,7 +31,7 @@ simulated('a restart serves what was acknowledged, from the lane', async (env, s
   assert.equal(await second.produce(topic, ['d']), 'durable')
 })
 
-simulated('records of a topic that was created after the successor had registered are not lost', async (env, store) => {
+simulated('a topic that is created after the successor has registered belongs to the successor', async (env, store) => {
   const first = await TestBroker.start(env, store, never)
   const door = new Door()
   const starting = TestBroker.start(env, store, {
@@ -40,48 +40,27 @@ simulated('records of a topic that was created after the successor had registere
   })
   await door.reached
   const topic = await first.createTopic('late')
-  assert.equal(await first.produce(topic, ['a', 'b']), 'durable')
+  assert.equal(first.engine.partition(topic, 0), null)
+  assert.equal(first.fenced.length, 1)
   door.open()
   const second = await starting
-  assert.deepEqual(offsetsOf(await read(second.log(topic), 0)), [0, 1])
-  await second.engine.checkpoint()
-  assert.deepEqual(offsetsOf(await read(second.log(topic), 0)), [0, 1])
-  assert.equal(second.log(topic).flushedOffset, 0, 'only the lane holds it')
+  assert.equal(await second.produce(topic, ['a', 'b']), 'durable')
 })
 
-simulated('a start that finds lanes collected by a fenced predecessor takes over from its checkpoint', async (env, store) => {
-  const first = await TestBroker.start(env, store, { flushIntervalMs: 20 })
+simulated('a start that is replaced before its first checkpoint neither serves nor deletes anything', async (env, store) => {
+  const first = await TestBroker.start(env, store, never)
   const topic = await first.createTopic('orders')
   assert.equal(await first.produce(topic, ['a', 'b']), 'durable')
-  await first.flushed(topic)
-  await first.engine.checkpoint()
-
-  // The second one sleeps before its first checkpoint; the third one has looked for it in vain, and sleeps before it looks further back.
-  const secondDoor = new Door()
-  const secondKey = laneCheckpointPrefix(1, 3)
+  const door = new Door()
   const starting = TestBroker.start(env, store, {
     ...never,
-    gate: (operation, key) => (operation === 'putIfAbsent' && key.startsWith(secondKey) ? secondDoor.pass() : undefined),
+    gate: (operation, key) => (operation === 'putIfAbsent' && key.includes('/checkpoints/') ? door.pass() : undefined),
   })
-  await secondDoor.reached
-  const thirdDoor = new Door()
-  const firstKey = laneCheckpointPrefix(1, 1)
-  let looks = 0
-  const restarting = TestBroker.start(env, store, {
-    ...never,
-    gate: (operation, key) => (operation === 'list' && key === firstKey && ++looks > 2 ? thirdDoor.pass() : undefined),
-  })
-  await thirdDoor.reached
-  secondDoor.open()
-  const second = await starting
-  // The first lane is retired when the data files of its last flushes were found in the store.
-  while (second.journal.state.incarnations.has(1)) {
-    await env.clock.sleep(10)
-    await second.engine.checkpoint()
-  }
-  thirdDoor.open()
-  const third = await restarting
-  assert.equal(third.log(topic).highWatermark, 2)
+  await door.reached
+  const third = await TestBroker.start(env, store, never)
+  assert.deepEqual(third.journal.state.leaders.get(topic)?.hops, [{ incarnation: 1, epoch: 1 }])
+  door.open()
+  await assert.rejects(starting, SupersededError)
   assert.deepEqual(offsetsOf(await read(third.log(topic), 0)), [0, 1])
   assert.equal(await third.produce(topic, ['c']), 'durable')
 })

@@ -1,0 +1,130 @@
+/** Creates and connects all that writes to the tables of the topics: flushes, maintenance, retention, hand-overs and repairs. */
+import { CommittedFiles } from '../flush/committed-files.ts'
+import { FlushSchedule } from '../flush/flush-schedule.ts'
+import type { SearchedLane } from '../lane/find-batches.ts'
+import { readBatches } from '../lane/read-batches.ts'
+import { ColumnWidening } from '../maintenance/column-widening.ts'
+import { Retention } from '../maintenance/retention.ts'
+import { TableMaintenance } from '../maintenance/table-maintenance.ts'
+import type { Offset, Uuid } from '../types.ts'
+import type { BackgroundLoops } from './background-loops.ts'
+import type { CommitCopies } from './commit-copies.ts'
+import type { DeleteRecordsOutcome } from './delete-records.ts'
+import { DeletedFiles } from './deleted-files.ts'
+import type { EngineDependencies, EngineOptions } from './engine-dependencies.ts'
+import type { FlushBacklog } from './flush-backlog.ts'
+import { LostTables } from './lost-tables.ts'
+import type { OpenTopics } from './open-topics.ts'
+import { OtherWriters } from './other-writers.ts'
+import { TableResumption } from './table-resumption.ts'
+import type { TopicLogs } from './topic-logs.ts'
+
+/** Interval of the check which tables are due for a clean-up or a search for orphaned files. Each check searches a part of a large table. */
+const MAINTENANCE_CHECK_MS = 60_000
+
+export interface TableWorkConfig {
+  readonly topics: OpenTopics
+  readonly copies: CommitCopies
+  readonly backlog: FlushBacklog
+  /** The lanes that may have flushed batches. */
+  readonly lanes: () => Promise<readonly SearchedLane[]>
+  readonly ownsTopic: (topicId: Uuid) => Promise<boolean>
+  readonly deleteRecords: (topicId: Uuid, partition: number, below: Offset) => Promise<DeleteRecordsOutcome>
+  readonly signal: AbortSignal
+}
+
+export class TableWork {
+  readonly flushes: FlushSchedule
+  readonly maintenance: TableMaintenance
+  readonly committedFiles: CommittedFiles
+  readonly otherWriters: OtherWriters
+  readonly lostTables: LostTables
+  readonly resumption: TableResumption
+  readonly #retention: Retention
+  readonly #topics: OpenTopics
+
+  constructor(deps: EngineDependencies, { topics, copies, backlog, lanes, ownsTopic, deleteRecords, signal }: TableWorkConfig) {
+    const { env, store, workers, options, observer } = deps
+    this.#topics = topics
+    const committedFiles = new CommittedFiles({ env, store, trouble: (...args) => observer.flush.trouble(...args) })
+    this.committedFiles = committedFiles
+    this.lostTables = new LostTables(deps, lanes, signal)
+    this.maintenance = new TableMaintenance({
+      env,
+      store: deps.maintenanceStore ?? store,
+      parquet: workers,
+      checkpoints: deps.checkpoints,
+      options: options.maintenance,
+      observer: observer.maintenance,
+      committedFiles,
+    })
+    this.otherWriters = new OtherWriters(deps, {
+      topicOf: topicId => topics.get(topicId),
+      committedFiles,
+      committed: topic => this.maintenance.committed(topic),
+      signal,
+    })
+    const { appended } = this.otherWriters
+    const deletedFiles = new DeletedFiles({ ...deps, appended }, committedFiles, lanes, signal)
+    this.#retention = new Retention({
+      clock: env.clock,
+      deleteRecords: (topic, partition, below) => deleteRecords(topic.id, partition, below),
+      locateRows: topic => this.maintenance.locateRows(topic),
+      trim: topic => this.maintenance.trim(topic),
+      observer,
+      signal,
+    })
+    const widening = new ColumnWidening({ ...deps, parquet: workers, options: options.flush, committedFiles })
+    this.flushes = new FlushSchedule({
+      env,
+      store,
+      workers,
+      readLane: refs => readBatches(store, refs),
+      options: options.flush,
+      observer: observer.flush,
+      inherited: async ({ id }) => {
+        const topic = topics.get(id)
+        if (topic !== null) await deletedFiles.restore([topic])
+      },
+      widen: (topic, columns) => widening.widen(topic, columns),
+      ownsTopic,
+      heldBack: (topic, bytes) => backlog.setHeldBack(topic.id, bytes),
+      committed: (topic, files) => {
+        if (topic.deleted) return
+        copies.add(topic.table.unkeptCommits.map(copy => ({ topicId: topic.id, ...copy })))
+        committedFiles.keep(topic, files)
+        this.maintenance.committed(topics.get(topic.id)!)
+      },
+    })
+    const { lostTables, flushes, maintenance } = this
+    const warn = observer.warn.bind(observer)
+    this.resumption = new TableResumption({ topics, appended, committedFiles, deletedFiles, lostTables, flushes, maintenance, warn })
+  }
+
+  startLoops(loops: BackgroundLoops, { retentionCheckIntervalMs, cleanerBackoffMs }: EngineOptions): void {
+    if (retentionCheckIntervalMs !== undefined) loops.every(retentionCheckIntervalMs, () => this.#retention.check(this.#flushing()))
+    if (cleanerBackoffMs !== undefined) loops.every(cleanerBackoffMs, () => this.maintenance.cleanDirty(this.#flushing()))
+    loops.every(MAINTENANCE_CHECK_MS, async () => this.maintenance.checkAll(this.#flushing()))
+  }
+
+  /** To be called for a closed topic. Resolves when nothing is written to its table any more. */
+  async forget(topicId: Uuid): Promise<void> {
+    await Promise.all([this.otherWriters.appended.done(topicId), this.flushes.forget(topicId), this.maintenance.forget(topicId)])
+    await this.committedFiles.forget(topicId)
+  }
+
+  /** See `FlushSchedule.drain`. */
+  drain(signal: AbortSignal): Promise<void> {
+    return this.flushes.drain(this.#flushing(), signal)
+  }
+
+  /** Starts nothing more, and resolves when nothing runs. The signal must have been aborted. */
+  async close(): Promise<void> {
+    const parts = [this.flushes, this.maintenance, this.committedFiles, this.otherWriters.appended, this.resumption]
+    await Promise.all(parts.map(part => part.close()))
+  }
+
+  #flushing(): TopicLogs[] {
+    return [...this.#topics.values()].filter(({ phase }) => phase === 'flushing')
+  }
+}

@@ -1,0 +1,178 @@
+/** Topics that change their leader: by a planned move, by a take-over, and in a store of an earlier release. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { LOST_OFFSETS_MAX } from '../../../storage/engine/lost-offsets.ts'
+import { Journal } from '../../../storage/journal/journal.ts'
+import { decodeSnapshot, encodeSnapshot } from '../../../storage/journal/state.ts'
+import { newestCheckpoint, writeCheckpoint } from '../../../storage/lane/checkpoint-store.ts'
+import { MemoryStore } from '../../../storage/objects/memory-store.ts'
+import { SimEnv } from '../../simulation/sim-env.ts'
+import { offsetsOf, read } from '../partition/support.ts'
+import { Door, TestBroker, keysOf } from './support.ts'
+import type { Gate } from './support.ts'
+
+type Start = (nodeId: number, gate?: Gate) => Promise<TestBroker>
+
+function simulated(name: string, body: (start: Start, store: MemoryStore, env: SimEnv) => Promise<void>): void {
+  test(name, () => {
+    const env = new SimEnv(1)
+    const store = new MemoryStore({ clock: env.clock })
+    return env.run(body((nodeId, gate) => TestBroker.start(env, store, { options: { nodeId }, ...(gate && { gate }) }), store, env))
+  })
+}
+
+/** Lets no flush finish until the door opens, so that records are in lanes only. */
+function withoutFlushes(door: Door): Gate {
+  return (_operation, key) => (key.endsWith('.parquet') ? door.pass() : undefined)
+}
+
+async function served({ engine, journal }: TestBroker, topic: string): Promise<void> {
+  await journal.poll()
+  while (engine.bundles.statusOf(topic) !== 'serving') await engine.env.clock.sleep(1)
+}
+
+async function move(topic: string, from: TestBroker, to: TestBroker): Promise<void> {
+  await from.engine.bundles.move([topic], to.engine.incarnation)
+  await served(to, topic)
+}
+
+async function fence({ engine: { incarnation } }: TestBroker, by: TestBroker): Promise<void> {
+  await by.journal.poll()
+  await by.journal.append(() => [{ type: 'incarnation-fenced', incarnation, by: by.engine.incarnation, why: 'silent', to: [] }])
+}
+
+async function offsets(broker: TestBroker, topic: string): Promise<number[]> {
+  const log = broker.log(topic)
+  const all: number[] = []
+  while (all.length < log.highWatermark) {
+    const next = offsetsOf(await read(log, all.length))
+    assert.ok(Array.isArray(next) && next.length > 0, String(next))
+    all.push(...next)
+  }
+  return all
+}
+
+simulated('the old leader keeps what the new one needs until that has settled, and no longer', async (start, store, env) => {
+  const door = new Door()
+  const [a, b] = [await start(1, withoutFlushes(new Door())), await start(2, withoutFlushes(door))]
+  const [topic, other] = [await a.createTopic('orders'), await a.createTopic('other')]
+  assert.equal(await a.produce(topic, ['a', 'b']), 'durable')
+  const [segment] = await keysOf(store, 'lanes/1/1/0')
+  const old = a.log(topic)
+  await move(topic, a, b)
+  assert.deepEqual([old.state, a.engine.partition(topic, 0)], ['notLeader', null])
+  assert.ok(b.log(topic).leaderEpoch > old.leaderEpoch)
+  const tidy = async (): Promise<void> => {
+    for (let round = 0; round < 3; round++) {
+      await env.clock.sleep(10)
+      await b.engine.checkpoint()
+      await a.produce(other, ['x'])
+      await a.journal.poll()
+      await a.engine.checkpoint()
+    }
+  }
+  await tidy()
+  assert.equal(await b.produce(topic, ['c']), 'durable')
+  assert.deepEqual(await offsets(b, topic), [0, 1, 2])
+  assert.deepEqual(decodeSnapshot(encodeSnapshot(b.journal.state)), b.journal.state)
+  door.open()
+  await b.flushed(topic)
+  await tidy()
+  assert.deepEqual(a.journal.state.leaders.get(topic)?.hops, [])
+  assert.deepEqual([await store.head(segment!), await keysOf(store, 'lanes/1/1/transfers/')], [null, []])
+  assert.deepEqual(await offsets(await start(2), topic), [0, 1, 2])
+})
+
+simulated('a successor follows a topic over a move and a lane whose checkpoint is older than its arrival', async start => {
+  const [a, b] = [await start(1, withoutFlushes(new Door())), await start(2, withoutFlushes(new Door()))]
+  const topic = await a.createTopic('orders')
+  await a.produce(topic, ['a'])
+  await move(topic, a, b)
+  await b.produce(topic, ['b'])
+  const next = await start(2)
+  assert.deepEqual(await offsets(next, topic), [0, 1])
+  assert.equal(await b.produce(topic, ['lost']), 'notLeader')
+})
+
+simulated('a topic whose target dies during the move returns with a later epoch', async start => {
+  const door = new Door()
+  const [a, b] = [await start(1, (_, key) => (key.includes('/transfers/') ? door.pass() : undefined)), await start(2)]
+  const topic = await a.createTopic('orders')
+  await a.produce(topic, ['a'])
+  const moving = a.engine.bundles.move([topic], b.engine.incarnation)
+  await door.reached
+  assert.equal(await a.produce(topic, ['refused']), 'notLeader')
+  assert.deepEqual(await offsets(a, topic), [0], 'reads go on')
+  await fence(b, a)
+  door.open()
+  await moving
+  await served(a, topic)
+  assert.ok(a.log(topic).leaderEpoch > a.engine.incarnation)
+  await a.produce(topic, ['b'])
+  assert.deepEqual(await offsets(a, topic), [0, 1])
+})
+
+simulated('the topics of a silent broker go to several others, and it cannot fence them in turn', async start => {
+  const [a, b, c] = [await start(1, withoutFlushes(new Door())), await start(2), await start(3)]
+  const topics = await Promise.all(['w', 'x', 'y', 'z'].map(name => a.createTopic(name)))
+  for (const topic of topics) await a.produce(topic, ['a'])
+  await fence(a, b)
+  const leaders = topics.map(topic => (b.engine.bundles.statusOf(topic) === 'elsewhere' ? c : b))
+  assert.equal(new Set(leaders).size, 2)
+  for (const [i, topic] of topics.entries()) {
+    await served(leaders[i]!, topic)
+    assert.deepEqual(await offsets(leaders[i]!, topic), [0])
+  }
+  assert.equal(await a.produce(topics[0]!, ['lost']), 'notLeader')
+  await assert.rejects(fence(b, a), /does not fit/)
+})
+
+simulated('after an orderly stop, a broker with another id serves at once', async start => {
+  const a = await start(1)
+  const topic = await a.createTopic('orders')
+  await a.produce(topic, ['a'])
+  await a.engine.close(10_000)
+  assert.deepEqual(await offsets(await start(2), topic), [0])
+  assert.deepEqual(a.fenced, [])
+})
+
+simulated('if a transfer is lost, its offsets are not assigned again, also after a crash', async (start, store) => {
+  const [a, b] = [await start(1), await start(2)]
+  const topic = await a.createTopic('orders')
+  await a.produce(topic, ['a'])
+  await a.engine.bundles.move([topic], b.engine.incarnation)
+  await store.delete(await keysOf(store, 'lanes/1/1/transfers/'))
+  await served(b, topic)
+  assert.ok(b.warnings.some(warning => warning.includes('missing or damaged')))
+  await b.produce(topic, ['b'])
+  const next = await start(2)
+  assert.equal(next.log(topic).highWatermark, LOST_OFFSETS_MAX + 2)
+  assert.equal(offsetsOf(await read(next.log(topic), 0))[0], 0)
+})
+
+simulated('a store of level 1 opens, also if its last start has crashed', async (start, store, env) => {
+  const a = await start(1, withoutFlushes(new Door()))
+  const topic = await a.createTopic('orders')
+  await a.produce(topic, ['a'])
+  await a.engine.checkpoint()
+  await a.produce(topic, ['b'])
+  const { seq, body } = (await newestCheckpoint(store, a.engine.lane))!
+  await store.delete([...(await keysOf(store, 'meta/')), ...(await keysOf(store, 'lanes/1/1/checkpoints/'))])
+  await writeCheckpoint(store, env, a.engine.lane, seq, [
+    Buffer.from(
+      Buffer.from(body)
+        .toString()
+        .replace(/,"asOf":\d+/, ''),
+    ),
+  ])
+  const scratch = new MemoryStore({ clock: env.clock })
+  const journal = await Journal.open(scratch, env)
+  await journal.append(() => [{ type: 'incarnation-started', brokerId: 1, host: {} }])
+  await journal.append(() => [{ type: 'topic-created', topic: a.journal.state.topics.get(topic)! }])
+  await journal.append(() => [{ type: 'incarnation-started', brokerId: 5, host: {} }])
+  for (const key of await keysOf(scratch, 'meta/')) await store.put(key, [(await scratch.get(key))!])
+
+  assert.deepEqual(await offsets(await TestBroker.start(env, store, { isReadOnly: true }), topic), [0, 1])
+  const next = await start(7)
+  assert.deepEqual([await offsets(next, topic), next.warnings, next.journal.state.level], [[0, 1], [], 2])
+})
