@@ -12,6 +12,7 @@ const path = fileURLToPath(new URL('../helm/bayou/values.schema.json', import.me
 
 /** Settings that the chart derives from other values. */
 const ownedByChart: ReadonlySet<SettingName> = new Set<SettingName>([
+  'processes',
   'listen',
   'advertise',
   'listeners',

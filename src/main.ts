@@ -7,6 +7,10 @@ process.exitCode = await runCli(process.argv.slice(2), {
   out: text => process.stdout.write(text),
   error: text => process.stderr.write(text),
   async serve(loaded) {
+    if (loaded.config.processes > 1) {
+      const { serveProcesses } = await import('./cli/processes.ts')
+      return await serveProcesses(loaded.config)
+    }
     tuneHeap()
     // Loaded on demand: `bayou config` and `--help` need none of it.
     const [{ serve }, { startBroker }] = await Promise.all([import('./cli/serve.ts'), import('./broker.ts')])

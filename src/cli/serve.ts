@@ -31,7 +31,8 @@ export type StartBroker = (parts: BrokerParts) => Promise<RunningBroker>
 /** Runs until the broker stops, and returns the exit code. */
 export async function serve(loaded: LoadedConfig, startBroker: StartBroker): Promise<number> {
   const { config, origins, ignored } = loaded
-  const log = createLogger(config)
+  // The brokers of `--processes` write to one log.
+  const log = createLogger(config).child(origins.processes === 'default' ? {} : { broker: config['node.id'] })
   watchForBugs(log)
   const given = Object.entries(origins).flatMap(([name, origin]) => (origin === 'default' ? [] : [name]))
   log.info({ version: packageVersion(), node: process.version, pid: process.pid, given }, 'starting')
@@ -89,6 +90,7 @@ async function run(
     nodeId,
     incarnation,
   }
+  if (process.connected) process.send?.('ready')
   const over = new AbortController()
   if (refusal === null) {
     collectAfterStart()
@@ -186,6 +188,9 @@ function stopSignal(log: Logger): Promise<string> {
     }
     handle('SIGTERM', 15)
     handle('SIGINT', 2)
+    // The supervisor of `--processes` was killed, possibly while this process loaded its code.
+    process.once('disconnect', () => resolve('disconnect'))
+    if (process.send !== undefined && !process.connected) resolve('disconnect')
   })
 }
 

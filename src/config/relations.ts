@@ -32,6 +32,9 @@ export function brokenRelations(config: Config): readonly RelationProblem[] {
   if (config.acls !== '' && config['authorizer.class.name'] === '') {
     problems.push({ name: 'authorizer.class.name', advice: 'the setting acls has no effect without an authorizer' })
   }
+  if (config.processes > 1 && config.store.startsWith('memory:')) {
+    problems.push({ name: 'processes', other: 'store', allowed: '1, because processes cannot share a store in memory' })
+  }
   return [...problems, ...listenerProblems(config), ...overrideProblems(config)]
 }
 

@@ -58,6 +58,12 @@ const processSettings = {
   'node.id': kafka(
     integer(0, 0, int32Max, 'Id of this broker. A broker that starts takes over the store from its predecessor, whatever the ids.'),
   ),
+  processes: integer(
+    1,
+    1,
+    64,
+    'Brokers to run on this machine, to use more cores. They get the node ids and ports from the given ones on. Limits on memory apply to each.',
+  ),
   'log.level': oneOf('info', ['fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent'], 'Least severe level that is logged.'),
   'log.format': oneOf('auto', ['auto', 'json', 'pretty'], 'Format of the log. auto is pretty on a terminal and JSON otherwise.'),
   'shutdown.timeout.ms': integer(25 * second, 0, hour, 'Milliseconds for an orderly stop, after which the process exits in any case.'),

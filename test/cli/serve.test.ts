@@ -41,9 +41,9 @@ class ServeProcess {
   }
 
   /** The first log line with this message. */
-  async line(message: string): Promise<Line> {
+  async line(message: string, fits = (_line: Line) => true): Promise<Line> {
     for (;;) {
-      const found = this.lines.find(({ msg }) => msg.startsWith(message))
+      const found = this.lines.find(line => line.msg.startsWith(message) && fits(line))
       if (found !== undefined) return found
       if (this.child.exitCode !== null) throw new Error(`exited: ${this.stderr}${JSON.stringify(this.lines)}`)
       await new Promise<void>(resolve => this.#wake.push(resolve))
@@ -148,4 +148,26 @@ test('without credentials for S3, one line says once what to set', async t => {
   for await (const chunk of child.stdout.setEncoding('utf8')) log += chunk as string
   assert.match(log, /the store cannot be used: no credentials for the store/)
   assert.equal(log.split('AWS_ACCESS_KEY_ID').length - 1, 1, log)
+})
+
+test('--processes runs a cluster, starts a killed broker again, and stops all on SIGTERM', async t => {
+  const all = new ServeProcess(t, '--store', await directory(t), '--node-id', '10', '--processes', '2')
+  const [first, second] = await Promise.all([10, 11].map(id => all.line('ready', ({ nodeId }) => nodeId === id)))
+  assert.notEqual(first!['kafka'], second!['kafka'])
+  const { pid } = await all.line('starting', ({ broker }) => broker === 11)
+  process.kill(pid as number, 'SIGKILL')
+  const again = await all.line('ready', line => line['nodeId'] === 11 && line !== second)
+  assert.ok(Number(again['incarnation']) > Number(second!['incarnation']))
+  all.child.kill('SIGTERM')
+  assert.equal(await all.exit(), 0)
+  assert.equal(all.lines.filter(({ msg }) => msg === 'stopped').length, 2)
+})
+
+test('the brokers of --processes do not outlive their supervisor, and end together if they cannot start', async t => {
+  const killed = new ServeProcess(t, '--store', await directory(t), '--processes', '2')
+  await Promise.all([0, 1].map(id => killed.line('ready', ({ nodeId }) => nodeId === id)))
+  killed.child.kill('SIGKILL')
+  await killed.exit()
+  assert.equal(killed.lines.filter(({ msg }) => msg === 'stopped').length, 2)
+  assert.equal(await new ServeProcess(t, '--store', main, '--processes', '2').exit(), 1)
 })
