@@ -53,6 +53,9 @@ import type { Logger } from './logging.ts'
 import { engineObserver } from './metrics/engine-observer.ts'
 import { watchGauges } from './metrics/gauges.ts'
 import type { Metrics } from './metrics/metrics.ts'
+import { PeerIdentity } from './peers/identity.ts'
+import { PeerAcceptor } from './peers/peer-acceptor.ts'
+import { Peers } from './peers/peers.ts'
 import { AddressQuotas } from './quotas/address-quotas.ts'
 import { ClientQuotas } from './quotas/client-quotas.ts'
 import type { Windows } from './quotas/rates.ts'
@@ -131,7 +134,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     acls = configuredAcls(config)
     // Bind the ports before the store is taken over: a broker that already uses one of them must not lose its lane.
     for (const listener of listenersOf(config)) listeners.push(await openListener(listener, { config, clock: env.clock, loggers, metrics }))
-    storage = await openStorage(parts, store, engineObserver(env, loggers.of('storage'), metrics, troubles), reason => {
+    storage = await openStorage(parts, store, listeners, engineObserver(env, loggers.of('storage'), metrics, troubles), reason => {
       state.notReady = `fenced: ${reason}`
       log.error({ reason }, 'fenced: another broker process took over this store; nothing is acknowledged any more')
       fatal.resolve(new Error(`fenced: ${reason}`))
@@ -152,7 +155,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   const configured = { users: await hashUsers(engine.clusterId), acls }
   const broker = startCoordinators({ ...parts, env: containedEnv(env, log) }, storage, loggers, endpoints, configured)
   started.broker = broker
-  const server = startServer(broker, listeners)
+  const server = startServer(broker, listeners, storage.identity)
   watchGauges(metrics, engine, server, broker, () => storage.tableReads()?.cachedBytes ?? 0)
   if (state.notReady === 'recovering')
     state.notReady = parts.refusal === undefined ? null : `only reads are served: ${parts.refusal.message}`
@@ -178,6 +181,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
       broker.groups.stop()
       broker.shares.stop()
       await server.stop(leftMs() / 2)
+      broker.peers.close()
       await engine.close(leftMs())
       await Promise.allSettled([storage.close(), http?.close()])
     },
@@ -189,6 +193,7 @@ interface Storage {
   readonly store: ObjectStore
   readonly engine: StorageEngine
   readonly journal: Journal
+  readonly identity: PeerIdentity
   readonly workers: ParquetWorkers
   readonly checkpoints: ThreadedCheckpointEngine
   readonly attached: Attachments
@@ -202,6 +207,7 @@ interface Storage {
 async function openStorage(
   { config, env, log, metrics, refusal }: BrokerParts,
   watched: WatchedStore,
+  listeners: readonly OpenListener[],
   observer: EngineObserver,
   onFenced: (reason: string) => void,
 ): Promise<Storage> {
@@ -210,6 +216,7 @@ async function openStorage(
   const workers = new ParquetWorkers({ threads: config['table.worker.threads'], separatesForeignFiles: true, clock: env.clock })
   const checkpoints = new ThreadedCheckpointEngine(env.clock)
   const recordJobs = new ThreadedRecordJobs(env.clock)
+  const identity = new PeerIdentity()
   let attached: Attachments | null = null
   const close = async (): Promise<void> => {
     await Promise.allSettled([attached?.close(), journal.close(), workers.close(), checkpoints.close(), recordJobs.close()])
@@ -231,6 +238,7 @@ async function openStorage(
       },
       configOf: ({ name, configs }) => logConfigOf(isInternalTopic(name) ? { ...configs, 'bayou.value.format': 'bytes' } : configs, config),
       options: engineOptions(config),
+      registration: { endpoints: listeners.map(({ endpoint }) => ({ name: endpoint.name, ...endpoint.advertised })), key: identity.key },
       observer,
       onFenced,
     }
@@ -253,7 +261,7 @@ async function openStorage(
       warn: (message, fields) => log.warn(fields, message),
     })
     await attached.topics.start(journal.state.topics.values())
-    return { store, engine, journal, workers, checkpoints, attached, tableReads: () => tableReads, close }
+    return { store, engine, journal, identity, workers, checkpoints, attached, tableReads: () => tableReads, close }
   } catch (error) {
     await close()
     throw error
@@ -332,13 +340,14 @@ export function engineOptions(config: Config): EngineOptions {
 /** Makes the services that handlers use, and starts the coordinators of groups and transactions. */
 function startCoordinators(
   { config, origins, env, log, metrics }: BrokerParts,
-  { store, engine, journal, attached }: Storage,
+  { store, engine, journal, identity, attached }: Storage,
   loggers: Loggers,
   endpoints: readonly BoundEndpoint[],
   configured: { readonly users: ConfiguredUsers; readonly acls: readonly Acl[] },
 ): Broker {
   const topics = new Topics({ journal, engine, attached, config, env, log })
   const resourceConfigs = new ResourceConfigs({ journal, clock: env.clock, config, origins })
+  const peers = new Peers({ identity, journal, listenerName: config['inter.broker.listener.name'], clock: env.clock, log })
   const acls = new AclStore(journal, env.clock, configured.acls)
   const quotaStore = new QuotaStore(journal, env.clock)
   const groupConfig = (groupId: string, name: string): string => resourceConfigs.ofGroup(groupId, name)
@@ -405,6 +414,7 @@ function startCoordinators(
     journal,
     topics,
     resourceConfigs,
+    peers,
     users: new Users(journal, env.clock, configured.users),
     acls,
     quotaStore,
@@ -442,7 +452,7 @@ function authorizerOf(config: Config, acls: AclStore): Authorizer {
 }
 
 /** Lets clients in: requests go from the listener through the dispatcher to the handlers, which use `broker`. */
-function startServer(broker: Broker, listeners: readonly OpenListener[]): KafkaServer {
+function startServer(broker: Broker, listeners: readonly OpenListener[], identity: PeerIdentity): KafkaServer {
   const { config, loggers, metrics } = broker
   const { clock } = broker.env
   const log = loggers.of('server')
@@ -465,7 +475,8 @@ function startServer(broker: Broker, listeners: readonly OpenListener[]): KafkaS
   const rateWindows = quotaWindows(config)
   const addressQuotas = new AddressQuotas({ clock, table: () => broker.quotaStore.all(), windows: rateWindows })
   const limits = serverLimits(config)
-  const server = new KafkaServer({ limits, dispatcher, clock, log, logLimiter, observer: metrics, rateWindows, addressQuotas })
+  const peers = new PeerAcceptor({ identity, journal: broker.journal, clock })
+  const server = new KafkaServer({ peers, limits, dispatcher, clock, log, logLimiter, observer: metrics, rateWindows, addressQuotas })
   for (const { listener, endpoint, tls, saslFor, limits: ownLimits, authentication } of listeners) {
     server.serve(listener, endpoint, { tls, sasl: saslFor === null ? null : saslFor(broker.users), limits: ownLimits, authentication })
   }

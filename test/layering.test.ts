@@ -42,6 +42,7 @@ const srcStages: readonly (readonly string[])[] = [
   ['logging.ts', 'cost'],
   ['loggers.ts', 'contained-env.ts', 'security', 'quotas'],
   ['internal-topics', 'cluster', 'server', 'http'],
+  ['peers'],
   ['groups', 'fetch'],
   ['transactions', 'share'],
   ['metrics'],

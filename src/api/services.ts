@@ -18,6 +18,7 @@ import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { Loggers } from '../loggers.ts'
 import type { Logger } from '../logging.ts'
 import type { Metrics } from '../metrics/metrics.ts'
+import type { Peers } from '../peers/peers.ts'
 import type { ClientQuotas } from '../quotas/client-quotas.ts'
 import type { Authorizer } from '../security/authorizer.ts'
 import type { RegisteredHandler } from '../server/dispatch.ts'
@@ -47,6 +48,8 @@ export interface Broker {
   readonly topics: Topics
   /** Configs of groups and of subscriptions to metrics of clients. */
   readonly resourceConfigs: ResourceConfigs
+  /** Requests to other brokers. */
+  readonly peers: Peers
   readonly users: Users
   readonly acls: AclStore
   readonly quotaStore: QuotaStore

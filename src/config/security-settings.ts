@@ -40,7 +40,7 @@ export const listenerSettings = {
       '',
       /^[\w.-]*$/,
       'the name of a listener',
-      'Reserved for several brokers. It has no effect, because one broker is active per store.',
+      'The listener at which this broker reaches the others. Without it, their listeners are tried in order. Brokers authenticate each other with keys of their own, whatever the protocol of the listener.',
     ),
   ),
 }

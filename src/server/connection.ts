@@ -39,6 +39,8 @@ export interface Client {
   readonly sasl: SaslOptions | null
   /** Is told how SASL proceeds. */
   readonly attempt: Attempt | null
+  /** Sees the first bytes, which are valid during the call only. If it returns true, it has taken the socket over. */
+  readonly divert?: (socket: Socket, first: Buffer) => boolean
 }
 
 export interface ConnectionDeps {
@@ -85,6 +87,7 @@ export class Connection implements ExchangeOwner, BudgetMember {
   readonly #waitingForHold: (() => void)[] = []
   /** Null once the client is authenticated. */
   #attempt: Attempt | null
+  #divert: Client['divert']
   #parsing = false
   #paused = false
   /** `ending`: takes no more requests and answers those in flight; `lingering`: all is sent, the client may close. */
@@ -106,11 +109,12 @@ export class Connection implements ExchangeOwner, BudgetMember {
   #pauseTimer: Timer | null = null
   #pausedUntilMs = 0
 
-  constructor(socket: Socket, { ip, endpoint, principal, sasl, attempt }: Client, id: number, deps: ConnectionDeps) {
+  constructor(socket: Socket, { ip, endpoint, principal, sasl, attempt, divert }: Client, id: number, deps: ConnectionDeps) {
     this.ip = ip
     this.endpoint = endpoint
     this.#certified = principal
     this.#attempt = attempt
+    this.#divert = divert
     this.#deps = deps
     this.#frames = new FrameAssembler(deps.limits.frameBytesMax)
     this.clientHost = `/${ip.replace(/^::ffff:/, '')}`
@@ -318,7 +322,18 @@ export class Connection implements ExchangeOwner, BudgetMember {
     else this.#attempt.received(this.#receivedBytes)
   }
 
+  #isDiverted(first: Buffer): boolean {
+    const divert = this.#divert!
+    this.#divert = undefined
+    if (this.#state !== 'open' || !divert(this.#socket, first)) return false
+    this.#state = 'closed'
+    this.#deps.budget.leave(this)
+    this.#deps.closed(this, 'it comes from a broker')
+    return true
+  }
+
   #received(chunk: Buffer): void {
+    if (this.#divert !== undefined && this.#isDiverted(chunk)) return
     this.#count(chunk.length)
     if (this.#state !== 'open' || this.#over) return
     this.#acquire(chunk.length)
@@ -328,6 +343,7 @@ export class Connection implements ExchangeOwner, BudgetMember {
 
   /** As `#received`, for bytes that were read into `scratch` or into the frame in progress. */
   #receivedInto(bytes: number, space: Uint8Array): void {
+    if (this.#divert !== undefined && this.#isDiverted(scratch.subarray(0, bytes))) return
     this.#count(bytes)
     if (this.#state !== 'open') return
     this.#acquire(bytes)

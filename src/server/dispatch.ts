@@ -261,7 +261,7 @@ export class Dispatcher {
   /** Counts the request for the quotas of its client, and returns for how many milliseconds the client has to pause. */
   #throttle({ exchange, entry, busyMs }: Call, responseBytes: number, response: object = {}): number {
     const { quotas, observer } = this.#options
-    if (quotas?.isActive !== true) return 0
+    if (quotas?.isActive !== true || exchange.principal.type === 'Broker') return 0
     const { api } = entry.handler
     const use = quotaUse(api.key, busyMs, exchange.requestBytes, responseBytes)
     // A handler that refuses changes because of a quota has set the time itself.

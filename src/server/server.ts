@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../storage/env.ts'
 import type { Config } from '../config/settings.ts'
 import type { Address } from '../config/setting.ts'
-import { anonymous } from '../security/principal.ts'
+import { anonymous, peerBroker } from '../security/principal.ts'
 import type { Principal } from '../security/principal.ts'
 import type { Logger, RateLimiter } from '../logging.ts'
 import type { AddressQuotas } from '../quotas/address-quotas.ts'
@@ -51,7 +51,7 @@ interface ServedListener extends ListenerOptions {
 
 /** A socket that was admitted. */
 interface Arrival {
-  readonly socket: Socket
+  socket: Socket
   readonly ip: string
   readonly served: ServedListener
   /** Must be called once, when the socket is closed. */
@@ -60,7 +60,20 @@ interface Arrival {
   connection: Connection | null
 }
 
+/** Lets other brokers in on every listener, in place of its TLS and SASL; see src/peers. */
+export interface PeerEntrance {
+  /** Requests in flight on a connection of a broker, which speaks for many clients. */
+  readonly inflightMax: number
+  /** Whether a connection that begins with these bytes claims to come from a broker. */
+  recognises(first: Buffer): boolean
+  /** Calls `done` once and later: with the socket for requests, or with null when the connection is closed. */
+  accept(socket: Socket, first: Buffer, done: (authenticated: Socket | null) => void): void
+  /** Ends the handshakes in progress. */
+  close(): void
+}
+
 export interface KafkaServerOptions {
+  readonly peers?: PeerEntrance
   readonly limits: ServerLimits
   readonly dispatcher: Dispatcher
   readonly clock: Clock
@@ -156,6 +169,7 @@ export class KafkaServer {
     if (this.#stopping) return
     this.#stopping = true
     this.#sweeper?.cancel()
+    this.#options.peers?.close()
     for (const { listener, tls } of this.#listeners) {
       listener.close()
       tls?.close()
@@ -203,7 +217,7 @@ export class KafkaServer {
 
   /** Begins the connection when it may try to authenticate. */
   #enqueue(arrival: Arrival): void {
-    const { socket, ip, served } = arrival
+    const { ip, served } = arrival
     if (served.queue === null) return this.#begin(arrival, null)
     served.queue.add({
       ip,
@@ -211,8 +225,8 @@ export class KafkaServer {
       evict: () => {
         this.#noteRefusal(ip, served.endpoint, 'not authenticated', 'max.connection.failure.rate')
         if (arrival.connection !== null) return arrival.connection.destroy('too many clients are not authenticated')
-        socket.destroy()
-        if (this.#delayed.delete(socket)) arrival.leave()
+        arrival.socket.destroy()
+        if (this.#delayed.delete(arrival.socket)) arrival.leave()
       },
     })
   }
@@ -221,12 +235,23 @@ export class KafkaServer {
   #begin(arrival: Arrival, attempt: Attempt | null): void {
     const { socket, ip } = arrival
     const { endpoint, tls, sasl } = arrival.served
+    const { peers } = this.#options
+    let isDiverted = false
     const leave = (): void => {
+      if (isDiverted) return
       attempt?.closed()
       arrival.leave()
     }
+    const divert = (taken: Socket, first: Buffer): boolean => {
+      if (peers?.recognises(first) !== true) return false
+      arrival.socket = taken
+      arrival.connection = null
+      this.#beginPeer(peers, arrival, first, attempt)
+      return (isDiverted = true)
+    }
     const open = (opened: Socket, principal: Principal): void => {
-      arrival.connection = this.#open(opened, { ip, endpoint, principal, sasl, attempt: sasl === null ? null : attempt }, leave)
+      const client = { ip, endpoint, principal, sasl, attempt: sasl === null ? null : attempt, ...(tls === null && { divert }) }
+      arrival.connection = this.#open(opened, client, leave)
       if (sasl === null) attempt?.succeeded()
     }
     this.#delayed.delete(socket)
@@ -235,13 +260,31 @@ export class KafkaServer {
     socket.once('close', () => {
       if (arrival.connection === null) leave()
     })
-    tls.accept(socket, open)
+    tls.accept(socket, open, divert)
   }
 
-  #open(socket: Socket, client: Client, leave: () => void): Connection {
+  /** Authenticates another broker, and serves it. */
+  #beginPeer(peers: PeerEntrance, arrival: Arrival, first: Buffer, attempt: Attempt | null): void {
+    const { log, logLimiter, limits } = this.#options
+    const { ip, served, leave } = arrival
+    peers.accept(arrival.socket, first, socket => {
+      if (socket === null) {
+        const admitted = this.#stopping ? null : logLimiter.admit(`peer ${ip}`)
+        if (admitted !== null)
+          log.warn({ client: `/${ip}`, ...admitted }, 'a client has not proved that it is a broker of this cluster: closed')
+        attempt?.closed()
+        return leave()
+      }
+      const client = { ip, endpoint: served.endpoint, principal: peerBroker, sasl: null, attempt: null }
+      arrival.connection = this.#open(socket, client, leave, { ...this.#deps, limits: { ...limits, inflightMax: peers.inflightMax } })
+      attempt?.succeeded()
+    })
+  }
+
+  #open(socket: Socket, client: Client, leave: () => void, deps = this.#deps): Connection {
     const { log, observer } = this.#options
     observer.connectionOpened()
-    const connection = new Connection(socket, client, this.#nextId++, this.#deps)
+    const connection = new Connection(socket, client, this.#nextId++, deps)
     this.#connections.set(connection, leave)
     log.debug({ connection: connection.connectionId }, 'connection opened')
     return connection

@@ -59,7 +59,6 @@ export class TlsAcceptor {
     }
     this.#server = createServer({
       ...this.#certificates.usual.options,
-      handshakeTimeout: handshakeMs,
       requestCert: clientAuth !== 'none',
       // Only this sends an alert to clients without a certificate. With `requested`, `#secured` decides alone.
       rejectUnauthorized: clientAuth === 'required',
@@ -72,8 +71,8 @@ export class TlsAcceptor {
     this.#certificates.onChange = ({ options: secure }) => this.#server.setSecureContext(secure)
   }
 
-  /** Begins the handshake. The socket closes if it fails. */
-  accept(socket: Socket, secured: Secured): void {
+  /** Begins the handshake, unless `divert` takes the socket over when it sees the first bytes. The socket closes if the handshake fails. */
+  accept(socket: Socket, secured: Secured, divert: (socket: Socket, first: Buffer) => boolean): void {
     const client = clientOf(socket)
     // Until the handshake is complete, a client that closes its side has gone.
     socket.allowHalfOpen = false
@@ -84,7 +83,17 @@ export class TlsAcceptor {
       const [oldest] = this.#handshakes.values()
       oldest!.socket.destroy()
     }
-    this.#server.emit('connection', socket)
+    const timer = this.#options.clock.schedule(handshakeMs, () => {
+      if (this.#handshakes.has(client)) this.#refuse(socket, new Error('TLS handshake timeout'))
+    })
+    socket.once('close', () => timer.cancel())
+    socket.once('data', (first: Buffer) => {
+      socket.pause()
+      if (divert(socket, first)) return void this.#handshakes.delete(client)
+      socket.unshift(first)
+      this.#server.emit('connection', socket)
+    })
+    socket.resume()
   }
 
   close(): void {
@@ -129,7 +138,7 @@ export class TlsAcceptor {
     return name === null ? 'no rule of ssl.principal.mapping.rules matches the certificate of the client' : { type: 'User', name }
   }
 
-  #refuse(socket: TLSSocket, error: Error & { readonly code?: string }): void {
+  #refuse(socket: Socket, error: Error & { readonly code?: string }): void {
     const { listener, log, logLimiter } = this.#options
     // If Node has closed the socket, only the TCP socket below it still has the address.
     const address = socket.remoteAddress ?? (Reflect.get(socket, '_parent') as Socket | null)?.remoteAddress ?? 'unknown'

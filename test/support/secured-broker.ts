@@ -59,8 +59,8 @@ const combinations = [
 const nameOf = ({ listener, mechanism }: (typeof combinations)[number]): string => `${listener}-${mechanism || 'none'}`
 const password = 'alice-secret'
 
-/** Starts the broker, with its data in memory. `args` are further flags. */
-export async function startSecuredBroker(args: readonly string[] = []): Promise<SecuredBroker> {
+/** Starts the broker, by default with its data in memory. `args` are further flags. */
+export async function startSecuredBroker(args: readonly string[] = [], store = 'memory:'): Promise<SecuredBroker> {
   const folder = await mkdtemp(join(tmpdir(), 'bayou-secured-'))
   const file = async (name: string, content: string): Promise<string> => {
     await writeFile(join(folder, name), content)
@@ -97,7 +97,7 @@ export async function startSecuredBroker(args: readonly string[] = []): Promise<
     'group.initial.rebalance.delay.ms': 0,
   }
   const config = await file('bayou.yaml', JSON.stringify(settings))
-  const broker = await startTestBroker({ store: 'memory:', readyMs: 120_000, args: ['--config', config, ...args] })
+  const broker = await startTestBroker({ store, readyMs: 120_000, args: ['--config', config, ...args] })
   const ways = combinations.map(way => ({
     name: nameOf(way),
     address: listenerAddress(broker, way.listener),

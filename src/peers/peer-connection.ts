@@ -1,0 +1,129 @@
+/** A connection to another broker. Requests are pipelined, and none is sent before the other end has proved its key. */
+import { isIP } from 'node:net'
+import { connect } from 'node:tls'
+import type { TLSSocket } from 'node:tls'
+import { decodeResponseFrame, encodeRequestFrame } from '../../protocol/messages/header.ts'
+import type { Api } from '../../protocol/schema/api.ts'
+import type { Clock, Timer } from '../../storage/env.ts'
+import type { Address } from '../config/setting.ts'
+import { FrameAssembler } from '../server/frame-assembler.ts'
+import { peerProtocol, provenKey } from './identity.ts'
+import type { PeerIdentity } from './identity.ts'
+
+/** A request to another broker got no response. It may have taken effect, or may still do so. */
+export class PeerError extends Error {
+  override readonly name = 'PeerError'
+}
+
+export interface PeerConnectionOptions {
+  /** Tried in this order, until one leads to the owner of `key`. */
+  readonly addresses: readonly Address[]
+  readonly key: string
+  readonly identity: PeerIdentity
+  readonly clock: Clock
+}
+
+interface Pending {
+  readonly bytes: number
+  readonly timer: Timer
+  readonly answered: (frame: Uint8Array) => void
+  readonly reject: (error: PeerError) => void
+}
+
+/** Requests of a connection without a response. Further ones fail at once. */
+export const pendingMax = 4096
+const pendingBytesMax = 32 * 1024 * 1024
+const responseBytesMax = 64 * 1024 * 1024
+const connectMs = 3000
+
+export class PeerConnection {
+  readonly #options: PeerConnectionOptions
+  readonly #frames = new FrameAssembler(responseBytesMax)
+  /** Oldest first. */
+  readonly #pending: Pending[] = []
+  #pendingBytes = 0
+  /** Null once the other end is authenticated. */
+  #unsent: Uint8Array[] | null = []
+  #socket: TLSSocket | null = null
+  #nextId = 0
+  #isClosed = false
+
+  /** `options.addresses` must not be empty. */
+  constructor(options: PeerConnectionOptions) {
+    this.#options = options
+    // A correlation id.
+    this.#frames.bytesMin = 4
+    this.#connect(0)
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
+  /** Rejects with PeerError. A timeout closes the connection, because later responses cannot overtake the missing one. */
+  send<In, Out>(api: Api<unknown, In, Out, never>, version: number, request: In, timeoutMs: number): Promise<Out> {
+    return new Promise((resolve, reject) => {
+      if (this.#pending.length >= pendingMax || this.#pendingBytes >= pendingBytesMax) throw new PeerError('too many requests wait')
+      const correlationId = this.#nextId++ | 0
+      const frame = Buffer.concat(encodeRequestFrame(api, version, { correlationId, clientId: 'bayou-broker' }, request))
+      const timer = this.#options.clock.schedule(timeoutMs, () => this.close(`no response within ${timeoutMs} ms`))
+      const answered = (response: Uint8Array): void => resolve(decodeResponseFrame(api, version, correlationId, response))
+      this.#pending.push({ bytes: frame.length, timer, answered, reject })
+      this.#pendingBytes += frame.length
+      if (this.#unsent === null) this.#socket!.write(frame)
+      else this.#unsent.push(frame)
+    })
+  }
+
+  /** Fails all requests that wait. */
+  close(reason: string): void {
+    this.#isClosed = true
+    this.#unsent = null
+    this.#socket?.destroy()
+    for (const { timer, reject } of this.#pending.splice(0)) {
+      timer.cancel()
+      reject(new PeerError(reason))
+    }
+  }
+
+  #connect(index: number): void {
+    const { addresses, key, identity, clock } = this.#options
+    const { host, port } = addresses[index]!
+    // The key is checked below, in place of a chain of certificates. The name is for proxies that route by it.
+    const tls = { secureContext: identity.secureContext, rejectUnauthorized: false, ALPNProtocols: [peerProtocol] }
+    const socket = (this.#socket = connect({ host, port, ...tls, ...(isIP(host) === 0 && { servername: host }) }))
+    const timer = clock.schedule(connectMs, () => socket.destroy(new Error(`no connection within ${connectMs} ms`)))
+    let reason = 'closed by the other end'
+    socket.setNoDelay(true)
+    socket.setKeepAlive(true, 60_000)
+    socket.on('error', (error: Error) => (reason = error.message))
+    socket.on('close', () => {
+      timer.cancel()
+      if (this.#unsent !== null && index + 1 < addresses.length) this.#connect(index + 1)
+      else this.close(`${host}:${port}: ${reason}`)
+    })
+    socket.once('secureConnect', () => {
+      timer.cancel()
+      if (provenKey(socket) !== key) return void socket.destroy(new Error('another process listens there'))
+      socket.on('data', (chunk: Buffer) => this.#received(chunk))
+      for (const frame of this.#unsent ?? []) socket.write(frame)
+      this.#unsent = null
+    })
+  }
+
+  #received(chunk: Buffer): void {
+    try {
+      this.#frames.push(chunk)
+      for (let frame = this.#frames.next(); frame !== null; frame = this.#frames.next()) {
+        const pending = this.#pending[0]
+        if (pending === undefined) return this.close('a response without a request')
+        pending.answered(frame)
+        pending.timer.cancel()
+        this.#pending.shift()
+        this.#pendingBytes -= pending.bytes
+      }
+    } catch (error) {
+      this.close(`a malformed response: ${String(error)}`)
+    }
+  }
+}

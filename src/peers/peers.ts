@@ -1,0 +1,86 @@
+/** Sends Kafka requests to other brokers (ADR 26). There, they need no ACL and count for no quota. */
+import type { Api } from '../../protocol/schema/api.ts'
+import type { Clock } from '../../storage/env.ts'
+import { isLive } from '../../storage/journal/cluster-state.ts'
+import type { Journal } from '../../storage/journal/journal.ts'
+import type { Incarnation } from '../../storage/types.ts'
+import { RateLimiter } from '../logging.ts'
+import type { Logger } from '../logging.ts'
+import type { PeerIdentity } from './identity.ts'
+import { PeerConnection, PeerError } from './peer-connection.ts'
+
+export interface PeersOptions {
+  readonly identity: PeerIdentity
+  readonly journal: Pick<Journal, 'state' | 'watch'>
+  /** `inter.broker.listener.name`. If a broker has no such listener, all of its listeners are tried. */
+  readonly listenerName: string
+  readonly clock: Clock
+  readonly log: Pick<Logger, 'warn'>
+}
+
+const defaultTimeoutMs = 10_000
+
+export class Peers {
+  readonly #options: PeersOptions
+  /** By API key: responses come in order, and a slow API must not delay the others. */
+  readonly #connections = new Map<Incarnation, Map<number, PeerConnection>>()
+  readonly #logLimiter: RateLimiter
+  readonly #unwatch: () => void
+  #isClosed = false
+
+  constructor(options: PeersOptions) {
+    this.#options = options
+    this.#logLimiter = new RateLimiter(options.clock)
+    this.#unwatch = options.journal.watch(() => {
+      for (const to of this.#connections.keys()) if (!isLive(options.journal.state, to)) this.#disconnect(to, 'the broker is gone')
+    })
+  }
+
+  /**
+   * Sends a request that has a response, once. Requests of one API to one broker arrive in the order of the calls, unless one fails. Rejects
+   * with PeerError after `timeoutMs`, if the connection fails, if too many requests wait, and as soon as the journal says that `to` is dead.
+   */
+  async send<In, Out>(
+    to: Incarnation,
+    api: Api<unknown, In, Out, never>,
+    version: number,
+    request: NoInfer<In>,
+    timeoutMs = defaultTimeoutMs,
+  ): Promise<Out> {
+    try {
+      return await this.#connection(to, api.key).send(api, version, request, timeoutMs)
+    } catch (error) {
+      const { journal, log } = this.#options
+      const admitted = !this.#isClosed && isLive(journal.state, to) ? this.#logLimiter.admit(String(to)) : null
+      const fields = { nodeId: journal.state.incarnations.get(to)?.brokerId, api: api.name, reason: String(error) }
+      if (admitted !== null) log.warn({ ...fields, ...admitted }, 'a request to another broker failed')
+      throw error
+    }
+  }
+
+  /** Fails all requests, also later ones. */
+  close(): void {
+    this.#isClosed = true
+    this.#unwatch()
+    for (const to of this.#connections.keys()) this.#disconnect(to, 'this broker stops')
+  }
+
+  #connection(to: Incarnation, apiKey: number): PeerConnection {
+    const known = this.#connections.get(to)?.get(apiKey)
+    if (known?.isClosed === false) return known
+    const { identity, journal, listenerName, clock } = this.#options
+    if (this.#isClosed) throw new PeerError('this broker stops')
+    if (!isLive(journal.state, to)) throw new PeerError('the broker is gone')
+    const { endpoints, key } = journal.state.incarnations.get(to)!
+    if (key === undefined || endpoints.length === 0) throw new PeerError('the broker has registered no key or no address')
+    const named = endpoints.filter(({ name }) => name === listenerName.toUpperCase())
+    const connection = new PeerConnection({ addresses: named.length > 0 ? named : endpoints, key, identity, clock })
+    this.#connections.set(to, (this.#connections.get(to) ?? new Map<number, PeerConnection>()).set(apiKey, connection))
+    return connection
+  }
+
+  #disconnect(from: Incarnation, reason: string): void {
+    for (const connection of this.#connections.get(from)?.values() ?? []) connection.close(reason)
+    this.#connections.delete(from)
+  }
+}
