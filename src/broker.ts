@@ -8,6 +8,7 @@ import { ThreadedCheckpointEngine } from '../storage/delta/checkpoint-engine.ts'
 import { StorageEngine } from '../storage/engine/engine.ts'
 import type { EngineDependencies, EngineObserver, EngineOptions } from '../storage/engine/engine-dependencies.ts'
 import type { Env } from '../storage/env.ts'
+import type { Registration } from '../storage/journal/cluster-changes.ts'
 import { Journal } from '../storage/journal/journal.ts'
 import type { ObjectStore, StoreError } from '../storage/objects/object-store.ts'
 import { MeteredStore } from '../storage/objects/metered-store.ts'
@@ -15,10 +16,11 @@ import { WatchedStore } from '../storage/objects/watched-store.ts'
 import type { LaneRetentionOptions } from '../storage/engine/lane-retention.ts'
 import { ParquetWorkers } from '../storage/parquet/parquet-workers.ts'
 import { ThreadedRecordJobs } from '../storage/partition/record-jobs.ts'
-import type { PartitionLog, TopicLogConfig } from '../storage/partition/types.ts'
+import type { TopicLogConfig } from '../storage/partition/types.ts'
 import { TableReads } from '../storage/partition/table-reads.ts'
 import { guarded } from './api/guard.ts'
 import { registry } from './api/registry.ts'
+import { routed } from './api/routing.ts'
 import type { BoundEndpoint, Broker } from './api/services.ts'
 import { verdictsOf } from './api/verdicts.ts'
 import { AclStore, configuredAcls } from './cluster/acl-store.ts'
@@ -27,12 +29,12 @@ import { ClientTelemetry } from './cluster/client-telemetry.ts'
 import { FetchSessions } from './fetch/fetch-sessions.ts'
 import { BatchConverter } from './fetch/batch-converter.ts'
 import { StoreReads } from './fetch/store-reads.ts'
+import { Leaders } from './cluster/leaders.ts'
 import { ProducerIds } from './cluster/producer-ids.ts'
 import { ResourceConfigs } from './cluster/resource-configs.ts'
 import { discoverTables } from './cluster/table-discovery.ts'
 import { logConfigOf } from './cluster/topic-log-config.ts'
 import { isInternalTopic } from './cluster/topic-names.ts'
-import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from './cluster/topic-names.ts'
 import { Topics } from './cluster/topics.ts'
 import { Users, configuredUsers } from './cluster/users.ts'
 import type { ConfiguredUsers } from './cluster/users.ts'
@@ -42,8 +44,7 @@ import type { Address } from './config/setting.ts'
 import type { LoadedConfig } from './config/load.ts'
 import type { Config } from './config/settings.ts'
 import { containedEnv } from './contained-env.ts'
-import { GroupCoordinator } from './groups/coordinator.ts'
-import { snapshotsIn } from './internal-topics/snapshot-store.ts'
+import { Coordinators } from './coordinators.ts'
 import { FlushTroubles } from './http/flush-troubles.ts'
 import { brokerSource, storeLocation } from './http/broker-source.ts'
 import type { TableAccess } from './http/broker-source.ts'
@@ -68,9 +69,6 @@ import { openHttp } from './open-http.ts'
 import { openForeignStore } from '../storage/objects/open-store.ts'
 import { openListener } from './open-listener.ts'
 import type { OpenListener } from './open-listener.ts'
-import { ShareCoordinator } from './share/coordinator.ts'
-import { localWrite, openDeadLetterTopic } from './share/dead-letter-topics.ts'
-import { TransactionCoordinator } from './transactions/coordinator.ts'
 
 /** A started broker. */
 export interface RunningBroker {
@@ -78,6 +76,8 @@ export interface RunningBroker {
   readonly addresses: { readonly endpoints: readonly BoundEndpoint[]; readonly http: Address | null }
   readonly nodeId: number
   readonly incarnation: number
+  /** What its handlers work with. */
+  readonly services: Broker
   /** Resolves when the broker cannot go on: another one took over. Never rejects. */
   readonly fatal: Promise<Error>
   /** Answers requests in flight, writes the lane and flushes. A failing store does not make it reject. */
@@ -134,7 +134,9 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     acls = configuredAcls(config)
     // Bind the ports before the store is taken over: a broker that already uses one of them must not lose its lane.
     for (const listener of listenersOf(config)) listeners.push(await openListener(listener, { config, clock: env.clock, loggers, metrics }))
-    storage = await openStorage(parts, store, listeners, engineObserver(env, loggers.of('storage'), metrics, troubles), reason => {
+    const bound = listeners.map(({ endpoint }) => endpoint)
+    const registration = registrationOf(config, bound)
+    storage = await openStorage(parts, store, registration, engineObserver(env, loggers.of('storage'), metrics, troubles), reason => {
       state.notReady = `fenced: ${reason}`
       log.error({ reason }, 'fenced: another broker process took over this store; nothing is acknowledged any more')
       fatal.resolve(new Error(`fenced: ${reason}`))
@@ -171,21 +173,25 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     addresses: { endpoints, http: http?.address ?? null },
     nodeId: broker.node.id,
     incarnation: engine.incarnation,
+    services: broker,
     fatal: fatal.promise,
     async stop() {
       state.notReady = 'stopping'
       stopping.abort()
       const startedMs = env.clock.monotonic()
       const leftMs = (): number => Math.max(1000, config['shutdown.timeout.ms'] - (env.clock.monotonic() - startedMs) - 1000)
-      broker.transactions.stop()
-      broker.groups.stop()
-      broker.shares.stop()
+      broker.coordinators.stop()
       await server.stop(leftMs() / 2)
       broker.peers.close()
       await engine.close(leftMs())
       await Promise.allSettled([storage.close(), http?.close()])
     },
   }
+}
+
+function registrationOf(config: Config, endpoints: readonly BoundEndpoint[]): Registration {
+  const rack = config['broker.rack']
+  return { endpoints: endpoints.map(({ name, advertised }) => ({ name, ...advertised })), ...(rack !== '' && { rack }) }
 }
 
 /** The storage engine with the journal and the threads that it works with. */
@@ -207,7 +213,7 @@ interface Storage {
 async function openStorage(
   { config, env, log, metrics, refusal }: BrokerParts,
   watched: WatchedStore,
-  listeners: readonly OpenListener[],
+  registration: Registration,
   observer: EngineObserver,
   onFenced: (reason: string) => void,
 ): Promise<Storage> {
@@ -238,7 +244,7 @@ async function openStorage(
       },
       configOf: ({ name, configs }) => logConfigOf(isInternalTopic(name) ? { ...configs, 'bayou.value.format': 'bytes' } : configs, config),
       options: engineOptions(config),
-      registration: { endpoints: listeners.map(({ endpoint }) => ({ name: endpoint.name, ...endpoint.advertised })), key: identity.key },
+      registration: { ...registration, key: identity.key },
       observer,
       onFenced,
     }
@@ -344,65 +350,16 @@ function startCoordinators(
   loggers: Loggers,
   endpoints: readonly BoundEndpoint[],
   configured: { readonly users: ConfiguredUsers; readonly acls: readonly Acl[] },
-): Broker {
+): Broker & { readonly coordinators: Coordinators } {
   const topics = new Topics({ journal, engine, attached, config, env, log })
   const resourceConfigs = new ResourceConfigs({ journal, clock: env.clock, config, origins })
   const peers = new Peers({ identity, journal, listenerName: config['inter.broker.listener.name'], clock: env.clock, log })
   const acls = new AclStore(journal, env.clock, configured.acls)
   const quotaStore = new QuotaStore(journal, env.clock)
-  const groupConfig = (groupId: string, name: string): string => resourceConfigs.ofGroup(groupId, name)
-  const groups: GroupCoordinator = new GroupCoordinator({
-    env,
-    log: loggers.of('groups'),
-    config,
-    offsetsPartitions: partitionsOf(OFFSETS_TOPIC, topics, config['offsets.topic.num.partitions']),
-    snapshots: snapshotsIn(store),
-    metrics: metrics.groups,
-    topics: {
-      resolve: name => topics.byName(name) ?? undefined,
-      byId: id => topics.byId(id) ?? undefined,
-      all: () => journal.state.topics,
-    },
-    ownConfig: (groupId, name) => resourceConfigs.value('group', groupId, name),
-    groupConfig,
-    deleteShareState: groupId => shares.deleteGroup(groupId),
-    defer: task => void env.clock.schedule(0, task),
-  })
-  const shares = new ShareCoordinator({
-    env,
-    log: loggers.of('groups'),
-    config,
-    statePartitions: partitionsOf(SHARE_STATE_TOPIC, topics, config['share.coordinator.state.topic.num.partitions']),
-    snapshots: snapshotsIn(store),
-    topics,
-    isReadOnly: engine.isReadOnly,
-    groupConfig,
-    openDeadLetterTopic: name => openDeadLetterTopic(name, { topics, config, write: localWrite(engine) }),
-    recordJobs: engine.recordJobs,
-    hasMembers: groupId => groups.share.hasMembers(groupId),
-    observe: (event, records) => metrics.shareRecords(event, records),
-  })
   const producerIds = new ProducerIds(journal, engine.incarnation)
-  const transactions = new TransactionCoordinator({
-    env,
-    log: loggers.of('transactions'),
-    config,
-    metrics: metrics.transactions,
-    snapshots: snapshotsIn(store),
-    statePartitions: partitionsOf(TRANSACTIONS_TOPIC, topics, config['transaction.state.log.num.partitions']),
-    targets: {
-      partitionLog(name, partition) {
-        const topic = topics.byName(name)
-        return topic === null ? null : topics.partition(topic.id, partition)
-      },
-      endInOffsets: (partition, marker) => groups.offsets.endTransaction(partition, marker),
-    },
-    nextProducerId: async () => producerIds.next(),
-    coordinatorEpoch: engine.incarnation,
-  })
-  groups.start()
-  shares.start()
-  transactions.start()
+  const self = { brokerId: config['node.id'], incarnation: engine.incarnation, ...registrationOf(config, endpoints) }
+  const leaders = new Leaders({ journal, bundles: engine.bundles, clock: env.clock, self, isReadOnly: engine.isReadOnly })
+  const coordinators = new Coordinators({ config, env, loggers, metrics, store, engine, journal, topics, resourceConfigs, producerIds })
   return {
     config,
     configOrigins: origins,
@@ -426,9 +383,17 @@ function startCoordinators(
     }),
     authorizer: config['authorizer.class.name'] === '' ? null : authorizerOf(config, acls),
     telemetry: new ClientTelemetry({ env, resourceConfigs, pushed: (clientId, points) => metrics.clientMetrics(clientId, points) }),
-    groups,
-    shares,
-    transactions,
+    leaders,
+    coordinators,
+    get groups() {
+      return coordinators.current.groups
+    },
+    get shares() {
+      return coordinators.current.shares
+    },
+    get transactions() {
+      return coordinators.current.transactions
+    },
     // A fetch that reads from the store holds one or two chunks per partition outside of the cache.
     storeReads: new StoreReads(Math.max(2, Math.floor(config['cold.cache.bytes'] / COLD_BYTES_PER_FETCH))),
     conversions: new StoreReads(CONVERSIONS_AT_ONCE),
@@ -459,7 +424,7 @@ function startServer(broker: Broker, listeners: readonly OpenListener[], identit
   const logLimiter = new RateLimiter(clock)
   const verdicts = verdictsOf(broker.engine)
   const largeRequests = new LargeRequests(clock, getHeapStatistics().heap_size_limit / LARGE_REQUESTS_SHARE)
-  const handlers = broker.authorizer === null ? registry : registry.map(guarded)
+  const handlers = (broker.authorizer === null ? registry : registry.map(guarded)).map(routed)
   const { quotas } = broker
   const dispatcher = new Dispatcher({
     handlers,
@@ -491,25 +456,4 @@ function quotaWindows(config: Config): Windows {
 function rebuiltCodec(journal: Journal, topicId: string, config: Config): TopicLogConfig['compression'] {
   const topic = journal.state.topics.get(topicId)
   return topic === undefined ? 'producer' : logConfigOf(topic.configs, config).compression
-}
-
-/** An internal topic, which is created on first use with `count` partitions. */
-function partitionsOf(
-  name: string,
-  topics: Topics,
-  count: number,
-): { readonly count: number; exists(): boolean; open(partition: number): Promise<PartitionLog> } {
-  return {
-    get count() {
-      return topics.byName(name)?.partitions ?? count
-    },
-    exists: () => topics.byName(name) !== null,
-    async open(partition) {
-      const created = await topics.autoCreate(name)
-      if (created.kind === 'error') throw new Error(`${name} could not be created: ${created.message}`)
-      const log = topics.partition(created.topic.id, partition)
-      if (log === null) throw new Error(`${name} has no partition ${partition}`)
-      return log
-    },
-  }
 }

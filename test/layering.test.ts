@@ -47,7 +47,7 @@ const srcStages: readonly (readonly string[])[] = [
   ['transactions', 'share'],
   ['metrics'],
   ['api'],
-  ['open-listener.ts', 'open-http.ts'],
+  ['open-listener.ts', 'open-http.ts', 'coordinators.ts'],
   ['broker.ts'],
   ['cli'],
   ['main.ts'],

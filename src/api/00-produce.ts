@@ -4,7 +4,7 @@
 // (KIP-31, KIP-32). v13 names topics by id. All records of a batch are checked, also in compressed batches, so that nothing is acknowledged
 // that consumers or the table could not read. For the first batch of a transaction in a partition, the transaction coordinator is asked
 // (KIP-890). From v12 on, it adds the partition to the transaction; for older versions, the batch is refused if the client has not added
-// the partition. Not done: NodeEndpoints (KIP-951; there is one broker).
+// the partition.
 import { KafkaError } from '../../protocol/errors.ts'
 import { Produce } from '../../protocol/messages/00-produce.ts'
 import type { ProduceRequest, ProduceResponse } from '../../protocol/messages/00-produce.ts'
@@ -28,6 +28,7 @@ import { Turns } from '../../storage/turns.ts'
 import { assertNever } from '../../storage/types.ts'
 import { isInternalTopic } from '../cluster/topic-names.ts'
 import type { RequestContext } from '../server/handler.ts'
+import { missingLogError } from './partition-leaders.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
 type TopicResult = ProduceResponse['responses'][number]
@@ -205,7 +206,7 @@ function admittedBatch({ topic, log, records, result }: Part, call: Call): Uint8
   const { apiVersion, clientId } = call.context
   if (topic === null || log === null) {
     const unknownId = topic === null && apiVersion >= TOPIC_IDS_SINCE
-    return fail(result, unknownId ? KafkaError.UNKNOWN_TOPIC_ID : KafkaError.UNKNOWN_TOPIC_OR_PARTITION, null)
+    return fail(result, unknownId ? KafkaError.UNKNOWN_TOPIC_ID : missingLogError(topic, result.index), null)
   }
   if (isInternalTopic(topic.name) && clientId !== '__admin_client') {
     return fail(result, KafkaError.INVALID_TOPIC_EXCEPTION, `clients may not write to ${topic.name}`)

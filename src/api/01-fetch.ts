@@ -3,7 +3,7 @@
 // returned even if it exceeds the limits (KIP-74). Waits up to max_wait_ms for min_bytes; partitions with new records wake it. v7
 // incremental sessions (KIP-227), v9 leader epochs (KIP-320), v12 diverging epochs, v13 topic ids. If the store does not answer, the
 // partition gets KAFKA_STORAGE_ERROR, which clients retry. v0–3 get uncompressed message sets, unless the topic has
-// `message.downconversion.enable=false` (KIP-283). Not done: rack-aware replicas (KIP-392; there is one broker), replica fetches.
+// `message.downconversion.enable=false` (KIP-283). Not done: rack-aware replicas (KIP-392), replica fetches.
 import { KafkaError } from '../../protocol/errors.ts'
 import { Fetch } from '../../protocol/messages/01-fetch.ts'
 import type { FetchRequest, FetchResponse } from '../../protocol/messages/01-fetch.ts'
@@ -18,6 +18,7 @@ import { PartitionFetch } from '../fetch/partition-fetch.ts'
 import type { Isolation, PartitionResult } from '../fetch/partition-fetch.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { logDenial } from './audit.ts'
+import { missingLogError } from './partition-leaders.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
 type TopicResult = FetchResponse['responses'][number]
@@ -183,7 +184,7 @@ function begin(reads: readonly PartitionFetch[], isolation: Isolation, broker: B
       continue
     }
     const log = topic === null ? null : topics.partition(topic.id, read.partition)
-    read.begin(log, topic === null && byId ? KafkaError.UNKNOWN_TOPIC_ID : KafkaError.UNKNOWN_TOPIC_OR_PARTITION, isolation)
+    read.begin(log, topic === null && byId ? KafkaError.UNKNOWN_TOPIC_ID : missingLogError(topic, read.partition), isolation)
   }
 }
 

@@ -10,6 +10,7 @@ import type { OffsetAndTimestamp, PartitionLog } from '../../storage/partition/t
 import { epochProblem } from '../fetch/partition-fetch.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { groupsInTurns } from './in-turns.ts'
+import { missingLogError } from './partition-leaders.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
 type AskedPartition = ListOffsetsRequest['topics'][number]['partitions'][number]
@@ -62,8 +63,9 @@ export const listOffsets: ApiHandler<ListOffsetsRequest, ListOffsetsResponse> = 
         if (repeated.has(`${partitionIndex}/${name}`)) return { partitionIndex, errorCode: KafkaError.INVALID_REQUEST }
         const topic = broker.topics.byName(name)
         const log = topic === null ? null : broker.topics.partition(topic.id, partitionIndex)
+        if (log === null) return { partitionIndex, errorCode: missingLogError(topic, partitionIndex) }
         const result = answer(asked, log, isolationLevel === READ_COMMITTED, broker, context)
-        return context.apiVersion === 0 && log !== null ? asList(result, asked, log, broker) : result
+        return context.apiVersion === 0 ? asList(result, asked, log, broker) : result
       },
     )
     return { topics: topics.map(({ name }, i) => ({ name, partitions: results[i]! })) }
@@ -80,13 +82,12 @@ export const listOffsets: ApiHandler<ListOffsetsRequest, ListOffsetsResponse> = 
 /** Returns a promise only if records have to be searched or waited for. */
 function answer(
   asked: AskedPartition,
-  log: PartitionLog | null,
+  log: PartitionLog,
   readCommitted: boolean,
   broker: Broker,
   context: RequestContext,
 ): PartitionResult | Promise<PartitionResult> {
   const { partitionIndex, timestamp } = asked
-  if (log === null) return { partitionIndex, errorCode: KafkaError.UNKNOWN_TOPIC_OR_PARTITION }
   const epoch = epochProblem(log, asked.currentLeaderEpoch)
   if (epoch !== 0) return { partitionIndex, errorCode: epoch }
   if (timestamp < 0 && !(context.apiVersion >= (SINCE[timestamp] ?? Infinity)))

@@ -1,5 +1,5 @@
 // Metadata (3), v0–13.
-// This broker leads all partitions. Topics that are requested by name are created if `auto.create.topics.enable` and the client (v4+) allow
+// The journal names the leaders. Topics that are requested by name are created if `auto.create.topics.enable` and the client (v4+) allow
 // it. A request by id (v12+) never creates a topic, and the id takes precedence over a name beside it. "All topics" is an empty list in v0,
 // and null in v1+. Authorised operations (KIP-430): all, unless `access-rules.ts` removes some.
 import { KafkaError } from '../../protocol/errors.ts'
@@ -8,11 +8,11 @@ import type { MetadataRequest, MetadataResponse } from '../../protocol/messages/
 import { ZERO_UUID } from '../../protocol/schema/field.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { CHANGES_PER_REQUEST_MAX } from '../cluster/metadata-limits.ts'
-import { replicasOf } from '../cluster/replicas.ts'
 import { topicNameProblem } from '../cluster/topic-names.ts'
 import { allOperations, topicOperations } from './authorized-operations.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { inTurns } from './in-turns.ts'
+import { shownLeader } from './partition-leaders.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
 type AskedTopic = NonNullable<MetadataRequest['topics']>[number]
@@ -31,7 +31,7 @@ export const metadata: ApiHandler<MetadataRequest, MetadataResponse> = {
     const { clock } = broker.env
     const room = { partitions: CHANGES_PER_REQUEST_MAX }
     const topics = everything
-      ? await inTurns([...broker.topics.all()], clock, topic => describe(topic, request, broker))
+      ? await inTurns([...broker.topics.all()], clock, topic => describe(topic, request, broker, context))
       : await inTurns(unique(request.topics ?? []), clock, asked => resolve(asked, request, broker, context, room))
     return answer(topics, request, broker, context)
   },
@@ -50,11 +50,11 @@ function unique(topics: readonly AskedTopic[]): AskedTopic[] {
   return [...new Map(topics.map(topic => [`${topic.topicId} ${topic.name}`, topic])).values()]
 }
 
-/** Builds the response. This broker is the only one, and the controller. */
+/** Builds the response. Every broker can do what a controller does, so each names itself. */
 function answer(topics: readonly TopicResult[], request: MetadataRequest, broker: Broker, context: RequestContext): MetadataResponse {
   const { node, clusterId } = broker
   return {
-    brokers: [{ nodeId: node.id, ...context.endpoint.advertised }],
+    brokers: broker.leaders.nodes(context.endpoint.name),
     clusterId,
     controllerId: node.id,
     topics,
@@ -76,22 +76,22 @@ function resolve(
   }
   if (asked.name === null || asked.topicId !== ZERO_UUID) {
     const topic = topics.byId(asked.topicId)
-    if (topic !== null) return describe(topic, request, broker)
+    if (topic !== null) return describe(topic, request, broker, context)
     return { errorCode: KafkaError.UNKNOWN_TOPIC_ID, name: null, topicId: asked.topicId, partitions: [] }
   }
   const topic = topics.byName(asked.name)
-  if (topic !== null) return describe(topic, request, broker)
+  if (topic !== null) return describe(topic, request, broker, context)
   if (topicNameProblem(asked.name) !== null) return failed(asked.name, KafkaError.INVALID_TOPIC_EXCEPTION)
   if (!config['auto.create.topics.enable'] || !request.allowAutoTopicCreation)
     return failed(asked.name, KafkaError.UNKNOWN_TOPIC_OR_PARTITION)
   room.partitions -= config['num.partitions']
   if (room.partitions < 0) return failed(asked.name, KafkaError.POLICY_VIOLATION)
-  return create(asked.name, request, broker)
+  return create(asked.name, request, broker, context)
 }
 
-async function create(name: string, request: MetadataRequest, broker: Broker): Promise<TopicResult> {
+async function create(name: string, request: MetadataRequest, broker: Broker, context: RequestContext): Promise<TopicResult> {
   const created = await broker.topics.autoCreate(name)
-  if (created.kind === 'ok') return describe(created.topic, request, broker)
+  if (created.kind === 'ok') return describe(created.topic, request, broker, context)
   // Clients retry after LEADER_NOT_AVAILABLE until the topic exists.
   return failed(name, created.code === KafkaError.REQUEST_TIMED_OUT ? KafkaError.LEADER_NOT_AVAILABLE : created.code)
 }
@@ -100,17 +100,16 @@ function failed(name: string, errorCode: number): TopicResult {
   return { errorCode, name, topicId: ZERO_UUID, partitions: [] }
 }
 
-function describe(topic: TopicRecord, request: MetadataRequest, broker: Broker): TopicResult {
-  const { node, topics } = broker
-  const leaderEpoch = topics.leaderEpochOf(topic.id)
-  const replicas = replicasOf(topic, node.id)
+function describe(topic: TopicRecord, request: MetadataRequest, broker: Broker, context: RequestContext): TopicResult {
+  const { errorCode, leaderId, leaderEpoch, replicas } = shownLeader(topic, broker.leaders, context.endpoint.name)
   return {
     name: topic.name,
     topicId: topic.id,
     isInternal: topic.internal,
     partitions: Array.from({ length: topic.partitions }, (_, partitionIndex) => ({
       partitionIndex,
-      leaderId: node.id,
+      errorCode,
+      leaderId,
       leaderEpoch,
       replicaNodes: replicas,
       isrNodes: replicas,

@@ -1,10 +1,11 @@
 /**
- * FindCoordinator (key 10, versions 0–6): this broker coordinates everything. From v4 on a request asks for many keys (KIP-699).
+ * FindCoordinator (key 10, versions 0–6): one broker coordinates everything. From v4 on a request asks for many keys (KIP-699).
  * Key types: 0 groups; 1 transactional ids; 2 share partitions, as `group:topic id:partition` (v6, KIP-932).
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import { FindCoordinator } from '../../protocol/messages/10-find-coordinator.ts'
 import type { FindCoordinatorRequest, FindCoordinatorResponse } from '../../protocol/messages/10-find-coordinator.ts'
+import { nodeOf } from '../cluster/leaders.ts'
 import type { RequestContext } from '../server/handler.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
@@ -43,14 +44,18 @@ function answer(request: FindCoordinatorRequest, { apiVersion }: RequestContext,
   return found.errorCode === KafkaError.NONE ? { ...found, errorMessage: 'NONE' } : found
 }
 
-function find(keyType: number, key: string, { node }: Broker, { endpoint, apiVersion }: RequestContext): Found {
+function find(keyType: number, key: string, { leaders }: Broker, { endpoint, apiVersion }: RequestContext): Found {
   if (keyType === SHARE && (apiVersion < SHARE_SINCE || !SHARE_KEY.test(key)))
     return notFound(KafkaError.INVALID_REQUEST, 'The key names no share partition.')
   switch (keyType) {
     case GROUP:
     case SHARE:
-    case TRANSACTION:
-      return { errorCode: KafkaError.NONE, errorMessage: '', nodeId: node.id, ...endpoint.advertised }
+    case TRANSACTION: {
+      const { coordinator } = leaders
+      const node = coordinator === null ? null : nodeOf(coordinator.broker, endpoint.name)
+      if (node === null) return notFound(KafkaError.COORDINATOR_NOT_AVAILABLE, `No coordinator has the listener ${endpoint.name}.`)
+      return { errorCode: KafkaError.NONE, errorMessage: '', nodeId: node.nodeId, host: node.host, port: node.port }
+    }
     default:
       return notFound(KafkaError.INVALID_REQUEST, `There are no coordinators of type ${keyType}.`)
   }

@@ -1,6 +1,8 @@
 /** ListGroups (key 16, versions 0–5): the groups that this broker coordinates, filtered by state (KIP-518) and type (KIP-848). */
+import { KafkaError } from '../../protocol/errors.ts'
 import { ListGroups } from '../../protocol/messages/16-list-groups.ts'
 import type { ListGroupsRequest, ListGroupsResponse } from '../../protocol/messages/16-list-groups.ts'
+import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import type { ApiHandler } from './services.ts'
 
 export const listGroups: ApiHandler<ListGroupsRequest, ListGroupsResponse> = {
@@ -8,9 +10,11 @@ export const listGroups: ApiHandler<ListGroupsRequest, ListGroupsResponse> = {
   versions: [0, 5],
 
   async handle({ statesFilter, typesFilter }, broker) {
+    if (broker.leaders.isElsewhere(internalBundle)) return { errorCode: KafkaError.NONE, groups: [] }
     const { errorCode, groups } = await broker.groups.descriptions.list(statesFilter, typesFilter)
     return {
-      errorCode,
+      // Clients ask every broker, and do not repeat the request after NOT_COORDINATOR.
+      errorCode: errorCode === KafkaError.NOT_COORDINATOR ? KafkaError.COORDINATOR_LOAD_IN_PROGRESS : errorCode,
       groups: groups.map(({ groupId, protocolType, state, type }) => ({ groupId, protocolType, groupState: state, groupType: type })),
     }
   },

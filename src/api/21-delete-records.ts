@@ -10,6 +10,7 @@ import { isAttached } from '../../storage/journal/locations.ts'
 import { assertNever } from '../../storage/types.ts'
 import { inTurns } from './in-turns.ts'
 import { namedPartitions } from './named-partitions.ts'
+import { missingLogError } from './partition-leaders.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
 type PartitionResult = DeleteRecordsResponse['topics'][number]['partitions'][number]
@@ -58,7 +59,7 @@ async function remove(
   offset: number,
 ): Promise<number | { logStartOffset: number }> {
   const topic = topics.byName(name)
-  if (topic === null || engine.partition(topic.id, partition) === null) return KafkaError.UNKNOWN_TOPIC_OR_PARTITION
+  if (topic === null || engine.partition(topic.id, partition) === null) return missingLogError(topic, partition)
   if (topic.internal) return KafkaError.INVALID_TOPIC_EXCEPTION
   if (isAttached(topic)) return KafkaError.POLICY_VIOLATION
   if (engine.topic(topic.id)?.config.retention === undefined) return KafkaError.POLICY_VIOLATION

@@ -7,6 +7,7 @@ import type { OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from '
 import { isAttached } from '../../storage/journal/locations.ts'
 import { epochProblem } from '../fetch/partition-fetch.ts'
 import { groupsInTurns } from './in-turns.ts'
+import { missingLogError } from './partition-leaders.ts'
 import type { ApiHandler } from './services.ts'
 
 type PartitionResult = OffsetForLeaderEpochResponse['topics'][number]['partitions'][number]
@@ -24,7 +25,7 @@ export const offsetForLeaderEpoch: ApiHandler<OffsetForLeaderEpochRequest, Offse
         const { partition } = asked
         const topic = broker.topics.byName(name)
         const log = topic === null ? null : broker.topics.partition(topic.id, partition)
-        if (log === null) return { partition, errorCode: KafkaError.UNKNOWN_TOPIC_OR_PARTITION }
+        if (log === null) return { partition, errorCode: missingLogError(topic, partition) }
         const errorCode = epochProblem(log, asked.currentLeaderEpoch)
         if (errorCode !== 0) return { partition, errorCode }
         const answer = (isCurrent: boolean): PartitionResult => {

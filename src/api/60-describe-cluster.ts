@@ -1,5 +1,5 @@
 // DescribeCluster (60), v0–2 (KIP-700).
-// There is one broker, which is its own controller. An endpoint for controllers (KIP-919) does not exist here: MISMATCHED_ENDPOINT_TYPE.
+// Each broker names itself as the controller. An endpoint for controllers (KIP-919) does not exist here: MISMATCHED_ENDPOINT_TYPE.
 import { KafkaError } from '../../protocol/errors.ts'
 import { DescribeCluster } from '../../protocol/messages/60-describe-cluster.ts'
 import type { DescribeClusterRequest, DescribeClusterResponse } from '../../protocol/messages/60-describe-cluster.ts'
@@ -30,7 +30,9 @@ export const describeCluster: ApiHandler<DescribeClusterRequest, DescribeCluster
     return {
       clusterId,
       controllerId: node.id,
-      brokers: [{ brokerId: node.id, ...endpoint.advertised, isFenced: false }],
+      brokers: broker.leaders
+        .nodes(endpoint.name)
+        .map(({ nodeId, host, port, rack }) => ({ brokerId: nodeId, host, port, rack, isFenced: false })),
       ...(request.includeClusterAuthorizedOperations ? { clusterAuthorizedOperations: allOperations.cluster } : {}),
     }
   },

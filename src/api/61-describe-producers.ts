@@ -8,6 +8,7 @@ import { topicNameProblem } from '../cluster/topic-names.ts'
 import { errorText } from '../../protocol/error-text.ts'
 import { inTurns } from './in-turns.ts'
 import { namedPartitions } from './named-partitions.ts'
+import { missingLogError } from './partition-leaders.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
 type PartitionResult = DescribeProducersResponse['topics'][number]['partitions'][number]
@@ -51,7 +52,7 @@ function describe(name: string, partitionIndex: number, { topics, engine }: Brok
   if (badName !== null) return refused(partitionIndex, KafkaError.INVALID_TOPIC_EXCEPTION, errorText(badName))
   const topic = topics.byName(name)
   const log = topic === null ? null : engine.partition(topic.id, partitionIndex)
-  if (log === null) return refused(partitionIndex, KafkaError.UNKNOWN_TOPIC_OR_PARTITION, null)
+  if (log === null) return refused(partitionIndex, missingLogError(topic, partitionIndex), null)
   if (engine.isFenced) return refused(partitionIndex, KafkaError.NOT_LEADER_OR_FOLLOWER, null)
   return {
     partitionIndex,

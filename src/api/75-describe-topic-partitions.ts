@@ -7,10 +7,10 @@ import type {
   DescribeTopicPartitionsRequest,
   DescribeTopicPartitionsResponse,
 } from '../../protocol/messages/75-describe-topic-partitions.ts'
-import { replicasOf } from '../cluster/replicas.ts'
 import { ZERO_UUID } from '../../protocol/schema/field.ts'
 import { topicNameProblem } from '../cluster/topic-names.ts'
 import { topicOperations } from './authorized-operations.ts'
+import { shownLeader } from './partition-leaders.ts'
 import type { ApiHandler } from './services.ts'
 
 type TopicResult = DescribeTopicPartitionsResponse['topics'][number]
@@ -21,8 +21,8 @@ export const describeTopicPartitions: ApiHandler<DescribeTopicPartitionsRequest,
   api: DescribeTopicPartitions,
   versions: [0, 0],
 
-  handle(request, broker) {
-    const { topics: index, node } = broker
+  handle(request, broker, { endpoint }) {
+    const { topics: index, leaders } = broker
     const asked = request.topics.length === 0 ? [...index.all()].map(({ name }) => name) : request.topics.map(({ name }) => name)
     const { cursor } = request
     if (cursor !== null && (cursor.partitionIndex < 0 || (request.topics.length > 0 && !asked.includes(cursor.topicName)))) {
@@ -45,15 +45,15 @@ export const describeTopicPartitions: ApiHandler<DescribeTopicPartitionsRequest,
         continue
       }
       const end = Math.min(topic.partitions, from + room)
-      const leaderEpoch = index.leaderEpochOf(topic.id)
-      const replicas = replicasOf(topic, node.id)
+      const { errorCode, leaderId, leaderEpoch, replicas } = shownLeader(topic, leaders, endpoint.name)
       topics.push({
         name,
         topicId: topic.id,
         isInternal: topic.internal,
         partitions: Array.from({ length: Math.max(0, end - from) }, (_, offset) => ({
           partitionIndex: from + offset,
-          leaderId: node.id,
+          errorCode,
+          leaderId,
           leaderEpoch,
           replicaNodes: replicas,
           isrNodes: replicas,

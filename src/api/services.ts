@@ -4,6 +4,7 @@ import type { StorageEngine } from '../../storage/engine/engine.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import type { AclStore } from '../cluster/acl-store.ts'
 import type { ClientTelemetry } from '../cluster/client-telemetry.ts'
+import type { Leaders } from '../cluster/leaders.ts'
 import type { ProducerIds } from '../cluster/producer-ids.ts'
 import type { QuotaStore } from '../cluster/quota-store.ts'
 import type { ResourceConfigs } from '../cluster/resource-configs.ts'
@@ -57,6 +58,8 @@ export interface Broker {
   /** Null if every client may do everything. */
   readonly authorizer: Authorizer | null
   readonly telemetry: ClientTelemetry
+  readonly leaders: Leaders
+  /** The three coordinators are replaced whenever the internal topics come to this broker, so they must not be kept. */
   readonly groups: GroupCoordinator
   readonly shares: ShareCoordinator
   readonly transactions: TransactionCoordinator

@@ -62,11 +62,6 @@ export class Topics {
     return this.#deps.engine.partition(topicId, partition)
   }
 
-  /** The leader epoch, which is the same for all partitions of a topic; -1 if the topic is not open yet. Opens no partition log. */
-  leaderEpochOf(topicId: string): number {
-    return this.#deps.engine.topic(topicId)?.leaderEpoch ?? -1
-  }
-
   /** Checks the specification and creates the topic, unless `validateOnly` is set. The topic is durable and usable when this resolves. */
   async create(spec: TopicSpec, options: { readonly validateOnly?: boolean; readonly timeoutMs?: number } = {}): Promise<TopicOutcome> {
     const { journal, config, env, log } = this.#deps

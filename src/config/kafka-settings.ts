@@ -21,7 +21,7 @@ const ignoredFamilies =
 const ignored: ReadonlySet<string> = new Set(
   `add.partitions.to.txn.retry.backoff.max.ms add.partitions.to.txn.retry.backoff.ms alter.log.dirs.replication.quota.window.num
   alter.log.dirs.replication.quota.window.size.seconds auto.leader.rebalance.enable background.threads broker.heartbeat.interval.ms
-  broker.id.generation.enable broker.rack broker.session.timeout.ms compression.gzip.level compression.lz4.level compression.zstd.level
+  broker.id.generation.enable broker.session.timeout.ms compression.gzip.level compression.lz4.level compression.zstd.level
   config.providers control.plane.listener.name controlled.shutdown.enable controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms
   cordoned.log.dirs delete.records.purgatory.purge.interval.requests early.start.listeners eligible.leader.replicas.enable
   fetch.purgatory.purge.interval.requests follower.fetch.last.tiered.offset.enable group.consumer.assignment.interval.ms

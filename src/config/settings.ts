@@ -64,6 +64,7 @@ const processSettings = {
     64,
     'Brokers to run on this machine, to use more cores. They get the node ids and ports from the given ones on. Limits on memory apply to each.',
   ),
+  'broker.rack': kafka(text('', /^.{0,255}$/, 'at most 255 characters', 'Rack or zone of this broker, which clients are told.')),
   'log.level': oneOf('info', ['fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent'], 'Least severe level that is logged.'),
   'log.format': oneOf('auto', ['auto', 'json', 'pretty'], 'Format of the log. auto is pretty on a terminal and JSON otherwise.'),
   'shutdown.timeout.ms': integer(25 * second, 0, hour, 'Milliseconds for an orderly stop, after which the process exits in any case.'),

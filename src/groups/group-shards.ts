@@ -48,9 +48,9 @@ export class GroupShards {
     return this.#options.offsetsPartitions.count
   }
 
-  /** Whether `__consumer_offsets` exists. Without it there are no groups, and asking for one need not create it. */
+  /** Whether there may be groups. Without `__consumer_offsets` there are none, but only the coordinator can say so. */
   get exist(): boolean {
-    return this.#options.offsetsPartitions.exists()
+    return this.isStopped || this.#options.offsetsPartitions.exists()
   }
 
   /** The shards that are loaded. */
@@ -122,6 +122,7 @@ export class GroupShards {
       shard.close(KafkaError.NOT_COORDINATOR, true)
       return unavailable(KafkaError.NOT_COORDINATOR)
     } catch (error) {
+      if (this.isStopped) return unavailable(KafkaError.NOT_COORDINATOR)
       log.warn({ partition, err: error }, 'a partition of __consumer_offsets could not be loaded')
       return unavailable(KafkaError.COORDINATOR_NOT_AVAILABLE)
     }

@@ -14,11 +14,7 @@ export function watchGauges(
   metrics: Metrics,
   engine: StorageEngine,
   server: KafkaServer,
-  {
-    groups,
-    shares,
-    transactions,
-  }: { readonly shares: ShareCoordinator; readonly groups: GroupCoordinator; readonly transactions: TransactionCoordinator },
+  broker: { readonly shares: ShareCoordinator; readonly groups: GroupCoordinator; readonly transactions: TransactionCoordinator },
   coldCacheBytes: () => number,
 ): void {
   const lag = (): FlushLag => flushLagOf(Array.from(engine.topics(), topic => topic.logs).flat(), engine.env.clock.monotonic())
@@ -33,10 +29,10 @@ export function watchGauges(
     requestMemoryBytes: () => server.budget.usedBytes,
     requestMemoryWaiting: () => server.budget.waiting,
     requestMemoryLimitBytes: () => server.budget.limitBytes,
-    groups: () => groups.groupCount,
-    shareSessions: () => shares.sessions.size,
-    shareRecordsInFlight: () => shares.inFlight,
-    openTransactions: () => transactions.openCount,
+    groups: () => broker.groups.groupCount,
+    shareSessions: () => broker.shares.sessions.size,
+    shareRecordsInFlight: () => broker.shares.inFlight,
+    openTransactions: () => broker.transactions.openCount,
     topics: () => [...engine.topics()].length,
     partitions: () => [...engine.topics()].reduce((sum, topic) => sum + topic.record.partitions, 0),
     flushLagRecords: () => lag().records,

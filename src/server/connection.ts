@@ -84,7 +84,7 @@ export class Connection implements ExchangeOwner, BudgetMember {
   readonly #unsent: SendQueue
   /** Number of requests that hold back later ones, and tasks of requests that have started already and wait until it is 0. */
   #holds = 0
-  readonly #waitingForHold: (() => void)[] = []
+  readonly #waitingForHold: { readonly exchange: Exchange; readonly task: () => void }[] = []
   /** Null once the client is authenticated. */
   #attempt: Attempt | null
   #divert: Client['divert']
@@ -166,14 +166,17 @@ export class Connection implements ExchangeOwner, BudgetMember {
       if (!held) return
       held = false
       this.#holds--
-      while (this.#holds === 0 && this.#waitingForHold.length > 0) this.#guard(this.#waitingForHold.shift()!)
+      while (this.#holds === 0 && this.#waitingForHold.length > 0) this.#guard(this.#waitingForHold.shift()!.task)
       if (this.#holds === 0) this.#guard(() => this.#proceed())
     }
   }
 
-  whenNotHeld(task: () => void): void {
-    if (this.#holds > 0) this.#waitingForHold.push(task)
-    else task()
+  whenNotHeld(exchange: Exchange, task: () => void): void {
+    if (this.#holds === 0) return task()
+    // Requests that have waited for different things still run in the order in which they were sent.
+    const position = this.#pipeline.indexOf(exchange)
+    const before = this.#waitingForHold.findLastIndex(other => this.#pipeline.indexOf(other.exchange) <= position)
+    this.#waitingForHold.splice(before + 1, 0, { exchange, task })
   }
 
   pause(ms: number): void {

@@ -20,7 +20,7 @@ export interface ExchangeOwner {
   readonly signal: AbortSignal
   readonly answerBytesMax: number
   holdLater(): () => void
-  whenNotHeld(task: () => void): void
+  whenNotHeld(exchange: Exchange, task: () => void): void
   /** Starts no later request for this time. */
   pause(ms: number): void
   /** Called when the exchange has its response, which is sent after the earlier ones. */
@@ -97,7 +97,7 @@ export class Exchange implements RequestContext {
   }
 
   whenNotHeld(task: () => void): void {
-    this.#owner.whenNotHeld(task)
+    this.#owner.whenNotHeld(this, task)
   }
 
   closeConnection(): void {

@@ -67,9 +67,9 @@ export class ShareCoordinator {
     for (const shard of this.#shards.stop()) void shard.durable().then(() => shard.close())
   }
 
-  /** Whether `__share_group_state` exists. Without it there is no state, and asking for some need not create it. */
+  /** Whether there may be state. Without `__share_group_state` there is none, but only the coordinator can say so. */
   get hasState(): boolean {
-    return this.#options.statePartitions.exists()
+    return this.#shards.isStopped || this.#options.statePartitions.exists()
   }
 
   /** Records that were delivered and are not done, in the shards that are loaded. */

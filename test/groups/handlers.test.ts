@@ -19,6 +19,7 @@ import { consumerGroupDescribe } from '../../src/api/69-consumer-group-describe.
 import type { Broker } from '../../src/api/services.ts'
 import { anonymous } from '../../src/security/principal.ts'
 import type { RequestContext } from '../../src/server/handler.ts'
+import type { Leaders, LiveBroker } from '../../src/cluster/leaders.ts'
 import { ORDERS, USERS, World, ZERO } from './world.ts'
 
 const { NONE } = KafkaError
@@ -285,6 +286,9 @@ interface AnyHandler<Q, QIn, S, SIn> {
   onError?(request: Q, errorCode: number, context: RequestContext, broker: Broker): SIn | null
 }
 
+const self: LiveBroker = { brokerId: 1, incarnation: 1, endpoints: [{ name: 'PLAINTEXT', host: 'localhost', port: 9092 }] }
+const leaders: Pick<Leaders, 'coordinator' | 'isElsewhere'> = { coordinator: { broker: self, epoch: 1 }, isElsewhere: () => false }
+
 /** A client in the same process: requests and answers go through their bytes. */
 class Client {
   readonly world = new World()
@@ -294,7 +298,7 @@ class Client {
     const body = Buffer.concat(api.encodeRequest(apiVersion, request as QIn))
     const response = await handler.handle(
       api.decodeRequest(apiVersion, body),
-      { node: { id: 1 }, groups: this.world.groups, env: this.world.env as Env } as Broker,
+      { leaders, groups: this.world.groups, env: this.world.env as Env } as Broker,
       contextOf(apiVersion),
     )
     assert.ok(response !== null)

@@ -1,0 +1,56 @@
+/** Names the present leader beside an error that sends a client elsewhere, which spares it a Metadata request and a pause (KIP-951). */
+import { KafkaError } from '../../protocol/errors.ts'
+import type { ProduceResponse } from '../../protocol/messages/00-produce.ts'
+import type { FetchResponse } from '../../protocol/messages/01-fetch.ts'
+import { bundleOf } from '../../storage/journal/cluster-state.ts'
+import { nodeOf } from '../cluster/leaders.ts'
+import type { BrokerNode } from '../cluster/leaders.ts'
+import type { RequestContext } from '../server/handler.ts'
+import type { Broker } from './services.ts'
+
+/** First versions with the endpoints of leaders. */
+const PRODUCE_SINCE = 10
+const FETCH_SINCE = 16
+
+type HintedPartition = Pick<FetchResponse['responses'][number]['partitions'][number], 'errorCode' | 'currentLeader'>
+
+/** Changes the partitions of the response in place. */
+export function withProduceHints(response: ProduceResponse, broker: Broker, context: RequestContext): ProduceResponse {
+  if (context.apiVersion < PRODUCE_SINCE) return response
+  const nodes = response.responses.map(({ name, topicId, partitionResponses }) => hint(name, topicId, partitionResponses, broker, context))
+  return withEndpoints(response, nodes)
+}
+
+/** Changes the partitions of the response in place. */
+export function withFetchHints(response: FetchResponse, broker: Broker, context: RequestContext): FetchResponse {
+  if (context.apiVersion < FETCH_SINCE) return response
+  const nodes = response.responses.map(({ topic, topicId, partitions }) => hint(topic, topicId, partitions, broker, context))
+  return withEndpoints(response, nodes)
+}
+
+/** Returns the leader if a partition names it now. */
+function hint(
+  name: string | undefined,
+  id: string | undefined,
+  partitions: readonly HintedPartition[],
+  { topics, leaders }: Broker,
+  { endpoint }: RequestContext,
+): BrokerNode | null {
+  if (!partitions.some(isMisdirected)) return null
+  const topic = topics.byId(id ?? '') ?? topics.byName(name ?? '')
+  const leader = topic === null ? null : leaders.of(bundleOf(topic))
+  const node = leader === null ? null : nodeOf(leader.broker, endpoint.name)
+  if (leader === null || node === null) return null
+  const currentLeader = { leaderId: node.nodeId, leaderEpoch: leader.epoch }
+  for (const partition of partitions) if (isMisdirected(partition)) partition.currentLeader = currentLeader
+  return node
+}
+
+function isMisdirected({ errorCode }: HintedPartition): boolean {
+  return errorCode === KafkaError.NOT_LEADER_OR_FOLLOWER || errorCode === KafkaError.FENCED_LEADER_EPOCH
+}
+
+function withEndpoints<Response>(response: Response, nodes: readonly (BrokerNode | null)[]): Response {
+  const named = nodes.filter(node => node !== null)
+  return named.length === 0 ? response : { ...response, nodeEndpoints: [...new Map(named.map(node => [node.nodeId, node])).values()] }
+}

@@ -1,0 +1,178 @@
+/** What the requests of each API need before they are handled; see `routing.ts`. An API that is not listed needs the newest journal. */
+import type { ProduceRequest } from '../../protocol/messages/00-produce.ts'
+import type { FetchRequest } from '../../protocol/messages/01-fetch.ts'
+import type { ListOffsetsRequest } from '../../protocol/messages/02-list-offsets.ts'
+import type { OffsetCommitRequest } from '../../protocol/messages/08-offset-commit.ts'
+import type { DeleteRecordsRequest } from '../../protocol/messages/21-delete-records.ts'
+import type { InitProducerIdRequest } from '../../protocol/messages/22-init-producer-id.ts'
+import type { OffsetForLeaderEpochRequest } from '../../protocol/messages/23-offset-for-leader-epoch.ts'
+import type { AddPartitionsToTxnRequest } from '../../protocol/messages/24-add-partitions-to-txn.ts'
+import type { WriteTxnMarkersRequest } from '../../protocol/messages/27-write-txn-markers.ts'
+import type { DescribeProducersRequest } from '../../protocol/messages/61-describe-producers.ts'
+import type { ShareFetchRequest } from '../../protocol/messages/78-share-fetch.ts'
+import { ZERO_UUID } from '../../protocol/schema/field.ts'
+import type { RequestContext } from '../server/handler.ts'
+import { withFetchHints, withProduceHints } from './leader-hints.ts'
+import type { Broker } from './services.ts'
+
+/** `name`: the topic must be known, but may have any leader. */
+export type TopicUse = 'name' | 'read' | 'write'
+
+/** Collects what a request needs. */
+export interface Needs {
+  /** All changes that were made through other brokers. */
+  journal(): void
+  /** That this broker coordinates. */
+  coordinator(): void
+  topic(use: TopicUse, name: string, lastPartition: number): void
+  topicById(use: TopicUse, id: string, lastPartition: number): void
+}
+
+export interface RoutingRule {
+  readonly needs: (needs: Needs, request: never, context: RequestContext) => void
+  /** Adds the present leaders to a response. */
+  readonly hint?: (response: never, broker: Broker, context: RequestContext) => unknown
+}
+
+const nothing: RoutingRule = { needs: () => undefined }
+const journal: RoutingRule = { needs: needs => needs.journal() }
+const coordinator: RoutingRule = { needs: needs => needs.coordinator() }
+const administersGroups: RoutingRule = {
+  needs(needs) {
+    needs.journal()
+    needs.coordinator()
+  },
+}
+const commitsOffsets: RoutingRule = {
+  needs(needs, { topics }: Pick<OffsetCommitRequest, 'topics'>) {
+    needs.coordinator()
+    for (const { name, topicId, partitions } of topics) byNameOrId(needs, 'name', name, topicId, last(partitions, 'partitionIndex'))
+  },
+}
+const subscribes: RoutingRule = {
+  needs(needs, { subscribedTopicNames }: { readonly subscribedTopicNames: readonly string[] | null }) {
+    needs.coordinator()
+    for (const name of subscribedTopicNames ?? []) needs.topic('name', name, 0)
+  },
+}
+const readsShares: RoutingRule = {
+  needs(needs, { topics }: Pick<ShareFetchRequest, 'topics'>) {
+    for (const { topicId, partitions } of topics) needs.topicById('read', topicId, last(partitions, 'partitionIndex'))
+  },
+}
+
+const rules: Readonly<Record<string, RoutingRule>> = {
+  Produce: {
+    needs(needs, { topicData }: ProduceRequest) {
+      for (const { name, topicId, partitionData } of topicData) byNameOrId(needs, 'write', name, topicId, last(partitionData, 'index'))
+    },
+    hint: withProduceHints,
+  },
+  Fetch: {
+    needs(needs, { topics }: FetchRequest) {
+      for (const { topic, topicId, partitions } of topics) byNameOrId(needs, 'read', topic, topicId, last(partitions, 'partition'))
+    },
+    hint: withFetchHints,
+  },
+  ListOffsets: {
+    needs(needs, { topics }: ListOffsetsRequest) {
+      // The next leader may have accepted records before this broker hears that its entry is written.
+      for (const { name, partitions } of topics) needs.topic('write', name, last(partitions, 'partitionIndex'))
+    },
+  },
+  OffsetForLeaderEpoch: {
+    needs(needs, { topics }: OffsetForLeaderEpochRequest) {
+      for (const { topic, partitions } of topics) needs.topic('write', topic, last(partitions, 'partition'))
+    },
+  },
+  DeleteRecords: {
+    needs(needs, { topics }: DeleteRecordsRequest) {
+      needs.journal()
+      for (const { name, partitions } of topics) needs.topic('write', name, last(partitions, 'partitionIndex'))
+    },
+  },
+  DescribeProducers: {
+    needs(needs, { topics }: DescribeProducersRequest) {
+      for (const { name, partitionIndexes } of topics) needs.topic('read', name, largest(partitionIndexes))
+    },
+  },
+  WriteTxnMarkers: {
+    needs(needs, { markers }: WriteTxnMarkersRequest) {
+      for (const { topics } of markers)
+        for (const { name, partitionIndexes } of topics) needs.topic('write', name, largest(partitionIndexes))
+    },
+  },
+  ShareFetch: readsShares,
+  ShareAcknowledge: readsShares,
+
+  InitProducerId: {
+    needs(needs, { transactionalId }: InitProducerIdRequest) {
+      if (transactionalId !== null) needs.coordinator()
+    },
+  },
+  AddPartitionsToTxn: {
+    needs(needs, { v3AndBelowTopics, transactions }: AddPartitionsToTxnRequest) {
+      needs.coordinator()
+      for (const topics of [v3AndBelowTopics, ...transactions.map(transaction => transaction.topics)])
+        for (const { name, partitions } of topics) needs.topic('name', name, largest(partitions))
+    },
+  },
+  AddOffsetsToTxn: coordinator,
+  EndTxn: coordinator,
+  DescribeTransactions: coordinator,
+  ListTransactions: administersGroups,
+  OffsetCommit: commitsOffsets,
+  TxnOffsetCommit: commitsOffsets,
+  // The offsets of a topic that was deleted through another broker must not be used for its successor.
+  OffsetFetch: administersGroups,
+  JoinGroup: coordinator,
+  SyncGroup: coordinator,
+  Heartbeat: coordinator,
+  LeaveGroup: coordinator,
+  ConsumerGroupHeartbeat: subscribes,
+  ShareGroupHeartbeat: subscribes,
+  StreamsGroupHeartbeat: coordinator,
+  DescribeGroups: coordinator,
+  ConsumerGroupDescribe: coordinator,
+  ShareGroupDescribe: coordinator,
+  StreamsGroupDescribe: coordinator,
+  DeleteGroups: coordinator,
+  ListGroups: administersGroups,
+  OffsetDelete: administersGroups,
+  DescribeShareGroupOffsets: administersGroups,
+  AlterShareGroupOffsets: administersGroups,
+  DeleteShareGroupOffsets: administersGroups,
+
+  // A new connection sees the newest users, ACLs, quotas and configs. With SASL, the handshake reads them.
+  ApiVersions: {
+    needs(needs, _request, { authentication }) {
+      if (authentication === null) needs.journal()
+    },
+  },
+  SaslAuthenticate: nothing,
+  GetTelemetrySubscriptions: nothing,
+  PushTelemetry: nothing,
+}
+
+/** The names of the APIs that have a rule of their own. */
+export const routedApis: readonly string[] = Object.keys(rules)
+
+export function routingRuleOf(api: string): RoutingRule {
+  return rules[api] ?? journal
+}
+
+/** For APIs whose later versions name topics by id. */
+function byNameOrId(needs: Needs, use: TopicUse, name: string, id: string | undefined, lastPartition: number): void {
+  if (id === undefined || id === ZERO_UUID) needs.topic(use, name, lastPartition)
+  else needs.topicById(use, id, lastPartition)
+}
+
+function last<Key extends string>(partitions: readonly Readonly<Record<Key, number>>[], key: Key): number {
+  let found = 0
+  for (const partition of partitions) found = Math.max(found, partition[key])
+  return found
+}
+
+function largest(partitions: readonly number[]): number {
+  return partitions.reduce((a, b) => Math.max(a, b), 0)
+}

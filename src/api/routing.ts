@@ -1,0 +1,102 @@
+/**
+ * Lets a request wait before its handler runs, if another broker may have changed what it needs, or if a bundle that it needs is moving
+ * (docs/CLUSTER.md, "Clients"). `routing-rules.ts` says what the requests of each API need.
+ */
+import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
+import { bundleOf } from '../../storage/journal/cluster-state.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import type { RegisteredHandler } from '../server/dispatch.ts'
+import type { RequestContext } from '../server/handler.ts'
+import { routingRuleOf } from './routing-rules.ts'
+import type { Needs, TopicUse } from './routing-rules.ts'
+import type { Broker } from './services.ts'
+
+/** Returns the handler with the waiting in front of it, and the hints for clients behind it. */
+export function routed(handler: RegisteredHandler): RegisteredHandler {
+  const { needs, hint } = routingRuleOf(handler.api.name)
+  const unmet = (request: unknown, broker: Broker, context: RequestContext): UnmetNeeds => {
+    const found = new UnmetNeeds(broker)
+    needs(found, request as never, context)
+    return found
+  }
+  const answer = (request: unknown, broker: Broker, context: RequestContext): unknown => {
+    const response = handler.handle(request, broker, context)
+    if (hint === undefined || broker.leaders.isAlone) return response
+    const hinted = (value: unknown): unknown => (value === null ? null : hint(value as never, broker, context))
+    return response instanceof Promise ? response.then(hinted) : hinted(response)
+  }
+  return {
+    ...handler,
+    handle(request, services, context) {
+      const broker = services as Broker
+      const { isJournalDue, moving } = unmet(request, broker, context)
+      if (!isJournalDue && moving === null) return answer(request, broker, context)
+      const wait = async (): Promise<void> => {
+        if (isJournalDue) await broker.leaders.refresh()
+        await broker.leaders.whenSteady(unmet(request, broker, context).moving ?? [])
+      }
+      return inOrder(context, wait(), () => answer(request, broker, context))
+    },
+  }
+}
+
+/** Runs `handle` after `waiting`, but before the later requests of the connection. */
+async function inOrder(context: RequestContext, waiting: Promise<void>, handle: () => unknown): Promise<unknown> {
+  const release = context.holdLater()
+  const { promise, resolve, reject } = Promise.withResolvers<unknown>()
+  try {
+    await waiting
+    context.whenNotHeld(() => {
+      try {
+        resolve(handle())
+      } catch (error) {
+        reject(error)
+      }
+    })
+  } finally {
+    release()
+  }
+  return await promise
+}
+
+class UnmetNeeds implements Needs {
+  isJournalDue = false
+  /** Null if there are none. */
+  moving: Set<BundleId> | null = null
+  readonly #broker: Broker
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+  }
+
+  journal(): void {
+    if (!this.#broker.leaders.isAlone) this.isJournalDue = true
+  }
+
+  coordinator(): void {
+    this.#bundle(internalBundle, 'write')
+  }
+
+  topic(use: TopicUse, name: string, lastPartition: number): void {
+    this.#topic(use, this.#broker.topics.byName(name), lastPartition)
+  }
+
+  topicById(use: TopicUse, id: string, lastPartition: number): void {
+    this.#topic(use, this.#broker.topics.byId(id), lastPartition)
+  }
+
+  #topic(use: TopicUse, topic: TopicRecord | null, lastPartition: number): void {
+    if (topic !== null && use !== 'name') this.#bundle(bundleOf(topic), use)
+    if (topic !== null && lastPartition < topic.partitions) return
+    if (use === 'name') this.journal()
+    // Some broker has sent the client here, possibly one that has just joined.
+    else this.isJournalDue = true
+  }
+
+  #bundle(bundle: BundleId, use: TopicUse): void {
+    const status = this.#broker.engine.bundles.statusOf(bundle)
+    if (status === 'elsewhere') this.isJournalDue ||= this.#broker.leaders.mayBeNews(bundle)
+    else if (status === 'arriving' || (status === 'leaving' && use === 'write')) (this.moving ??= new Set()).add(bundle)
+  }
+}

@@ -1,0 +1,172 @@
+/** The brokers of the cluster and what they lead, as clients are told it (docs/CLUSTER.md, "Clients"). */
+import type { BundleStatus, LedBundles } from '../../storage/engine/led-bundles.ts'
+import type { Clock } from '../../storage/env.ts'
+import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import type { BundleId, Registration } from '../../storage/journal/cluster-changes.ts'
+import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
+import type { Journal } from '../../storage/journal/journal.ts'
+import { withLeaders } from '../../storage/journal/state.ts'
+import type { JournalState } from '../../storage/journal/state.ts'
+import type { Incarnation } from '../../storage/types.ts'
+import { JournalReads } from './journal-reads.ts'
+
+/** A broker process that has not been fenced. */
+export interface LiveBroker extends Registration {
+  readonly brokerId: number
+  readonly incarnation: Incarnation
+}
+
+export interface Leader {
+  readonly broker: LiveBroker
+  readonly epoch: number
+}
+
+/** A broker as the clients of one listener see it. */
+export interface BrokerNode {
+  readonly nodeId: number
+  readonly host: string
+  readonly port: number
+  readonly rack: string | null
+}
+
+export interface LeadersConfig {
+  readonly journal: Pick<Journal, 'state' | 'poll'>
+  readonly bundles: Pick<LedBundles, 'statusOf' | 'watch'>
+  readonly clock: Clock
+  readonly self: LiveBroker
+  /** Such a broker is not in the journal. It shows itself as the only broker, which leads everything. */
+  readonly isReadOnly: boolean
+}
+
+/** Requests wait for a bundle during this time after it began to arrive or leave. A stuck one must not delay the other topics of a client. */
+const TRANSIT_WAIT_MS = 2000
+/** Requests that arrive this soon after their bundle has left were sent before the move, so the journal is not read for them. */
+const JUST_LEFT_MS = 100
+/** A broker that knows of no other one reads the journal for clients at most this often. */
+const ALONE_READ_MS = 2000
+
+interface View {
+  readonly state: JournalState
+  readonly leaders: JournalState['leaders']
+  readonly brokers: ReadonlyMap<Incarnation, LiveBroker>
+}
+
+/** A bundle that arrives or leaves. */
+interface Transit {
+  readonly over: Promise<void>
+  readonly end: () => void
+}
+
+export class Leaders {
+  readonly #deps: LeadersConfig
+  readonly #reads: JournalReads
+  readonly #transits = new Map<BundleId, Transit>()
+  readonly #justLeft = new Set<BundleId>()
+  #cached: View | null = null
+  #readAloneMs = -Infinity
+
+  constructor(deps: LeadersConfig) {
+    this.#deps = deps
+    this.#reads = new JournalReads(deps.journal, deps.clock)
+    deps.bundles.watch((bundle, status) => this.#changed(bundle, status))
+  }
+
+  /** Whether this broker knows of no other one. */
+  get isAlone(): boolean {
+    const { brokers } = this.#view
+    return brokers.size === 1 && brokers.has(this.#deps.self.incarnation)
+  }
+
+  /** In the order of their ids. */
+  brokers(): LiveBroker[] {
+    return [...this.#view.brokers.values()]
+  }
+
+  /** The brokers that have a listener of this name. */
+  nodes(listener: string): BrokerNode[] {
+    return this.brokers().flatMap(broker => nodeOf(broker, listener) ?? [])
+  }
+
+  /** Null if the bundle does not exist, or if no broker lives. */
+  of(bundle: BundleId): Leader | null {
+    const { leaders, brokers } = this.#view
+    const leadership = leaders.get(bundle)
+    if (leadership === undefined) return null
+    const broker = this.#deps.isReadOnly ? this.#deps.self : brokers.get(leadership.leader)
+    return broker === undefined ? null : { broker, epoch: leadership.epoch }
+  }
+
+  /** The broker that coordinates all groups and transactions. */
+  get coordinator(): Leader | null {
+    return this.of(internalBundle)
+  }
+
+  /** Whether the journal names another process as the leader of a bundle. */
+  isElsewhere(bundle: BundleId): boolean {
+    const leader = this.of(bundle)
+    return leader !== null && leader.broker.incarnation !== this.#deps.self.incarnation
+  }
+
+  /** Resolves when the changes that other brokers have made so far are known here, or when the store is away. Never rejects. */
+  async refresh(): Promise<void> {
+    if (this.#deps.isReadOnly) return
+    if (this.isAlone) {
+      const nowMs = this.#deps.clock.monotonic()
+      if (nowMs - this.#readAloneMs < ALONE_READ_MS) return
+      this.#readAloneMs = nowMs
+    }
+    await this.#reads.read()
+  }
+
+  /** Whether a client that asks here for this bundle may know of an entry that this broker has not read. */
+  mayBeNews(bundle: BundleId): boolean {
+    return this.#deps.bundles.statusOf(bundle) === 'elsewhere' && !this.#justLeft.has(bundle)
+  }
+
+  /** Resolves when none of the bundles arrives or leaves, or when that takes too long. Never rejects. */
+  async whenSteady(bundles: Iterable<BundleId>): Promise<void> {
+    await Promise.all([...bundles].flatMap(bundle => this.#transits.get(bundle)?.over ?? []))
+  }
+
+  get #view(): View {
+    const { journal, self, isReadOnly } = this.#deps
+    const { state } = journal
+    if (this.#cached?.state !== state) {
+      const live = isReadOnly ? [self] : liveIncarnations(state).sort((a, b) => a.brokerId - b.brokerId)
+      this.#cached = { state, leaders: withLeaders(state).leaders, brokers: new Map(live.map(broker => [broker.incarnation, broker])) }
+    }
+    return this.#cached
+  }
+
+  #changed(bundle: BundleId, status: BundleStatus): void {
+    const { bundles, clock } = this.#deps
+    const transit = this.#transits.get(bundle)
+    if (status === 'arriving' || status === 'leaving') {
+      if (transit === undefined) this.#beginTransit(bundle)
+      return
+    }
+    // A move whose target has gone ends here again, and its requests go on waiting.
+    if (transit === undefined || bundles.statusOf(bundle) === 'arriving') return
+    transit.end()
+    if (status !== 'elsewhere') return
+    this.#justLeft.add(bundle)
+    clock.schedule(JUST_LEFT_MS, () => this.#justLeft.delete(bundle))
+  }
+
+  #beginTransit(bundle: BundleId): void {
+    const { promise: over, resolve } = Promise.withResolvers<void>()
+    const end = (): void => {
+      timer.cancel()
+      this.#transits.delete(bundle)
+      resolve()
+    }
+    const timer = this.#deps.clock.schedule(TRANSIT_WAIT_MS, end)
+    this.#transits.set(bundle, { over, end })
+  }
+}
+
+/** Null if the broker has no listener of this name. */
+export function nodeOf({ brokerId, endpoints, rack }: LiveBroker, listener: string): BrokerNode | null {
+  const endpoint = endpoints.find(({ name }) => name === listener)
+  return endpoint === undefined ? null : { nodeId: brokerId, host: endpoint.host, port: endpoint.port, rack: rack ?? null }
+}
