@@ -62,7 +62,7 @@ async function compare(world: World): Promise<void> {
 /** Deletes or damages one object such that a start can find out about it. The last segments of a lane can be deleted without a trace. */
 async function damage({ env, disk }: World, mayLoseCheckpoints: boolean): Promise<void> {
   const store = disk.memory
-  const incarnation = Math.max(...disk.incarnations)
+  const incarnation = Math.max(...disk.journal.incarnations.keys())
   const keys = (await store.list('lanes/', { limit: 1_000_000 })).map(({ key }) => key)
   if (mayLoseCheckpoints) {
     const checkpoints = keys.filter(key => key.startsWith(laneCheckpointPrefix(1, incarnation)))

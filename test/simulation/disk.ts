@@ -2,6 +2,11 @@
  * The store that all incarnations share. It observes every object that is created or deleted. From the bytes alone (journal entries, Delta
  * commits, lane segments) it knows what may be deleted, and it reports at once if a promise about deletion or overwriting is broken.
  */
+import { CheckpointReader } from '../../storage/engine/checkpoint-codec.ts'
+import { bundleOf, isLive } from '../../storage/journal/cluster-state.ts'
+import type { Hop } from '../../storage/journal/cluster-state.ts'
+import { decodeEntry } from '../../storage/journal/entries.ts'
+import { applyEntry, emptyJournalState } from '../../storage/journal/state.ts'
 import { listSegments } from '../../storage/lane/listing.ts'
 import { readSegmentIndex } from '../../storage/lane/segment.ts'
 import type { GuardHead, SegmentRow } from '../../storage/lane/segment.ts'
@@ -9,11 +14,16 @@ import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome } from '../../storage/objects/object-store.ts'
 import type { Clock } from '../../storage/env.ts'
 
+/** Objects that may be overwritten. */
+const hints = /\/_last_checkpoint$|^meta\/tables$|^meta\/snapshots\/|^meta\/brokers\/|^quarantine\//
+
 interface LaneBook {
   readonly name: string
+  readonly incarnation: number
   readonly rows: Map<number, readonly SegmentRow[]>
   readonly guards: GuardHead[]
-  readonly checkpoints: Set<number>
+  /** Their bodies, by seq. */
+  readonly checkpoints: Map<number, Uint8Array>
   /** Virtual wall clock at which its first guard came. */
   fencedAtMs: number
 }
@@ -40,8 +50,8 @@ export class Disk implements ObjectStore {
   readonly lanes = new Map<string, LaneBook>()
   readonly tables = new Map<string, TableBook>()
   readonly topics = new Map<string, TopicBook>()
-  /** Incarnations that the journal has not retired, by number. */
-  readonly incarnations = new Set<number>()
+  /** As of the newest entry, of which no broker may know yet. */
+  journal = emptyJournalState
   /** Data files that another program has deleted. */
   readonly wiped = new Map<string, Uint8Array>()
   /** Locations of tables whose folder another program has deleted. */
@@ -81,9 +91,7 @@ export class Disk implements ObjectStore {
   }
 
   async put(key: string, body: readonly Uint8Array[]): Promise<void> {
-    const isHint =
-      key.endsWith('/_last_checkpoint') || key === 'meta/tables' || key.startsWith('meta/snapshots/') || key.startsWith('quarantine/')
-    if (!isHint) {
+    if (!hints.test(key)) {
       const there = await this.memory.get(key)
       // A lost reply makes the same bytes come twice.
       if (there !== null && !Buffer.from(there).equals(Buffer.concat(body))) this.#fail(`P5: ${key} was overwritten with something else`)
@@ -137,7 +145,7 @@ export class Disk implements ObjectStore {
     const segment = /^lanes\/(\d+\/\d+)\/(\d{20})$/.exec(key)
     if (segment !== null) return this.#segment(this.#lane(segment[1]!), bytes)
     const checkpoint = /^lanes\/(\d+\/\d+)\/checkpoints\/(\d{20})$/.exec(key)
-    if (checkpoint !== null) this.#lane(checkpoint[1]!).checkpoints.add(Number(checkpoint[2]))
+    if (checkpoint !== null) this.#lane(checkpoint[1]!).checkpoints.set(Number(checkpoint[2]), bytes.subarray(64, -4))
     else if (key.startsWith('meta/journal/')) this.#journal(Number(/\d{20}/.exec(key)![0]), bytes)
     else {
       const commit = /^(.+)\/_delta_log\/(\d{20})\.json$/.exec(key)
@@ -155,14 +163,30 @@ export class Disk implements ObjectStore {
   }
 
   #journal(version: number, bytes: Buffer): void {
-    const { changes } = JSON.parse(bytes.toString()) as { changes: readonly Record<string, unknown>[] }
-    for (const change of changes) {
-      if (change['type'] === 'topic-created') {
-        const { id, name, location, partitions } = change['topic'] as Omit<TopicBook, 'deleted'>
+    const entry = decodeEntry(JSON.parse(bytes.toString()), version)
+    for (const change of entry.changes) {
+      if (change.type === 'topic-created') {
+        const { id, name, location, partitions } = change.topic
         this.topics.set(id, { id, name, location, partitions, deleted: false })
-      } else if (change['type'] === 'topic-deleted') this.topics.get(change['id'] as string)!.deleted = true
-      else if (change['type'] === 'incarnation-started') this.incarnations.add(version)
-      else if (change['type'] === 'incarnation-retired') this.incarnations.delete(change['incarnation'] as number)
+      } else if (change.type === 'topic-deleted') this.topics.get(change.id)!.deleted = true
+      else if (change.type === 'bundles-settled') for (const bundle of change.bundles) this.#settling(change.incarnation, bundle)
+    }
+    this.journal = applyEntry(this.journal, version, entry)
+    this.#note(`journal ${version} ${JSON.stringify(entry.changes)}`)
+  }
+
+  /** Each of the two newest checkpoints of the leader must be enough for a recovery of the bundle. */
+  #settling(incarnation: number, bundle: string): void {
+    const { topics, leaders, incarnations } = this.journal
+    const { epoch } = leaders.get(bundle)!
+    const ids = new Set(topics.values().flatMap(topic => (bundleOf(topic) === bundle ? [topic.id] : [])))
+    const lane = this.#lane(`${incarnations.get(incarnation)!.brokerId}/${incarnation}`)
+    for (const seq of newestTwo(lane)) {
+      const checkpoint = new CheckpointReader(lane.checkpoints.get(seq)!)
+      const fail = (why: string): void => this.#fail(`P5: ${bundle} was settled, and checkpoint ${seq} of lane ${lane.name} ${why}`)
+      if (checkpoint.asOf < epoch) fail('is older than its arrival')
+      else if (checkpoint.partitions(ids).some(({ unflushed }) => [...unflushed].some(batch => batch.leaderEpoch < epoch)))
+        fail('has batches of an earlier leader')
     }
   }
 
@@ -200,6 +224,9 @@ export class Disk implements ObjectStore {
     if (segment !== null) return this.#deletingSegment(this.#lane(segment[1]!), Number(segment[2]))
     const checkpoint = /^lanes\/(\d+\/\d+)\/checkpoints\/(\d{20})$/.exec(key)
     if (checkpoint !== null) return this.#deletingCheckpoint(this.#lane(checkpoint[1]!), Number(checkpoint[2]))
+    const transfer = /^lanes\/\d+\/(\d+)\/transfers\/(\d{20})$/.exec(key)
+    if (transfer !== null && this.#hopsOf(Number(transfer[1])).some(hop => hop.transfer?.number === Number(transfer[2])))
+      this.#fail(`P5: ${key} was deleted, and a hop names it`)
     if (key.startsWith('meta/journal/')) this.#fail(`P5: ${key} was deleted`)
   }
 
@@ -207,9 +234,11 @@ export class Disk implements ObjectStore {
     const guard = lane.guards.find(candidate => candidate.seq === seq)
     // A guard below the end or below a checkpoint was put where a collected segment had been, and stops nobody.
     const end = this.endOf(lane)
-    if (guard !== undefined && seq >= Math.max(end, ...lane.checkpoints))
+    if (guard !== undefined && seq >= Math.max(end, ...lane.checkpoints.keys()))
       this.#fail(`P5: the ${guard.kind} at ${seq} of lane ${lane.name} was deleted`)
     if (seq >= end || guard !== undefined) return
+    if (seq >= (newestTwo(lane)[0] ?? 0) && this.#isNeeded(lane))
+      this.#fail(`P5: segment ${seq} of lane ${lane.name} was deleted, and a recovery from the older checkpoint reads it`)
     for (const row of lane.rows.get(seq) ?? []) {
       if (this.topics.get(row.topicId)?.deleted === true) continue
       const flushed = this.flushed(row.topicId, row.partition)
@@ -221,25 +250,34 @@ export class Disk implements ObjectStore {
     }
   }
 
-  /** A recovery must always find a checkpoint: a later one in this lane or in that of a successor. */
+  /** A recovery must find a checkpoint in each lane that it reads, also if one is damaged. */
   #deletingCheckpoint(lane: LaneBook, seq: number): void {
-    if (!lane.checkpoints.delete(seq)) return
-    const incarnation = Number(lane.name.split('/')[1])
-    if ([...lane.checkpoints].some(other => other > seq)) return
-    for (const other of this.lanes.values()) {
-      if (Number(other.name.split('/')[1]) > incarnation && other.checkpoints.size > 0) return
-    }
-    this.#fail(`P5: checkpoint ${seq} of lane ${lane.name} was deleted and there is none after it`)
+    if (newestTwo(lane).includes(seq) && this.#isNeeded(lane))
+      this.#fail(`P5: checkpoint ${seq} of lane ${lane.name} was deleted and there are no two after it`)
+    lane.checkpoints.delete(seq)
+  }
+
+  #isNeeded({ incarnation }: LaneBook): boolean {
+    return isLive(this.journal, incarnation) || this.#hopsOf(incarnation).length > 0
+  }
+
+  #hopsOf(incarnation: number): Hop[] {
+    return [...this.journal.leaders.values()].flatMap(({ hops }) => hops.filter(hop => hop.incarnation === incarnation))
   }
 
   #lane(name: string): LaneBook {
     let lane = this.lanes.get(name)
     if (lane === undefined) {
-      lane = { name, rows: new Map(), guards: [], checkpoints: new Set(), fencedAtMs: Infinity }
+      lane = { name, incarnation: Number(name.split('/')[1]), rows: new Map(), guards: [], checkpoints: new Map(), fencedAtMs: Infinity }
       this.lanes.set(name, lane)
     }
     return lane
   }
+}
+
+/** The seqs of the checkpoints that a lane must keep, ascending. */
+export function newestTwo({ checkpoints }: LaneBook): number[] {
+  return [...checkpoints.keys()].sort((a, b) => a - b).slice(-2)
 }
 
 /** What of a lane is in the store: for the check at the end. */

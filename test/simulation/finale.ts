@@ -49,7 +49,7 @@ export async function finale(world: World, clients: readonly { readonly done: Pr
 
   const { checkpointIntervalMs, flushedKeptMs = 0 } = settings.engine
   await world.env.clock.sleep(Math.max(world.topics.length > topics.length ? PURGED_MS : 0, flushedKeptMs + checkpointIntervalMs * 4))
-  await checkTidy(world, last)
+  await checkTidy(world, [last])
   if (world.env.oneIn(2)) await last.close(10_000)
   else last.kill()
 

@@ -8,21 +8,22 @@ import { laneObjects } from '../disk.ts'
 import type { SimBroker } from '../sim-broker.ts'
 import type { World } from '../world.ts'
 
-export async function checkTidy(world: World, last: SimBroker): Promise<void> {
+export async function checkTidy(world: World, living: readonly SimBroker[]): Promise<void> {
   const { disk } = world
-  const own = last.engine!.lane
-  const others = [...disk.incarnations].filter(incarnation => incarnation !== own.incarnation)
+  const owners = new Map(living.map(broker => [broker.engine!.incarnation, broker]))
+  const others = [...disk.journal.incarnations.keys()].filter(incarnation => !owners.has(incarnation))
   if (others.length > 0) world.fail(`tidy: lanes ${others.join()} of dead incarnations are not retired`)
   for (const lane of disk.lanes.values()) {
     const { segments, guards, checkpoints } = await laneObjects(disk, lane.name)
     const end = disk.endOf(lane)
     for (const { seq, kind } of lane.guards)
       if (seq >= end && !guards.includes(seq)) world.fail(`P5: the ${kind} at ${seq} of lane ${lane.name} is gone`)
-    if (lane.name === `${own.brokerId}/${own.incarnation}`) {
+    const owner = owners.get(lane.incarnation)
+    if (owner !== undefined) {
       if (checkpoints.length > checkpointsKept) world.fail(`tidy: ${checkpoints.length} checkpoints are left in the living lane`)
-      const { retainedLane } = last.engine!
+      const { retainedLane } = owner.engine!
       const superfluous = segments.filter(seq => seq < Math.min(checkpoints[0]!, retainedLane?.firstSeq ?? Infinity))
-      const { bytesMax = 0 } = last.settings.engine.laneRetention ?? {}
+      const { bytesMax = 0 } = owner.settings.engine.laneRetention ?? {}
       if (retainedLane !== null && retainedLane.bytes > bytesMax)
         world.fail(`tidy: ${retainedLane.bytes} bytes are kept for consumers instead of ${bytesMax}`)
       if (superfluous.length > 0)
