@@ -35,7 +35,7 @@ const suites = [
   {
     list: 'librdkafka-share',
     client: 'the same, as a share consumer',
-    what: 'some of its tests of share groups, not in CI',
+    what: 'its tests of share groups, not in CI',
     onKafka: null,
   },
   { list: 'librdkafka-sasl', client: 'the same, with SASL_SSL', what: 'its tests of certificates and credentials', onKafka: null },
@@ -188,6 +188,7 @@ const differences = [
     'the first with UNRELEASED_INSTANCE_ID and the second with FENCED_MEMBER_EPOCH if two responses in a row were lost. Target assignments are computed at once; only groups of more than 200 members wait up to a second.',
   'Consumers of the message formats 0 and 1 get uncompressed messages, also of zstd batches, and the first message of a response is whole even if it exceeds their fetch size ([ADR 22](adr/0022-message-sets-are-converted.md)).',
   'Every member of a share group is assigned all partitions of its topics. `share.partition.max.record.locks` counts unfinished records only, so one slow record does not stop its partition ([ADR 23](adr/0023-share-groups.md)).',
+  'Dead letters wait for a topic that is unavailable, and a record that is too large gets a letter without its key and value ([OPERATIONS](OPERATIONS.md#dead-letter-topics)).',
   'A streams group has at most 5,000 tasks, 20,000 partitions to consume, and by default 500 members. Stateful tasks warm up before they move, and an empty group accepts a new topology ([ADR 24](adr/0024-streams-groups.md)).',
   'The broker has at most `broker.partitions.max` partitions. One request can change at most 10,000 partitions, topics or configs, as in Kafka.',
 ]
@@ -199,7 +200,7 @@ export function compatibilityDocument(): string {
     "`node scripts/generate-compatibility.ts` generates this file from the list of API handlers, their header comments, the recorded results of the conformance test with Kafka's Java client, and the lists of " +
       'the test suites of clients.',
     'The first table has all APIs and versions that the broker advertises. For the column "Passed", the message classes of Apache Kafka\'s Java client send a request of each version to a running broker. A version passes if they can ' +
-      'read the whole response, write it again to the same bytes, and find in it what Kafka returns (`node --test test/conformance/every-version.ts`, in CI). The same program passes against Apache Kafka 4.4.0. ' +
+      'read the whole response, write it again to the same bytes, and find in it what Kafka returns (`node --test test/conformance/every-version.ts`, in CI). The same program passes against Apache Kafka 4.4.0 (`test/conformance/new-versions.ts`, which also compares configs and defaults). ' +
       'The tests of the APIs can run against Kafka, too (`TEST_KAFKA=host:port node --test test/api/*.test.ts`); intentional differences are marked in them.',
     '## APIs',
     apiTable(headers),

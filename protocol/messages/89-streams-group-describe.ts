@@ -5,6 +5,7 @@
 import { defineApi, type RequestOf, type ResponseOf } from '../schema/api.ts'
 import { array, boolean, int16, int32, int64, int8, nullableArray, nullableString, string, struct, uint16 } from '../schema/field.ts'
 import { OPERATIONS_NOT_REQUESTED } from './authorized-operations.ts'
+import { topologyDescription } from './topology-description.ts'
 
 const keyValue = struct({
   key: string,
@@ -38,30 +39,6 @@ const assignment = struct({
   activeTasks: array(taskIds),
   standbyTasks: array(taskIds),
   warmupTasks: array(taskIds),
-})
-
-const topologyDescriptionNode = struct({
-  name: string,
-  nodeType: int8,
-  sourceTopics: array(string),
-  sinkTopic: nullableString.default(null),
-  stores: array(string),
-  successors: array(string),
-})
-
-const topologyDescriptionSubtopology = struct({
-  subtopologyId: string,
-  nodes: array(topologyDescriptionNode),
-})
-
-const topologyDescriptionGlobalStore = struct({
-  source: topologyDescriptionNode,
-  processor: topologyDescriptionNode,
-})
-
-const topologyDescription = struct({
-  subtopologies: array(topologyDescriptionSubtopology),
-  globalStores: array(topologyDescriptionGlobalStore),
 })
 
 export const StreamsGroupDescribe = defineApi({

@@ -1,8 +1,8 @@
 /**
  * StreamsGroupHeartbeat (key 88, versions 0–1): threads of Kafka Streams join, leave, and get their active, standby and warm-up tasks
  * (KIP-1071). Internal topics that are missing are created with the rights and the quota of the member. Left out: source topics by regular
- * expression and changes of the topology while the group has members, as in Kafka; standby tasks by rack; descriptions of topologies
- * (KIP-1331).
+ * expression, changes of the topology while the group has members, standby tasks by rack, and descriptions of topologies (KIP-1331), all as
+ * in Kafka without plug-ins.
  */
 import { KafkaError, errorMessage } from '../../protocol/errors.ts'
 import { StreamsGroupHeartbeat } from '../../protocol/messages/88-streams-group-heartbeat.ts'
@@ -21,6 +21,8 @@ const NOTHING = { memberId: '', memberEpoch: 0, heartbeatIntervalMs: 0, taskOffs
 /** Topics that one heartbeat creates, and how long it waits for them. The next one continues. */
 const CREATED_MAX = 50
 const CREATE_TIMEOUT_MS = 5000
+/** Older clients do not know this status. */
+const MISSING_TAGS_SINCE = 1
 
 export const streamsGroupHeartbeat: ApiHandler<StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse> = {
   api: StreamsGroupHeartbeat,
@@ -29,9 +31,11 @@ export const streamsGroupHeartbeat: ApiHandler<StreamsGroupHeartbeatRequest, Str
   budgetBytes: 8 * 1024 * 1024,
 
   async handle(request, broker, context) {
-    const { clientId, clientHost } = context
+    const { clientId, clientHost, apiVersion } = context
     const { missing = [], ...reply } = await broker.groups.streams.heartbeat({ ...request, clientId: clientId ?? '', clientHost })
     const response = { ...NOTHING, ...reply }
+    if (apiVersion < MISSING_TAGS_SINCE)
+      response.status = response.status?.filter(({ statusCode }) => statusCode !== StatusCode.MISSING_CLIENT_TAGS) ?? null
     const problem = missing.length === 0 ? undefined : await createSome(missing, broker, context)
     if (problem === undefined) return response
     return {

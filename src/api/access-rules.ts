@@ -4,6 +4,7 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { ProduceRequest } from '../../protocol/messages/00-produce.ts'
+import { OPERATIONS_NOT_REQUESTED } from '../../protocol/messages/authorized-operations.ts'
 import { ZERO_UUID } from '../../protocol/schema/field.ts'
 import { topicsOf as topicsOfTopology } from '../groups/streams/topology.ts'
 import type { Topology } from '../groups/streams/topology.ts'
@@ -224,6 +225,7 @@ export const accessRules: Readonly<Record<string, Check>> = {
     onNamed('DELETE', 'GROUP', 'groupId'),
     onShareTopics(topic => ({ ...topic, errorCode: TOPIC_AUTHORIZATION_FAILED })),
   ),
+  StreamsGroupTopologyDescriptionUpdate: onNamed('READ', 'GROUP', 'groupId'),
 }
 
 function need(operation: Operation, type: ResourceType, note?: string): Need {
@@ -265,7 +267,7 @@ function withGroupOperations(call: CheckedCall, request: Message, next: (request
   const authorized = (group: Message): Message =>
     (group['errorCode'] ?? 0) === 0
       ? { ...group, authorizedOperations: call.allowed(operationsOf.group, 'GROUP', group['groupId'] as string) }
-      : group
+      : { ...group, authorizedOperations: OPERATIONS_NOT_REQUESTED }
   return changed(next(request), answer => ({ ...answer, groups: (answer['groups'] as Items).map(authorized) }))
 }
 

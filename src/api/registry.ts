@@ -64,6 +64,7 @@ import { streamsGroupDescribe } from './89-streams-group-describe.ts'
 import { describeShareGroupOffsets } from './90-describe-share-group-offsets.ts'
 import { alterShareGroupOffsets } from './91-alter-share-group-offsets.ts'
 import { deleteShareGroupOffsets } from './92-delete-share-group-offsets.ts'
+import { streamsGroupTopologyDescriptionUpdate } from './93-streams-group-topology-description-update.ts'
 import type { RegisteredHandler } from '../server/dispatch.ts'
 
 export const registry: readonly RegisteredHandler[] = [
@@ -132,4 +133,5 @@ export const registry: readonly RegisteredHandler[] = [
   describeShareGroupOffsets,
   alterShareGroupOffsets,
   deleteShareGroupOffsets,
+  streamsGroupTopologyDescriptionUpdate,
 ] as readonly RegisteredHandler[]

@@ -89,6 +89,13 @@ export const resourceConfigs: Readonly<Record<ConfigurableKind, readonly Resourc
       'Whether members of a share group may renew the locks of their records.',
     ),
     plain('streams.assignor.name', 'string', 'sticky', oneOf(['sticky']), 'The assignor of a streams group.'),
+    plain(
+      'streams.rack.aware.assignment.tags',
+      'list',
+      '',
+      value => (new Set(listItems(value)).size < listItems(value).length ? 'A tag is named twice' : null),
+      "Members that lack one of these client tags are told so. Like Kafka's sticky assignor, this one does not place tasks by tags.",
+    ),
     upTo('streams.initial.rebalance.delay.ms', () => Infinity),
     upTo('streams.num.standby.replicas', config => config['group.streams.max.standby.replicas']),
   ].sort((a, b) => (a.name < b.name ? -1 : 1)),
@@ -131,8 +138,6 @@ export function defaultResourceConfig({ default: fallback }: ResourceConfigDefin
 
 export function unknownResourceConfig(resource: ConfigurableKind, name: string): Refusal {
   if (resource === 'client-metrics') return { code: KafkaError.INVALID_REQUEST, message: `Unknown client metrics configuration: ${name}` }
-  if (name === 'streams.rack.aware.assignment.tags')
-    return invalid(`Unsupported group config name: ${name}. Racks are not considered here.`)
   return invalid(`Unknown group config name: ${name}`)
 }
 

@@ -61,6 +61,8 @@ function problemOf(request: StreamsHeartbeat): string | null {
     return `This member cannot have the epoch ${memberEpoch}.`
   if (new Set(ROLES.map(role => request[role] === null)).size > 1) return 'Active, standby and warm-up tasks must be reported together.'
   if (memberEpoch !== JOIN_EPOCH) return topology === null ? null : 'Only a member that joins can send a topology.'
+  if (topology?.subtopologies.some(({ sourceTopicRegex }) => sourceTopicRegex.length > 0) === true)
+    return 'Source topics cannot be given as regular expressions; use group.protocol=classic.'
   const isComplete = topology !== null && rebalanceTimeoutMs >= 0 && ROLES.every(role => request[role]?.length === 0)
   return isComplete ? null : 'A member that joins needs a topology, a rebalance timeout, and empty lists of tasks.'
 }

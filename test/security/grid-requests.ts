@@ -5,11 +5,19 @@
 import { defaultOf, existsIn, isTaggedIn, ZERO_UUID } from '../../protocol/schema/field.ts'
 import type { FieldSpec } from '../../protocol/schema/field.ts'
 import { batchOf } from '../api/support.ts'
+import { joining, subtopology } from '../groups/streams/support.ts'
 import { DECLARED_APIS } from '../protocol/declared-apis.ts'
 import type { UntypedApi } from '../protocol/declared-apis.ts'
 
 /** Resources that exist. No ACL covers `hidden`. */
-export const existing = { topic: 't-one', hidden: 'hidden', group: 'g-one', transaction: 'x-one' } as const
+export const existing = {
+  topic: 't-one',
+  hidden: 'hidden',
+  group: 'g-one',
+  shareGroup: 'g-share',
+  streamsGroup: 'g-streams',
+  transaction: 'x-one',
+} as const
 
 export interface TopicIds {
   readonly topic: string
@@ -35,6 +43,7 @@ export function gridRequests(user: string, ids: TopicIds): readonly GridRequest[
   const usual = {
     name: topic,
     topic,
+    topicName: topic,
     topicId: ids.topic,
     groupId: group,
     transactionalId: transaction,
@@ -49,15 +58,21 @@ export function gridRequests(user: string, ids: TopicIds): readonly GridRequest[
     includeTopicAuthorizedOperations: true,
     includeClusterAuthorizedOperations: true,
   }
-  return [...topicRows(user, ids), ...groupRows, ...transactionRows(user), ...configRows, ...clusterRows].flatMap(
-    ([name, versions, values, variant = '']) => {
-      const { api } = DECLARED_APIS.find(declared => declared.api.name === name)!
-      return versions.map(version => {
-        const request = filled(api.request, version, { ...usual, ...values })
-        return { title: `${name} v${version} ${variant}`.trim(), api, version, request }
-      })
-    },
-  )
+  return [
+    ...topicRows(user, ids),
+    ...groupRows,
+    ...shareRows(user),
+    ...streamsRows(user),
+    ...transactionRows(user),
+    ...configRows,
+    ...clusterRows,
+  ].flatMap(([name, versions, values, variant = '']) => {
+    const { api } = DECLARED_APIS.find(declared => declared.api.name === name)!
+    return versions.map(version => {
+      const request = filled(api.request, version, { ...usual, ...values })
+      return { title: `${name} v${version} ${variant}`.trim(), api, version, request }
+    })
+  })
 }
 
 /** Lists get one element, and fields without a value their default. */
@@ -115,10 +130,45 @@ const groupRows: readonly Row[] = [
   ['SyncGroup', [0, 5], { protocolType: 'consumer', protocolName: 'range' }],
   ['DescribeGroups', [0, 6], { groups: [existing.group] }],
   ['ListGroups', [0, 5], { statesFilter: [], typesFilter: [] }],
-  ['DeleteGroups', [0, 2], { groupsNames: ['g-missing'] }],
+  ['DeleteGroups', [0, 2, 3], { groupsNames: ['g-missing'] }],
   ['ConsumerGroupHeartbeat', [0, 1], { memberEpoch: 5, subscribedTopicNames: [existing.topic] }],
   ['ConsumerGroupDescribe', [0, 1], { groupIds: ['g-missing'] }],
 ]
+
+function shareRows(user: string): readonly Row[] {
+  const groupId = existing.shareGroup
+  const session = { groupId, memberId: user.slice(-36), forgottenTopicsData: [] }
+  const unused = { groupId: `g-share-${user}` }
+  return [
+    ['FindCoordinator', [6], { keyType: 2, coordinatorKeys: [`${groupId}:AAAAAAAAAAAAAAAAAAAAZg:0`] }, 'share'],
+    ['ShareGroupHeartbeat', [1], { groupId, memberEpoch: 5, subscribedTopicNames: [existing.topic] }],
+    ['ShareGroupDescribe', [1], { groupIds: [groupId] }],
+    ['ShareGroupDescribe', [1], { groupIds: ['g-missing'] }, 'missing'],
+    ['ShareFetch', [1, 2], { ...session, acknowledgementBatches: [] }],
+    ['ShareFetch', [2], { ...session, shareSessionEpoch: 1 }, 'acknowledging'],
+    ['ShareAcknowledge', [1], { ...session, shareSessionEpoch: 2 }],
+    ['ShareAcknowledge', [2], { ...session, shareSessionEpoch: -1 }],
+    ['DescribeShareGroupOffsets', [0, 1], { groupId }],
+    ['DescribeShareGroupOffsets', [1], { groupId, topics: null }, 'all'],
+    ['AlterShareGroupOffsets', [0], unused],
+    ['DeleteShareGroupOffsets', [0], unused],
+  ]
+}
+
+function streamsRows(user: string): readonly Row[] {
+  const groupId = existing.streamsGroup
+  return [
+    ['StreamsGroupHeartbeat', [0, 1], streamsJoin(`g-streams-${user}`)],
+    ['StreamsGroupDescribe', [0, 1], { groupIds: [groupId] }],
+    ['StreamsGroupDescribe', [1], { groupIds: ['g-missing'] }, 'missing'],
+    ['StreamsGroupTopologyDescriptionUpdate', [0], { groupId }],
+  ]
+}
+
+/** Returns the first heartbeat of a member whose topology reads the existing topic. */
+export function streamsJoin(groupId: string) {
+  return { ...joining('member', [subtopology('0', { sourceTopics: [existing.topic] })]), clientTags: [], groupId }
+}
 
 function transactionRows(user: string): readonly Row[] {
   const id = existing.transaction
@@ -130,7 +180,7 @@ function transactionRows(user: string): readonly Row[] {
     ['AddPartitionsToTxn', [0, 3, 5], { v3AndBelowTransactionalId: id, v3AndBelowProducerId: 987_654 }],
     ['AddOffsetsToTxn', [0, 4]],
     ['EndTxn', [0, 5]],
-    ['TxnOffsetCommit', [0, 5]],
+    ['TxnOffsetCommit', [0, 5, 6]],
     ['WriteTxnMarkers', [1], { name: 't-missing' }],
     ['DescribeTransactions', [0], { transactionalIds: [id] }],
     ['ListTransactions', [0, 2], { stateFilters: [], producerIdFilters: [] }],

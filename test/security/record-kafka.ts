@@ -4,13 +4,12 @@
  *   node test/security/record-kafka.ts
  */
 import { writeFileSync } from 'node:fs'
-import { kafkaClassPath } from '../../bench/peers/kafka-jars.ts'
-import { kafkaStarter } from '../../bench/peers/kafka.ts'
+import { startNewestKafka } from '../conformance/newest-kafka.ts'
 import { formatOutcomes, gridUsers, recordedFile, runGrid } from './request-grid.ts'
 import { AUTHORIZER, PASSWORD } from './support.ts'
 
 const users = ['admin', ...gridUsers].map(user => `user_${user}="${PASSWORD}"`).join(' ')
-const start = kafkaStarter(await kafkaClassPath(console.log), {
+const kafka = await startNewestKafka({
   'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',
   'inter.broker.listener.name': 'PLAINTEXT',
   'sasl.enabled.mechanisms': 'PLAIN',
@@ -19,10 +18,7 @@ const start = kafkaStarter(await kafkaClassPath(console.log), {
   'authorizer.class.name': AUTHORIZER,
   // The broker is anonymous to its controller.
   'super.users': 'User:admin;User:ANONYMOUS',
-  'offsets.topic.num.partitions': '1',
-  'transaction.state.log.num.partitions': '1',
 })
-const kafka = await start()
 try {
   writeFileSync(recordedFile, formatOutcomes(await runGrid(kafka.address)))
 } finally {

@@ -1,4 +1,4 @@
-/** Users × ACLs × requests: Bayou denies, allows and shows what Apache Kafka 4.3 did when `record-kafka.ts` asked it. */
+/** Users × ACLs × requests: Bayou denies, allows and shows what Apache Kafka 4.4 did when `record-kafka.ts` asked it. */
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'

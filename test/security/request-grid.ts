@@ -6,11 +6,14 @@ import { errorName } from '../../protocol/errors.ts'
 import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
 import { FindCoordinator } from '../../protocol/messages/10-find-coordinator.ts'
 import { InitProducerId } from '../../protocol/messages/22-init-producer-id.ts'
+import { StreamsGroupHeartbeat } from '../../protocol/messages/88-streams-group-heartbeat.ts'
+import { AlterShareGroupOffsets } from '../../protocol/messages/91-alter-share-group-offsets.ts'
 import { operationsOf } from '../../src/api/authorized-operations.ts'
 import { createTopic, exists } from '../api/support.ts'
+import { ShareConsumer } from '../share/consumer.ts'
 import { eventually } from '../support/broker.ts'
 import type { RawClient } from '../support/raw-client.ts'
-import { existing, gridRequests } from './grid-requests.ts'
+import { existing, gridRequests, streamsJoin } from './grid-requests.ts'
 import { createAcls, logIn } from './support.ts'
 
 const resources = Object.entries({
@@ -46,8 +49,12 @@ export type Outcomes = ReadonlyMap<string, readonly string[]>
 export async function runGrid(address: string): Promise<Outcomes> {
   const admin = await logIn(address, 'admin')
   const ids = await prepare(admin)
+  const member = await new ShareConsumer(admin, existing.shareGroup, { name: existing.topic, id: ids.topic }).join()
   const outcomes = new Map<string, string[]>()
   for (const user of gridUsers) {
+    await member.heartbeat()
+    await admin.send(StreamsGroupHeartbeat, 1, streamsJoin(existing.streamsGroup))
+    await createShareGroup(admin, `g-share-${user}`)
     const doomed = await visibleTopic(admin, `t-doomed-${user}`)
     const client = await logIn(address, user)
     for (const { title, api, version, request } of gridRequests(user, { ...ids, doomed })) {
@@ -83,7 +90,14 @@ async function prepare(admin: RawClient): Promise<{ readonly topic: string; read
     const initialized = await admin.send(InitProducerId, 4, { transactionalId: transaction, transactionTimeoutMs: 60_000 })
     return committed.topics[0]!.partitions[0]!.errorCode === 0 && initialized.errorCode === 0
   })
+  await createShareGroup(admin, existing.shareGroup)
   return ids
+}
+
+/** Creates a group without members that has start offsets in both topics. */
+async function createShareGroup(admin: RawClient, groupId: string): Promise<void> {
+  const topics = [existing.topic, existing.hidden].map(topicName => ({ topicName, partitions: [{ partitionIndex: 0, startOffset: 0 }] }))
+  await admin.send(AlterShareGroupOffsets, 0, { groupId, topics })
 }
 
 /** The errors of authorization in a response, the operations that it allows, and the resources that it names although the request did not. */

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Acknowledge } from '../../src/share/deliveries.ts'
-import { batchOf, createTopic, produceOk, quick } from '../api/support.ts'
+import { batchOf, createTopic, produceOk, quick, readFrom } from '../api/support.ts'
 import { eventually, removeStore, startTestBroker } from '../support/broker.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { ShareConsumer } from './consumer.ts'
@@ -103,4 +103,29 @@ test('no record is lost, and none comes again after its acknowledgement', async 
   )
   assert.match(await (await fetch(`${broker.http}/metrics`)).text(), /^bayou_share_records_in_flight 0$/m)
   t.diagnostic(JSON.stringify(counts))
+})
+
+test('rejections that were confirmed get their dead letters after the broker is killed', async t => {
+  let broker = await startTestBroker({ args })
+  t.after(async () => {
+    await broker.kill()
+    await removeStore(broker.store)
+  })
+  const client = await RawClient.connect(broker.address)
+  // Many small batches, so that the kill finds the broker at work.
+  const configs = { 'errors.deadletterqueue.group.enable': 'true', 'max.message.bytes': '10000' }
+  const letters = await createTopic(client, { name: 'dlq.workers', configs })
+  const member = new ShareConsumer(client, 'workers', await createTopic(client))
+  await member.configure({ 'auto.offset.reset': 'earliest' })
+  await member.configure({ 'topic.name': letters.name, 'copy.record.enable': 'true' }, 'errors.deadletterqueue.')
+  const values = Array.from({ length: 500 }, (_, index) => String(index))
+  await produceOk(client, member.topic, batchOf(values))
+  await (await member.join()).next()
+  assert.equal(await member.acknowledge([[0, values.length - 1, Acknowledge.REJECT]]), 'NONE')
+  await broker.kill()
+
+  broker = await startTestBroker({ args, store: broker.store })
+  member.client = await RawClient.connect(broker.address)
+  await eventually('no lag', async () => (await member.progress())[0]?.[1] === 0, WAIT_MS)
+  assert.deepEqual([...new Set((await readFrom(member.client, letters)).map(({ value }) => value))], values)
 })

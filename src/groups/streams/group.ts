@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse } from '../../../protocol/messages/88-streams-group-heartbeat.ts'
+import { listItems } from '../../cluster/config-values.ts'
 import type { RecordBytes } from '../../internal-topics/record-codec.ts'
 import { JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../consumer/types.ts'
 import { TOO_LARGE, refusal } from '../managed-group.ts'
@@ -29,6 +30,8 @@ const OFFSET_BYTES = 200
 const PART_BYTES = 200
 /** Offset and end offset of three copies of each task. */
 const OFFSETS_MAX = 6 * TASKS_MAX
+/** Characters of a tag that a status repeats. */
+const TAG_SHOWN_MAX = 200
 const SHUTDOWN: Status = { statusCode: StatusCode.SHUTDOWN_APPLICATION, statusDetail: 'A member has asked to shut down the application.' }
 
 export type StreamsHeartbeat = StreamsGroupHeartbeatRequest & Pick<Identity, 'clientId' | 'clientHost'>
@@ -258,11 +261,22 @@ export class StreamsGroup implements ManagedGroup {
       acceptableRecoveryLag: ACCEPTABLE_RECOVERY_LAG,
       acceptableRecoveryLagLegacy: ACCEPTABLE_RECOVERY_LAG,
       taskOffsetIntervalMs: TASK_OFFSET_INTERVAL_MS,
-      status: [layout.status, delay, this.#isShuttingDown ? SHUTDOWN : null].filter(status => status !== null),
+      status: [layout.status, delay, this.#isShuttingDown ? SHUTDOWN : null, missingTags(member, world)].filter(status => status !== null),
       endpointInformationEpoch: this.#members.endpointEpoch,
       partitionsByUserEndpoint: knowsEndpoints ? null : endpointsOf(this.#members.all(), this.#targets.topology, layout),
       missing: layout.missing,
     }
+  }
+}
+
+/** Returns a status if a member lacks tags that the config of its group names. */
+function missingTags({ identity }: Member, { config }: ManagedWorld): Status | null {
+  const own = new Set(identity.clientTags.map(({ key }) => key))
+  const missing = listItems(config('streams.rack.aware.assignment.tags')).find(tag => !own.has(tag))
+  if (missing === undefined) return null
+  return {
+    statusCode: StatusCode.MISSING_CLIENT_TAGS,
+    statusDetail: `The group expects client.tag.${missing.slice(0, TAG_SHOWN_MAX)} to be set.`,
   }
 }
 

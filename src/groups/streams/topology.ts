@@ -22,6 +22,7 @@ export const StatusCode = {
   MISSING_INTERNAL_TOPICS: 3,
   SHUTDOWN_APPLICATION: 4,
   ASSIGNMENT_DELAYED: 5,
+  MISSING_CLIENT_TAGS: 6,
 } as const
 
 export interface Status {
@@ -79,7 +80,6 @@ export function topologyProblem({ subtopologies }: Topology): string | null {
   const inputs = subtopologies.flatMap(inputsOf)
   if (repeats(inputs)) return 'A topic is the source of two subtopologies.'
   for (const each of subtopologies) {
-    if (each.sourceTopicRegex.length > 0) return 'Source topics cannot be given as regular expressions; use group.protocol=classic.'
     if (each.stateChangelogTopics.some(({ partitions }) => partitions !== 0)) return 'A changelog topic has a number of partitions.'
     if (copartitioned(each).flat().includes('')) return 'A copartition group is invalid.'
   }

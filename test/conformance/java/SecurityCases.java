@@ -53,6 +53,11 @@ final class SecurityCases {
         alterQuota(bench, version, user, 1000);
         DescribeClientQuotasRequestData request = new DescribeClientQuotasRequestData().setStrict(true);
         request.components().add(new DescribeClientQuotasRequestData.ComponentData().setEntityType("user").setMatchType((byte) 0).setMatch(user));
+        // Kafka applies a change after it has answered.
+        Bench.eventually("the quota", () -> {
+            DescribeClientQuotasResponseData early = bench.ask(ApiKeys.DESCRIBE_CLIENT_QUOTAS, version, request);
+            return !early.entries().isEmpty();
+        });
         DescribeClientQuotasResponseData response = bench.ask(ApiKeys.DESCRIBE_CLIENT_QUOTAS, version, request);
         Check.fine("DescribeClientQuotas", response.errorCode());
         Check.equal("rate", 1000.0, Check.only("values", Check.only("entries", response.entries()).values()).value());
@@ -86,6 +91,10 @@ final class SecurityCases {
         create(bench, bench.newest.get(ApiKeys.ALTER_USER_SCRAM_CREDENTIALS), user);
         DescribeUserScramCredentialsRequestData request = new DescribeUserScramCredentialsRequestData();
         request.setUsers(java.util.List.of(new DescribeUserScramCredentialsRequestData.UserName().setName(user)));
+        Bench.eventually("the user", () -> {
+            DescribeUserScramCredentialsResponseData early = bench.ask(ApiKeys.DESCRIBE_USER_SCRAM_CREDENTIALS, version, request);
+            return early.results().get(0).errorCode() == 0;
+        });
         DescribeUserScramCredentialsResponseData response = bench.ask(ApiKeys.DESCRIBE_USER_SCRAM_CREDENTIALS, version, request);
         var info = Check.only("credentials", Check.only("users", response.results()).credentialInfos());
         Check.equal("iterations", 4096, info.iterations());

@@ -15,6 +15,14 @@ final class StreamsGroupCases {
     static void addTo(Map<ApiKeys, Case> cases) {
         cases.put(ApiKeys.STREAMS_GROUP_HEARTBEAT, (bench, version) -> new StreamsGroupCases(bench, ApiKeys.STREAMS_GROUP_HEARTBEAT, version).heartbeat());
         cases.put(ApiKeys.STREAMS_GROUP_DESCRIBE, (bench, version) -> new StreamsGroupCases(bench, ApiKeys.STREAMS_GROUP_DESCRIBE, version).describe());
+        cases.put(ApiKeys.STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE, StreamsGroupCases::updateDescription);
+    }
+
+    private static String updateDescription(Bench bench, short version) throws Exception {
+        var request = new StreamsGroupTopologyDescriptionUpdateRequestData().setGroupId("group").setMemberId("member");
+        StreamsGroupTopologyDescriptionUpdateResponseData response = bench.ask(ApiKeys.STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE, version, request);
+        Check.error("a description", Errors.UNSUPPORTED_VERSION, response.errorCode());
+        return "is refused, as by Kafka without a plug-in";
     }
 
     private StreamsGroupCases(Bench bench, ApiKeys api, short version) throws Exception {
@@ -29,6 +37,9 @@ final class StreamsGroupCases {
                 .setStateChangelogTopics(List.of(changelog))));
         var join = request(0).setTopology(topology).setRebalanceTimeoutMs(60_000).setProcessId("process").setClientTags(List.of()).setActiveTasks(List.of())
             .setStandbyTasks(List.of()).setWarmupTasks(List.of());
+        var byPattern = join.duplicate();
+        byPattern.topology().subtopologies().get(0).setSourceTopicRegex(List.of("a.*"));
+        Check.error("source topics by pattern", Errors.INVALID_REQUEST, send(byPattern).errorCode());
         last = send(join);
         Check.fine("joining", last.errorCode());
         Check.that("the source topic is missing", last.status().stream().anyMatch(status -> status.statusCode() == 1));
@@ -57,11 +68,16 @@ final class StreamsGroupCases {
         var endpoint = Check.only("endpoints", next.partitionsByUserEndpoint());
         Check.equal("endpoint", List.of(40_000, 2), List.of(endpoint.userEndpoint().port(), endpoint.activePartitions().size()));
         Check.equal("shutdown", (byte) 4, Check.only("status", next.status()).statusCode());
+        bench.configure(Bench.GROUP, name, "streams.rack.aware.assignment.tags", "zone");
+        Bench.eventually("the status for a missing tag, from version 1 on", () -> {
+            last = send(request(last.memberEpoch()));
+            return last.status().stream().anyMatch(status -> status.statusCode() == 6) == (version >= 1);
+        });
         Check.error("a later epoch", Errors.FENCED_MEMBER_EPOCH, send(request(99)).errorCode());
         Check.error("no topology", Errors.INVALID_REQUEST, send(request(0)).errorCode());
         Check.equal("leaving", -1, send(request(-1)).memberEpoch());
         Check.error("a member that left", Errors.UNKNOWN_MEMBER_ID, send(request(1)).errorCode());
-        return "waits for the source topic, creates internal topics, assigns tasks; endpoints, shutdown, fencing";
+        return "waits for the source topic, creates internal topics, assigns tasks; endpoints, shutdown, missing tags, fencing; refuses patterns";
     }
 
     private String describe() throws Exception {
