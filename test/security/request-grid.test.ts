@@ -20,6 +20,5 @@ test('every request has the outcome that it has with Kafka, for every user', asy
   })
   assert.deepEqual(differences, [])
   const asked = new Set(Array.from(recorded.keys(), title => title.split(' ')[0]))
-  for (const [api, { needs }] of Object.entries(accessRules))
-    if (needs.length > 0 && !asked.has(api)) t.diagnostic(`${api} is not in the grid`)
+  for (const [api, { needs }] of Object.entries(accessRules)) assert.ok(needs.length === 0 || asked.has(api), `${api} is not in the grid`)
 })
