@@ -4,9 +4,11 @@
  */
 import { hostname } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
+import type { ClusterMember } from '../storage/cluster/member.ts'
 import { ThreadedCheckpointEngine } from '../storage/delta/checkpoint-engine.ts'
 import { StorageEngine } from '../storage/engine/engine.ts'
 import type { EngineDependencies, EngineObserver, EngineOptions } from '../storage/engine/engine-dependencies.ts'
+import { SupersededError } from '../storage/engine/recovery.ts'
 import type { Env } from '../storage/env.ts'
 import type { Registration } from '../storage/journal/cluster-changes.ts'
 import { Journal } from '../storage/journal/journal.ts'
@@ -51,6 +53,7 @@ import type { TableAccess } from './http/broker-source.ts'
 import { Loggers } from './loggers.ts'
 import { RateLimiter } from './logging.ts'
 import type { Logger } from './logging.ts'
+import { watchClusterGauges } from './metrics/cluster-gauges.ts'
 import { engineObserver } from './metrics/engine-observer.ts'
 import { watchGauges } from './metrics/gauges.ts'
 import type { Metrics } from './metrics/metrics.ts'
@@ -67,6 +70,7 @@ import { LargeRequests } from './server/large-requests.ts'
 import { KafkaServer, serverLimits } from './server/server.ts'
 import { openHttp } from './open-http.ts'
 import { openForeignStore } from '../storage/objects/open-store.ts'
+import { FoundSilentError, drainBeforeStop, openMember } from './open-member.ts'
 import { openListener } from './open-listener.ts'
 import type { OpenListener } from './open-listener.ts'
 
@@ -80,7 +84,7 @@ export interface RunningBroker {
   readonly services: Broker
   /** Resolves when the broker cannot go on: another one took over. Never rejects. */
   readonly fatal: Promise<Error>
-  /** Answers requests in flight, writes the lane and flushes. A failing store does not make it reject. */
+  /** Gives its topics to other brokers, answers requests in flight, writes the lane and flushes. A failing store does not make it reject. */
   stop(): Promise<void>
 }
 
@@ -119,7 +123,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   const store = new WatchedStore(parts.store, env.clock)
   const loggers = new Loggers(log)
   const state: { notReady: string | null } = { notReady: 'recovering' }
-  const started: { engine?: StorageEngine; tables?: TableAccess; broker?: Broker } = {}
+  const started: { engine?: StorageEngine; member?: ClusterMember; tables?: TableAccess; broker?: Broker } = {}
   const troubles = new FlushTroubles()
   const fatal = Promise.withResolvers<Error>()
   // Health is served while recovery runs: an orchestrator must see that the process lives.
@@ -149,7 +153,8 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     await http?.close()
     throw error
   }
-  const { engine, journal, workers } = storage
+  const { engine, member, journal, workers } = storage
+  started.member = member
   started.engine = engine
   started.tables = { store: storage.store, checkpoints: storage.checkpoints, attached: storage.attached.topics }
 
@@ -157,7 +162,8 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   const configured = { users: await hashUsers(engine.clusterId), acls }
   const broker = startCoordinators({ ...parts, env: containedEnv(env, log) }, storage, loggers, endpoints, configured)
   started.broker = broker
-  const server = startServer(broker, listeners, storage.identity)
+  const server = startServer(broker, listeners, storage.identity, member)
+  watchClusterGauges(metrics, engine, journal)
   watchGauges(metrics, engine, server, broker, () => storage.tableReads()?.cachedBytes ?? 0)
   if (state.notReady === 'recovering')
     state.notReady = parts.refusal === undefined ? null : `only reads are served: ${parts.refusal.message}`
@@ -174,16 +180,18 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     nodeId: broker.node.id,
     incarnation: engine.incarnation,
     services: broker,
-    fatal: fatal.promise,
+    fatal: fatal.promise.then(async error => ((await member.wasFoundSilent()) ? new FoundSilentError() : error)),
     async stop() {
       state.notReady = 'stopping'
       stopping.abort()
       const startedMs = env.clock.monotonic()
       const leftMs = (): number => Math.max(1000, config['shutdown.timeout.ms'] - (env.clock.monotonic() - startedMs) - 1000)
+      await drainBeforeStop(member, env.clock, config)
       broker.coordinators.stop()
       await server.stop(leftMs() / 2)
       broker.peers.close()
       await engine.close(leftMs())
+      member.close()
       await Promise.allSettled([storage.close(), http?.close()])
     },
   }
@@ -198,6 +206,7 @@ function registrationOf(config: Config, endpoints: readonly BoundEndpoint[]): Re
 interface Storage {
   readonly store: ObjectStore
   readonly engine: StorageEngine
+  readonly member: ClusterMember
   readonly journal: Journal
   readonly identity: PeerIdentity
   readonly workers: ParquetWorkers
@@ -227,6 +236,7 @@ async function openStorage(
   const close = async (): Promise<void> => {
     await Promise.allSettled([attached?.close(), journal.close(), workers.close(), checkpoints.close(), recordJobs.close()])
   }
+  let member: ClusterMember | null = null
   let tableReads: TableReads | null = null
   try {
     const deps: EngineDependencies = {
@@ -249,9 +259,10 @@ async function openStorage(
       onFenced,
     }
     const host = { host: hostname(), pid: String(process.pid) }
+    member = openMember(deps, config, metrics)
     const engine =
       refusal === undefined
-        ? await unlessRefused(watched, env, signal => StorageEngine.start(deps, host, signal))
+        ? await unlessRefused(watched, env, signal => member!.join(deps, host, signal))
         : await StorageEngine.startReadOnly(deps)
     const s3 = { connectionsMax: config['store.connections.max'], deadlineMs: config['store.request.timeout.ms'] }
     attached = new Attachments({
@@ -267,10 +278,11 @@ async function openStorage(
       warn: (message, fields) => log.warn(fields, message),
     })
     await attached.topics.start(journal.state.topics.values())
-    return { store, engine, journal, identity, workers, checkpoints, attached, tableReads: () => tableReads, close }
+    return { store, engine, member, journal, identity, workers, checkpoints, attached, tableReads: () => tableReads, close }
   } catch (error) {
+    member?.close()
     await close()
-    throw error
+    throw error instanceof SupersededError && (await member?.wasFoundSilent()) === true ? new FoundSilentError() : error
   }
 }
 
@@ -346,12 +358,12 @@ export function engineOptions(config: Config): EngineOptions {
 /** Makes the services that handlers use, and starts the coordinators of groups and transactions. */
 function startCoordinators(
   { config, origins, env, log, metrics }: BrokerParts,
-  { store, engine, journal, identity, attached }: Storage,
+  { store, engine, journal, identity, attached, member }: Storage,
   loggers: Loggers,
   endpoints: readonly BoundEndpoint[],
   configured: { readonly users: ConfiguredUsers; readonly acls: readonly Acl[] },
 ): Broker & { readonly coordinators: Coordinators } {
-  const topics = new Topics({ journal, engine, attached, config, env, log })
+  const topics = new Topics({ journal, engine, member, attached, config, env, log })
   const resourceConfigs = new ResourceConfigs({ journal, clock: env.clock, config, origins })
   const peers = new Peers({ identity, journal, listenerName: config['inter.broker.listener.name'], clock: env.clock, log })
   const acls = new AclStore(journal, env.clock, configured.acls)
@@ -417,7 +429,7 @@ function authorizerOf(config: Config, acls: AclStore): Authorizer {
 }
 
 /** Lets clients in: requests go from the listener through the dispatcher to the handlers, which use `broker`. */
-function startServer(broker: Broker, listeners: readonly OpenListener[], identity: PeerIdentity): KafkaServer {
+function startServer(broker: Broker, listeners: readonly OpenListener[], identity: PeerIdentity, member: ClusterMember): KafkaServer {
   const { config, loggers, metrics } = broker
   const { clock } = broker.env
   const log = loggers.of('server')
@@ -431,6 +443,7 @@ function startServer(broker: Broker, listeners: readonly OpenListener[], identit
     services: broker,
     largeRequests,
     verdicts,
+    admit: nowMs => member.admit(nowMs),
     quotas,
     clock,
     log,
@@ -441,7 +454,18 @@ function startServer(broker: Broker, listeners: readonly OpenListener[], identit
   const addressQuotas = new AddressQuotas({ clock, table: () => broker.quotaStore.all(), windows: rateWindows })
   const limits = serverLimits(config)
   const peers = new PeerAcceptor({ identity, journal: broker.journal, clock })
-  const server = new KafkaServer({ peers, limits, dispatcher, clock, log, logLimiter, observer: metrics, rateWindows, addressQuotas })
+  const server = new KafkaServer({
+    onAccept: () => member.connected(),
+    peers,
+    limits,
+    dispatcher,
+    clock,
+    log,
+    logLimiter,
+    observer: metrics,
+    rateWindows,
+    addressQuotas,
+  })
   for (const { listener, endpoint, tls, saslFor, limits: ownLimits, authentication } of listeners) {
     server.serve(listener, endpoint, { tls, sasl: saslFor === null ? null : saslFor(broker.users), limits: ownLimits, authentication })
   }

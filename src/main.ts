@@ -18,6 +18,10 @@ process.exitCode = await runCli(process.argv.slice(2), {
     // A socket or a worker that was not closed must not keep a stopped broker alive.
     process.exit(code)
   },
+  async drain({ config }) {
+    const { drainBrokers } = await import('./cli/drain.ts')
+    process.exit(await drainBrokers(config))
+  },
   async addUser(loaded, user) {
     const { addUser } = await import('./cli/users.ts')
     return await addUser(loaded, user)

@@ -34,6 +34,7 @@ const storageStages: readonly (readonly string[])[] = [
   ['maintenance'],
   ['appended'],
   ['engine'],
+  ['cluster'],
 ]
 
 /** The stages of src/, first to last, with the files that lie directly in it. */
@@ -47,7 +48,7 @@ const srcStages: readonly (readonly string[])[] = [
   ['transactions', 'share'],
   ['metrics'],
   ['api'],
-  ['open-listener.ts', 'open-http.ts', 'coordinators.ts'],
+  ['open-listener.ts', 'open-http.ts', 'open-member.ts', 'coordinators.ts'],
   ['broker.ts'],
   ['cli'],
   ['main.ts'],

@@ -242,6 +242,7 @@ function respond(
     // A partition that had data goes to the end, so that a busy one does not starve the others of a limited answer.
     if (session?.partitions.delete(read.key) === true) session.partitions.set(read.key, read)
     metrics.fetched(topic, bytes)
+    broker.topics.fetched(topic, bytes)
     metrics.read(source, bytes)
   }
   if (held.length > 0) context.whenSent(() => releaseAll(held))

@@ -165,7 +165,9 @@ async function acquire(
   }
   for (const [{ key, partition }, fetched] of acquisition.results) {
     results.set(key, { ...partition.key, ...fetched })
-    metrics.fetched(broker.topics.byId(partition.key.topicId)?.name ?? '', fetched.bytes)
+    const topic = broker.topics.byId(partition.key.topicId)?.name ?? ''
+    metrics.fetched(topic, fetched.bytes)
+    broker.topics.fetched(topic, fetched.bytes)
     metrics.read(fetched.from, fetched.bytes)
   }
 }

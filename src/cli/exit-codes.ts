@@ -6,6 +6,8 @@ export const exitCodes = {
   failed: 1,
   /** Wrong arguments or settings. */
   badSettings: 2,
-  /** Another broker took over the store (P3): a supervisor should not start this one again at once. */
+  /** Another process took the node id (P3): a supervisor should not start this one again at once. */
   fenced: 3,
+  /** The other brokers saw no heartbeat and took over: a supervisor should start this one again. */
+  silent: 4,
 } as const

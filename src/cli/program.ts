@@ -1,4 +1,4 @@
-/** The command line: `bayou serve`, `bayou config`, `bayou cost`, `bayou attach`, `bayou offsets`, `bayou --version`. Flags come from the declarations of the settings. */
+/** The command line: `bayou serve`, `bayou config`, `bayou drain`, `bayou cost`, `bayou attach`, `bayou offsets`, `bayou --version`. Flags come from the declarations of the settings. */
 import { readFileSync } from 'node:fs'
 import { findPackageJSON } from 'node:module'
 import { Command, CommanderError, Option } from 'commander'
@@ -19,6 +19,8 @@ export interface CliHost {
   error(text: string): void
   /** Runs the broker until it stops, and returns the exit code. */
   serve(loaded: LoadedConfig): Promise<number>
+  /** Waits until the broker with these settings has given its topics away, and returns the exit code. */
+  drain(loaded: LoadedConfig): Promise<number>
   /** Creates a user in the store, or changes the password, and returns the exit code. */
   addUser(loaded: LoadedConfig, user: NewUser): Promise<number>
 }
@@ -60,6 +62,10 @@ export async function runCli(args: readonly string[], host: CliHost): Promise<nu
       host.out(json === true ? configJson(loaded) : configTable(loaded))
       return exitCodes.ok
     }),
+  )
+  const drain = program.command('drain').description('make a running broker give its topics to the others before its stop, and wait')
+  addFlags(drain, ['store', 'config', 'node.id', 'processes', 'shutdown.timeout.ms']).action(() =>
+    withConfig(drain, loaded => host.drain(loaded)),
   )
   const cost = program.command('cost').description('print what the object store costs in a month at the present rate, by cause')
   cost
@@ -127,7 +133,8 @@ Exit codes:
   0  stopped in an orderly way
   1  could not start, or failed
   2  wrong arguments or settings
-  3  another broker took over the store`
+  3  another broker took over the node id
+  4  the other brokers saw no heartbeat and took over`
 
 /** Adds a flag for each setting. The help has those in `shown`. */
 function addFlags(command: Command, shown: readonly SettingName[] = settingNames): Command {

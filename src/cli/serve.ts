@@ -17,6 +17,7 @@ import { collectAfterStart } from '../heap-flags.ts'
 import type { Logger } from '../logging.ts'
 import { createLogger } from '../logging.ts'
 import { Metrics } from '../metrics/metrics.ts'
+import { FoundSilentError } from '../open-member.ts'
 import { realEnv } from '../real-env.ts'
 import { SecuritySettingError } from '../security/setting-error.ts'
 import { exitCodes } from './exit-codes.ts'
@@ -59,7 +60,7 @@ export async function serve(loaded: LoadedConfig, startBroker: StartBroker): Pro
     if (end === 'writable') continue
     if (!inTime) log.error({ setting: 'shutdown.timeout.ms' }, 'not everything was written in time; the next start recovers it')
     else log.info('stopped')
-    if (end === 'fenced') return exitCodes.fenced
+    if (end !== 'signal') return exitCodes[end]
     return inTime ? exitCodes.ok : exitCodes.failed
   }
 }
@@ -77,7 +78,7 @@ async function run(
   log: Logger,
   signal: Promise<string>,
   roomBytes: number,
-): Promise<'signal' | 'fenced' | 'writable'> {
+): Promise<'signal' | 'fenced' | 'silent' | 'writable'> {
   const { addresses, nodeId, incarnation } = broker
   const fields = {
     kafka: formatAddress(addresses.endpoints[0]!.address),
@@ -101,7 +102,7 @@ async function run(
   over.abort()
   if (end instanceof Error) {
     log.fatal({ reason: end.message }, 'cannot go on: stopping')
-    return 'fenced'
+    return end instanceof FoundSilentError ? 'silent' : 'fenced'
   }
   if (end === true) {
     log.info('the store takes writes again: starting anew')
@@ -149,6 +150,7 @@ async function start({ config, origins }: LoadedConfig, log: Logger, startBroker
     if (known === null) log.fatal({ err: error }, 'the start failed')
     else log.fatal(known)
     await store?.close().catch(() => {})
+    if (error instanceof FoundSilentError) return exitCodes.silent
     return error instanceof SupersededError ? exitCodes.fenced : exitCodes.failed
   }
 }
@@ -212,6 +214,7 @@ function explain(error: unknown, config: Config): string | null {
     return `the store cannot be used: ${sentence(error.message)}${remedy ?? ''}`
   }
   if (error instanceof SecuritySettingError) return `the settings for security cannot be used: ${error.message}`
+  if (error instanceof FoundSilentError) return error.message
   if (error instanceof SupersededError) return `${error.message}; find the other one, or stop one of the two`
   const { code, syscall, address, port } = error as { code?: string; syscall?: string; address?: string; port?: number }
   if (syscall !== 'listen' && syscall !== 'getaddrinfo' && syscall !== 'bind') return null

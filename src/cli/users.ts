@@ -1,10 +1,12 @@
 /** `bayou users add`: writes credentials to the journal of a store, whether a broker runs on it or not. A running one reads them soon. */
 import { createInterface } from 'node:readline'
+import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import { Journal } from '../../storage/journal/journal.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { AclStore } from '../cluster/acl-store.ts'
 import { Users, credentialOf } from '../cluster/users.ts'
+import { wake } from '../cluster/wake.ts'
 import type { LoadedConfig } from '../config/load.ts'
 import { realEnv } from '../real-env.ts'
 import { clusterName, resourceTypes, wildcard } from '../security/acls.ts'
@@ -32,6 +34,7 @@ export async function addUser({ config }: LoadedConfig, { name, password, isSupe
       if (problem !== undefined) return failed(problem.message, exitCodes.failed)
       const refusal = isSuper ? await new AclStore(journal, realEnv.clock).create(aclsForEverything(name)) : null
       if (refusal !== null) return failed(refusal.message, exitCodes.failed)
+      await wake(liveIncarnations(journal.state)[0]?.endpoints ?? [])
     } finally {
       await journal.close()
       await store.close()

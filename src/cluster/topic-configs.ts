@@ -279,6 +279,13 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     documentation:
       'Age in milliseconds at which rows leave the Delta table once consumers no longer see them because of retention.ms, retention.bytes or DeleteRecords; -1 keeps them, -2 removes them at once.',
   },
+  {
+    name: 'bayou.rack',
+    type: 'string',
+    default: '',
+    check: () => null,
+    documentation: 'The topic is led by a broker with this broker.rack whenever one serves.',
+  },
   attachment(
     'bayou.attach.table',
     () => null,

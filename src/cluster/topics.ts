@@ -2,6 +2,7 @@
  * Creates, changes, deletes and finds topics. The journal decides which topics exist; the storage engine has the logs of their partitions.
  */
 import { KafkaError } from '../../protocol/errors.ts'
+import type { ClusterMember } from '../../storage/cluster/member.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
 import type { Env } from '../../storage/env.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
@@ -29,6 +30,8 @@ type Configs = Readonly<Record<string, string>>
 export interface TopicsDependencies {
   readonly journal: Journal
   readonly engine: StorageEngine
+  /** Without it, new topics go to the leader of the internal topics. */
+  readonly member?: Pick<ClusterMember, 'place'>
   readonly attached: Attachments
   readonly config: Config
   readonly env: Env
@@ -54,6 +57,12 @@ export class Topics {
 
   byId(id: string): TopicRecord | null {
     return this.#deps.journal.state.topics.get(id) ?? null
+  }
+
+  /** Counts bytes that were sent to a consumer, for the balance between brokers. */
+  fetched(name: string, bytes: number): void {
+    const topic = this.#deps.engine.topic(this.byName(name)?.id ?? '')
+    if (topic !== null) topic.bytesOut += bytes
   }
 
   partition(topicId: string, partition: number): PartitionLog | null {
@@ -107,7 +116,7 @@ export class Topics {
       clock,
       state => {
         const built = build(state)
-        return 'kind' in built ? built : [{ type: 'topic-created', topic: built }]
+        return 'kind' in built ? built : [{ type: 'topic-created', topic: built, ...this.#deps.member?.place(built) }]
       },
       options.timeoutMs,
     )

@@ -20,15 +20,15 @@ const ignoredFamilies =
 
 const ignored: ReadonlySet<string> = new Set(
   `add.partitions.to.txn.retry.backoff.max.ms add.partitions.to.txn.retry.backoff.ms alter.log.dirs.replication.quota.window.num
-  alter.log.dirs.replication.quota.window.size.seconds auto.leader.rebalance.enable background.threads broker.heartbeat.interval.ms
-  broker.id.generation.enable broker.session.timeout.ms compression.gzip.level compression.lz4.level compression.zstd.level
+  alter.log.dirs.replication.quota.window.size.seconds background.threads
+  broker.id.generation.enable compression.gzip.level compression.lz4.level compression.zstd.level
   config.providers control.plane.listener.name controlled.shutdown.enable controlled.shutdown.max.retries controlled.shutdown.retry.backoff.ms
   cordoned.log.dirs delete.records.purgatory.purge.interval.requests early.start.listeners eligible.leader.replicas.enable
   fetch.purgatory.purge.interval.requests follower.fetch.last.tiered.offset.enable group.consumer.assignment.interval.ms
   group.consumer.max.assignment.interval.ms group.consumer.min.assignment.interval.ms group.consumer.regex.refresh.interval.ms
   group.coordinator.append.linger.ms group.coordinator.background.threads group.coordinator.cached.buffer.max.bytes
   group.coordinator.new.enable group.coordinator.rebalance.protocols group.coordinator.threads initial.broker.registration.timeout.ms
-  inter.broker.protocol.version leader.imbalance.check.interval.seconds
+  inter.broker.protocol.version
   leader.imbalance.per.broker.percentage log.cleaner.io.buffer.load.factor log.cleaner.io.buffer.size
   log.cleaner.io.max.bytes.per.second log.cleaner.threads log.dir log.dir.failure.timeout.ms log.dirs log.flush.interval.messages
   log.flush.interval.ms log.flush.offset.checkpoint.interval.ms log.flush.scheduler.interval.ms

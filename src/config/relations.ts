@@ -26,6 +26,11 @@ export function brokenRelations(config: Config): readonly RelationProblem[] {
     atMost(setting as NumberSetting, max as NumberSetting)
   }
   for (const type of heartbeatGroupTypes) below(`group.${type}.heartbeat.interval.ms`, `group.${type}.session.timeout.ms`)
+  const intervalMsMax = Math.floor(config['broker.session.timeout.ms'] / 3)
+  if (config['broker.heartbeat.interval.ms'] > intervalMsMax) {
+    const allowed = `at most a third of broker.session.timeout.ms (${intervalMsMax})`
+    problems.push({ name: 'broker.heartbeat.interval.ms', other: 'broker.session.timeout.ms', allowed })
+  }
   if (config['http.auth'] === 'bearer' && config['http.token'] === '') {
     problems.push({ name: 'http.token', other: 'http.auth', allowed: 'a token of at least 16 characters' })
   }

@@ -4,6 +4,7 @@
  */
 import { address, flag, integer, integerOrAuto, kafka, long, oneOf, optionalAddress, ratio, someOf, text } from './setting.ts'
 import type { Setting } from './setting.ts'
+import { clusterSettings } from './cluster-settings.ts'
 import { connectionSettings } from './connection-settings.ts'
 import { shareSettings, streamsSettings } from './group-settings.ts'
 import { httpSettings } from './http-settings.ts'
@@ -27,6 +28,8 @@ export const presets = {
     'lane.checkpoint.interval.ms': 3 * second,
     'table.flush.interval.ms': minute,
     'log.cleaner.backoff.ms': 15 * second,
+    'broker.heartbeat.interval.ms': clusterSettings['broker.heartbeat.interval.ms'].default,
+    'broker.session.timeout.ms': clusterSettings['broker.session.timeout.ms'].default,
   },
   'low-cost': {
     'lane.linger.ms': 200,
@@ -35,6 +38,8 @@ export const presets = {
     'lane.checkpoint.interval.ms': 30 * second,
     'table.flush.interval.ms': 5 * minute,
     'log.cleaner.backoff.ms': 5 * minute,
+    'broker.heartbeat.interval.ms': 10 * second,
+    'broker.session.timeout.ms': 45 * second,
   },
 } as const satisfies Record<string, Record<string, number>>
 
@@ -56,7 +61,12 @@ const processSettings = {
     'Preset for some of the settings below: low-latency for MinIO and disks, low-cost for fewer requests to cloud stores.',
   ),
   'node.id': kafka(
-    integer(0, 0, int32Max, 'Id of this broker. A broker that starts takes over the store from its predecessor, whatever the ids.'),
+    integer(
+      0,
+      0,
+      int32Max,
+      'Id of this broker. Brokers with different ids share the store; one that starts with the id of another replaces it.',
+    ),
   ),
   processes: integer(
     1,
@@ -433,6 +443,7 @@ const storeSettings = {
 
 export const settings = {
   ...processSettings,
+  ...clusterSettings,
   ...httpSettings,
   ...connectionSettings,
   ...listenerSettings,
@@ -464,6 +475,7 @@ export const settingNames = Object.keys(settings) as readonly SettingName[]
 /** The order and the headings of the reference. */
 export const sections: readonly { readonly title: string; readonly names: readonly SettingName[] }[] = [
   { title: 'The process', names: namesOf(processSettings) },
+  { title: 'Several brokers', names: namesOf(clusterSettings) },
   { title: 'HTTP', names: namesOf(httpSettings) },
   { title: 'Connections', names: namesOf(connectionSettings) },
   { title: 'Listeners', names: namesOf(listenerSettings) },

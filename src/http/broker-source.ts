@@ -1,6 +1,7 @@
 /** What the HTTP interface shows of a running broker: readiness, topics and their tables. */
 import type { AttachedTopics } from '../../storage/attached/attached-topics.ts'
 import { isAbsolute } from '../../storage/attached/table-address.ts'
+import type { ClusterMember } from '../../storage/cluster/member.ts'
 import type { CheckpointEngine } from '../../storage/delta/checkpoint-engine.ts'
 import { versionsOfTopic } from '../../storage/delta/version-search.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
@@ -27,7 +28,7 @@ export interface SourceParts {
   /** Changes while the broker starts and stops. */
   readonly state: { readonly notReady: string | null }
   /** Has the engine once it is started. */
-  readonly started: { readonly engine?: StorageEngine; readonly tables?: TableAccess }
+  readonly started: { readonly engine?: StorageEngine; readonly member?: ClusterMember; readonly tables?: TableAccess }
 }
 
 /** What is needed to read the logs of tables. */
@@ -81,6 +82,7 @@ export function brokerSource({ store, clock, troubles, state, started }: SourceP
       if (refusal !== null && engine.env.clock.monotonic() - refusal.sinceMs > STORE_SILENT_MS)
         return `the object store takes no writes: ${refusal.error.message}`
       if (engine.oldestInflightMs > LANE_STUCK_MS) return 'the object store does not take writes'
+      if (started.member?.isCutOff === true) return 'cut off from the object store: other brokers may have taken over'
       return null
     },
     topics: () =>

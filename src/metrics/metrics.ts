@@ -13,6 +13,11 @@ import type { PushedPoint } from '../cluster/otlp.ts'
 
 /** Values that are sampled at each scrape. Missing ones are not shown. */
 export interface GaugeSource {
+  readonly liveBrokers: () => number
+  readonly bundlesLed: () => number
+  readonly bundlesUnsettled: () => number
+  readonly unsettledSeconds: () => number
+  readonly heldTransfers: () => number
   readonly requestMemoryBytes: () => number
   readonly requestMemoryLimitBytes: () => number
   readonly requestMemoryWaiting: () => number
@@ -38,6 +43,11 @@ export interface GaugeSource {
 }
 
 const gauges: Readonly<Record<keyof GaugeSource, readonly [name: string, help: string]>> = {
+  liveBrokers: ['bayou_cluster_brokers', 'Brokers that are not fenced, as this one knows them'],
+  bundlesLed: ['bayou_cluster_bundles_led', 'Topics that this broker leads; the internal topics count as one'],
+  bundlesUnsettled: ['bayou_cluster_bundles_unsettled', 'Those of them that still need the write-ahead log of an earlier leader'],
+  unsettledSeconds: ['bayou_cluster_unsettled_seconds', 'Time since the oldest unsettled one came to this broker'],
+  heldTransfers: ['bayou_cluster_transfers_held', 'Moves for whose targets this broker keeps parts of its write-ahead log'],
   requestMemoryBytes: ['bayou_request_memory_bytes', 'Bytes of requests in flight and of answers not yet sent'],
   requestMemoryLimitBytes: ['bayou_request_memory_limit_bytes', 'Limit of bayou_request_memory_bytes (queued.max.request.bytes)'],
   requestMemoryWaiting: ['bayou_request_memory_waiting_connections', 'Connections that are not read because that limit is reached'],
@@ -116,6 +126,8 @@ export class Metrics implements RequestObserver, ConnectionObserver, LaneObserve
     'Files of other programs whose rows cannot become records',
   )
   readonly #flushTrouble = this.#counter('bayou_flush_failures_total', 'Flushes that failed and are tried again')
+  readonly #moves = this.#counter('bayou_cluster_moves_total', 'Topics that this broker has given to others', ['reason'])
+  readonly #takeOvers = this.#counter('bayou_cluster_takeovers_total', 'Brokers that this one has fenced because they had no heartbeat')
   readonly #quarantined = this.#counter('bayou_quarantined_batches_total', 'Batches that are damaged and not in their table')
   readonly #maintenance = this.#counter('bayou_table_maintenance_total', 'Jobs that changed a table or its files, or failed', [
     'job',
@@ -265,6 +277,14 @@ export class Metrics implements RequestObserver, ConnectionObserver, LaneObserve
 
   maintained(job: string, outcome: 'done' | 'failed'): void {
     this.#maintenance.inc({ job, outcome })
+  }
+
+  bundlesMoved(reason: string, bundles: number): void {
+    this.#moves.labels(reason).inc(bundles)
+  }
+
+  brokerFenced(): void {
+    this.#takeOvers.inc()
   }
 
   batchQuarantined(): void {

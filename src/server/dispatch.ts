@@ -61,6 +61,8 @@ export interface DispatcherOptions {
   readonly largeRequests: LargeRequests
   /** Without it, all errors are sent as they are. */
   readonly verdicts?: Verdicts
+  /** See `ClusterMember.admit`. Without it, all requests are handled at once. */
+  readonly admit?: (nowMs: number) => Promise<boolean> | null
   /** Without it, no client has to pause. */
   readonly quotas?: Pick<ClientQuotas, 'isActive' | 'charge'>
   readonly clock: Clock
@@ -181,8 +183,19 @@ export class Dispatcher {
     const { exchange, entry } = call
     const [first, last] = entry.handler.versions
     const { apiVersion } = exchange
-    if (apiVersion >= first && apiVersion <= last) this.#call(call)
+    if (apiVersion >= first && apiVersion <= last) this.#admit(call)
     else this.#answerError(call, KafkaError.UNSUPPORTED_VERSION, `unsupported version ${apiVersion}`)
+  }
+
+  /** Later requests of the connection wait with this one. A client whose connection is closed turns to another broker. */
+  #admit(call: Call): void {
+    const admission = this.#options.admit?.(call.startedMs) ?? null
+    if (admission === null) return this.#call(call)
+    const release = call.exchange.holdLater()
+    admission
+      .then(isAdmitted => (isAdmitted ? this.#call(call) : call.exchange.abandon('the broker is cut off from the store')))
+      .catch((error: unknown) => this.#failed(call, error))
+      .finally(release)
   }
 
   #call(call: Call): void {

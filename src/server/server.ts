@@ -80,6 +80,8 @@ export interface KafkaServerOptions {
   readonly log: Logger
   readonly logLimiter: RateLimiter
   readonly observer: ConnectionObserver
+  /** Called for each new socket, also if it is refused or closed already. */
+  readonly onAccept?: () => void
   /** Windows over which the rate of new connections is measured. */
   readonly rateWindows: Windows
   /** Null if addresses have no quotas. */
@@ -189,6 +191,7 @@ export class KafkaServer {
   }
 
   #accept(socket: Socket, served: ServedListener): void {
+    this.#options.onAccept?.()
     const ip = socket.remoteAddress
     socket.on('error', () => socket.destroy())
     // The client has already closed the connection.

@@ -15,7 +15,7 @@ import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { ColdReads } from '../partition/log-reads.ts'
 import type { RecordJobs } from '../partition/record-jobs.ts'
 import type { TopicLogConfig } from '../partition/types.ts'
-import type { Uuid } from '../types.ts'
+import type { Incarnation, Uuid } from '../types.ts'
 import type { LaneRetentionOptions } from './lane-retention.ts'
 
 export interface EngineOptions {
@@ -24,7 +24,8 @@ export interface EngineOptions {
   /** Flushed segments that are kept for consumers; none if it is absent. */
   readonly laneRetention?: LaneRetentionOptions
   readonly checkpointIntervalMs: number
-  readonly journalPollMs: number
+  /** Absent if the owner of the engine polls the journal. */
+  readonly journalPollMs?: number
   readonly cacheBytes: number
   /** Limit on durable bytes that are not in tables yet; beyond it producers wait. Default: three quarters of the cache, at least 64 MiB. */
   readonly backlogBytesMax?: number
@@ -88,6 +89,8 @@ export interface EngineDependencies {
   /** Absent if no client connects to the process. */
   readonly registration?: Registration
   readonly observer: EngineObserver
+  /** Called when the process has its incarnation, before the recovery. */
+  readonly onRegistered?: (incarnation: Incarnation) => void
   /** Called once when another process has taken over: nothing is acknowledged any more. */
   readonly onFenced: (reason: string) => void
 }

@@ -405,7 +405,7 @@ export class StorageEngine implements PartitionHost {
     const { journal, options } = this.#deps
     journal.watch(() => this.syncTopics())
     this.syncTopics()
-    this.#loops.every(options.journalPollMs, async () => void (await journal.poll()))
+    if (options.journalPollMs !== undefined) this.#loops.every(options.journalPollMs, async () => void (await journal.poll()))
   }
 
   #onFenced(reason: string): void {

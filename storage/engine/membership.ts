@@ -10,7 +10,7 @@ import { SupersededError } from './recovery.ts'
 
 /** Returns the new incarnation. Creates the cluster, or raises its level, if necessary. Throws StoreErrors, and an Error after the signal. */
 export async function register(
-  { env, journal, options, registration }: EngineDependencies,
+  { env, journal, options, registration, onRegistered }: EngineDependencies,
   host: Readonly<Record<string, string>>,
   signal?: AbortSignal,
 ): Promise<Incarnation> {
@@ -21,6 +21,7 @@ export async function register(
   ]
   const outcome = await journal.append(changes, signal === undefined ? {} : { signal })
   if (outcome.kind !== 'appended') throw new Error(`the broker could not register in the journal: ${outcome.kind}`)
+  onRegistered?.(outcome.version)
   return outcome.version
 }
 

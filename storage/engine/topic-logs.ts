@@ -41,6 +41,8 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
   deleted = false
   /** Bytes of batches that have become durable under this leader. */
   bytesIn = 0
+  /** Bytes of batches that this leader has sent to consumers. */
+  bytesOut = 0
   /** Moves of log starts that are not durable yet. */
   pendingControls = 0
   readonly #deps: TopicDependencies

@@ -19,12 +19,19 @@ export interface BrokerEndpoint {
   readonly port: number
 }
 
+/** How often a broker renews its heartbeat, and how long after the last one others may have taken over. */
+export interface Session {
+  readonly intervalMs: number
+  readonly timeoutMs: number
+}
+
 /** What clients and other brokers need to know of a broker process. */
 export interface Registration {
   readonly endpoints: readonly BrokerEndpoint[]
   readonly rack?: string
   /** The public key with which the process proves to other brokers who it is. */
   readonly key?: string
+  readonly session?: Session
 }
 
 /** An object in the lane of a leader with the state of the bundles that it has given away. */
@@ -72,6 +79,8 @@ export type ClusterChange =
       readonly bundles: readonly BundleId[]
       readonly transfer: TransferRef
     }
+  /** The bundle should be led by this broker whenever it serves. Without `brokerId`, it may be led by any. Its leader moves it. */
+  | { readonly type: 'bundle-assigned'; readonly bundle: BundleId; readonly brokerId?: number }
   /** The lane of their leader has all that a recovery of these bundles needs. */
   | { readonly type: 'bundles-settled'; readonly incarnation: Incarnation; readonly bundles: readonly BundleId[] }
 
@@ -96,6 +105,8 @@ export function decodeClusterChange(type: string, fields: JsonFields): ClusterCh
       const transfer = decodeTransferRef(fields.object('transfer'))
       return { type, from: fields.count('from'), to: fields.count('to'), bundles: fields.stringList('bundles'), transfer }
     }
+    case 'bundle-assigned':
+      return { type, bundle: fields.string('bundle'), ...(fields.has('brokerId') && { brokerId: fields.count('brokerId') }) }
     case 'bundles-settled':
       return { type, incarnation: fields.count('incarnation'), bundles: fields.stringList('bundles') }
     default:
@@ -119,7 +130,12 @@ export function decodeRegistration(fields: JsonFields): Registration {
     endpoints: fields.has('endpoints') ? fields.list('endpoints', endpointOf) : [],
     ...(fields.has('rack') && { rack: fields.string('rack') }),
     ...(fields.has('key') && { key: fields.string('key') }),
+    ...(fields.has('session') && { session: decodeSession(fields.object('session')) }),
   }
+}
+
+function decodeSession(fields: JsonFields): Session {
+  return { intervalMs: fields.count('intervalMs'), timeoutMs: fields.count('timeoutMs') }
 }
 
 export function decodeTransferRef(fields: JsonFields): TransferRef {

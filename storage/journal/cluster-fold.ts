@@ -17,6 +17,7 @@ export interface ClusterDraft {
   state(): ClusterState & Readonly<Record<'topics' | 'deletedTopics', ReadonlyMap<string, TopicRecord>>>
   incarnations(): Map<Incarnation, IncarnationRecord>
   leaders(): Map<BundleId, Leadership>
+  assignments(): Map<BundleId, number>
   setLevel(level: number): void
 }
 
@@ -46,6 +47,8 @@ export class ClusterFold {
         return this.#retire(change.incarnation)
       case 'bundles-moved':
         return this.#move(version, change)
+      case 'bundle-assigned':
+        return this.#assign(change)
       case 'bundles-settled':
         if (!this.#leadsAll(change.incarnation, change.bundles)) return false
         this.#replace(change.bundles, leadership => ({ ...leadership, hops: [] }))
@@ -65,6 +68,7 @@ export class ClusterFold {
 
   /** A deleted topic needs no lane, but keeps a leader, which purges it. */
   topicDeleted(id: string): void {
+    if (this.#state.assignments.has(id)) this.#draft.assignments().delete(id)
     if (this.#state.leaders.has(id)) this.#replace([id], leadership => ({ ...leadership, hops: [] }))
   }
 
@@ -127,6 +131,13 @@ export class ClusterFold {
   #move(version: LogVersion, { from, to, bundles, transfer }: Change<'bundles-moved'>): boolean {
     if (!this.#leadsAll(from, bundles) || (to !== from && !this.#isServing(to))) return false
     this.#pass(version, [...new Set(bundles)], to, { incarnation: from, transfer })
+    return true
+  }
+
+  #assign({ bundle, brokerId }: Change<'bundle-assigned'>): boolean {
+    if (!this.#state.leaders.has(bundle) || this.#state.deletedTopics.has(bundle)) return false
+    if (brokerId === undefined) this.#draft.assignments().delete(bundle)
+    else this.#draft.assignments().set(bundle, brokerId)
     return true
   }
 

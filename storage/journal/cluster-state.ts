@@ -12,6 +12,8 @@ export interface ClusterState {
   readonly incarnations: ReadonlyMap<Incarnation, IncarnationRecord>
   /** From level 2 on: the internal bundle, and those of all topics that are not purged. */
   readonly leaders: ReadonlyMap<BundleId, Leadership>
+  /** The ids of the brokers to which bundles are assigned. */
+  readonly assignments: ReadonlyMap<BundleId, number>
 }
 
 const liveStatuses = ['starting', 'serving', 'draining'] as const
@@ -79,24 +81,28 @@ export function sourceOf({ incarnation, transfer }: Hop): string {
 }
 
 /** Bundles with equal leadership share an element of `leaders`. */
-export function encodeCluster({ level, incarnations, leaders }: ClusterState): object {
+export function encodeCluster({ level, incarnations, leaders, assignments }: ClusterState): object {
   const alike = Map.groupBy(leaders, ([, leadership]) => JSON.stringify(leadership))
   return {
     level,
     incarnations: [...incarnations.values()],
     leaders: Array.from(alike.values(), group => ({ ...group[0]![1], bundles: group.map(([bundle]) => bundle) })),
+    assignments: Array.from(assignments, ([bundle, brokerId]) => ({ bundle, brokerId })),
   }
 }
 
 /** Throws StoreError. */
 export function decodeCluster(fields: JsonFields): ClusterState {
   const incarnations = new Map(fields.list('incarnations', decodeIncarnation).map(record => [record.incarnation, record]))
-  if (!fields.has('level')) return { level: 1, incarnations, leaders: new Map() }
+  if (!fields.has('level')) return { level: 1, incarnations, leaders: new Map(), assignments: new Map() }
   const leaders = fields.list('leaders', item => {
     const leadership = { leader: item.count('leader'), epoch: item.count('epoch'), hops: item.list('hops', decodeHop) }
     return item.stringList('bundles').map(bundle => [bundle, leadership] as const)
   })
-  return { level: decodeLevel(fields), incarnations, leaders: new Map(leaders.flat()) }
+  const assignments = fields.has('assignments')
+    ? fields.list('assignments', item => [item.string('bundle'), item.count('brokerId')] as const)
+    : []
+  return { level: decodeLevel(fields), incarnations, leaders: new Map(leaders.flat()), assignments: new Map(assignments) }
 }
 
 function decodeIncarnation(fields: JsonFields): IncarnationRecord {

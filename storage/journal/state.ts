@@ -68,6 +68,7 @@ export const emptyJournalState: JournalState = {
   level: 1,
   incarnations: new Map(),
   leaders: new Map(),
+  assignments: new Map(),
   resources: new Map(),
   nextProducerId: 0,
 }
@@ -112,6 +113,7 @@ export class JournalFold {
     state: () => this.#state,
     incarnations: () => this.#map('incarnations'),
     leaders: () => this.#map('leaders'),
+    assignments: () => this.#map('assignments'),
     setLevel: level => (this.#state = { ...this.#state, level }),
   })
 
@@ -273,7 +275,15 @@ export class JournalFold {
   }
 }
 
-type MapName = 'topics' | 'topicIdsByName' | 'topicNamesByCollisionKey' | 'deletedTopics' | 'incarnations' | 'leaders' | 'resources'
+type MapName =
+  | 'topics'
+  | 'topicIdsByName'
+  | 'topicNamesByCollisionKey'
+  | 'deletedTopics'
+  | 'incarnations'
+  | 'leaders'
+  | 'assignments'
+  | 'resources'
 
 /** Names and values of configs, in characters. */
 export function lengthOf(configs: Readonly<Record<string, string>>): number {

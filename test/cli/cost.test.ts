@@ -16,6 +16,7 @@ async function cost(...args: string[]): Promise<{ code: number; out: string; err
     out: text => void (result.out += text),
     error: text => void (result.error += text),
     serve: never,
+    drain: never,
     addUser: never,
   })
   return { code, ...result }

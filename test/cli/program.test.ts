@@ -13,6 +13,7 @@ async function run(...args: string[]): Promise<{ code: number; out: string; erro
       result.served = loaded
       return Promise.resolve(0)
     },
+    drain: () => assert.fail(),
     addUser: (loaded, { name, password, isSuper }) => {
       result.served = loaded
       result.out += `${name} ${password} ${isSuper}`

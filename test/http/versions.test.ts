@@ -27,7 +27,14 @@ async function flush(topic: TestTopic, partition: number, values: readonly strin
 async function offsets(...args: string[]): Promise<readonly [number, string]> {
   let text = ''
   const print = (more: string): void => void (text += more)
-  const host = { environment: {}, out: print, error: print, serve: () => assert.fail(), addUser: () => assert.fail() }
+  const host = {
+    environment: {},
+    out: print,
+    error: print,
+    serve: () => assert.fail(),
+    drain: () => assert.fail(),
+    addUser: () => assert.fail(),
+  }
   return [await runCli(['offsets', '--http', subject.broker.http, ...args], host), text]
 }
 

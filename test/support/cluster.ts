@@ -39,6 +39,7 @@ const defaults: Flags = {
   '--log-format': 'json',
   '--table-worker-threads': '1',
   '--group-initial-rebalance-delay-ms': '0',
+  '--auto-leader-rebalance-enable': 'false',
 }
 
 export class TestCluster {

@@ -61,6 +61,8 @@ export class TestBroker {
       readonly parquet?: InlineParquet
       readonly isReadOnly?: boolean
       readonly signal?: AbortSignal
+      /** Takes the place of `StorageEngine.start`. */
+      readonly start?: (deps: EngineDependencies) => Promise<StorageEngine>
     } = {},
   ): Promise<TestBroker> {
     const store = new GatedStore(inner, settings.gate ?? (() => undefined))
@@ -107,7 +109,8 @@ export class TestBroker {
       },
       onFenced: reason => fenced.push(reason),
     }
-    const engine = await (isReadOnly ? StorageEngine.startReadOnly(deps) : StorageEngine.start(deps, { host: 'test' }, settings.signal))
+    const { start = () => StorageEngine.start(deps, { host: 'test' }, settings.signal) } = settings
+    const engine = await (isReadOnly ? StorageEngine.startReadOnly(deps) : start(deps))
     const broker = new TestBroker(engine, journal, fenced, warnings, quarantined)
     broker.fields = fields
     return broker

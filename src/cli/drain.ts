@@ -1,0 +1,48 @@
+/** `bayou drain`: asks the brokers that run with these settings to give their topics to the others, through the journal, and waits for that. */
+import { within } from '../../storage/cluster/context.ts'
+import { drain, ledCount } from '../../storage/cluster/drain.ts'
+import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
+import { Journal } from '../../storage/journal/journal.ts'
+import { StoreError } from '../../storage/objects/object-store.ts'
+import { openStore } from '../../storage/objects/open-store.ts'
+import type { Config } from '../config/settings.ts'
+import { realEnv } from '../real-env.ts'
+import { exitCodes } from './exit-codes.ts'
+
+const POLL_MS = 200
+
+/** Returns the exit code, within `shutdown.timeout.ms`. Requests to the store may still run then, so the caller must end the process. */
+export async function drainBrokers(config: Config): Promise<number> {
+  const over = new AbortController()
+  const draining = run(config, over.signal).then(
+    () => null,
+    (error: unknown) => (error instanceof StoreError ? `the store cannot be used: ${error.message}` : String(error)),
+  )
+  const problem = await within(realEnv.clock, config['shutdown.timeout.ms'], draining)
+  over.abort()
+  if (problem === null) return exitCodes.ok
+  process.stderr.write(`bayou: ${problem ?? 'not all topics were moved within shutdown.timeout.ms'}\n`)
+  return exitCodes.failed
+}
+
+async function run(config: Config, signal: AbortSignal): Promise<void> {
+  const journal = await Journal.open(await openStore(config.store, realEnv), realEnv)
+  const live = liveIncarnations(journal.state)
+  const own = live.filter(({ brokerId }) => brokerId >= config['node.id'] && brokerId < config['node.id'] + config.processes)
+  if (own.length === 0) return say(`no broker with node id ${config['node.id']} runs on this store`)
+  if (own.length === live.length) return say('there is no other broker to take the topics')
+  const pause = async (): Promise<void> => {
+    await realEnv.clock.sleep(POLL_MS, signal)
+    await journal.poll().catch(() => 0)
+  }
+  await Promise.all(own.map(({ incarnation }) => drain(journal, incarnation, pause, signal)))
+  if (signal.aborted) return
+  for (const { brokerId, incarnation } of own)
+    say(
+      `broker ${brokerId} ${ledCount(journal.state, incarnation) === 0 ? 'leads no topics' : 'keeps topics, because no other broker serves'}`,
+    )
+}
+
+function say(line: string): void {
+  process.stdout.write(`${line}\n`)
+}

@@ -1,0 +1,22 @@
+/** Settings that matter only if several brokers share a store. */
+import { flag, integer, kafka } from './setting.ts'
+
+export const clusterSettings = {
+  'broker.heartbeat.interval.ms': kafka(
+    integer(2000, 10, 600_000, 'Milliseconds between two heartbeats, each of which is a write to the store. A lone broker writes none.'),
+  ),
+  'broker.session.timeout.ms': kafka(
+    integer(
+      9000,
+      30,
+      3_600_000,
+      'Milliseconds after the last heartbeat of this broker within which others take over its topics. At least three heartbeat intervals.',
+    ),
+  ),
+  'auto.leader.rebalance.enable': kafka(
+    flag(true, 'Whether this broker gives topics to brokers that have less traffic or fewer partitions.'),
+  ),
+  'leader.imbalance.check.interval.seconds': kafka(
+    integer(30, 1, 86_400, 'Seconds between two checks of the balance. It is also checked when a broker has joined.'),
+  ),
+}

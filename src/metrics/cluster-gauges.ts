@@ -1,0 +1,27 @@
+/** Gauges that show the place of this broker in its cluster. */
+import { ledCount } from '../../storage/cluster/drain.ts'
+import type { StorageEngine } from '../../storage/engine/engine.ts'
+import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
+import type { Leadership } from '../../storage/journal/cluster-state.ts'
+import type { Journal } from '../../storage/journal/journal.ts'
+import type { Metrics } from './metrics.ts'
+
+/** Registers the gauges, which are computed when metrics are scraped. */
+export function watchClusterGauges(metrics: Metrics, engine: StorageEngine, journal: Journal): void {
+  const { clock } = engine.env
+  const startedMs = clock.monotonic()
+  const arrivedMs = new Map<string, number>()
+  engine.bundles.watch((bundle, status) => {
+    if (status === 'arriving') arrivedMs.set(bundle, clock.monotonic())
+    if (status === 'elsewhere') arrivedMs.delete(bundle)
+  })
+  const unsettled = (): [string, Leadership][] =>
+    [...journal.state.leaders].filter(([, { leader, hops }]) => leader === engine.incarnation && hops.length > 0)
+  metrics.watch({
+    liveBrokers: () => liveIncarnations(journal.state).length,
+    bundlesLed: () => ledCount(journal.state, engine.incarnation),
+    bundlesUnsettled: () => unsettled().length,
+    unsettledSeconds: () => unsettled().reduce((ms, [id]) => Math.max(ms, clock.monotonic() - (arrivedMs.get(id) ?? startedMs)), 0) / 1000,
+    heldTransfers: () => engine.heldTransfers,
+  })
+}

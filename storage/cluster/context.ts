@@ -1,0 +1,87 @@
+/** What the parts of a cluster member share. */
+import type { EngineObserver } from '../engine/engine-dependencies.ts'
+import type { Clock, Env } from '../env.ts'
+import type { Session } from '../journal/cluster-changes.ts'
+import { liveIncarnations } from '../journal/cluster-state.ts'
+import type { ClusterState, IncarnationRecord } from '../journal/cluster-state.ts'
+import type { Journal } from '../journal/journal.ts'
+import type { ObjectStore } from '../objects/object-store.ts'
+import type { Incarnation } from '../types.ts'
+
+export interface MemberOptions {
+  readonly session: Session
+  /** Interval of the check whether this broker has more than its share of the load. Absent if load is no reason for a move. */
+  readonly balanceIntervalMs?: number
+  /** A lone broker that has had no request for so long stops polling the journal. Absent if it never does. */
+  readonly idleAfterMs?: number
+}
+
+export type MoveReason = 'drain' | 'assignment' | 'rack' | 'traffic' | 'partitions'
+
+export interface MemberObserver extends Pick<EngineObserver, 'info' | 'warn'> {
+  /** This broker has given bundles to another one. */
+  moved?(reason: MoveReason, bundles: number): void
+  /** This broker has fenced a silent one. */
+  fencedSilent?(): void
+}
+
+export interface MemberDependencies {
+  readonly env: Env
+  readonly store: ObjectStore
+  readonly journal: Journal
+  readonly options: MemberOptions
+  readonly observer: MemberObserver
+  /** Makes a broker that may be idle read the journal: leads to a call of its `ClusterMember.connected`. Must not throw. */
+  readonly wake?: (broker: IncarnationRecord) => void
+}
+
+export interface MemberContext extends MemberDependencies {
+  readonly incarnation: Incarnation
+  /** Aborts when this process is fenced or has stopped. */
+  readonly signal: AbortSignal
+}
+
+/** The other live incarnations as a ring: first those after `own`, then those before it. */
+export function peersOf(state: ClusterState, own: Incarnation): IncarnationRecord[] {
+  const live = liveIncarnations(state)
+  return [...live.filter(({ incarnation }) => incarnation > own), ...live.filter(({ incarnation }) => incarnation < own)]
+}
+
+/** Resolves to the result of `work`, or to undefined if it fails, takes longer than `ms`, or the signal aborts. */
+export async function within<T>(clock: Clock, ms: number, work: Promise<T>, signal?: AbortSignal): Promise<T | undefined> {
+  const over = new AbortController()
+  const end = (): void => over.abort()
+  if (signal?.aborted === true) end()
+  signal?.addEventListener('abort', end)
+  const result = await Promise.race([work.catch(() => undefined), clock.sleep(ms, over.signal).then(() => undefined)])
+  signal?.removeEventListener('abort', end)
+  end()
+  return result
+}
+
+/** The pause of one loop, which others can end early. */
+export class Alarm {
+  readonly #clock: Clock
+  readonly #signal: AbortSignal
+  #rung = new AbortController()
+
+  constructor(clock: Clock, signal: AbortSignal) {
+    this.#clock = clock
+    this.#signal = signal
+    signal.addEventListener('abort', () => this.ring(), { once: true })
+  }
+
+  /** Ends the present pause, or else the next one. */
+  ring(): void {
+    this.#rung.abort()
+  }
+
+  /** Resolves after `ms`, which may be Infinity, after `ring`, or when the signal aborts. */
+  async wait(ms: number): Promise<void> {
+    const { signal } = this.#rung
+    if (this.#signal.aborted) return
+    if (ms !== Infinity) await this.#clock.sleep(Math.max(1, ms), signal)
+    else if (!signal.aborted) await new Promise(resolve => signal.addEventListener('abort', resolve, { once: true }))
+    if (signal.aborted) this.#rung = new AbortController()
+  }
+}

@@ -1,0 +1,40 @@
+/** The object that a broker overwrites to show that it works, and that tells others of its traffic (docs/FORMATS.md, "Heartbeats"). */
+import type { BundleId } from '../journal/cluster-changes.ts'
+import { jsonFields } from '../journal/json-fields.ts'
+import type { ObjectStore } from '../objects/object-store.ts'
+import { heartbeatKey } from '../paths.ts'
+import type { Incarnation } from '../types.ts'
+
+/** Bytes per second, in and out. */
+export interface Traffic {
+  readonly bundles: ReadonlyMap<BundleId, number>
+  /** The sum over the bundles that are not listed. */
+  readonly rest: number
+}
+
+const LISTED_MAX = 64
+const BYTES_MAX = 64 * 1024
+
+/** Lists the busiest bundles. Throws StoreErrors. */
+export async function writeHeartbeat(store: ObjectStore, incarnation: Incarnation, count: number, traffic: Traffic): Promise<void> {
+  const bundles = Array.from(traffic.bundles, ([id, rate]) => ({ id, rate: Math.round(rate) })).sort((a, b) => b.rate - a.rate)
+  const rest = bundles.splice(LISTED_MAX).reduce((sum, { rate }) => sum + rate, traffic.rest)
+  await store.put(heartbeatKey(incarnation), [new TextEncoder().encode(JSON.stringify({ v: 1, n: count, bundles, rest }))])
+}
+
+/** The text of a heartbeat, or null if there is none. Any change of it is a sign of life, whatever its format. Throws StoreErrors. */
+export async function readHeartbeat(store: ObjectStore, incarnation: Incarnation): Promise<string | null> {
+  const bytes = await store.get(heartbeatKey(incarnation), BYTES_MAX)
+  return bytes === null ? null : new TextDecoder().decode(bytes)
+}
+
+/** A heartbeat that is missing or cannot be decoded reports no traffic. */
+export function trafficOf(heartbeat: string | null): Traffic {
+  try {
+    const fields = jsonFields(JSON.parse(heartbeat ?? ''), 'heartbeat')
+    const bundles = fields.list('bundles', item => [item.string('id'), item.count('rate')] as const)
+    return { bundles: new Map(bundles), rest: fields.count('rest') }
+  } catch {
+    return { bundles: new Map(), rest: 0 }
+  }
+}

@@ -1,0 +1,97 @@
+/** Renews the heartbeat of this process while it has peers and is not stuck. */
+import { isLive } from '../journal/cluster-state.ts'
+import { heartbeatKey } from '../paths.ts'
+import { Alarm } from './context.ts'
+import type { MemberContext } from './context.ts'
+import { writeHeartbeat } from './heartbeat-object.ts'
+import type { Traffic } from './heartbeat-object.ts'
+
+export interface HeartbeatConfig extends MemberContext {
+  /** For how long a write to the lane or a read of the journal has been overdue, milliseconds. */
+  readonly stalledMs: () => number
+  readonly traffic: () => Traffic
+}
+
+/** A renewal does not wait for the one before it, because one request that hangs must not end a session. */
+const INFLIGHT_MAX = 32
+const RETRIES_PER_INTERVAL = 4
+
+export class Heartbeat {
+  readonly #deps: HeartbeatConfig
+  readonly #alarm: Alarm
+  #count = 0
+  #inflight = 0
+  #dueMs = Infinity
+  #renewedMs = -Infinity
+  /** Since then, renewals have succeeded without a gap. */
+  #steadySinceMs = 0
+
+  constructor(deps: HeartbeatConfig) {
+    this.#deps = deps
+    this.#alarm = new Alarm(deps.env.clock, deps.signal)
+  }
+
+  /** Monotonic time at which the newest successful renewal began, or at which the first peer came. */
+  get renewedMs(): number {
+    return this.#renewedMs
+  }
+
+  /** To be called when the first peer has come, and when the last one has gone. */
+  setActive(isActive: boolean): void {
+    this.#renewedMs = this.#steadySinceMs = this.#deps.env.clock.monotonic()
+    this.#dueMs = isActive ? this.#renewedMs : Infinity
+    this.#alarm.ring()
+  }
+
+  /** Runs until the signal aborts. */
+  async run(): Promise<void> {
+    const { env, options, signal } = this.#deps
+    while (!signal.aborted) {
+      if (env.clock.monotonic() >= this.#dueMs) {
+        this.#dueMs = env.clock.monotonic() + options.session.intervalMs
+        void this.renew()
+      }
+      await this.#alarm.wait(this.#dueMs - env.clock.monotonic())
+    }
+  }
+
+  /** Returns whether the heartbeat was written. Never rejects. */
+  async renew(): Promise<boolean> {
+    const { env, store, journal, incarnation, options, traffic, observer, signal } = this.#deps
+    const { intervalMs } = options.session
+    if (this.#inflight >= INFLIGHT_MAX || signal.aborted) return false
+    if (this.#isStuck()) {
+      observer.warn('this broker cannot write its lane or read the journal; it stops its heartbeat, so that others take over', {})
+      return false
+    }
+    const startedMs = env.clock.monotonic()
+    this.#inflight++
+    try {
+      await writeHeartbeat(store, incarnation, ++this.#count, traffic())
+      const nowMs = env.clock.monotonic()
+      if (nowMs - this.#renewedMs > 2 * intervalMs) this.#steadySinceMs = nowMs
+      this.#renewedMs = Math.max(this.#renewedMs, startedMs)
+      if (!isLive(journal.state, incarnation)) await this.remove()
+      return true
+    } catch (err) {
+      if (!signal.aborted) observer.warn('the heartbeat could not be written; other brokers take over if this lasts', { err })
+      if (this.#dueMs !== Infinity) this.#dueMs = Math.min(this.#dueMs, env.clock.monotonic() + intervalMs / RETRIES_PER_INTERVAL)
+      this.#alarm.ring()
+      return false
+    } finally {
+      this.#inflight--
+    }
+  }
+
+  /** For a fenced process, which may have written its heartbeat after the retirement of its lane. Never rejects. */
+  async remove(): Promise<void> {
+    if (this.#count > 0) await this.#deps.store.delete([heartbeatKey(this.#deps.incarnation)]).catch(() => undefined)
+  }
+
+  /** Only time in which heartbeats were written counts: after an outage of the store, all brokers have old requests. */
+  #isStuck(): boolean {
+    const { env, options, stalledMs } = this.#deps
+    const sinceMs = Math.max(this.#steadySinceMs, env.clock.monotonic() - stalledMs())
+    return this.#renewedMs - sinceMs > options.session.timeoutMs
+  }
+}

@@ -1,0 +1,196 @@
+/**
+ * A broker process as a member of its cluster (docs/CLUSTER.md, "Heartbeats and balance"): it shows that it works, fences brokers that do
+ * not, and moves bundles. Without peers it only polls the journal. Before `join` it does nothing.
+ */
+import { StorageEngine } from '../engine/engine.ts'
+import type { EngineDependencies } from '../engine/engine-dependencies.ts'
+import { isLive, liveIncarnations } from '../journal/cluster-state.ts'
+import type { IncarnationRecord } from '../journal/cluster-state.ts'
+import type { TopicRecord } from '../journal/entries.ts'
+import type { Incarnation } from '../types.ts'
+import { peersOf, within } from './context.ts'
+import type { MemberContext, MemberDependencies } from './context.ts'
+import { drain, ledCount } from './drain.ts'
+import { Heartbeat } from './heartbeat.ts'
+import type { Traffic } from './heartbeat-object.ts'
+import { JournalFollower } from './journal-follower.ts'
+import { Mover } from './mover.ts'
+import { Placement } from './placement.ts'
+import { TrafficMeter } from './traffic-meter.ts'
+import { Watcher } from './watcher.ts'
+
+/** What exists once the process has an incarnation. */
+interface Parts {
+  readonly context: MemberContext & { readonly traffic: () => Traffic }
+  readonly brokerId: number
+  readonly follower: JournalFollower
+  readonly heartbeat: Heartbeat
+  readonly watcher: Watcher
+}
+
+/** Interval of checks that make no request. */
+const CHECK_MS = 20
+/** How long a fenced process tries to learn the reason. */
+const LAST_POLL_MS = 2000
+
+export class ClusterMember {
+  readonly #deps: MemberDependencies
+  readonly #stop = new AbortController()
+  readonly #placement = new Placement()
+  #parts: Parts | null = null
+  #engine: StorageEngine | null = null
+  #peers: readonly IncarnationRecord[] = []
+  #reconnecting: Promise<boolean> | null = null
+
+  constructor(deps: MemberDependencies) {
+    this.#deps = deps
+  }
+
+  /** Takes the place of `StorageEngine.start`, and throws like it. The heartbeat begins before the recovery. */
+  async join(deps: EngineDependencies, host: Readonly<Record<string, string>>, signal?: AbortSignal): Promise<StorageEngine> {
+    const { journalPollMs = this.#deps.options.session.intervalMs, ...options } = deps.options
+    const joining: EngineDependencies = {
+      ...deps,
+      options,
+      registration: { endpoints: [], ...deps.registration, session: this.#deps.options.session },
+      onRegistered: incarnation => this.#begin(incarnation, options.nodeId, journalPollMs),
+      onFenced: reason => {
+        this.close()
+        deps.onFenced(reason)
+      },
+    }
+    try {
+      this.#engine = await StorageEngine.start(joining, host, signal)
+    } catch (error) {
+      this.close()
+      throw error
+    }
+    const { context, watcher } = this.#parts!
+    void new Mover({ ...context, bundles: this.#engine.bundles, overdue: () => watcher.overdue() }).run()
+    return this.#engine
+  }
+
+  /** Whether this broker has peers and has been out of touch with the store for its session timeout, so that they may have replaced it. */
+  get isCutOff(): boolean {
+    if (this.#peers.length === 0 || this.#stop.signal.aborted) return false
+    const { heartbeat, follower } = this.#parts!
+    return this.#deps.env.clock.monotonic() - Math.min(heartbeat.renewedMs, follower.readMs) > this.#deps.options.session.timeoutMs
+  }
+
+  /**
+   * To be called before each request of a client, with the monotonic time. Returns null if it can be served at once. Otherwise what this
+   * broker knows may be old, and the promise says whether the request can be served after all.
+   */
+  admit(nowMs: number): Promise<boolean> | null {
+    const resuming = this.#parts?.follower.requested(nowMs) ?? null
+    return this.isCutOff ? (this.#reconnecting ??= this.#reconnect()) : resuming
+  }
+
+  /** To be called for each new connection, which may come from a broker that has just started. */
+  connected(): void {
+    this.#parts?.follower.wake()
+  }
+
+  /** The field `leader` of `topic-created`, if there is a choice. To be called while the change is built. */
+  place(topic: TopicRecord): { readonly leader?: Incarnation } {
+    const { state } = this.#deps.journal
+    if (this.#parts === null || topic.internal || liveIncarnations(state).length < 2) return {}
+    const leader = this.#placement.leaderOf(topic, state, this.#parts.watcher.overdue())
+    return leader === undefined ? {} : { leader }
+  }
+
+  /** Gives all bundles to other brokers, as far as there are any and time allows. Returns whether some have left. Never rejects. */
+  async drain(timeoutMs: number): Promise<boolean> {
+    const { env, journal, observer } = this.#deps
+    if (this.#peers.length === 0 || this.#stop.signal.aborted) return false
+    const { incarnation, signal } = this.#parts!.context
+    const before = ledCount(journal.state, incarnation)
+    const over = new AbortController()
+    const draining = journal
+      .poll()
+      .catch(() => 0)
+      .then(() => drain(journal, incarnation, () => env.clock.sleep(CHECK_MS), over.signal))
+    const isDone = await within(env.clock, timeoutMs, draining, signal)
+    over.abort()
+    const left = ledCount(journal.state, incarnation)
+    if (isDone !== true && left > 0)
+      observer.warn('not all topics were moved in time; other brokers take them over after the stop', { left })
+    return left < before
+  }
+
+  /** For a process that was fenced: whether that was for its silence, and no other process has its node id. Never rejects. */
+  async wasFoundSilent(): Promise<boolean> {
+    const { env, journal } = this.#deps
+    if (this.#parts === null) return false
+    const { brokerId, context } = this.#parts
+    if (isLive(journal.state, context.incarnation)) await within(env.clock, LAST_POLL_MS, journal.poll())
+    if (isLive(journal.state, context.incarnation)) return this.#peers.length > 0
+    return !journal.state.incarnations.values().some(other => other.brokerId === brokerId && other.incarnation > context.incarnation)
+  }
+
+  /** Ends all loops. To be called after `StorageEngine.close`, which needs the heartbeat. */
+  close(): void {
+    this.#stop.abort()
+  }
+
+  #begin(incarnation: Incarnation, brokerId: number, pollMs: number): void {
+    const { env, journal, options, wake } = this.#deps
+    const meter = new TrafficMeter(env.clock, () => this.#engine?.topics() ?? [])
+    const context = { ...this.#deps, incarnation, signal: this.#stop.signal, traffic: () => meter.sample() }
+    const clusterIntervalMs = (): number | null =>
+      this.#peers.length === 0 ? null : Math.min(...[options, ...this.#peers].map(({ session }) => session?.intervalMs ?? Infinity))
+    const follower = new JournalFollower({ ...context, pollMs, clusterIntervalMs })
+    const stalledMs = (): number => Math.max(this.#engine?.oldestInflightMs ?? 0, env.clock.monotonic() - follower.readMs)
+    const heartbeat = new Heartbeat({ ...context, stalledMs })
+    const watcher = new Watcher({ ...context, renew: () => heartbeat.renew() })
+    this.#parts = { context, brokerId, follower, heartbeat, watcher }
+    const unwatch = journal.watch(() => {
+      if (isLive(journal.state, incarnation)) return this.#followPeers()
+      unwatch()
+      this.close()
+      void heartbeat.remove()
+    })
+    this.#followPeers()
+    for (const loop of [follower, heartbeat, watcher]) void loop.run()
+    // Only a broker that was alone can be idle: the oldest peer, or the one that this process replaces.
+    const replaced = [...journal.state.incarnations.values()].findLast(
+      other => other.brokerId === brokerId && other.incarnation < incarnation,
+    )
+    const lone = this.#peers[0] ?? (replaced?.status === 'replaced' ? replaced : undefined)
+    if (lone !== undefined) wake?.(lone)
+  }
+
+  #followPeers(): void {
+    const { journal, observer } = this.#deps
+    const { context, follower, heartbeat, watcher } = this.#parts!
+    const before = this.#peers
+    const peers = (this.#peers = peersOf(journal.state, context.incarnation))
+    const known = new Set(before.map(({ incarnation }) => incarnation))
+    const come = peers.filter(({ incarnation }) => !known.has(incarnation))
+    const gone = before.filter(({ incarnation }) => !isLive(journal.state, incarnation))
+    if (come.length + gone.length === 0) return
+    const brokers = peers.length + 1
+    for (const { brokerId, incarnation } of gone)
+      observer.info(`broker ${brokerId} has left the cluster`, {
+        incarnation,
+        why: journal.state.incarnations.get(incarnation)?.status,
+        brokers,
+      })
+    for (const { brokerId, incarnation, rack } of come)
+      observer.info(`broker ${brokerId} is in the cluster`, { incarnation, rack, brokers })
+    if (before.length === 0 || peers.length === 0) heartbeat.setActive(peers.length > 0)
+    follower.wake()
+    watcher.peersChanged()
+  }
+
+  /** Requests wait for a while, so that clients do not use up their retries while the store is away for all brokers. */
+  async #reconnect(): Promise<boolean> {
+    const { env, options, observer } = this.#deps
+    const untilMs = env.clock.monotonic() + options.session.timeoutMs
+    do await env.clock.sleep(CHECK_MS)
+    while (this.isCutOff && env.clock.monotonic() < untilMs)
+    this.#reconnecting = null
+    if (this.isCutOff) observer.warn('this broker is cut off from the store and may have been replaced; it serves no clients', {})
+    return !this.isCutOff
+  }
+}

@@ -1,0 +1,134 @@
+/** Gives bundles of this process to other brokers: at once if they must not stay, and from time to time for balance. Nobody pulls. */
+import { atOnce } from '../at-once.ts'
+import type { LedBundles } from '../engine/led-bundles.ts'
+import type { BundleId } from '../journal/cluster-changes.ts'
+import { liveIncarnations } from '../journal/cluster-state.ts'
+import type { Incarnation } from '../types.ts'
+import { Alarm, peersOf, within } from './context.ts'
+import type { MemberContext, MoveReason } from './context.ts'
+import { readHeartbeat, trafficOf } from './heartbeat-object.ts'
+import type { Traffic } from './heartbeat-object.ts'
+import { Loads } from './loads.ts'
+import { BUSY_BROKER, balancingMoves, requiredMoves } from './plans.ts'
+import type { Move } from './plans.ts'
+
+export interface MoverConfig extends MemberContext {
+  readonly bundles: LedBundles
+  readonly traffic: () => Traffic
+  readonly overdue: () => ReadonlySet<Incarnation>
+}
+
+/** A bundle that has arrived is not moved for balance during so many checks, unless a broker joins. */
+const RESTING_CHECKS = 10
+/** After a broker has joined, the others balance in so many turns, so that each sees the moves of those before it. */
+const TURNS = 8
+const READS_AT_ONCE = 16
+const NAMED_MAX = 10
+
+const explanations: Readonly<Record<MoveReason, string>> = {
+  drain: 'this broker drains',
+  assignment: 'they are assigned to it',
+  rack: 'it is in their rack',
+  traffic: 'it has less traffic',
+  partitions: 'it has fewer partitions',
+}
+
+export class Mover {
+  readonly #deps: MoverConfig
+  readonly #alarm: Alarm
+  readonly #arrivedMs = new Map<BundleId, number>()
+  #serving: readonly Incarnation[] = []
+  #balanceAtMs = Infinity
+
+  constructor(deps: MoverConfig) {
+    this.#deps = deps
+    this.#alarm = new Alarm(deps.env.clock, deps.signal)
+  }
+
+  /** Runs until the signal aborts. */
+  async run(): Promise<void> {
+    const { env, journal, bundles, incarnation, options, overdue, observer, signal } = this.#deps
+    journal.watch(() => this.#alarm.ring())
+    bundles.watch((bundle, status) => {
+      if (status === 'arriving') this.#arrivedMs.set(bundle, env.clock.monotonic())
+      if (status === 'elsewhere') this.#arrivedMs.delete(bundle)
+      if (status === 'serving') this.#alarm.ring()
+    })
+    while (!signal.aborted) {
+      this.#noteJoins()
+      let waitMs = Infinity
+      try {
+        if (this.#serving.some(other => other !== incarnation)) {
+          await this.#step()
+          // No entry says that an overdue broker is back.
+          waitMs = Math.min(this.#balanceAtMs - env.clock.monotonic(), overdue().size > 0 ? options.session.intervalMs : Infinity)
+        }
+      } catch (err) {
+        if (!signal.aborted) observer.warn('topics could not be moved to another broker yet', { err })
+        waitMs = options.session.intervalMs
+      }
+      await this.#alarm.wait(waitMs)
+    }
+  }
+
+  #noteJoins(): void {
+    const { env, journal, incarnation, options } = this.#deps
+    const before = new Set(this.#serving)
+    this.#serving = liveIncarnations(journal.state).flatMap(broker => (broker.status === 'serving' ? [broker.incarnation] : []))
+    if (options.balanceIntervalMs === undefined || this.#serving.every(broker => before.has(broker))) return
+    this.#arrivedMs.clear()
+    const turn = 1 + (this.#serving.indexOf(incarnation) % TURNS)
+    this.#balanceAtMs = env.clock.monotonic() + (turn * options.session.intervalMs) / 2
+  }
+
+  /** Makes requests only if the journal or the own traffic give a reason, so that their number at rest does not grow with the cluster. */
+  async #step(): Promise<void> {
+    const { env, journal, incarnation, options, traffic } = this.#deps
+    const balances = env.clock.monotonic() >= this.#balanceAtMs
+    if (balances) this.#balanceAtMs = env.clock.monotonic() + options.balanceIntervalMs! * (0.75 + env.random() / 2)
+    const own = traffic()
+    const isBusy = balances && own.bundles.values().reduce((sum, rate) => sum + rate, 0) >= BUSY_BROKER
+    const reports = new Map([[incarnation, own]])
+    if (!isBusy && this.#plan(reports, balances).length === 0) return
+    const isInformed = await within(env.clock, options.session.intervalMs, Promise.all([this.#readTraffic(reports), journal.poll()]))
+    const moves = this.#plan(reports, balances && isInformed !== undefined)
+    await Promise.all(
+      Array.from(Map.groupBy(moves, ({ to, reason }) => `${to.incarnation} ${reason}`).values(), alike => this.#move(alike)),
+    )
+    // A plan has a limited size, so more may be left.
+    if (balances && (moves.length > 0 || isInformed === undefined)) this.#balanceAtMs = env.clock.monotonic() + options.session.intervalMs
+  }
+
+  async #readTraffic(reports: Map<Incarnation, Traffic>): Promise<void> {
+    const { store, journal, incarnation: own } = this.#deps
+    await atOnce(READS_AT_ONCE, peersOf(journal.state, own), async ({ incarnation }) => {
+      reports.set(incarnation, trafficOf(await readHeartbeat(store, incarnation)))
+    })
+  }
+
+  #plan(reports: ReadonlyMap<Incarnation, Traffic>, balances: boolean): Move[] {
+    const { env, journal, bundles, incarnation, options, overdue, signal } = this.#deps
+    const loads = new Loads(journal.state, reports, overdue())
+    const own = loads.of(incarnation)
+    if (own === undefined || signal.aborted) return []
+    const served = loads
+      .bundlesOf(incarnation)
+      .filter(({ id }) => bundles.statusOf(id) === 'serving' && !journal.state.deletedTopics.has(id))
+    const required = requiredMoves(loads, own, served)
+    if (required.length > 0 || !balances) return required
+    const restedMs = env.clock.monotonic() - RESTING_CHECKS * options.balanceIntervalMs!
+    const rested = served.filter(({ id }) => (this.#arrivedMs.get(id) ?? -Infinity) <= restedMs)
+    return balancingMoves(loads, own, rested)
+  }
+
+  /** All moves have the same target and reason. */
+  async #move(moves: readonly Move[]): Promise<void> {
+    const { journal, bundles, observer } = this.#deps
+    const { to, reason } = moves[0]!
+    const ids = moves.map(({ bundle }) => bundle)
+    const names = ids.slice(0, NAMED_MAX).map(id => journal.state.topics.get(id)?.name ?? '(internal topics)')
+    observer.info(`moving topics to broker ${to.brokerId}, because ${explanations[reason]}`, { count: ids.length, topics: names })
+    await bundles.move(ids, to.incarnation)
+    observer.moved?.(reason, ids.filter(id => journal.state.leaders.get(id)?.leader === to.incarnation).length)
+  }
+}

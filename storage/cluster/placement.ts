@@ -1,0 +1,23 @@
+/** Chooses the leaders of new topics. It counts the partitions of the brokers once for each journal entry, not for each topic. */
+import type { TopicRecord } from '../journal/entries.ts'
+import type { JournalState } from '../journal/state.ts'
+import type { Incarnation, Uuid } from '../types.ts'
+import { Loads, rackConfig } from './loads.ts'
+import { place } from './plans.ts'
+
+export class Placement {
+  #loads: Loads | null = null
+  /** The choices for the next entry. A change may be built several times. */
+  readonly #chosen = new Map<Uuid, Incarnation | undefined>()
+
+  /** `state` is that of the newest entry. Returns undefined if no broker takes bundles. */
+  leaderOf({ id, partitions, configs }: TopicRecord, state: JournalState, excluded: ReadonlySet<Incarnation>): Incarnation | undefined {
+    if (this.#loads?.state !== state) {
+      this.#loads = new Loads(state, new Map(), excluded)
+      this.#chosen.clear()
+    }
+    if (!this.#chosen.has(id))
+      this.#chosen.set(id, place(this.#loads, { id, partitions, traffic: 0, rack: configs[rackConfig] })?.incarnation)
+    return this.#chosen.get(id)
+  }
+}

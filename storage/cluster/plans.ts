@@ -1,0 +1,83 @@
+/** Decides which broker should lead a bundle (docs/CLUSTER.md, "Heartbeats and balance"). Each function enters its plan in `loads`. */
+import { internalBundle } from '../journal/cluster-changes.ts'
+import type { BundleId } from '../journal/cluster-changes.ts'
+import type { Incarnation } from '../types.ts'
+import type { MoveReason } from './context.ts'
+import type { BrokerLoad, BundleLoad, Loads, Measure } from './loads.ts'
+
+export interface Move {
+  readonly bundle: BundleId
+  readonly to: BrokerLoad
+  readonly reason: MoveReason
+}
+
+/** Bytes per second below which a broker gives nothing away because of traffic. */
+export const BUSY_BROKER = 1024 * 1024
+/** Bytes per second below which a bundle counts by its partitions alone. */
+const BUSY_BUNDLE = 4 * 1024
+/** Differences between two brokers below this share of the mean are left as they are. */
+const TOLERANCE: Readonly<Record<Measure, number>> = { partitions: 0.2, traffic: 0.4 }
+/** A bundle moves only if it is at most this share of the difference, so that noise cannot make the way back look better. */
+const GAP_SHARE_MAX = 0.75
+/** Bundles in one plan. It bounds the size of journal entries and transfers, and the time for which producers wait. */
+const MOVES_MAX = 500
+
+/** Gives a bundle to the least loaded broker that may lead it. Returns undefined if there is none. */
+export function place(loads: Loads, bundle: BundleLoad, from?: BrokerLoad): BrokerLoad | undefined {
+  const to = least(loads.allowed(bundle), bundle.traffic >= BUSY_BUNDLE ? 'traffic' : 'partitions')
+  if (to !== undefined) loads.shift(bundle, from, to)
+  return to
+}
+
+/** The field `to` of `incarnation-fenced`: a successor for each bundle, or all targets in turn if the bundles are many. */
+export function successorsOf(loads: Loads, dead: Incarnation): Incarnation[] {
+  const bundles = loads.bundlesOf(dead)
+  if (bundles.length > MOVES_MAX || loads.targets.length <= 1) return loads.targets.map(({ incarnation }) => incarnation)
+  const successors = new Map(bundles.map(bundle => [bundle.id, place(loads, bundle)!.incarnation]))
+  return [...successors.keys()].sort().map(id => successors.get(id)!)
+}
+
+/** The moves of bundles that must not stay: all if `own` drains, else those that belong to another broker or rack. */
+export function requiredMoves(loads: Loads, own: BrokerLoad, bundles: readonly BundleLoad[]): Move[] {
+  const moves: Move[] = []
+  for (const bundle of bundles) {
+    const to = loads.allowed(bundle).includes(own) ? undefined : place(loads, bundle, own)
+    if (to === undefined) continue
+    const reason = own.status === 'draining' ? 'drain' : loads.state.assignments.get(bundle.id) === to.brokerId ? 'assignment' : 'rack'
+    if (moves.push({ bundle: bundle.id, to, reason }) === MOVES_MAX) break
+  }
+  return moves
+}
+
+/**
+ * The moves that bring `own` down to the mean, first of traffic and then of partitions. Each narrows the difference between two brokers,
+ * and none for partitions gives its target a reason to move for traffic, so they come to an end. The internal topics stay, because their
+ * move interrupts all groups.
+ */
+export function balancingMoves(loads: Loads, own: BrokerLoad, bundles: readonly BundleLoad[]): Move[] {
+  const moves = new Map<BundleId, Move>()
+  const shed = (measure: Measure, accepts: (to: BrokerLoad, bundle: BundleLoad) => boolean): void => {
+    const mean = loads.mean(measure)
+    if (loads.targets.every(to => own[measure] - to[measure] <= TOLERANCE[measure] * mean)) return
+    for (const bundle of bundles.toSorted((a, b) => b[measure] - a[measure] || a.traffic - b.traffic)) {
+      if (own[measure] <= mean || moves.size === MOVES_MAX) return
+      if (bundle.id === internalBundle || moves.has(bundle.id)) continue
+      const fits = (to: BrokerLoad): boolean => bundle[measure] <= GAP_SHARE_MAX * (own[measure] - to[measure]) && accepts(to, bundle)
+      const to = least(loads.allowed(bundle).filter(fits), measure)
+      if (to === undefined) continue
+      loads.shift(bundle, own, to)
+      moves.set(bundle.id, { bundle: bundle.id, to, reason: measure })
+    }
+  }
+  if (own.traffic >= BUSY_BROKER) shed('traffic', (_, { traffic }) => traffic >= BUSY_BUNDLE)
+  const trafficMax = Math.max(GAP_SHARE_MAX * BUSY_BROKER, loads.mean('traffic'))
+  shed('partitions', (to, { traffic }) => traffic < BUSY_BUNDLE || to.traffic + traffic <= trafficMax)
+  return [...moves.values()]
+}
+
+/** Among equals, the one with fewer partitions, and then the oldest. */
+function least(brokers: readonly BrokerLoad[], measure: Measure): BrokerLoad | undefined {
+  let best = brokers[0]
+  for (const broker of brokers) if ((broker[measure] - best![measure] || broker.partitions - best!.partitions) < 0) best = broker
+  return best
+}

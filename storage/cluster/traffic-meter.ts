@@ -1,0 +1,48 @@
+/** Moving averages of the bytes that clients write to and read from the bundles of this process. */
+import type { TopicLogs } from '../engine/topic-logs.ts'
+import type { Clock } from '../env.ts'
+import type { BundleId } from '../journal/cluster-changes.ts'
+import { bundleOf } from '../journal/cluster-state.ts'
+import type { Traffic } from './heartbeat-object.ts'
+
+/** The time constant of the averages. It is the same for all brokers, because their averages are added. */
+const AVERAGE_MS = 30_000
+
+export class TrafficMeter {
+  readonly #clock: Clock
+  readonly #topics: () => Iterable<TopicLogs>
+  readonly #counted = new WeakMap<TopicLogs, number>()
+  /** A bundle that has left stays here until its average has decayed. */
+  readonly #rates = new Map<BundleId, number>()
+  #sampledMs: number
+
+  constructor(clock: Clock, topics: () => Iterable<TopicLogs>) {
+    this.#clock = clock
+    this.#topics = topics
+    this.#sampledMs = clock.monotonic()
+  }
+
+  /** The bytes since the last call count as spread evenly over that time. */
+  sample(): Traffic {
+    const elapsedMs = this.#clock.monotonic() - this.#sampledMs
+    if (elapsedMs >= 1) this.#advance(elapsedMs)
+    return { bundles: this.#rates, rest: 0 }
+  }
+
+  #advance(elapsedMs: number): void {
+    this.#sampledMs += elapsedMs
+    const kept = Math.exp(-elapsedMs / AVERAGE_MS)
+    for (const [id, rate] of this.#rates) {
+      if (rate * kept < 1) this.#rates.delete(id)
+      else this.#rates.set(id, rate * kept)
+    }
+    for (const topic of this.#topics()) {
+      const total = topic.bytesIn + topic.bytesOut
+      const bytes = total - (this.#counted.get(topic) ?? 0)
+      if (bytes === 0) continue
+      this.#counted.set(topic, total)
+      const id = bundleOf(topic.record)
+      this.#rates.set(id, (this.#rates.get(id) ?? 0) + ((1 - kept) * bytes * 1000) / elapsedMs)
+    }
+  }
+}

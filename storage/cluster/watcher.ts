@@ -1,0 +1,159 @@
+/**
+ * Finds brokers whose heartbeat has stopped, and fences them in the journal. A broker watches the next one in the ring. While that one is
+ * overdue it watches the others, too, because they may have died together with their watchers.
+ *
+ * Silence is measured on the watcher's monotonic clock, against the session of the watched broker. Only time in which the watcher ran and
+ * could read and write the store counts. A wrong verdict costs availability, never data.
+ */
+import type { Session } from '../journal/cluster-changes.ts'
+import { isLive } from '../journal/cluster-state.ts'
+import type { IncarnationRecord } from '../journal/cluster-state.ts'
+import type { JournalChange } from '../journal/entries.ts'
+import type { JournalState } from '../journal/state.ts'
+import type { Incarnation } from '../types.ts'
+import { Alarm, peersOf, within } from './context.ts'
+import type { MemberContext } from './context.ts'
+import { readHeartbeat, trafficOf } from './heartbeat-object.ts'
+import type { Traffic } from './heartbeat-object.ts'
+import { Loads } from './loads.ts'
+import { successorsOf } from './plans.ts'
+
+export interface WatcherConfig extends MemberContext {
+  /** Writes the own heartbeat; returns whether that has succeeded. */
+  readonly renew: () => Promise<boolean>
+  readonly traffic: () => Traffic
+}
+
+const WATCHED_MAX = 64
+const LOOKS_PER_INTERVAL = 2
+/** A heartbeat is overdue after so many intervals. */
+const OVERDUE_INTERVALS = 1.4
+
+/** What a watcher knows of one broker. */
+class Watch {
+  readonly broker: IncarnationRecord
+  readonly session: Session
+  heartbeat: string | null = null
+  silentMs = 0
+  /** Whether a renewal was seen since the watch began. */
+  hasRenewed = false
+  #seenMs = -Infinity
+  #hasMissed = false
+
+  constructor(broker: IncarnationRecord, session: Session) {
+    this.broker = broker
+    this.session = session
+  }
+
+  /** The last interval of the session is left for noticing the last heartbeat, and for the successors to read the journal. */
+  get leftMs(): number {
+    return this.session.timeoutMs - this.session.intervalMs - this.silentMs
+  }
+  /** After a longer time between two successful looks, the count starts again. */
+  get gapMsMax(): number {
+    return Math.max(1.5 * this.session.intervalMs, this.session.timeoutMs / 3)
+  }
+  get isOverdue(): boolean {
+    return this.silentMs > OVERDUE_INTERVALS * this.session.intervalMs
+  }
+  get isSilent(): boolean {
+    return this.leftMs <= 0 && !this.#hasMissed
+  }
+
+  /** `heartbeat` is undefined if the look has failed. `counts` is false if the watcher could not write. */
+  saw(heartbeat: string | null | undefined, counts: boolean, nowMs: number): void {
+    const isNew = typeof heartbeat === 'string' && heartbeat !== this.heartbeat
+    const isGood = heartbeat !== undefined && counts
+    if (isNew) {
+      this.heartbeat = heartbeat
+      this.hasRenewed = this.#seenMs !== -Infinity
+    }
+    if (isNew || (isGood && nowMs - this.#seenMs > this.gapMsMax)) this.silentMs = 0
+    else if (isGood && !this.#hasMissed) this.silentMs += nowMs - this.#seenMs
+    if (isGood) this.#seenMs = nowMs
+    this.#hasMissed = !isGood
+  }
+}
+
+export class Watcher {
+  readonly #deps: WatcherConfig
+  readonly #alarm: Alarm
+  #watches = new Map<Incarnation, Watch>()
+
+  constructor(deps: WatcherConfig) {
+    this.#deps = deps
+    this.#alarm = new Alarm(deps.env.clock, deps.signal)
+  }
+
+  /** The brokers that are known to have missed a heartbeat. They get no bundles. */
+  overdue(): ReadonlySet<Incarnation> {
+    return new Set([...this.#watches].flatMap(([incarnation, watch]) => (watch.isOverdue ? [incarnation] : [])))
+  }
+
+  /** To be called when a broker has come or gone. */
+  peersChanged(): void {
+    this.#alarm.ring()
+  }
+
+  /** Runs until the signal aborts. */
+  async run(): Promise<void> {
+    const { env, signal } = this.#deps
+    while (!signal.aborted) {
+      const startedMs = env.clock.monotonic()
+      const watches = this.#choose()
+      await this.#look(watches)
+      const silent = watches.filter(watch => watch.isSilent)
+      await Promise.all(silent.map(watch => this.#fence(watch)))
+      const next = this.#choose()
+      if (next.some(watch => !watches.includes(watch))) continue
+      const tookMs = env.clock.monotonic() - startedMs
+      await this.#alarm.wait(Math.min(...next.map(({ session }) => session.intervalMs / LOOKS_PER_INTERVAL)) - tookMs)
+    }
+  }
+
+  /** A watch ends only when its broker has shown a sign of life, so that a change of the ring does not delay a verdict. */
+  #choose(): Watch[] {
+    const { journal, incarnation, options } = this.#deps
+    const peers = peersOf(journal.state, incarnation).slice(0, WATCHED_MAX)
+    const known = (peer: IncarnationRecord): Watch | undefined => this.#watches.get(peer.incarnation)
+    const isAlert = peers.some(peer => known(peer)?.isOverdue === true)
+    const watches = peers
+      .filter((peer, i) => i === 0 || isAlert || known(peer)?.hasRenewed === false)
+      .map(peer => known(peer) ?? new Watch(peer, peer.session ?? options.session))
+    this.#watches = new Map(watches.map(watch => [watch.broker.incarnation, watch]))
+    return watches
+  }
+
+  async #look(watches: readonly Watch[]): Promise<void> {
+    const { env, store, renew, wake, signal } = this.#deps
+    const timeoutMs = Math.min(...watches.map(watch => watch.gapMsMax))
+    // A store that takes no writes silences everybody. The own interval may be too long to notice that.
+    const counts = !watches.some(watch => watch.isOverdue) || (await within(env.clock, timeoutMs, renew(), signal)) === true
+    const look = async (watch: Watch): Promise<void> => {
+      watch.saw(await within(env.clock, timeoutMs, readHeartbeat(store, watch.broker.incarnation)), counts, env.clock.monotonic())
+      if (watch.isOverdue && !watch.hasRenewed && !signal.aborted) wake?.(watch.broker)
+    }
+    if (!signal.aborted) await Promise.all(watches.map(look))
+  }
+
+  async #fence({ broker: { incarnation, brokerId }, silentMs }: Watch): Promise<void> {
+    const { journal, incarnation: by, traffic, observer, signal } = this.#deps
+    const reports = new Map(Array.from(this.#watches, ([peer, { heartbeat }]) => [peer, trafficOf(heartbeat)])).set(by, traffic())
+    const changes = (state: JournalState): JournalChange[] => {
+      if (!isLive(state, incarnation) || !isLive(state, by)) return []
+      const to = successorsOf(new Loads(state, reports, this.overdue()), incarnation)
+      return [{ type: 'incarnation-fenced', incarnation, by, why: 'silent', to }]
+    }
+    try {
+      const outcome = await journal.append(changes, { signal })
+      if (outcome.kind !== 'appended' || outcome.changes.length === 0) return
+      observer.fencedSilent?.()
+      observer.warn(`broker ${brokerId} has no heartbeat; the other brokers take over its topics`, {
+        incarnation,
+        silentMs: Math.round(silentMs),
+      })
+    } catch (err) {
+      observer.warn('a broker without a heartbeat could not be fenced yet', { nodeId: brokerId, err })
+    }
+  }
+}

@@ -1,0 +1,152 @@
+/** Cluster members in virtual time, on a store with the latencies of S3 Standard. */
+import { test } from 'node:test'
+import type { MemberOptions } from '../../../storage/cluster/context.ts'
+import { ClusterMember } from '../../../storage/cluster/member.ts'
+import type { Env } from '../../../storage/env.ts'
+import { liveIncarnations } from '../../../storage/journal/cluster-state.ts'
+import { Journal } from '../../../storage/journal/journal.ts'
+import { newLocation } from '../../../storage/journal/locations.ts'
+import type { JournalState } from '../../../storage/journal/state.ts'
+import { MemoryStore } from '../../../storage/objects/memory-store.ts'
+import { MeteredStore } from '../../../storage/objects/metered-store.ts'
+import { StoreError } from '../../../storage/objects/object-store.ts'
+import type { StoreOperation } from '../../../storage/objects/object-store.ts'
+import { SimulatedEnv } from '../../support/env.ts'
+import { TestBroker } from '../engine/support.ts'
+import type { Gate } from '../engine/support.ts'
+
+export const session = { intervalMs: 2000, timeoutMs: 9000 }
+export const lowCost = { intervalMs: 10_000, timeoutMs: 45_000 }
+
+export const away: Gate = () => {
+  throw new StoreError('unavailable', 'the store is away')
+}
+
+export class TestNode {
+  broker!: TestBroker
+  member!: ClusterMember
+  gate: Gate | null = null
+  requests: StoreOperation[] = []
+  /** While it is set, neither sleeps nor requests of the process end. */
+  paused: Promise<void> | null = null
+
+  kill(): void {
+    this.paused = new Promise(() => undefined)
+  }
+
+  async stop(): Promise<void> {
+    await this.member.drain(12_000)
+    await this.broker.engine.close(12_000)
+    this.member.close()
+  }
+
+  async createTopic(partitions = 1, configs: Readonly<Record<string, string>> = {}): Promise<string> {
+    const id = this.broker.engine.env.uuid()
+    await this.broker.journal.append(state => {
+      const topic = { id, name: `t${id}`, partitions, configs, location: newLocation(state, `t${id}`, id), createdMs: 0, internal: false }
+      return [{ type: 'topic-created', topic, ...this.member.place(topic) }]
+    })
+    return id
+  }
+
+  createTopics(count: number): Promise<string[]> {
+    return Promise.all(Array.from({ length: count }, () => this.createTopic()))
+  }
+
+  get topicCount(): number {
+    return [...this.broker.engine.topics()].length
+  }
+}
+
+export class Members {
+  readonly env: SimulatedEnv
+  readonly store = new MemoryStore()
+  /** In the order of their starts. */
+  readonly nodes: TestNode[] = []
+  moves = 0
+
+  constructor(seed: number) {
+    this.env = new SimulatedEnv(seed)
+  }
+
+  async add(
+    nodeId: number,
+    { rack, ...options }: Partial<MemberOptions> & { rack?: string } = {},
+    node = new TestNode(),
+  ): Promise<TestNode> {
+    const { clock, random, uuid } = this.env
+    const sleep: Env['clock']['sleep'] = (ms, signal) => clock.sleep(ms, signal).then(() => node.paused ?? undefined)
+    const store = new MeteredStore(this.store, clock, ({ operation }) => node.requests.push(operation))
+    const registration = {
+      endpoints: [{ name: 'test', host: 'test', port: this.nodes.push(node) - 1 }],
+      ...(rack !== undefined && { rack }),
+    }
+    node.broker = await TestBroker.start({ clock: { ...clock, sleep }, random, uuid }, store, {
+      options: { nodeId, journalPollMs: 2000, checkpointIntervalMs: 3000 },
+      flushIntervalMs: 60_000,
+      gate: async (operation, key) => {
+        await sleep((operation.startsWith('put') ? 90 : 55) + 20 * random())
+        await node.gate?.(operation, key)
+      },
+      start: deps => {
+        node.member = new ClusterMember({
+          ...deps,
+          options: { session, balanceIntervalMs: 30_000, idleAfterMs: 30_000, ...options },
+          observer: { ...deps.observer, moved: (_, bundles) => (this.moves += bundles) },
+          wake: ({ endpoints }) => this.nodes[endpoints[0]!.port]!.member.connected(),
+        })
+        return node.member.join({ ...deps, registration }, {})
+      },
+    })
+    return node
+  }
+
+  /** Starts brokers with the ids from 0 on, and waits until they know each other. */
+  async start(count: number): Promise<[TestNode, TestNode, TestNode, ...TestNode[]]> {
+    for (let id = 0; id < count; id++) await this.add(id)
+    await this.pass(10_000)
+    return [...this.nodes] as never
+  }
+
+  pass(ms: number): Promise<void> {
+    return this.env.clock.sleep(ms)
+  }
+
+  /** Returns the milliseconds that it took. */
+  async until(condition: () => boolean | Promise<boolean>, msMax = 60_000): Promise<number> {
+    const startedMs = this.env.clock.monotonic()
+    while (!(await condition())) {
+      if (this.env.clock.monotonic() - startedMs > msMax) throw new Error(`not within ${msMax} ms: ${String(condition)}`)
+      await this.pass(50)
+    }
+    return this.env.clock.monotonic() - startedMs
+  }
+
+  async state(): Promise<JournalState> {
+    return (await Journal.open(this.store, this.env)).state
+  }
+
+  async liveIds(): Promise<number[]> {
+    return liveIncarnations(await this.state()).map(({ brokerId }) => brokerId)
+  }
+
+  leaderOf(topicId: string): TestNode | undefined {
+    return this.nodes.find(node => node.paused === null && node.broker.engine.bundles.statusOf(topicId) === 'serving')
+  }
+
+  /** Resolves to the milliseconds until each topic has acknowledged a record. */
+  async produce(topicIds: readonly string[]): Promise<number> {
+    const times = topicIds.map(id => this.until(async () => (await this.leaderOf(id)?.broker.produce(id, ['record'])) === 'durable'))
+    return Math.max(...(await Promise.all(times)))
+  }
+}
+
+/** A test that runs once for each seed. */
+export function clusterTest(name: string, body: (cluster: Members) => Promise<void>, seeds = 1): void {
+  test(name, async () => {
+    for (let seed = 1; seed <= seeds; seed++) {
+      const cluster = new Members(seed)
+      await cluster.env.run(body(cluster))
+    }
+  })
+}
