@@ -32,7 +32,12 @@ export interface CompactionOptions {
   readonly spanMs?: number
   /** The factor by which a merged file is larger than its largest source. Default 8. */
   readonly growth?: number
+  /** Prefers the run with the largest files, which takes the small ones between them along. */
+  readonly largestFirst?: boolean
 }
+
+/** For a table that gets no more records: waiting for more files would leave its small ones for ever. */
+export const quietTable: CompactionOptions = { filesMin: 4, growth: 2, largestFirst: true }
 
 export interface CompactionPlan {
   /** By first offset. Shared files are in the order in which they were written. */
@@ -61,16 +66,18 @@ function cheapestRun(files: readonly TableFile[], options: CompactionOptions): C
   const targetBytes = options.targetBytes ?? mergedBytesMax
   const growth = options.growth ?? 8
   // Small files first: merging them costs least, and readers gain most from it.
-  for (let bytesMax = 4096; ; bytesMax *= growth) {
-    const limit = Math.min(bytesMax, targetBytes / 2)
+  const limits: number[] = []
+  for (let bytes = 4096; bytes < targetBytes / 2; bytes *= growth) limits.push(bytes)
+  limits.push(targetBytes / 2)
+  for (const limit of options.largestFirst === true ? limits.toReversed() : limits) {
     for (const run of runs(files, { limit, targetBytes, filesMax, spanMs: options.spanMs ?? Infinity })) {
       const plan = planOf(run)
       if (run.length < filesMin && plan.bytes < targetBytes / 2) continue
       const largest = Math.max(...run.map(file => file.bytes))
       if (plan.bytes >= growth * largest) return plan
     }
-    if (limit >= targetBytes / 2) return null
   }
+  return null
 }
 
 /** Partitions that share a file after an arrangement are one of this many parts of those that shared it before. */

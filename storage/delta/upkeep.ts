@@ -81,6 +81,10 @@ export class TableUpkeep {
   #logStart = 0
   /** Later checkpoints, oldest first, with the time at which they became known. The log will begin with them when they are old enough. */
   #nextLogStarts: { readonly version: number; readonly knownMs: number }[] = []
+  /** The version at which the current sweep began; null if it has met a file that may become an orphan. */
+  #sweepingAt: number | null = null
+  /** The same for the last sweep that reached its end. */
+  #sweptAt: number | null = null
   #tail: Promise<unknown> = Promise.resolve()
 
   constructor(store: ObjectStore, env: Env, table: DeltaTable, engine: CheckpointEngine, options: UpkeepOptions = {}) {
@@ -114,6 +118,13 @@ export class TableUpkeep {
   get isVacuumDue(): boolean {
     const table = this.#table
     return table.isLoaded && table.filesRemovedAt > this.#withoutTombstones && this.#mayHaveExpired()
+  }
+
+  /** False if the table is too young for `sweep` to delete anything, or unchanged since a sweep that left nothing. Costs no request. */
+  get mayHaveOrphans(): boolean {
+    if (!this.#table.isLoaded) return true
+    const { version, metadata } = this.#table.snapshot
+    return version !== this.#sweptAt && (metadata.createdTime ?? 0) < this.#orphanedBeforeMs()
   }
 
   /**
@@ -169,8 +180,8 @@ export class TableUpkeep {
       // Files that a feature of the table needs might look like orphans.
       if (table.suspended !== null) return { deleted: 0, after: null }
       const prefix = `${table.location}/`
-      const retentionMs = Math.max(this.#fileRetentionMs(7 * day), orphanRetentionMinMs)
-      const beforeMs = this.#env.clock.now() - retentionMs
+      const beforeMs = this.#orphanedBeforeMs()
+      if (after === null) this.#sweepingAt = table.snapshot.version
       const old: string[] = []
       let cursor: string | null = after ?? `${prefix}${changeDataFolder}`
       for (let pages = 0; cursor !== null && pages < pagesMax; pages++) {
@@ -182,9 +193,12 @@ export class TableUpkeep {
             cursor = `${prefix}_delta_log0`
             break
           }
-          if (modifiedMs < beforeMs && isSweepable(path)) old.push(path)
+          if (!isSweepable(path)) continue
+          if (modifiedMs < beforeMs) old.push(path)
+          if (!table.snapshot.hasFile(encodePath(path))) this.#sweepingAt = null
         }
       }
+      if (cursor === null) this.#sweptAt = this.#sweepingAt
       // Another writer may have committed them long after it wrote them.
       if (old.length > 0) await this.#catchUp()
       const candidates = old.filter(path => !table.snapshot.hasFile(encodePath(path)))
@@ -195,6 +209,10 @@ export class TableUpkeep {
       await this.#deleteFiles(answer.paths)
       return { deleted: answer.paths.length, after: cursor }
     })
+  }
+
+  #orphanedBeforeMs(): number {
+    return this.#env.clock.now() - Math.max(this.#fileRetentionMs(7 * day), orphanRetentionMinMs)
   }
 
   /** The version of the next checkpoint. */

@@ -5,7 +5,7 @@
  * worker thread from flushing.
  */
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
-import { compactionChange, mergedBytesMax, planArrangement, planCompaction } from '../delta/compaction.ts'
+import { compactionChange, mergedBytesMax, planArrangement, planCompaction, quietTable } from '../delta/compaction.ts'
 import { locateFiles } from '../delta/locate-files.ts'
 import { TableUpkeep } from '../delta/upkeep.ts'
 import { partitionColumnOf } from '../delta/schema.ts'
@@ -26,7 +26,7 @@ import type { RewritingDependencies } from './rewriting.ts'
 import { SweepSchedule } from './sweep-schedule.ts'
 
 export interface MaintainedTopic extends TrimmedTopic, CompactedTopic {
-  readonly logs: readonly CompactedLog[]
+  readonly logs: readonly (CompactedLog & { readonly highWatermark: number })[]
   readonly segment: SegmentConfig
   readonly fileDeleteDelayMs: number
 }
@@ -60,6 +60,8 @@ export interface TableMaintenanceDependencies extends RewritingDependencies {
 /** Number of our own commits between two looks at a table. */
 const LOOK_EVERY_COMMITS = 16
 const CLEAN_EVERY_MS = 10 * 60_000
+/** A table is quiet after so long without a commit of ours, if no records wait for a flush. */
+const QUIET_MS = 2 * 60_000
 const LOCATE_ATTEMPTS_MAX = 3
 /** Merges per partition and look, so that other tables get their turn. */
 const MERGES_PER_LOOK = 8
@@ -70,6 +72,8 @@ interface TableState {
   readonly topic: MaintainedTopic
   readonly upkeep: TableUpkeep
   commits: number
+  /** Monotonic time of our last commit; null once the table was merged as a quiet one. */
+  committedAtMs: number | null
   queued: boolean
   cleanedAtMs: number
   /** Rows below a log start may be in the table. */
@@ -100,6 +104,7 @@ export class TableMaintenance {
     if (this.#closed) return
     const state = this.#stateOf(topic)
     state.commits++
+    state.committedAtMs = this.#deps.env.clock.monotonic()
     if (state.trimDue || state.commits >= LOOK_EVERY_COMMITS || state.upkeep.checkpointDue || repeatsSince(state)) this.#enqueue(state)
   }
 
@@ -130,22 +135,24 @@ export class TableMaintenance {
   }
 
   /**
-   * To be called every minute. Cleans up tables that have something to delete although nothing is committed to them any more, and searches
+   * To be called every minute. Merges and cleans up tables to which nothing is committed any more, and searches
    * those whose turn it is for data files that nothing refers to. Each call searches a part of a large table.
    */
   checkAll(topics: Iterable<MaintainedTopic>): void {
     if (this.#closed) return
     for (const topic of this.#sweeps?.due(topics) ?? []) {
-      if (!topic.deleted && topic.logs.some(log => log.flushedOffset > 0)) this.#stateOf(topic).sweep ??= { after: null }
+      if (topic.deleted || !topic.logs.some(log => log.flushedOffset > 0)) continue
+      const state = this.#stateOf(topic)
+      if (state.upkeep.mayHaveOrphans) state.sweep ??= { after: null }
     }
     for (const state of this.#states.values()) {
-      if (state.sweep !== null || this.#isCleanUpDue(state) || repeatsSince(state)) this.#enqueue(state)
+      if (state.sweep !== null || this.#hasGoneQuiet(state) || this.#isCleanUpDue(state) || repeatsSince(state)) this.#enqueue(state)
     }
   }
 
   /** To be called at the start for topics to which a predecessor has just committed. */
   noticed(topic: MaintainedTopic): void {
-    this.#stateOf(topic)
+    this.#stateOf(topic).committedAtMs = this.#deps.env.clock.monotonic()
   }
 
   /**
@@ -181,7 +188,17 @@ export class TableMaintenance {
         },
         warn: (message, fields) => this.#deps.observer.warn(topic.name, message, fields),
       })
-      state = { topic, upkeep, commits: 0, queued: false, cleanedAtMs: env.clock.monotonic(), trimDue: false, repeatedAt: -1, sweep: null }
+      state = {
+        topic,
+        upkeep,
+        commits: 0,
+        committedAtMs: null,
+        queued: false,
+        cleanedAtMs: env.clock.monotonic(),
+        trimDue: false,
+        repeatedAt: -1,
+        sweep: null,
+      }
       this.#states.set(topic.id, state)
     }
     return state
@@ -267,7 +284,9 @@ export class TableMaintenance {
         return done === null ? null : { ...done }
       })
     }
-    if (options.compaction) await this.#job(topic, 'compaction', () => this.#compact(topic))
+    const isQuiet = this.#hasGoneQuiet(state)
+    if (isQuiet) state.committedAtMs = null
+    if (options.compaction) await this.#job(topic, 'compaction', () => this.#compact(topic, isQuiet))
     if (upkeep.checkpointDue) {
       await this.#job(topic, 'checkpoint', async () => {
         const outcome = await upkeep.checkpoint()
@@ -290,6 +309,11 @@ export class TableMaintenance {
     }
   }
 
+  #hasGoneQuiet({ topic, committedAtMs }: TableState): boolean {
+    if (committedAtMs === null || this.#deps.env.clock.monotonic() - committedAtMs < QUIET_MS) return false
+    return topic.logs.every(log => log.flushedOffset >= log.highWatermark)
+  }
+
   #isCleanUpDue({ upkeep, cleanedAtMs }: TableState): boolean {
     if (this.#deps.env.clock.monotonic() - cleanedAtMs < CLEAN_EVERY_MS) return false
     return upkeep.isLogCleaningDue || upkeep.isVacuumDue
@@ -306,9 +330,13 @@ export class TableMaintenance {
     }
   }
 
-  async #compact(topic: MaintainedTopic): Promise<Readonly<Record<string, unknown>> | null> {
+  async #compact(topic: MaintainedTopic, isQuiet: boolean): Promise<Readonly<Record<string, unknown>> | null> {
     const { env, store, parquet, options } = this.#deps
-    const limits = { targetBytes: Math.min(topic.segment.bytes, mergedBytesMax), spanMs: Math.max(topic.segment.ms, MERGED_SPAN_MS_MIN) }
+    const limits = {
+      ...(isQuiet && quietTable),
+      targetBytes: Math.min(topic.segment.bytes, mergedBytesMax),
+      spanMs: Math.max(topic.segment.ms, MERGED_SPAN_MS_MIN),
+    }
     let files = 0
     let bytes = 0
     for (let merges = 0; merges < MERGES_PER_LOOK && !this.#closed && !topic.deleted; merges++) {

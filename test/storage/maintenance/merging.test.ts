@@ -66,3 +66,28 @@ test('files of transactions that overlap all the time are merged as those of a p
   }
   return env.run(run())
 })
+
+for (const partitions of [1, 3]) {
+  test(`a table of ${partitions} partitions that has gone quiet is merged, but its large file not for every few records`, () => {
+    const env = new SimEnv(1)
+    const run = async (): Promise<void> => {
+      const options = { maintenance: { ...engineOptions.maintenance, compaction: true } }
+      const broker = await TestBroker.start(env, new MemoryStore({ clock: env.clock }), { options })
+      const topic = await broker.createTopic('orders', partitions)
+      const { table } = broker.engine.topic(topic)!
+      const filesAfter = async (flushes: number, records: number): Promise<number[]> => {
+        for (let n = 0; n < flushes; n++) {
+          const values = Array.from({ length: records }, () => env.uuid())
+          await Promise.all(Array.from({ length: partitions }, (_, partition) => broker.produce(topic, values, partition)))
+          await env.clock.sleep(20_000)
+        }
+        const busy = table.snapshot.fileCount
+        await env.clock.sleep(240_000)
+        return [busy, table.snapshot.fileCount]
+      }
+      assert.deepEqual(await filesAfter(10, 200), [10, 1])
+      assert.deepEqual(await filesAfter(4, 1), [5, 2])
+    }
+    return env.run(run())
+  })
+}

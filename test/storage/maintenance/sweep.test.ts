@@ -10,26 +10,45 @@ import { dataFilesIn } from '../../support/table-rows.ts'
 
 const hour = 3_600_000
 
-test('a file of a flush that died before its commit is deleted after a week, though nothing is written to the topic any more', () => {
+test('files of flushes that died before their commit are deleted after a week; before and after, an idle table costs no request', () => {
   const env = new SimEnv(1)
-  let agoMs = 0
-  const store = new MemoryStore({ clock: { ...env.clock, now: () => env.clock.now() - agoMs } })
+  let skippedMs = 0
+  const clock = { ...env.clock, now: () => env.clock.now() + skippedMs }
+  const store = new MemoryStore({ clock })
+  let requests = 0
+  const gate = (_: unknown, key: string): undefined => void (requests += Number(key.startsWith('topics/')))
+  const requestsAfter = async (days: number): Promise<number> => {
+    skippedMs += days * 24 * hour
+    requests = 0
+    await env.clock.sleep(hour / 3)
+    return requests
+  }
   const run = async (): Promise<void> => {
-    const options = { maintenance: { ...engineOptions.maintenance, sweepEveryMs: hour } }
-    const broker = await TestBroker.start(env, store, { options })
+    const options = { retentionCheckIntervalMs: 300_000, maintenance: { ...engineOptions.maintenance, sweepEveryMs: hour / 10 } }
+    const settings = { options, gate, retention: { ms: 1000 * hour, bytes: -1 } }
+    const broker = await TestBroker.start({ clock, random: () => env.random(), uuid: () => env.uuid() }, store, settings)
     const topic = await broker.createTopic('orders')
     await broker.produce(topic, ['a'])
-    await broker.flushed(topic)
+    await requestsAfter(0)
     const files = async (): Promise<string[]> => (await dataFilesIn(store, 'topics/orders')).map(({ key }) => key)
-    const live = await files()
-    const orphans = [8, 6].map(days => ({ days, key: `topics/orders/${dataFilePath(0, days, env.uuid())}` }))
-    for (const { days, key } of orphans) {
-      agoMs = days * 24 * hour
+    const orphan = async (): Promise<string> => {
+      const key = `topics/orders/${dataFilePath(0, 1, env.uuid())}`
       await store.put(key, [Buffer.from('rows')])
+      return key
     }
-    agoMs = 0
-    await env.clock.sleep(2 * hour)
-    assert.deepEqual(await files(), [...live, orphans[1]!.key], 'somebody may still be about to commit the younger one')
+    const live = await files()
+    await orphan()
+    assert.equal(await requestsAfter(2), 0, 'no file can be old enough')
+    const younger = await orphan()
+    await requestsAfter(6)
+    assert.deepEqual(await files(), [...live, younger], 'somebody may still be about to commit the younger one')
+    await requestsAfter(2)
+    assert.deepEqual(await files(), live)
+    assert.equal(await requestsAfter(8), 0, 'nothing was written since the last search')
+    const later = await orphan()
+    await broker.produce(topic, ['b'])
+    await requestsAfter(8)
+    assert.ok(!(await files()).includes(later))
     await broker.engine.close(10_000)
   }
   return env.run(run())
