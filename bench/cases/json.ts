@@ -18,6 +18,8 @@ import { MB, commitsEvery, flushed, sleep } from './parts.ts'
 
 const common = { theme: 'JSON topics', subjects: bayouAlone, stores: ['minio'] } as const
 const batchRecords = 5000
+/** The kernel may count the time of a thread in steps of 4 ms, which is a fifth of one flush. */
+const flushesPerSample = 10
 
 export const jsonCases: readonly Case[] = [
   ...dataSets.map(flushCase),
@@ -46,8 +48,8 @@ export const jsonCases: readonly Case[] = [
         )
       client.close()
       await flushed(target)
-      // Time to merge small files.
-      await sleep(context.quick ? 0 : 20_000)
+      // A table is merged within three minutes of its last commit.
+      await sleep(context.quick ? 0 : 200_000)
       await target.stop()
       const args = [
         '-B',
@@ -78,11 +80,11 @@ function flushCase(name: (typeof dataSets)[number]): Case {
       const megabytes = records.reduce((sum, { value }) => sum + value!.length, 0) / MB
       const speedOf = async (options: { readonly values?: ValueOptions }): Promise<number> => {
         const speeds: number[] = []
-        while (speeds.length < (quick ? 15 : 60)) {
+        while (speeds.length < (quick ? 3 : 15)) {
           const before = process.threadCpuUsage()
-          await parquet.encode({ ...request, ...options })
+          for (let n = 0; n < flushesPerSample; n++) await parquet.encode({ ...request, ...options })
           const { user, system } = process.threadCpuUsage(before)
-          speeds.push((megabytes * 1e6) / Math.max(1, user + system))
+          speeds.push((flushesPerSample * megabytes * 1e6) / Math.max(1, user + system))
         }
         return median(speeds)
       }

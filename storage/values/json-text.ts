@@ -30,6 +30,7 @@ const letterU = 0x75
 const minus = 0x2d
 const zero = 0x30
 const point = 0x2e
+const shortBytes = 32
 
 /** What a byte in a string means: 0 for the usual ones. */
 const ends = 1
@@ -68,6 +69,19 @@ export interface TextEnd {
  */
 export function readString(bytes: Uint8Array, start: number, end: number, column: LeafColumn, row: number, next: TextEnd): number {
   let at = start + 1
+  // Most strings are short and plain, and are copied while they are checked.
+  let to = column.begin(row, shortBytes)
+  const target = column.bytes
+  for (const stop = Math.min(end, at + shortBytes); at < stop; at++) {
+    const byte = bytes[at]!
+    if (classes[byte] !== 0) break
+    target[to++] = byte
+  }
+  if (at < end && bytes[at] === quote) {
+    column.end(row, to)
+    next.at = at + 1
+    return stringStyles
+  }
   let seen = 0
   for (; at < end; at++) {
     const kind = classes[bytes[at]!]!

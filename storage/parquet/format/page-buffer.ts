@@ -8,6 +8,8 @@
 const blockValues = 128
 const miniblocks = 4
 const miniblockValues = blockValues / miniblocks
+/** With the seven bits that may wait for their byte, a value fits into a positive 32-bit integer. */
+const packedWidthMax = 24
 
 export class PageBuffer {
   #bytes = new Uint8Array(64 * 1024)
@@ -66,7 +68,9 @@ export class PageBuffer {
   indexes(indexes: Int32Array, width: number): void {
     this.#byte(width)
     if (indexes.length === 0) return
-    if (indexes.every(index => index === indexes[0])) {
+    let equal = 1
+    while (equal < indexes.length && indexes[equal] === indexes[0]) equal++
+    if (equal === indexes.length) {
       this.#varint(indexes.length * 2)
       for (let done = 0; done < width; done += 8) this.#byte(indexes[0]! >>> done)
       return
@@ -74,7 +78,7 @@ export class PageBuffer {
     const groups = Math.ceil(indexes.length / 8)
     this.#varint(groups * 2 + 1)
     const at = this.#zeros(groups * width)
-    for (let i = 0, bit = 0; i < indexes.length; i++, bit += width) this.#putBits(at, bit, indexes[i]!, width)
+    this.#pack(at, indexes, 0, indexes.length, width)
   }
 
   /** Writes a byte string after its length (PLAIN). */
@@ -143,10 +147,27 @@ export class PageBuffer {
     this.#bytes[widthAt] = width
     if (width === 0) return
     const at = this.#zeros((miniblockValues / 8) * width)
+    if (width <= packedWidthMax) return this.#pack(at, lows, first, last, width)
     for (let i = first, bit = 0; i < last; i++, bit += width) {
       this.#putBits(at, bit, lows[i]!, Math.min(32, width))
       if (width > 32) this.#putBits(at, bit + 32, highs[i]!, width - 32)
     }
+  }
+
+  /** Writes the values [from, to) with `width` bits each, at most `packedWidthMax`. */
+  #pack(start: number, values: Int32Array, from: number, to: number, width: number): void {
+    const bytes = this.#bytes
+    let at = start
+    let pending = 0
+    let bits = 0
+    for (let i = from; i < to; i++) {
+      pending |= values[i]! << bits
+      for (bits += width; bits >= 8; bits -= 8) {
+        bytes[at++] = pending
+        pending >>= 8
+      }
+    }
+    if (bits > 0) bytes[at] = pending
   }
 
   /** Writes `width` bits, least significant first. The bits there must be zero before. */

@@ -87,8 +87,8 @@ export function writeRowGroup(
     integers('timestampType', null),
     writer.byteStrings('key', ofKind(views, 'key', 'bytes'), rows, nulls.key),
     writer.byteStrings('value', ofKind(views, 'value', 'bytes'), rows, nulls.value),
-    writer.headers('key', headers, rows),
-    writer.headers('value', headers, rows),
+    writer.headers('key', headers, rows, nulls.headers),
+    writer.headers('value', headers, rows, nulls.headers),
     ...(columns.typed === null ? [] : typedChunks(columns.typed, rows, codec, page)),
     ...(changeType === undefined ? [] : [writer.byteStrings('_change_type', repeatedText(changeType, rows), rows, 0)]),
   ]
@@ -201,6 +201,7 @@ class ChunkWriter {
   byteStrings(column: string, view: BytesView, rows: number, nulls: number): WrittenChunk {
     const leaf: Leaf = { path: [column], physical: physical.byteArray, encoding: encoding.deltaLengthByteArray }
     const chunk = new Chunk(leaf, this.#codec, this.#page)
+    if (nulls === rows) return this.#onlyNulls(chunk, rows, 1)
     const { offsets } = view
     for (let from = 0; from < rows;) {
       // Pages begin at whole bytes of the validity bits.
@@ -219,7 +220,7 @@ class ChunkWriter {
    * Definition levels: 0 for a null list, 1 for an empty list, 3 for a null value, 4 for a value. Repetition levels: 0 for the first
    * element of a row, else 1.
    */
-  headers(field: 'key' | 'value', lists: ListView, rows: number): WrittenChunk {
+  headers(field: 'key' | 'value', lists: ListView, rows: number, nullLists: number): WrittenChunk {
     const leaf: Leaf = {
       path: ['headers', 'list', 'element', field],
       physical: physical.byteArray,
@@ -228,6 +229,7 @@ class ChunkWriter {
     const chunk = new Chunk(leaf, this.#codec, this.#page)
     const view = ofKind(lists.fields, field, 'bytes')
     const { offsets: listAt } = lists
+    if (nullLists === rows) return this.#onlyNulls(chunk, rows, 2)
     let nulls = 0
     for (let from = 0; from < rows;) {
       let to = from
@@ -266,6 +268,15 @@ class ChunkWriter {
       from = to
     }
     return chunk.finish({ nulls, range: null })
+  }
+
+  /** `kindsOfLevels`: 2 for leaves of lists, which have repetition levels too. */
+  #onlyNulls(chunk: Chunk, rows: number, kindsOfLevels: 1 | 2): WrittenChunk {
+    this.#page.clear()
+    for (let i = 0; i < kindsOfLevels; i++) this.#page.levelRun(0, rows)
+    this.#page.deltas(new Int32Array(0), 0, 0, false)
+    chunk.endPage(rows)
+    return chunk.finish({ nulls: rows, range: null })
   }
 
   #validity(view: ColumnView, from: number, to: number, nulls: number): void {

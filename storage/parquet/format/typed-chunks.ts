@@ -95,8 +95,7 @@ function templateChunk({ templates, templateOf }: TypedColumns, rows: number, co
     levels[row] = 1
     indexes[count++] = templateOf[row]! - 1
   }
-  page.clear()
-  page.levels(levels, 1)
+  beginPage(page, levels, 1, count)
   page.indexes(indexes.subarray(0, count), 32 - Math.clz32(Math.max(1, templates.length - 1)))
   chunk.endPage(rows)
   return chunk.finish({ nulls: rows - count, range: null })
