@@ -65,3 +65,42 @@ export class Turns {
     this.#startedMs = this.#clock.monotonic()
   }
 }
+
+/** Work that yields wherever it may be interrupted. */
+export type Steps<T = void> = Generator<void, T>
+
+/** Items of one step, for work of some microseconds each. */
+export const STEP_ITEMS = 2000
+
+/** Visits the items, `STEP_ITEMS` in each step. */
+export function* eachInSteps<T>(items: Iterable<T>, visit: (item: T) => unknown): Steps {
+  let count = 0
+  for (const item of items) {
+    if (++count % STEP_ITEMS === 0) yield
+    visit(item)
+  }
+}
+
+/** As `Array.from`, in steps. */
+export function* mapInSteps<T, R>(items: Iterable<T>, map: (item: T) => R): Steps<R[]> {
+  const results: R[] = []
+  yield* eachInSteps(items, item => results.push(map(item)))
+  return results
+}
+
+/** Runs the first step at once, and each further one in a later turn of the event loop. */
+export async function inTurns<T>(clock: Pick<Clock, 'sleep'>, steps: Steps<T>): Promise<T> {
+  for (;;) {
+    const { done, value } = steps.next()
+    if (done === true) return value
+    await clock.sleep(0)
+  }
+}
+
+/** Runs all steps at once. */
+export function inOneTurn<T>(steps: Steps<T>): T {
+  for (;;) {
+    const { done, value } = steps.next()
+    if (done === true) return value
+  }
+}

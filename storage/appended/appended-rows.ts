@@ -14,6 +14,7 @@ import { StoreError } from '../objects/object-store.ts'
 import type { Uuid } from '../types.ts'
 import { completeRemoval, findOrigins, restoreOffsets } from './file-history.ts'
 import { HandOver, isUnsettled } from './hand-over.ts'
+import { DENIED_PAUSE_MS } from './source-files.ts'
 import type { AppendedDependencies, AppendedTopic } from './types.ts'
 import { restoreVacuumed } from './vacuumed-files.ts'
 
@@ -40,6 +41,8 @@ export class AppendedRows<Topic extends AppendedTopic> {
   readonly #vacuumed = new WeakSet<Topic>()
   /** Topics that are being taken over. The promise resolves when they are started. */
   readonly #held = new WeakMap<Topic, PromiseWithResolvers<void>>()
+  /** Topics with files that had to be left out, which are looked at again. */
+  readonly #resting = new WeakSet<Topic>()
   #isStarted = false
 
   /** `committed` is called after each hand-over. */
@@ -140,6 +143,16 @@ export class AppendedRows<Topic extends AppendedTopic> {
     }
     this.#work.delete(topic.id)
     work.step.resolve()
+    if (hasWork(topic)) void this.#resume(topic)
+  }
+
+  async #resume(topic: Topic): Promise<void> {
+    if (this.#resting.has(topic)) return
+    const { env, signal } = this.#deps
+    this.#resting.add(topic)
+    await env.clock.sleep(DENIED_PAUSE_MS, signal)
+    this.#resting.delete(topic)
+    if (!signal.aborted && !topic.deleted) this.changed(topic)
   }
 
   /** Returns whether there may be more to repair. */

@@ -12,7 +12,7 @@ import type { VersionedCommit } from '../delta/load.ts'
 import { addOf } from '../delta/replaced-commit.ts'
 import type { DeltaTable } from '../delta/table.ts'
 import { commitFiles, removalOf } from '../maintenance/rewriting.ts'
-import type { ObjectStore } from '../objects/object-store.ts'
+import { eachInSteps, inTurns } from '../turns.ts'
 import { sourceTag } from './types.ts'
 import type { AppendedDependencies, AppendedTopic } from './types.ts'
 
@@ -30,8 +30,9 @@ interface Move {
  * Finds the commits of the pending files that came with a checkpoint, and which of them removed files that Bayou had replaced already. If a
  * commit is not found, rows keep their offsets. Throws StoreError.
  */
-export async function findOrigins({ table }: AppendedTopic, { store }: AppendedDependencies): Promise<void> {
+export async function findOrigins({ table }: AppendedTopic, deps: AppendedDependencies): Promise<void> {
   const { snapshot } = table
+  if (!snapshot.foreign.needsHistory) return
   const unknown = new Set([...snapshot.foreign.pending].flatMap(([key, { kind }]) => (kind === 'unknown' ? [key] : [])))
   if (unknown.size === 0) return
   const origins = new Map<AddFile, FileOrigin>()
@@ -40,7 +41,7 @@ export async function findOrigins({ table }: AppendedTopic, { store }: AppendedD
   const missedBy = new Map<VersionedCommit, Set<string>>()
   const added = new Map<string, AddFile>()
   let foundAt = table.checkpoint.version
-  for await (const found of commitsOf(store, table, foundAt, 0)) {
+  for await (const found of commitsOf(deps, table, foundAt, 0)) {
     const { version, commit } = found
     for (const key of commit.removes.map(keyOf)) {
       const later = removedBy.get(key)
@@ -55,7 +56,6 @@ export async function findOrigins({ table }: AppendedTopic, { store }: AppendedD
     if (adds.length > 0 && !isOwnCommit(commit)) for (const remove of commit.removes) removedBy.set(keyOf(remove), found)
     if (unknown.size + removedBy.size === 0 || foundAt - version >= SEARCHED_MAX) break
   }
-  for (const [add, origin] of origins) snapshot.provideOrigin(add, origin)
   for (const [{ version, commit }, keys] of missedBy) {
     if (commit.removes.some(({ dataChange }) => dataChange)) snapshot.foreign.noteMissed({ version, keys: [...keys] })
     else {
@@ -63,6 +63,11 @@ export async function findOrigins({ table }: AppendedTopic, { store }: AppendedD
       if (replaced.length + keys.size === commit.removes.length) snapshot.provideRepeating(version, commit.adds, replaced)
     }
   }
+  // Readers wait until the last file has its origin.
+  await inTurns(
+    deps.env.clock,
+    eachInSteps(origins, ([add, origin]) => snapshot.provideOrigin(add, origin)),
+  )
   const { pending } = snapshot.foreign
   const left = [...unknown].filter(key => pending.get(key)?.kind === 'unknown').map(key => snapshot.fileByKey(key)!)
   for (const { key } of left.sort((a, b) => a.modifiedMs - b.modifiedMs)) {
@@ -87,7 +92,7 @@ export async function restoreOffsets(
   const keys = new Set(restored.map(({ key }) => key))
   const adds = new Map<string, AddFile>()
   const first = Math.min(origin.version, origin.restoredVersion ?? Math.max(0, origin.version - SEARCHED_MAX))
-  for await (const { commit } of commitsOf(deps.store, table, first, Math.min(origin.version, first + SEARCHED_MAX))) {
+  for await (const { commit } of commitsOf(deps, table, first, Math.min(origin.version, first + SEARCHED_MAX))) {
     for (const { from, to } of movesOf(commit)) {
       if (!from.every(file => keys.has(keyOf(file))) || (await table.missingFiles(to.map(({ path }) => path))).length > 0) continue
       for (const file of from) keys.delete(keyOf(file))
@@ -113,7 +118,7 @@ export async function completeRemoval(topic: AppendedTopic, removal: MissedRemov
   const deleted = new Set(removal.keys)
   const returning: AddFile[] = []
   const nowMs = deps.env.clock.now()
-  const moves = await movesSince(removal, table, deps.store)
+  const moves = await movesSince(removal, table, deps)
   for (const { from, to } of moves) {
     if (!from.some(file => deleted.has(keyOf(file)))) continue
     for (const file of from) if (!deleted.delete(keyOf(file))) returning.push({ ...addOf(file, nowMs), dataChange: true })
@@ -131,10 +136,10 @@ export async function completeRemoval(topic: AppendedTopic, removal: MissedRemov
 }
 
 /** All moves from the first one that took a file of the removal, in their order; none if the table was restored after the removal. */
-async function movesSince(removal: MissedRemoval, table: DeltaTable, store: ObjectStore): Promise<Move[]> {
+async function movesSince(removal: MissedRemoval, table: DeltaTable, deps: AppendedDependencies): Promise<Move[]> {
   const wanted = new Set(removal.keys)
   const moves: Move[] = []
-  for await (const { version, commit } of commitsOf(store, table, table.snapshot.version, Math.max(0, removal.version - SEARCHED_MAX))) {
+  for await (const { version, commit } of commitsOf(deps, table, table.snapshot.version, Math.max(0, removal.version - SEARCHED_MAX))) {
     if (version > removal.version && originOf(commit, version).kind === 'restored') return []
     moves.push(...movesOf(commit))
     if (version < removal.version) for (const remove of commit.removes) wanted.delete(keyOf(remove))
@@ -162,11 +167,16 @@ async function commit(topic: AppendedTopic, change: Omit<TableChange, 'commitId'
 }
 
 /** The commits from version `from` to `to`, forwards or backwards, as far as the log has them. */
-export async function* commitsOf(store: ObjectStore, { location }: DeltaTable, from: number, to: number): AsyncGenerator<VersionedCommit> {
+export async function* commitsOf(
+  { store, env }: AppendedDependencies,
+  { location }: DeltaTable,
+  from: number,
+  to: number,
+): AsyncGenerator<VersionedCommit> {
   const step = to < from ? -1 : 1
   for (let at = from; (to - at) * step >= 0; at += step * READS_AT_ONCE) {
     const versions = Array.from({ length: Math.min(READS_AT_ONCE, Math.abs(to - at) + 1) }, (_, i) => at + i * step)
-    for (const [i, found] of (await Promise.all(versions.map(version => readCommit(store, location, version)))).entries()) {
+    for (const [i, found] of (await Promise.all(versions.map(version => readCommit(store, location, version, env.clock)))).entries()) {
       if (found !== null) yield { version: versions[i]!, commit: found }
       else if (step < 0) return
     }

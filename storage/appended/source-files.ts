@@ -24,6 +24,7 @@ import type { NewRows, NumberedFile, RowPlacement } from '../parquet/number-rows
 import { partitionOfKey } from '../parquet/partitioner.ts'
 import { FileGoneError } from '../partition/fetch-ahead.ts'
 import { dataFilePath, sharedFilePath } from '../paths.ts'
+import { STEP_ITEMS } from '../turns.ts'
 import type { Offset } from '../types.ts'
 import { sourceTag } from './types.ts'
 import type { AppendedDependencies, AppendedTopic } from './types.ts'
@@ -50,10 +51,15 @@ export const SMALL_BYTES_MAX = 8 * 1024 * 1024
 const HELD_BYTES_MAX = 32 * 1024 * 1024
 /** A file is given up after so many failures for which the store is not responsible. */
 const FAILURES_MAX = 5
+/** A file to which the store has denied access as often is left out for so long. */
+export const DENIED_PAUSE_MS = 60_000
 
 export class SourceFiles {
   readonly #deps: AppendedDependencies
   readonly #failures = new WeakMap<TableFile, number>()
+  readonly #denials = new WeakMap<TableFile, number>()
+  /** Monotonic time at which a file was postponed. */
+  readonly #deniedAt = new WeakMap<TableFile, number>()
 
   constructor(deps: AppendedDependencies) {
     this.#deps = deps
@@ -61,17 +67,26 @@ export class SourceFiles {
 
   /** Returns the oldest files with new rows; empty if there are none. Throws StoreError, FileGoneError, ParquetWorkerError. */
   async next(topic: AppendedTopic): Promise<SourceFile[]> {
+    const { clock } = this.#deps.env
     await this.#locate(topic)
     for (;;) {
-      const candidates = candidatesOf(topic)
+      const nowMs = clock.monotonic()
+      const candidates = candidatesOf(topic, file => (this.#deniedAt.get(file) ?? -Infinity) + DENIED_PAUSE_MS > nowMs)
+      if (candidates === null) {
+        await clock.sleep(0)
+        continue
+      }
       if (candidates.length === 0) return []
       const counted = await Promise.all(
-        candidates.map(([file, origin]) => this.#trying(topic, file, () => this.#count(topic, file, origin))),
+        candidates.map(([file, origin], i) => {
+          const count = () => this.#count(topic, file, origin, i === 0 ? Infinity : SMALL_BYTES_MAX)
+          return this.#trying(topic, file, () => count().catch((error: unknown) => this.#postpone(topic, file, error)))
+        }),
       )
       let bytes = 0
       const sources = counted
         .filter(source => source !== null)
-        .filter((source, i) => (bytes += source.decodedBytes) <= SMALL_BYTES_MAX || i === 0)
+        .filter(source => (bytes += source.decodedBytes) <= SMALL_BYTES_MAX || source === counted[0])
       if (sources.length > 0) return sources
     }
   }
@@ -120,20 +135,21 @@ export class SourceFiles {
     try {
       await locateFiles(table, null, parquet, file => rangesOf(table, file, store))
     } catch (error) {
-      if (!(error instanceof FileGoneError) && !(error instanceof StoreError && error.kind === 'invalid')) throw error
+      if (!(error instanceof FileGoneError) && !(error instanceof StoreError && (error.kind === 'invalid' || error.kind === 'denied')))
+        throw error
     }
   }
 
-  async #count(topic: AppendedTopic, file: TableFile, origin: FileOrigin): Promise<SourceFile | null> {
+  async #count(topic: AppendedTopic, file: TableFile, origin: FileOrigin, decodedBytesMax = Infinity): Promise<SourceFile | null> {
     const { env, parquet } = this.#deps
     const { partitions } = topic.record
     const keptBelow = origin.kind === 'appended' ? new Float64Array(partitions) : assignedEnds(topic)
     const placement = { keptBelow, filePartition: file.partition, defaultPartition: partitionOfKey(Buffer.from(file.key), partitions) }
     const input = await this.#open(topic, file)
-    const rows = await parquet.countNewRows({ file: input, ...placement })
+    const rows = await parquet.countNewRows({ file: input, ...placement, decodedBytesMax })
     if (rows.withoutKey > 0 && topic.config.compaction !== undefined)
       throw new NotMergeableError(`the topic is compacted, and ${rows.withoutKey} rows have no key`)
-    if (rows.counts.size === 0) {
+    if (rows.counts.size === 0 && rows.decodedBytes <= decodedBytesMax) {
       topic.table.snapshot.foreign.pending.delete(file.key)
       return null
     }
@@ -201,6 +217,18 @@ export class SourceFiles {
     }
   }
 
+  /** Throws `error`, unless the store keeps denying this file. The log is read between the tries, so the store does not deny everything. */
+  #postpone(topic: AppendedTopic, file: TableFile, error: unknown): null {
+    if (!(error instanceof StoreError) || error.kind !== 'denied') throw error
+    const denials = (this.#denials.get(file) ?? 0) + 1
+    this.#denials.set(file, denials)
+    if (denials < FAILURES_MAX) throw error
+    this.#deniedAt.set(file, this.#deps.env.clock.monotonic())
+    const fields = { topic: topic.name, path: file.path, err: error }
+    if (denials === FAILURES_MAX) this.#deps.warn('a file that another program wrote may not be read; later rows pass it', fields)
+    return null
+  }
+
   /** Returns null if the file is given up, so that it does not hold up those after it. The next start tries it again. */
   async #trying<T>(topic: AppendedTopic, file: TableFile, task: () => Promise<T>): Promise<T | null> {
     try {
@@ -219,23 +247,31 @@ export class SourceFiles {
   }
 }
 
-/** The oldest pending files that may have new rows. Those whose statistics exclude that are no longer pending afterwards. */
-function candidatesOf(topic: AppendedTopic): (readonly [TableFile, FileOrigin])[] {
+/**
+ * The oldest pending files that may have new rows. Those whose statistics exclude that are no longer pending afterwards. Returns null if these
+ * are too many for one turn of the event loop.
+ */
+function candidatesOf(topic: AppendedTopic, isPostponed: (file: TableFile) => boolean): (readonly [TableFile, FileOrigin])[] | null {
   const { snapshot } = topic.table
   let ends: Float64Array | undefined
   const { pending } = snapshot.foreign
   // These may hold copies of rows that have got their offsets meanwhile.
   const repeating = new Set(snapshot.repeating().flatMap(({ added }) => added.map(({ key }) => key)))
   const candidates: (readonly [TableFile, FileOrigin])[] = []
+  const before = pending.size
   for (const [key, origin] of pending) {
+    if (before - pending.size >= STEP_ITEMS) return null
+    if (candidates.length >= FILES_MAX && origin.version >= candidates[FILES_MAX - 1]![1].version) continue
     if (origin.kind === 'restored' || origin.kind === 'unknown' || repeating.has(key)) continue
     const file = snapshot.fileByKey(key)!
     if (origin.kind === 'rewritten' && hasOnlyRecords(topic, file, (ends ??= assignedEnds(topic)))) pending.delete(key)
-    else candidates.push([file, origin])
+    else if (!isPostponed(file)) {
+      candidates.splice(candidates.findLastIndex(([, { version }]) => version <= origin.version) + 1, 0, [file, origin])
+      candidates.splice(FILES_MAX)
+    }
   }
-  candidates.sort(([, a], [, b]) => a.version - b.version)
   let bytes = 0
-  return candidates.slice(0, FILES_MAX).filter(([file], i) => (bytes += file.objectBytes) <= SMALL_BYTES_MAX || i === 0)
+  return candidates.filter(([file], i) => (bytes += file.objectBytes) <= SMALL_BYTES_MAX || i === 0)
 }
 
 /** Whether all rows of a file have offsets that their partitions have assigned. */

@@ -30,7 +30,7 @@ export async function restoreVacuumed(topic: AppendedTopic, undoMerges: boolean,
   if (missing.size === 0) return
   const { version } = table.snapshot
   const commits: VersionedCommit[] = []
-  for await (const found of commitsOf(deps.store, table, version, Math.max(0, version - SEARCHED_MAX))) commits.push(found)
+  for await (const found of commitsOf(deps, table, version, Math.max(0, version - SEARCHED_MAX))) commits.push(found)
   const firstAdds: FirstAdds = new Map(commits.flatMap(found => found.commit.adds.map(add => [keyOf(add), { ...found, add }] as const)))
   const returning = new Map<string, AddFile>()
   const leaving = new Set<string>()

@@ -4,7 +4,6 @@
  */
 import type { BatchMemory } from '../partition/batch-memory.ts'
 import { gapBatch } from '../partition/markers.ts'
-import { findTimestamp } from '../partition/records-in-batch.ts'
 import { releaseAll } from '../partition/batch-memory.ts'
 import type {
   AcceptedBatch,
@@ -22,6 +21,7 @@ import type {
 import type { Offset, Uuid } from '../types.ts'
 import type { AttachedReads, Partition } from './attached-reads.ts'
 import type { AttachedTable } from './attached-table.ts'
+import { TimeSearch } from './time-search.ts'
 
 /** Requests wait at most so long for a look at the table. */
 const LOOK_MS = 1000
@@ -82,7 +82,7 @@ export class AttachedLog implements PartitionLog {
     return 'end'
   }
 
-  async read({ fromOffset, maxBytes }: ReadRequest): Promise<ReadOutcome> {
+  async read({ fromOffset, maxBytes, atLeastOne }: ReadRequest): Promise<ReadOutcome> {
     // Another broker may have given offsets that this one has not read yet.
     if (this.placeOf(fromOffset) === 'beyondEnd' && !(await this.refresh()))
       return { kind: 'unavailable', reason: 'the end of the topic is not known yet' }
@@ -95,6 +95,10 @@ export class AttachedLog implements PartitionLog {
       const { end } = this.#table
       const { batches, next } = await this.#reads.read(this.#table, this.#partition, fromOffset, end, maxBytes, held)
       const chunks = batches.length > 0 ? batches : [gapBatch(fromOffset, next, () => this.leaderEpoch)]
+      if (!atLeastOne && chunks[0]!.length > maxBytes) {
+        releaseAll(held)
+        return NOTHING
+      }
       return { kind: 'records', chunks, bytes: chunks.reduce((sum, { length }) => sum + length, 0), source: 'table', held }
     } catch (error) {
       releaseAll(held)
@@ -103,37 +107,13 @@ export class AttachedLog implements PartitionLog {
   }
 
   async offsetForTimestamp(timestampMs: number): Promise<OffsetAndTimestamp | null> {
-    const { end, map } = this.#table
-    // Rows are made before their file is written, so older files have only older rows.
-    let from: Offset | null = null
-    for (const { modifiedMs, first } of map.from(0)) {
-      if (modifiedMs < timestampMs) continue
-      from = first
-      break
-    }
-    while (from !== null && from < end) {
-      const held: BatchMemory[] = []
-      try {
-        const { batches, next } = await this.#reads.read(this.#table, this.#partition, from, end, Infinity, held)
-        for (const batch of batches) {
-          const found = findTimestamp(batch, timestampMs, from)
-          if (found !== null) return { ...found, leaderEpoch: this.leaderEpoch }
-        }
-        from = next
-      } finally {
-        releaseAll(held)
-      }
-    }
-    return null
+    const found = await new TimeSearch(this.#table, this.#reads, this.#partition).first(timestampMs)
+    return found && { ...found, leaderEpoch: this.leaderEpoch }
   }
 
-  /** The newest row: programs append rows as they make them. */
   async offsetOfMaxTimestamp(): Promise<OffsetAndTimestamp | null> {
-    const { end, map } = this.#table
-    for (const { modifiedMs } of map.from(end - 1)) {
-      return { offset: end - 1, timestampMs: modifiedMs, leaderEpoch: this.leaderEpoch }
-    }
-    return null
+    const found = await new TimeSearch(this.#table, this.#reads, this.#partition).newest()
+    return found && { ...found, leaderEpoch: this.leaderEpoch }
   }
 
   /** Offsets never change, whichever broker gives them. */

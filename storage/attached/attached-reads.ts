@@ -20,7 +20,7 @@ import { shapeOf } from './source-schema.ts'
 export interface AttachedReadsDependencies {
   /** The store of the broker. */
   readonly store: ObjectStore
-  readonly parquet: Pick<ParquetCodec, 'rowsAsRecords' | 'countRows' | 'matchRows' | 'absentKeys'>
+  readonly parquet: Pick<ParquetCodec, 'rowsAsRecords' | 'countRows' | 'matchRows' | 'absentKeys' | 'newestTime'>
   /** Memory for decoded messages, of all attached topics. */
   readonly cacheBytes: number
 }
@@ -45,6 +45,7 @@ export class AttachedReads {
   readonly #partitions = new WeakMap<AttachedTable, Map<number, PartitionChunks>>()
   readonly #loading = new WeakMap<AttachedTable, Map<string, Loading>>()
   readonly #files = new SourceFiles()
+  readonly #newest = new WeakMap<PlacedFile, Promise<number>>()
   #isWarm = false
 
   constructor(deps: AttachedReadsDependencies) {
@@ -82,6 +83,31 @@ export class AttachedReads {
         // Another program has rewritten the table.
         await table.look()
       }
+    }
+  }
+
+  /** No record of the file is newer than this, Unix milliseconds. A column of timestamps is read once for that. Throws as `read`. */
+  newestTime(table: AttachedTable, file: PlacedFile): Promise<number> {
+    if (table.config.timestamp === null || file.isTombstones) return Promise.resolve(file.modifiedMs)
+    let newest = this.#newest.get(file)
+    if (newest === undefined) {
+      this.#newest.set(file, (newest = this.#readNewestTime(table, file)))
+      newest.catch(() => this.#newest.delete(file))
+    }
+    return newest
+  }
+
+  async #readNewestTime(table: AttachedTable, file: PlacedFile): Promise<number> {
+    const { fields, timestamp } = shapeOf(table.map.table!, table.config)
+    const field = fields.find(({ name }) => name === timestamp)!
+    const place = { partitionValues: file.partitionValues, timestampMs: file.modifiedMs }
+    try {
+      const input = await this.#files.open((await table.source()).place, { ...file, deletionVector: null }, FILES_AT_ONCE)
+      return await this.#deps.parquet.newestTime({ file: input, field, place })
+    } catch (error) {
+      // Its rows may be in other files now, where a read finds them.
+      if (error instanceof FileGoneError) return Infinity
+      throw error
     }
   }
 

@@ -7,6 +7,7 @@ import { DeltaError } from '../delta/errors.ts'
 import { isLasting } from '../delta/locate-files.ts'
 import { commitTime, oldestCommit } from '../delta/version-search.ts'
 import type { TableVersions } from '../delta/version-search.ts'
+import { Turns } from '../turns.ts'
 import type { Offset, Uuid } from '../types.ts'
 import { OffsetLog } from './offset-log.ts'
 import type { OffsetChange, OffsetMap } from './offset-map.ts'
@@ -92,6 +93,11 @@ export class AttachedTable {
     return this.#trouble
   }
 
+  /** For long work on the files of the table. */
+  turns(): Turns {
+    return new Turns(this.#deps.env.clock)
+  }
+
   /** Opens the store of the table. Throws StoreError. */
   async source(): Promise<SourceTable> {
     const { openSource, env, checkpoints } = this.#deps
@@ -109,7 +115,7 @@ export class AttachedTable {
     return {
       oldest: Math.max(ends[0]?.version ?? 0, await oldestCommit(store, location)),
       newest,
-      timeOf: version => commitTime(store, location, version),
+      timeOf: version => commitTime(store, location, version, this.#deps.env.clock),
       async endsOf(version, partitions) {
         const next = ends.findLast(end => end.version <= version)?.next ?? 0
         return partitions.map(() => next)

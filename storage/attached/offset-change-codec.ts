@@ -1,15 +1,22 @@
 /** The JSON form of entries and snapshots of an offset log (docs/FORMATS.md, "Attached tables"). Fields with their default are left out. */
 import type { DeletionVector } from '../delta/actions.ts'
+import { jsonFields } from '../journal/json-fields.ts'
 import type { JsonFields } from '../journal/json-fields.ts'
+import { StoreError } from '../objects/object-store.ts'
+import { mapInSteps } from '../turns.ts'
+import type { Steps } from '../turns.ts'
 import { NO_OFFSET } from './offset-map.ts'
 import type { OffsetChange, PlacedFile } from './offset-map.ts'
 
-export function encodeChange(change: OffsetChange): Readonly<Record<string, unknown>> {
-  return { ...change, table: change.table ?? undefined, added: change.added.map(encodeFile) }
+export function* encodeChange(change: OffsetChange): Steps<Readonly<Record<string, unknown>>> {
+  return { ...change, table: change.table ?? undefined, added: yield* mapInSteps(change.added, encodeFile) }
 }
 
 /** Throws StoreError `invalid`. */
-export function decodeChange(fields: JsonFields): OffsetChange {
+export function* decodeChange(value: unknown, where: string): Steps<OffsetChange> {
+  const fields = jsonFields(value, where)
+  const { added } = value as { readonly added?: unknown }
+  if (!Array.isArray(added)) throw new StoreError('invalid', `${where}: added is not a list`)
   const table = fields.has('table') ? fields.object('table') : null
   return {
     tableVersion: fields.count('tableVersion'),
@@ -17,7 +24,7 @@ export function decodeChange(fields: JsonFields): OffsetChange {
     next: fields.count('next'),
     table:
       table === null ? null : { id: table.string('id'), schemaString: table.string('schemaString'), columns: table.strings('columns') },
-    added: fields.list('added', decodeFile),
+    added: yield* mapInSteps(added, file => decodeFile(jsonFields(file, `${where}: added`))),
     removed: fields.stringList('removed'),
     ends: fields.list('ends', end => ({ version: end.count('version'), next: end.count('next') })),
   }

@@ -10,12 +10,14 @@ import { listPages } from '../objects/list-pages.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { offsetLogKey, offsetSnapshotKey, offsetSnapshotPrefix, rowOffsetsKey } from '../paths.ts'
+import { inTurns } from '../turns.ts'
 import type { LogVersion } from '../types.ts'
 import { decodeChange, encodeChange } from './offset-change-codec.ts'
 import { OffsetMap } from './offset-map.ts'
 import type { OffsetChange } from './offset-map.ts'
 
-interface Entry extends LogEntry, OffsetChange {
+/** Also has the fields of an encoded change. */
+interface Entry extends LogEntry {
   readonly v: typeof FORMAT
   readonly atMs: number
 }
@@ -48,7 +50,7 @@ export class OffsetLog {
     this.#store = store
     this.#env = env
     this.#location = location
-    this.#log = new PutIfAbsentLog(store, env, { keyOf: version => offsetLogKey(location, version), decode: decodeEntry })
+    this.#log = new PutIfAbsentLog(store, env, { keyOf: version => offsetLogKey(location, version), decode: checkedEntry })
   }
 
   /** As of the last `load` or `append`. */
@@ -64,21 +66,23 @@ export class OffsetLog {
   async load(): Promise<void> {
     const snapshots = await this.#store.list(offsetSnapshotPrefix(this.#location))
     const newest = snapshots.at(-1)
-    const map = new OffsetMap(this.#map.rewrites + 1)
+    const { clock } = this.#env
+    let map = new OffsetMap(this.#map.rewrites + 1)
     let version = 0
     if (newest !== undefined) {
       const bytes = await this.#store.get(newest.key)
       // It was deleted after a newer one had been written.
       if (bytes === null) return await this.load()
-      const fields = jsonFields(JSON.parse(Buffer.from(bytes).toString()), newest.key)
+      const snapshot: unknown = JSON.parse(Buffer.from(bytes).toString())
+      const fields = jsonFields(snapshot, newest.key)
       assertFormat(fields.count('v'), newest.key)
       version = fields.count('version')
-      map.apply(decodeChange(fields))
+      map = await inTurns(clock, map.applied(await inTurns(clock, decodeChange(snapshot, newest.key))))
     }
     const snapshotVersion = version
     const askedAt = this.#env.clock.monotonic()
     for await (const next of this.#log.entriesAfter(version)) {
-      map.apply(next.entry)
+      map = await inTurns(clock, map.applied(await this.#decode(next.entry, next.version)))
       version = next.version
     }
     // All at once, because consumers must never see the end of the log go back.
@@ -92,7 +96,8 @@ export class OffsetLog {
   async follow(): Promise<void> {
     if (this.#env.clock.monotonic() - this.#readAt > CURRENT_MS) return await this.load()
     const askedAt = this.#env.clock.monotonic()
-    for await (const { version, entry } of this.#log.entriesAfter(this.#version)) this.#accept(version, entry)
+    for await (const { version, entry } of this.#log.entriesAfter(this.#version))
+      await this.#accept(version, await this.#decode(entry, version))
     this.#readAt = askedAt
   }
 
@@ -112,19 +117,19 @@ export class OffsetLog {
       await this.follow()
       if (this.#version !== before) return false
     }
-    const entry: Entry = { v: FORMAT, commitId: this.#env.uuid(), atMs: this.#env.clock.now(), ...change }
+    const encoded = await inTurns(this.#env.clock, encodeChange(change))
+    const entry: Entry = { v: FORMAT, commitId: this.#env.uuid(), atMs: this.#env.clock.now(), ...encoded }
     const version = this.#version + 1
     const askedAt = this.#env.clock.monotonic()
-    const encoded = encodeEntry(entry)
     // An entry that cannot be read would end the topic at the next start.
-    decodeEntry(encoded, version)
-    const outcome = await this.#log.append(version, encoded, { signal })
+    await this.#decode(checkedEntry(entry, version), version)
+    const outcome = await this.#log.append(version, entry, { signal })
     if (outcome.kind === 'aborted') throw new StoreError('unavailable', `${this.#location}: the offsets could not be written in time`)
     if (outcome.kind === 'won') {
       this.#readAt = askedAt
       this.#wonVersion = version
     }
-    this.#accept(version, outcome.kind === 'won' ? entry : outcome.winner)
+    await this.#accept(version, outcome.kind === 'won' ? change : await this.#decode(outcome.winner, version))
     return outcome.kind === 'won'
   }
 
@@ -133,7 +138,7 @@ export class OffsetLog {
     const version = this.#version
     const entries = version - this.#snapshotVersion
     if (entries < Math.max(ENTRIES_PER_SNAPSHOT_MIN, this.#map.files.size / FILES_PER_ENTRY)) return
-    const snapshot = { v: FORMAT, version, ...encodeChange(this.#map.fold()) }
+    const snapshot = { v: FORMAT, version, ...(await inTurns(this.#env.clock, encodeChange(this.#map.fold()))) }
     this.#snapshotVersion = version
     await this.#store.put(offsetSnapshotKey(this.#location, version), [Buffer.from(JSON.stringify(snapshot))])
     const before = this.#env.clock.now() - ENTRY_KEPT_MS
@@ -158,21 +163,24 @@ export class OffsetLog {
     }
   }
 
-  #accept(version: LogVersion, entry: OffsetChange): void {
-    this.#map.apply(entry)
+  #decode(entry: Entry, version: LogVersion): Promise<OffsetChange> {
+    return inTurns(this.#env.clock, decodeChange(entry, nameOf(version)))
+  }
+
+  async #accept(version: LogVersion, change: OffsetChange): Promise<void> {
+    this.#map = await inTurns(this.#env.clock, this.#map.applied(change))
     this.#version = version
   }
 }
 
-function encodeEntry(entry: Entry): Entry {
-  return { ...entry, ...encodeChange(entry) }
+function nameOf(version: LogVersion): string {
+  return `entry ${version} of an offset log`
 }
 
-function decodeEntry(value: unknown, version: LogVersion): Entry {
-  const where = `entry ${version} of an offset log`
-  const fields = jsonFields(value, where)
-  assertFormat(fields.count('v'), where)
-  return { v: FORMAT, commitId: fields.string('commitId'), atMs: fields.count('atMs'), ...decodeChange(fields) }
+function checkedEntry(value: unknown, version: LogVersion): Entry {
+  const fields = jsonFields(value, nameOf(version))
+  assertFormat(fields.count('v'), nameOf(version))
+  return { ...(value as object), v: FORMAT, commitId: fields.string('commitId'), atMs: fields.count('atMs') }
 }
 
 function assertFormat(format: number, where: string): void {

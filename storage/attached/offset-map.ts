@@ -4,6 +4,8 @@
  */
 import type { DeletionVector, PartitionValues } from '../delta/actions.ts'
 import { OffsetIndex } from '../delta/offset-index.ts'
+import { eachInSteps, inOneTurn } from '../turns.ts'
+import type { Steps } from '../turns.ts'
 import type { Offset, TableVersion } from '../types.ts'
 
 /** A data file as the Delta log describes it. */
@@ -63,6 +65,7 @@ export interface OffsetChange {
 
 /** Versions with new records whose ends are remembered. */
 const ENDS_MAX = 10_000
+const IN_PLACE_FILES_MAX = 10_000
 
 export class OffsetMap {
   readonly #index = new OffsetIndex<PlacedFile>()
@@ -116,14 +119,26 @@ export class OffsetMap {
     return this.#index.from(offset)
   }
 
-  apply({ tableVersion, commitCrc, next, table, added, removed, ends }: OffsetChange): void {
-    for (const key of removed) this.#remove(key)
-    for (const file of added) {
+  /** Returns the map with the change. A change that takes several steps is made to a copy, so that readers never see a part of it. */
+  *applied(change: OffsetChange): Steps<OffsetMap> {
+    if (change.added.length + change.removed.length <= IN_PLACE_FILES_MAX) {
+      inOneTurn(this.#apply(change))
+      return this
+    }
+    const copy = new OffsetMap(this.#rewrites)
+    yield* copy.#apply(this.fold())
+    yield* copy.#apply(change)
+    return copy
+  }
+
+  *#apply({ tableVersion, commitCrc, next, table, added, removed, ends }: OffsetChange): Steps {
+    yield* eachInSteps(removed, key => this.#remove(key))
+    yield* eachInSteps(added, file => {
       this.#remove(file.key)
       const files = file.isTombstones ? this.#tombstones : this.#files
       files.set(file.key, file)
       if (file.first !== NO_OFFSET) this.#index.add(file)
-    }
+    })
     // The versions of a table that was created anew begin again.
     if (table !== null && table.id !== this.#table?.id) this.#ends.length = 0
     for (const end of ends) this.#noteEnd(end)
@@ -138,7 +153,7 @@ export class OffsetMap {
   /** The whole map as one change, for a snapshot of the log. */
   fold(): OffsetChange {
     const { tableVersion, commitCrc, next, table, ends } = this
-    return { tableVersion, commitCrc, next, table, added: [...this.#files.values(), ...this.tombstones], removed: [], ends }
+    return { tableVersion, commitCrc, next, table, added: [...this.#files.values(), ...this.tombstones], removed: [], ends: [...ends] }
   }
 
   #noteEnd(end: VersionEnd): void {

@@ -11,6 +11,8 @@ import type { DeletedKeys } from '../parquet/deleted-keys.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { MessageShape } from '../parquet/rows-as-records.ts'
 import { rowOffsetsKey } from '../paths.ts'
+import { STEP_ITEMS, inTurns, mapInSteps } from '../turns.ts'
+import type { Steps } from '../turns.ts'
 import type { Offset } from '../types.ts'
 import { NO_OFFSET } from './offset-map.ts'
 import type { OffsetChange, OffsetMap, PlacedFile, SourceFile } from './offset-map.ts'
@@ -64,14 +66,14 @@ export class RowNumbering {
     const map = this.#map
     const { version, commitCrc, metadata, removed } = change
     const table = metadata === null ? null : describeTable(metadata, config, map.table)
-    const added = await mapAtOnce(change.added, async file => ({ ...file, rows: file.rows ?? (await this.#countRows(file)) }))
+    const added = await this.#mapAtOnce(change.added, async file => ({ ...file, rows: file.rows ?? (await this.#countRows(file)) }))
     const isCompared = removed.length > 0 && (added.length > 0 || config.key !== null)
     const isBeforeTopic = map.table === null && version < (config.fromVersion ?? 0)
     const numbered = isBeforeTopic
       ? { added: added.map(file => placed(file, file.rows, NO_OFFSET)), next: 0, ends: [] }
       : isCompared
         ? await this.#compared(change, added, shapeOf(table ?? map.table!, config))
-        : appended(added, map.next)
+        : await inTurns(env.clock, appended(added, map.next))
     const keptSinceMs = env.clock.now() - TOMBSTONES_KEPT_MS
     const gone = removed.map(({ key }) => key)
     for (const { key, modifiedMs } of map.tombstones) {
@@ -103,10 +105,8 @@ export class RowNumbering {
     const rows = Math.max(rowsIn(removed), rowsIn(added))
     if (rows > matchRowsMax * SHARED_PER_MATCHED) {
       this.#warnUncompared(removed, true)
-      const fresh = appended(
-        added.filter(({ key }) => !map.files.has(key)),
-        map.next,
-      )
+      const unknown = added.filter(({ key }) => !map.files.has(key))
+      const fresh = await inTurns(this.#deps.env.clock, appended(unknown, map.next))
       const kept = added
         .filter(({ key }) => map.files.has(key))
         .map(({ key, deletionVector }) => ({ ...map.files.get(key)!, deletionVector }))
@@ -119,12 +119,12 @@ export class RowNumbering {
       return { input: input === null ? null : files.push(input) - 1, rows: file.rows, partitionValues: file.partitionValues }
     }
     const indexes = new Map(removed.map(({ key }, i) => [key, i]))
-    const before = await mapAtOnce(removed, async file => ({
+    const before = await this.#mapAtOnce(removed, async file => ({
       ...(await open(file)),
       first: file.first,
       offsets: await offsetsOf(store, this.#location, file),
     }))
-    const after = await mapAtOnce(added, async file => ({ ...(await open(file)), sameAs: indexes.get(file.key) ?? null }))
+    const after = await this.#mapAtOnce(added, async file => ({ ...(await open(file)), sameAs: indexes.get(file.key) ?? null }))
     const isComplete = files.length === before.length + after.length
     if (!isComplete) this.#warnUncompared(removed, rows > matchRowsMax)
     const old = shapeOf(map.table!, config)
@@ -138,7 +138,7 @@ export class RowNumbering {
       sharesOffsets: effect === 'moved' || (effect === 'deleted' && !isComplete),
       next: map.next,
     })
-    const moved = await mapAtOnce(matched.files, async ({ rows: count, first, last, offsets }, i) => ({
+    const moved = await this.#mapAtOnce(matched.files, async ({ rows: count, first, last, offsets }, i) => ({
       ...placed(added[i]!, count, first),
       last,
       offsets: offsets === null ? null : await this.#put(offsets),
@@ -168,7 +168,7 @@ export class RowNumbering {
     for (const group of [added, others]) {
       for (let at = 0; at < group.length; at += SEARCHED_AT_ONCE) {
         const some = group.slice(at, at + SEARCHED_AT_ONCE)
-        const inputs = await mapAtOnce(some, file => this.#files.openIfPresent(this.#place, file, some.length))
+        const inputs = await this.#mapAtOnce(some, file => this.#files.openIfPresent(this.#place, file, some.length))
         const places = some.filter((_, i) => inputs[i] !== null).map(({ partitionValues }) => ({ partitionValues }))
         const left = await parquet.absentKeys({ files: inputs.filter(input => input !== null), places, shape, keys })
         if (left === null) return []
@@ -205,6 +205,16 @@ export class RowNumbering {
     return input === null ? 0 : await this.#deps.parquet.countRows(input)
   }
 
+  async #mapAtOnce<T, R>(items: readonly T[], task: (item: T, index: number) => Promise<R>): Promise<R[]> {
+    const results: R[] = []
+    for (let at = 0; at < items.length; at += STEP_ITEMS) {
+      if (at > 0) await this.#deps.env.clock.sleep(0)
+      const some = [...items.slice(at, at + STEP_ITEMS).entries()]
+      await atOnce(OPENED_AT_ONCE, some, async ([i, item]) => void (results[at + i] = await task(item, at + i)))
+    }
+    return results
+  }
+
   async #put(bytes: Uint8Array): Promise<string> {
     const id = this.#deps.env.uuid()
     await this.#deps.store.put(rowOffsetsKey(this.#location, id), [bytes])
@@ -212,10 +222,10 @@ export class RowNumbering {
   }
 }
 
-function appended(files: readonly CountedFile[], from: Offset): Numbered {
+function* appended(files: readonly CountedFile[], from: Offset): Steps<Numbered> {
   let next = from
   const ends = new Map<number, Offset>()
-  const added = files.map(file => {
+  const added = yield* mapInSteps(files, file => {
     next += file.rows
     ends.set(file.version, next)
     return placed(file, file.rows, next - file.rows)
@@ -231,10 +241,4 @@ function placed({ key, bytes, modifiedMs, partitionValues, deletionVector }: Sou
 
 function rowsIn(files: readonly { readonly rows: number }[]): number {
   return files.reduce((sum, { rows }) => sum + rows, 0)
-}
-
-async function mapAtOnce<T, R>(items: readonly T[], task: (item: T, index: number) => Promise<R>): Promise<R[]> {
-  const results: R[] = []
-  await atOnce(OPENED_AT_ONCE, [...items.entries()], async ([i, item]) => void (results[i] = await task(item, i)))
-  return results
 }

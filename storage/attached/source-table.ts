@@ -12,6 +12,8 @@ import { parseStats } from '../delta/stats.ts'
 import type { Env } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey } from '../paths.ts'
+import { eachInSteps, inTurns, mapInSteps } from '../turns.ts'
+import type { Steps } from '../turns.ts'
 import type { TableVersion } from '../types.ts'
 import type { OffsetMap, PlacedFile, SourceFile } from './offset-map.ts'
 import { assertReadable } from './source-schema.ts'
@@ -88,11 +90,15 @@ export class SourceTable {
     assertReadable(protocol, location)
     const removed = new Map(map.files)
     const added: AddedFile[] = []
-    for (const { key, objectBytes, modifiedMs, partitionValues, deletionVector, records, addedAt } of snapshot.allFiles()) {
-      const file = { key, bytes: objectBytes, modifiedMs, partitionValues, deletionVector }
-      if (hasVector(removed.get(key), deletionVector)) removed.delete(key)
-      else added.push(checked({ ...file, rows: records ?? null, version: Math.max(addedAt, checkpointVersion) }))
-    }
+    const comparing = eachInSteps(
+      snapshot.allFiles(),
+      ({ key, objectBytes, modifiedMs, partitionValues, deletionVector, records, addedAt }) => {
+        const file = { key, bytes: objectBytes, modifiedMs, partitionValues, deletionVector }
+        if (hasVector(removed.get(key), deletionVector)) removed.delete(key)
+        else added.push(checked({ ...file, rows: records ?? null, version: Math.max(addedAt, checkpointVersion) }))
+      },
+    )
+    await inTurns(this.#env.clock, comparing)
     // A checkpoint does not say which version added a file.
     added.sort((a, b) => a.version - b.version || (a.version === checkpointVersion ? a.modifiedMs - b.modifiedMs : 0))
     const commitCrc = crcOf(await this.#read(version))
@@ -101,22 +107,26 @@ export class SourceTable {
 
   async #commitsFrom(map: OffsetMap, first: Uint8Array): Promise<SourceChange> {
     const { location } = this.place
+    const { clock } = this.#env
     const added = new Map<string, AddedFile>()
     let { tableVersion: version, commitCrc } = map
     let metadata: Metadata | null = null
     let bytes: Uint8Array | null = first
     while (bytes !== null && version - map.tableVersion < COMMITS_PER_CHANGE && added.size < FILES_PER_CHANGE) {
-      const commit = await parseCommitInTurns(bytes, deltaCommitKey(location, version + 1), this.#env.clock)
+      const commit = await parseCommitInTurns(bytes, deltaCommitKey(location, version + 1), clock)
       const isKnown = ({ path }: AddFile): boolean => map.files.has(decodePath(path)) || added.has(decodePath(path))
-      const isAppend = commit.removes.length === 0 && !commit.adds.some(isKnown)
+      const isAppend = commit.removes.length === 0 && !(await inTurns(clock, mapInSteps(commit.adds, isKnown))).includes(true)
       // A new protocol or schema may be refused, which must not hold back the rows before it.
       if (bytes !== first && (!isAppend || commit.protocol !== undefined || commit.metadata !== undefined)) break
       if (commit.protocol !== undefined) assertReadable(commit.protocol, location)
       version++
       commitCrc = crcOf(bytes)
       metadata = commit.metadata ?? metadata
-      for (const add of commit.adds) added.set(decodePath(add.path), addedFile(add, version))
-      if (!isAppend) return { version, commitCrc, metadata, ...rewrite(map, commit, added), hasMore: true }
+      await inTurns(
+        clock,
+        eachInSteps(commit.adds, add => added.set(decodePath(add.path), addedFile(add, version))),
+      )
+      if (!isAppend) return { version, commitCrc, metadata, ...(await inTurns(clock, rewrite(map, commit, added))), hasMore: true }
       bytes = await this.#read(version + 1)
     }
     return { version, commitCrc, metadata, added: [...added.values()], removed: [], effect: 'changed', hasMore: bytes !== null }
@@ -128,13 +138,17 @@ export class SourceTable {
 }
 
 /** Source: Delta PROTOCOL, "Action Reconciliation". */
-function rewrite(map: OffsetMap, commit: Commit, adds: ReadonlyMap<string, AddedFile>): Pick<SourceChange, 'added' | 'removed' | 'effect'> {
+function* rewrite(
+  map: OffsetMap,
+  commit: Commit,
+  adds: ReadonlyMap<string, AddedFile>,
+): Steps<Pick<SourceChange, 'added' | 'removed' | 'effect'>> {
   const added = [...adds.values()].filter(({ key, deletionVector }) => !hasVector(map.files.get(key), deletionVector))
   const removed = new Set(added.flatMap(({ key }) => map.files.get(key) ?? []))
-  for (const { path, deletionVector = null } of commit.removes) {
+  yield* eachInSteps(commit.removes, ({ path, deletionVector = null }) => {
     const file = map.files.get(decodePath(path))
     if (file !== undefined && hasVector(file, deletionVector) && !adds.has(file.key)) removed.add(file)
-  }
+  })
   const isMoved = ![...commit.adds, ...commit.removes].some(({ dataChange }) => dataChange)
   return { added, removed: [...removed], effect: isMoved ? 'moved' : commit.commitInfo?.operation === 'DELETE' ? 'deleted' : 'changed' }
 }

@@ -5,6 +5,7 @@
  * would lose rows. Paths stay as they are in the log (percent-encoded); `fileKey` returns the identity of a file.
  */
 import type { Clock } from '../env.ts'
+import { inOneTurn, inTurns } from '../turns.ts'
 import { DeltaError } from './errors.ts'
 
 export interface Protocol {
@@ -139,21 +140,12 @@ const sliceBytes = 512 * 1024
  * @throws DeltaError `corrupt` when a line is not JSON, an action lacks what the protocol requires, or a limit of size is exceeded.
  */
 export function parseCommit(bytes: Uint8Array, where: string): Commit {
-  const slices = parseInSlices(bytes, where)
-  for (;;) {
-    const { done, value } = slices.next()
-    if (done === true) return value
-  }
+  return inOneTurn(parseInSlices(bytes, where))
 }
 
 /** As `parseCommit`, but a large commit takes several turns of the event loop. */
-export async function parseCommitInTurns(bytes: Uint8Array, where: string, clock: Pick<Clock, 'sleep'>): Promise<Commit> {
-  const slices = parseInSlices(bytes, where)
-  for (;;) {
-    const { done, value } = slices.next()
-    if (done === true) return value
-    await clock.sleep(0)
-  }
+export function parseCommitInTurns(bytes: Uint8Array, where: string, clock: Pick<Clock, 'sleep'>): Promise<Commit> {
+  return inTurns(clock, parseInSlices(bytes, where))
 }
 
 function* parseInSlices(bytes: Uint8Array, where: string): Generator<void, Commit> {

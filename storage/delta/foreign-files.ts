@@ -3,7 +3,10 @@
  * that had been replaced already (docs/adr/0019-appended-rows-get-reserved-offsets.md).
  */
 import { isOwnDataFile } from '../paths.ts'
+import { eachInSteps } from '../turns.ts'
+import type { Steps } from '../turns.ts'
 import type { Commit } from './actions.ts'
+import { parseStats } from './stats.ts'
 
 /** How a file came into the table. */
 export type FileOrigin =
@@ -84,4 +87,16 @@ export function originOf(commit: Commit, version: number): FileOrigin {
   }
   const isAppend = !isOwnCommit(commit) && removes.length === 0 && adds.every(({ dataChange }) => dataChange)
   return isAppend ? { kind: 'appended', version, timestampMs: commitInfo?.timestamp } : { kind: 'rewritten', version }
+}
+
+/**
+ * Whether a commit may have changed rows that consumers see. Our own commits only add rows after the flushed offset, and consumers do not
+ * see rows without an offset.
+ */
+export function* changesRows(commit: Commit): Steps<boolean> {
+  if (commit.removes.some(remove => remove.dataChange)) return true
+  if (isOwnCommit(commit)) return false
+  let hasOffsets = false
+  yield* eachInSteps(commit.adds, add => (hasOffsets ||= add.dataChange && parseStats(add.stats).range.kind !== 'none'))
+  return hasOffsets
 }

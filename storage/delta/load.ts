@@ -7,6 +7,7 @@
 import type { Clock } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey, deltaLogPrefix } from '../paths.ts'
+import { inTurns } from '../turns.ts'
 import type { Commit } from './actions.ts'
 import { decodePath, logFileBytesLimit, parseCommit, parseCommitInTurns } from './actions.ts'
 import { readCheckpointPart } from './checkpoint-engine.ts'
@@ -119,7 +120,7 @@ export async function loadTable(
             : await readCheckpointPart(engine, part.bytes, part.key)
         tombstones += removes
         for (const piece of pieces) {
-          snapshot.absorb({ ...piece, removes: [] }, 0)
+          await inTurns(clock, snapshot.absorbInSteps({ ...piece, removes: [] }, 0))
           // A checkpoint of a hundred thousand files must not hold up the event loop.
           await clock.sleep(0)
         }
@@ -139,7 +140,7 @@ export async function loadTable(
         throw new DeltaError('corrupt', `${location}: version ${snapshot.version + 1} is missing from the log`)
       }
       const commit = await parseCommitInTurns(bytes, key, clock)
-      snapshot.apply(version, commit)
+      await inTurns(clock, snapshot.applyInSteps(version, commit))
       const id = commit.commitInfo?.bayouCommitId
       if (typeof id !== 'string') continue
       commitIds.set(id, version)

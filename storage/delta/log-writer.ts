@@ -100,7 +100,7 @@ export class LogWriter {
 
   /** Whether a version that was written late belongs to the log that readers see: no version is missing before it or after it. */
   async #isInHistory(version: number, commitId: string): Promise<boolean> {
-    const commit = await readCommit(this.#store, this.#location, version)
+    const commit = await readCommit(this.#store, this.#location, version, this.#env.clock)
     if (commit?.commitInfo?.bayouCommitId !== commitId) return false
     if (version > 0 && (await this.#store.head(deltaCommitKey(this.#location, version - 1))) === null) return false
     const { commits, checkpoints } = await listLog(this.#store, this.#location, version)

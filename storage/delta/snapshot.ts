@@ -6,13 +6,15 @@
  *
  * Tombstones are not kept: they are needed by checkpoints and vacuum alone, which read the log for them.
  */
+import { eachInSteps, inOneTurn, mapInSteps } from '../turns.ts'
+import type { Steps } from '../turns.ts'
 import type { AddFile, Commit, DeletionVector, FileName, Metadata, PartitionValues, Protocol, RemoveFile } from './actions.ts'
 import { decodePath, fileKey, isAbsolutePath } from './actions.ts'
 import { decodeSlices, slicesKey } from '../parquet/file-slices.ts'
 import type { FileSlice } from '../parquet/file-slices.ts'
 import { isOwnDataFile } from '../paths.ts'
 import { offsetLimit } from '../limits.ts'
-import { ForeignFiles, isOwnCommit, originOf } from './foreign-files.ts'
+import { ForeignFiles, changesRows, isOwnCommit, originOf } from './foreign-files.ts'
 import type { FileOrigin } from './foreign-files.ts'
 import { OffsetIndex } from './offset-index.ts'
 import { parseStats } from './stats.ts'
@@ -208,24 +210,35 @@ export class Snapshot implements SnapshotView {
 
   /** Applies the commit of `version`, which must be the next one unless the snapshot is empty. */
   apply(version: number, commit: Commit): void {
+    inOneTurn(this.applyInSteps(version, commit))
+  }
+
+  /** As `apply`. Nobody may read the snapshot between the steps. */
+  *applyInSteps(version: number, commit: Commit): Steps {
     if (this.#version !== -1 && version !== this.#version + 1) {
       throw new RangeError(`version ${version} does not follow ${this.#version}`)
     }
-    this.#noteRepeating(version, commit)
-    const missed = isOwnCommit(commit) ? [] : commit.removes.filter(({ path, dataChange }) => dataChange && !this.hasFile(path))
-    this.foreign.noteMissed({ version, keys: missed.map(({ path }) => decodePath(path)) })
-    this.absorb(commit, version, originOf(commit, version))
+    yield* this.#noteRepeating(version, commit)
+    const keys: string[] = []
+    const removes = isOwnCommit(commit) ? [] : commit.removes
+    yield* eachInSteps(removes, ({ path, dataChange }) => dataChange && !this.hasFile(path) && keys.push(decodePath(path)))
+    this.foreign.noteMissed({ version, keys })
+    yield* this.absorbInSteps(commit, version, originOf(commit, version))
     this.#version = version
-    if (changesRows(commit)) this.#rowsChangedAt = version
+    if (yield* changesRows(commit)) this.#rowsChangedAt = version
   }
 
   /** Adds actions of a checkpoint (in pieces) without moving the version. `addedAt`: see `TableFile`. */
-  absorb(commit: Partial<Commit>, addedAt: number, origin: FileOrigin = { kind: 'unknown', version: addedAt }): void {
+  absorb(commit: Partial<Commit>, addedAt: number, origin?: FileOrigin): void {
+    inOneTurn(this.absorbInSteps(commit, addedAt, origin))
+  }
+
+  *absorbInSteps(commit: Partial<Commit>, addedAt: number, origin: FileOrigin = { kind: 'unknown', version: addedAt }): Steps {
     if (commit.protocol !== undefined) this.#protocol = commit.protocol
     if (commit.metadata !== undefined) this.#metadata = commit.metadata
-    for (const remove of commit.removes ?? []) this.#remove(remove)
-    for (const add of commit.adds ?? []) this.#add(add, addedAt, origin)
-    for (const txn of commit.txns ?? []) this.#txns.set(txn.appId, txn.version)
+    yield* eachInSteps(commit.removes ?? [], remove => this.#remove(remove))
+    yield* eachInSteps(commit.adds ?? [], add => this.#add(add, addedAt, origin))
+    yield* eachInSteps(commit.txns ?? [], txn => this.#txns.set(txn.appId, txn.version))
   }
 
   /** Sets the version after the actions of a checkpoint were absorbed. */
@@ -349,10 +362,10 @@ export class Snapshot implements SnapshotView {
   }
 
   /** To be called before the commit is applied. */
-  #noteRepeating(version: number, { commitInfo, adds, removes }: Commit): void {
+  *#noteRepeating(version: number, { commitInfo, adds, removes }: Commit): Steps {
     if (adds.length === 0 || typeof commitInfo?.bayouCommitId === 'string' || [...adds, ...removes].some(({ dataChange }) => dataChange))
       return
-    const removed = new Set(removes.flatMap(remove => this.liveFile(remove) ?? []))
+    const removed = new Set((yield* mapInSteps(removes, remove => this.liveFile(remove))).filter(file => file !== undefined))
     // A commit that moves repeated rows is taken back together with the commits that repeated them.
     const earlier = this.repeating().filter(({ added }) => added.some(file => removed.has(file)))
     const hides = earlier.some(commit => commit.hides) || [...removed].some(({ key }) => this.foreign.claimsOffsets(key))
@@ -515,16 +528,6 @@ export function dataFileKey(location: string, file: { readonly path: string }): 
 
 function ownFirst(files: TableFile[]): TableFile[] {
   return files.length < 2 ? files : files.sort((a, b) => Number(isOwnDataFile(b.key)) - Number(isOwnDataFile(a.key)))
-}
-
-/**
- * Whether a commit may have changed rows that consumers see. Our own commits only add rows after the flushed offset, and consumers do not
- * see rows without an offset.
- */
-function changesRows(commit: Commit): boolean {
-  if (commit.removes.some(remove => remove.dataChange)) return true
-  if (typeof commit.commitInfo?.bayouCommitId === 'string') return false
-  return commit.adds.some(add => add.dataChange && parseStats(add.stats).range.kind !== 'none')
 }
 
 function tableFile(add: AddFile, stats: ReadStats, addedAt: number): TableFile {

@@ -13,6 +13,7 @@ import type { Commit, Metadata } from './actions.ts'
 import { assertChange, commitOf, judge, suspensionOf } from './change.ts'
 import type { CommitOutcome, TableChange } from './change.ts'
 import { DeltaError } from './errors.ts'
+import { isOwnCommit } from './foreign-files.ts'
 import { readCommit } from './load.ts'
 import type { LoadedTable } from './load.ts'
 import { LogWriter, validityMsDefault } from './log-writer.ts'
@@ -93,6 +94,7 @@ const foreignKeptMax = 1000
 const ownIdsKeptMax = 1000
 /** Commits that one poll reads at most. */
 const pollCommitsMax = 1000
+const actionsPerTurnMax = 5000
 
 export class DeltaTable {
   readonly location: string
@@ -282,8 +284,9 @@ export class DeltaTable {
   /** Reads the commits that came since, at most a thousand. Costs one GET when there is none. */
   poll(): Promise<PollResult> {
     return this.#exclusive(async () => {
-      const snapshot = await this.#fresh()
-      for (let n = 0; n < pollCommitsMax; n++) if ((await this.#advance(snapshot)) === null) break
+      await this.#fresh()
+      for (let n = 0; n < pollCommitsMax; n++) if ((await this.#advance()) === null) break
+      const snapshot = this.#loaded()
       const result = {
         version: snapshot.version,
         foreign: this.#foreign,
@@ -304,8 +307,8 @@ export class DeltaTable {
   async catchUp(ageMaxMs: number): Promise<void> {
     if (!this.#stale && this.#env.clock.monotonic() - this.#endSeenAt <= ageMaxMs) return
     this.#catchingUp ??= this.#exclusive(async () => {
-      const snapshot = await this.#fresh()
-      for (let n = 0; n < pollCommitsMax; n++) if ((await this.#advance(snapshot)) === null) return
+      await this.#fresh()
+      for (let n = 0; n < pollCommitsMax; n++) if ((await this.#advance()) === null) return
     }).finally(() => (this.#catchingUp = null))
     await this.#catchingUp
   }
@@ -359,8 +362,8 @@ export class DeltaTable {
   }
 
   async #commit(change: TableChange): Promise<CommitOutcome> {
-    const [snapshot] = await Promise.all([this.#checked(), this.#writer.keepCopies()])
-    const isPartitioned = !sharesFiles(snapshot.metadata)
+    const [{ metadata }] = await Promise.all([this.#checked(), this.#writer.keepCopies()])
+    const isPartitioned = !sharesFiles(metadata)
     const wrong = change.adds.find(add => 'partition' in add.partitionValues !== isPartitioned)
     if (wrong !== undefined) throw new DeltaError('invalid', `${wrong.path} does not fit the partitioning of the table`)
     const triesMax = this.#options.rebaseTriesMax ?? 64
@@ -368,13 +371,14 @@ export class DeltaTable {
     for (let tries = 0; tries < triesMax; tries++) {
       const landed = this.#ownIds.get(change.commitId)
       if (landed !== undefined) return { kind: 'committed', version: landed }
-      let verdict = judge(snapshot, change, winner)
+      let verdict = judge(this.#loaded(), change, winner)
       if (verdict.kind === 'suspended') {
         // The other writer may have taken back what suspended the table.
-        while ((await this.#advance(snapshot)) !== null);
-        verdict = judge(snapshot, change, winner)
+        while ((await this.#advance()) !== null);
+        verdict = judge(this.#loaded(), change, winner)
       }
       if (verdict.kind !== 'ready') return verdict
+      const snapshot = this.#loaded()
       const version = snapshot.version + 1
       const commit = commitOf(change, this.#env.clock.now(), snapshot.metadata)
       const written = await this.#writer.write(version, commit, change.commitId)
@@ -387,15 +391,15 @@ export class DeltaTable {
           // The log was cleaned up beyond this version during the write, so no reader will ever see the commit.
           return this.#commitAfterHole(change)
         case 'taken':
-          this.#accept(snapshot, version, written.commit)
+          await this.#acceptRead(version, written.commit)
           winner = version
           break
         default:
           return assertNever(written)
       }
       // Apply one commit at a time, so that `winner` is the one that made the change impossible.
-      while (judge(snapshot, change, winner).kind === 'ready') {
-        const next = await this.#advance(snapshot)
+      while (judge(this.#loaded(), change, winner).kind === 'ready') {
+        const next = await this.#advance()
         if (next === null) break
         winner = next
       }
@@ -413,16 +417,24 @@ export class DeltaTable {
   }
 
   /** Applies the next version and returns its number, or null if there is none. */
-  async #advance(snapshot: Snapshot): Promise<number | null> {
-    const version = snapshot.version + 1
+  async #advance(): Promise<number | null> {
+    const version = this.#loaded().version + 1
     const askedAt = this.#env.clock.monotonic()
     const commit = await readCommit(this.#store, this.location, version, this.#env.clock)
     if (commit === null) {
       this.#endSeenAt = askedAt
       return null
     }
-    this.#accept(snapshot, version, commit)
+    await this.#acceptRead(version, commit)
     return version
+  }
+
+  /** A huge commit takes many turns, and readers must not see a part of it: they keep the old snapshot while a new one is loaded. */
+  async #acceptRead(version: number, commit: Commit): Promise<void> {
+    const actions = commit.adds.length + commit.removes.length + commit.txns.length
+    if (actions <= actionsPerTurnMax || isOwnCommit(commit)) return this.#accept(this.#loaded(), version, commit)
+    this.#foreignSeenAt = this.#env.clock.monotonic()
+    if ((await this.#load()).version < version) throw new DeltaError('corrupt', `${this.location}: version ${version} is not listed`)
   }
 
   #accept(snapshot: Snapshot, version: number, commit: Commit): void {

@@ -58,8 +58,8 @@ export async function oldestCommit(store: ObjectStore, location: string): Promis
 }
 
 /** The time in the commit, or else that of its object; Unix milliseconds. Throws DeltaError `truncated` if it was cleaned up; StoreError. */
-export async function commitTime(store: ObjectStore, location: string, version: TableVersion): Promise<number> {
-  const time = (await readCommit(store, location, version))?.commitInfo?.timestamp
+export async function commitTime(store: ObjectStore, location: string, version: TableVersion, clock: Clock): Promise<number> {
+  const time = (await readCommit(store, location, version, clock))?.commitInfo?.timestamp
   if (typeof time === 'number') return time
   const object = await store.head(deltaCommitKey(location, version))
   if (object === null) throw new DeltaError('truncated', `the log of ${location} no longer has version ${version}`)
@@ -73,7 +73,7 @@ export async function versionsOfTopic(table: TopicTable, newest: TableVersion): 
   return {
     oldest,
     newest,
-    timeOf: version => commitTime(store, location, version),
+    timeOf: version => commitTime(store, location, version, clock),
     async endsOf(version, partitions) {
       const flush = await lastFlush(table, version, Math.max(oldest, version - COMMITS_BACK_MAX))
       const ends: unknown = flush?.commitInfo?.bayouEndOffsets
@@ -89,11 +89,15 @@ export async function versionsOfTopic(table: TopicTable, newest: TableVersion): 
 }
 
 /** The newest commit in [oldest, version] that moves the end of a partition, or null. */
-async function lastFlush({ store, location, topicId }: TopicTable, version: TableVersion, oldest: TableVersion): Promise<Commit | null> {
+async function lastFlush(
+  { store, clock, location, topicId }: TopicTable,
+  version: TableVersion,
+  oldest: TableVersion,
+): Promise<Commit | null> {
   const isFlushed = (appId: string): boolean => appId === flushAppId(topicId, Number(appId.slice(appId.lastIndexOf('/') + 1)))
   for (let at = version, count = 1; at >= oldest; at -= count, count = Math.min(2 * count, READ_AT_ONCE_MAX)) {
     const commits = await Promise.all(
-      Array.from({ length: Math.min(count, at + 1 - oldest) }, (_, i) => readCommit(store, location, at - i)),
+      Array.from({ length: Math.min(count, at + 1 - oldest) }, (_, i) => readCommit(store, location, at - i, clock)),
     )
     const flush = commits.find(commit => commit?.txns.some(({ appId }) => isFlushed(appId)) === true)
     if (flush !== undefined) return flush

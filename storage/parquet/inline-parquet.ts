@@ -26,6 +26,7 @@ import type {
   KeyMergeRequest,
   MatchRowsRequest,
   NewRowsRequest,
+  NewestTimeRequest,
   NumberRowsRequest,
   OffsetMergeRequest,
   OffsetRangeRequest,
@@ -111,6 +112,11 @@ export class InlineParquet implements ParquetCodec {
   async absentKeys(request: AbsentKeysRequest): Promise<DeletedKeys | null> {
     const { absentKeys } = await import('./deleted-keys.ts')
     return await absentKeys(request.files.map(rangeReaderOf), request, this.#pause)
+  }
+
+  async newestTime(request: NewestTimeRequest): Promise<number> {
+    const { newestTime } = await import('./rows-as-records.ts')
+    return await newestTime(rangeReaderOf(request.file), request, this.#pause)
   }
 
   async countNewRows(request: NewRowsRequest): Promise<NewRows> {

@@ -35,12 +35,17 @@ export interface RowPlacement {
   readonly defaultPartition: number
 }
 
+export interface CountOptions extends RowPlacement {
+  /** The rows of a file with more `decodedBytes` are not counted. */
+  readonly decodedBytesMax?: number
+}
+
 export interface NewRows {
   /** Number of new rows by partition. */
   readonly counts: ReadonlyMap<number, number>
   readonly withoutKey: number
   readonly rowGroups: number
-  /** Size of all rows of the file, roughly, once they are decoded. */
+  /** Size of all rows of the file, roughly, once they are decoded. Tiny row groups count as larger, because each becomes a file. */
   readonly decodedBytes: number
 }
 
@@ -76,6 +81,9 @@ const ROW_BYTES = 32
 const FILE_ROWS_MAX = 2 ** 30
 /** The new files of a row group are in memory together, compressed. */
 const GROUP_DECODED_BYTES_MAX = 4 * 1024 ** 3
+const GROUP_BYTES_MIN = 64 * 1024
+/** Each partition of each piece is named in the commit, which must stay readable. */
+const SLICES_MAX = 250_000
 const EMPTY_DOCUMENT_BYTES = '{}'.length
 const placingColumns: ReadonlySet<string> = new Set(['partition', 'offset', 'key'])
 const ownColumns: ReadonlySet<string> = new Set(['partition', ...topicColumns])
@@ -88,29 +96,32 @@ interface PartitionRows {
 }
 
 /** Counts the rows that need an offset. Throws ParquetFormatError, UnsupportedColumnError, NotMergeableError, and what the reader throws. */
-export async function countNewRows(reader: RangeReader, placement: RowPlacement & Pauses): Promise<NewRows> {
+export async function countNewRows(reader: RangeReader, placement: CountOptions & Pauses): Promise<NewRows> {
   const file = await openFile(reader)
   const { rowGroups } = file.footer
   const rows = rowGroups.reduce((sum, group) => sum + group.rows, 0)
   if (rows > FILE_ROWS_MAX) throw new NotMergeableError(`the file has ${rows} rows`)
-  const sizes = rowGroups.map(group => group.decodedBytes + group.rows * ROW_BYTES)
+  const sizes = rowGroups.map(group => Math.max(GROUP_BYTES_MIN, group.decodedBytes + group.rows * ROW_BYTES))
   if (sizes.some(bytes => bytes > GROUP_DECODED_BYTES_MAX))
     throw new NotMergeableError(`a row group has more than ${GROUP_DECODED_BYTES_MAX} bytes when it is decoded`)
   const counts = new Map<number, number>()
+  const decodedBytes = sizes.reduce((sum, bytes) => sum + bytes, 0)
   let withoutKey = 0
-  for (const group of rowGroups) {
+  let slices = 0
+  for (const group of decodedBytes > (placement.decodedBytesMax ?? Infinity) ? [] : rowGroups) {
     const columns = await columnsOf(file, group, name => placingColumns.has(name))
     for (const span of piecesOf(group)) {
       withView(columns, span, view => {
         for (const [partition, { added }] of place(view, deletedIn(file, group, span), placement)) {
+          slices++
           if (added.length > 0) counts.set(partition, (counts.get(partition) ?? 0) + added.length)
           for (const row of added) if (lengthAt(view.key, row) < 0) withoutKey++
         }
       })
+      if (slices > SLICES_MAX) throw new NotMergeableError('the file has too many rows for so many partitions: append smaller files')
       await placement.pause?.()
     }
   }
-  const decodedBytes = sizes.reduce((sum, bytes) => sum + bytes, 0)
   return { counts, withoutKey, rowGroups: rowGroups.length, decodedBytes }
 }
 

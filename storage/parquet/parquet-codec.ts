@@ -10,12 +10,12 @@ import type { EncodeOptions, EncodedFile } from './encode.ts'
 import type { CollectKeysOptions, KeyMergedFile, KeyMergeOptions, SupersededOptions, SupersededRows } from './merge-by-key.ts'
 import type { SharedMergeOptions } from './merge-shared.ts'
 import type { OffsetMergeOptions } from './merge.ts'
-import type { NewRows, NumberRowsOptions, NumberedRows, RowPlacement } from './number-rows.ts'
+import type { NewRows, NumberRowsOptions, NumberedRows, CountOptions } from './number-rows.ts'
 import type { OffsetRange } from './offset-range.ts'
 import type { ParquetCompression } from './parquet-library.ts'
 import type { MatchRowsOptions, MatchedRows } from './match-rows.ts'
 import type { AbsentKeysOptions, DeletedKeys } from './deleted-keys.ts'
-import type { RecordsOfRows, RowsAsRecordsOptions } from './rows-as-records.ts'
+import type { NewestTimeOptions, RecordsOfRows, RowsAsRecordsOptions } from './rows-as-records.ts'
 import type { FileLayout, WrittenFile } from './topic-file-writer.ts'
 
 export interface ParquetCodec {
@@ -43,6 +43,8 @@ export interface ParquetCodec {
   matchRows(request: MatchRowsRequest): Promise<MatchedRows>
   /** Returns the keys that no row of the files has, or null if there are none. */
   absentKeys(request: AbsentKeysRequest): Promise<DeletedKeys | null>
+  /** Returns the greatest timestamp in a file of an attached table. */
+  newestTime(request: NewestTimeRequest): Promise<number>
   /** Counts the rows of another writer's file that need an offset. */
   countNewRows(request: NewRowsRequest): Promise<NewRows>
   /** Writes a row group of such a file anew, with offsets. */
@@ -111,7 +113,9 @@ export interface AbsentKeysRequest extends AbsentKeysOptions {
   readonly files: readonly ParquetInput[]
 }
 
-export interface NewRowsRequest extends FileRequest, RowPlacement {}
+export interface NewestTimeRequest extends FileRequest, NewestTimeOptions {}
+
+export interface NewRowsRequest extends FileRequest, CountOptions {}
 
 export interface NumberRowsRequest extends FileRequest, NumberRowsOptions {}
 

@@ -13,6 +13,7 @@ import type {
   KeyMergeRequest,
   MatchRowsRequest,
   NewRowsRequest,
+  NewestTimeRequest,
   NumberRowsRequest,
   OffsetMergeRequest,
   OffsetRangeRequest,
@@ -86,6 +87,7 @@ const longJobs: ReadonlySet<JobName> = new Set<JobName>([
   'countSuperseded',
   'matchRows',
   'absentKeys',
+  'newestTime',
   'countNewRows',
   'numberRows',
 ])
@@ -206,6 +208,8 @@ async function work({ job, name, request, files: wireFiles, batches }: Job, tran
       return await parquet.matchRows({ ...(request as MatchRowsRequest), files })
     case 'absentKeys':
       return await parquet.absentKeys({ ...(request as AbsentKeysRequest), files })
+    case 'newestTime':
+      return await parquet.newestTime({ ...(request as NewestTimeRequest), file })
     case 'countNewRows':
       return await parquet.countNewRows({ ...(request as NewRowsRequest), file })
     case 'numberRows': {

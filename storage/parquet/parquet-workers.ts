@@ -29,6 +29,7 @@ import type {
   KeyMergeRequest,
   MatchRowsRequest,
   NewRowsRequest,
+  NewestTimeRequest,
   NumberRowsRequest,
   OffsetMergeRequest,
   OffsetRangeRequest,
@@ -98,6 +99,7 @@ const foreignJobs: ReadonlySet<JobName> = new Set<JobName>([
   'countRows',
   'matchRows',
   'absentKeys',
+  'newestTime',
   'countNewRows',
   'numberRows',
 ])
@@ -184,6 +186,10 @@ export class ParquetWorkers implements ParquetCodec {
   async absentKeys(request: AbsentKeysRequest): Promise<DeletedKeys | null> {
     const { files, ...rest } = request
     return await this.#submit<DeletedKeys | null>('absentKeys', rest, files)
+  }
+
+  async newestTime({ file, ...rest }: NewestTimeRequest): Promise<number> {
+    return await this.#submit<number>('newestTime', rest, [file])
   }
 
   async countNewRows({ file, ...rest }: NewRowsRequest): Promise<NewRows> {

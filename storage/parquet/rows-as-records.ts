@@ -59,6 +59,14 @@ export interface RowsAsRecordsOptions {
   readonly maxBytes: number
 }
 
+type FileTimes = Pick<FileOffsets, 'partitionValues' | 'timestampMs'>
+
+export interface NewestTimeOptions {
+  /** The column with the time of a message. */
+  readonly field: DeltaField
+  readonly place: FileTimes
+}
+
 export interface RecordsOfRows {
   /** Each in a buffer of its own. */
   readonly batches: readonly Uint8Array[]
@@ -196,15 +204,34 @@ function messageReader(vectors: ReadonlyMap<string, Vector>, place: FileOffsets,
   const keyAt = shape.key === null ? () => NO_KEY : bytesOf(shape.key)
   const valueAt = shape.value === null ? documentBytes(shape.fields, vectors, place) : bytesOf(shape.value)
   const timeAt = timeReader(shape.timestamp === null ? undefined : fieldOf(shape.timestamp), vectors, place)
-  return row => {
-    const timeMs = Math.floor(timeAt(row))
-    // Kafka has no times before 1970.
-    return { key: keyAt(row), value: valueAt(row), timestampMs: timeMs >= 0 && timeMs <= TIME_MS_MAX ? timeMs : place.timestampMs }
+  return row => ({ key: keyAt(row), value: valueAt(row), timestampMs: timestampOf(timeAt(row), place) })
+}
+
+/** Kafka has no times before 1970. */
+function timestampOf(timeMs: number, place: FileTimes): number {
+  return timeMs >= 0 && timeMs <= TIME_MS_MAX ? Math.floor(timeMs) : place.timestampMs
+}
+
+/** The greatest timestamp of the rows of a file, deleted ones included; -1 without rows. Reads one column. Throws as `rowsAsRecords`. */
+export async function newestTime(reader: RangeReader, { field, place }: NewestTimeOptions, pause?: () => unknown): Promise<number> {
+  const footer = await readFooter(reader)
+  const columns = new Set(footer.columns.filter(column => column === field.physicalName))
+  let newestMs = -1
+  for (const group of footer.rowGroups) {
+    const column = await readRowGroup(reader, footer, group, columns)
+    const rows = column === null ? Math.min(1, group.rows) : group.rows
+    for (let start = 0; start < rows; start += ROWS_MAX) {
+      const count = Math.min(ROWS_MAX, rows - start)
+      const timeAt = timeReader(field, vectorsOf(column, { start, count }), place)
+      for (let row = 0; row < count; row++) newestMs = Math.max(newestMs, timestampOf(timeAt(row), place))
+      await pause?.()
+    }
   }
+  return newestMs
 }
 
 /** A column as Unix milliseconds; NaN for null. */
-function timeReader(field: DeltaField | undefined, vectors: ReadonlyMap<string, Vector>, place: FileOffsets): (row: number) => number {
+function timeReader(field: DeltaField | undefined, vectors: ReadonlyMap<string, Vector>, place: FileTimes): (row: number) => number {
   if (field === undefined) return () => Number.NaN
   const vector = vectors.get(field.physicalName)
   if (vector !== undefined) return row => Number(vector.get(row) ?? Number.NaN)

@@ -14,6 +14,7 @@ export type JobName =
   | 'countRows'
   | 'matchRows'
   | 'absentKeys'
+  | 'newestTime'
   | 'countNewRows'
   | 'numberRows'
   | 'encodeArrowTable'

@@ -131,3 +131,28 @@ test('compaction by key rests while the only dirty rows of a file are appended o
   const planAt = (flushedOffset: number) => planCleaning({ ...partition, flushedOffset }, compacted.compaction, compacted.segment, 1000)
   assert.deepEqual([planAt(2), planAt(10)?.endOffset], [null, 10])
 })
+
+test('a file that may not be read holds up no later rows, and follows them when it may', () =>
+  Scene.run(1, {}, async scene => {
+    const add = await scene.other.write([{ id: 'denied', partition: 0 }])
+    scene.faults.rules = [{ prefix: `${location}/${add.path}`, failBefore: 1, error: 'denied' }, slowStore]
+    await scene.other.append([], add)
+    await scene.other.append([{ id: 'a', partition: 0 }])
+    await scene.pass(100_000)
+    assert.deepEqual(placesOf(scene.consumed), ['a 0/0'])
+    scene.faults.rules = [slowStore]
+    await scene.pass(120_000)
+    await scene.check(['a', 'denied'])
+  }))
+
+test('small files with many row groups share the limit of a hand-over', () =>
+  Scene.run(1, {}, async scene => {
+    const files = Array.from({ length: 4 }, (_, file) => Array.from({ length: 250 }, (_, n) => ({ id: `${file}-${n}`, partition: 0 })))
+    for (const rows of files) await scene.other.append(rows)
+    await scene.pass(10_000)
+    assert.deepEqual(
+      scene.consumed.map(({ id }) => id),
+      files.flat().map(({ id }) => id),
+    )
+    assert.equal(Math.max(...(await scene.other.versions()).map(({ commit }) => commit.adds.length)), 100)
+  }))

@@ -7,7 +7,7 @@ import type { AttachedTable } from '../../../storage/attached/attached-table.ts'
 import { FaultyStore } from '../../../storage/objects/faulty-store.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
-import { RowTable, consume } from './row-table.ts'
+import { RowTable, consume, metadataOf } from './row-table.ts'
 import { attachedTable, parquet, source } from './support.ts'
 
 interface Scene {
@@ -79,3 +79,29 @@ for (const hasStats of [true, false]) {
     assert.deepEqual(await consume(store, table), ['0:a1', hasStats ? '2:c1' : '1:c1'])
   })
 }
+
+simulated('a batch beyond the limit of a read is returned only as the first of a response', async ({ log }) => {
+  const batches = async (maxBytes: number, atLeastOne: boolean): Promise<unknown> => {
+    const outcome = await log.read({ fromOffset: 0, maxBytes, atLeastOne, isolation: 'readUncommitted' })
+    return outcome.kind === 'records' && outcome.chunks.length
+  }
+  assert.deepEqual([await batches(10, false), await batches(10, true), await batches(1000, false)], [0, 1, 1])
+})
+
+simulated('look-ups by time follow the column of timestamps, whenever the files were written', async ({ env }) => {
+  const store = new MemoryStore({ clock: env.clock })
+  const rows = new RowTable(store)
+  await rows.create()
+  await rows.commit({ metadata: metadataOf('first', 'k', 'long') })
+  for (const file of [['a100', 'b300'], ['c200'], ['d400', 'e900'], ['f900', 'g500']]) await rows.append(...file)
+  const table = attachedTable(store, env, { timestamp: 'n' })
+  await table.open()
+  const log = new AttachedLog(table, new AttachedReads({ store, parquet, cacheBytes: 0 }), { number: 0, count: 1 }, 2, () => 250)
+  for (const state of ['appended', 'optimised']) {
+    await table.look()
+    const found = await Promise.all([0, 200, 301, 500, 901].map(async ms => (await log.offsetForTimestamp(ms))?.offset))
+    assert.deepEqual(found, [0, 1, 3, 4, undefined], state)
+    assert.deepEqual(await log.offsetOfMaxTimestamp(), { offset: 4, timestampMs: 900, leaderEpoch: 2 }, state)
+    await rows.optimize()
+  }
+})

@@ -11,7 +11,7 @@ import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { rangeReaderOf, readFooter } from '../../../storage/parquet/byte-source.ts'
 import { absentKeys } from '../../../storage/parquet/deleted-keys.ts'
 import { matchRows } from '../../../storage/parquet/match-rows.ts'
-import { rowsAsRecords } from '../../../storage/parquet/rows-as-records.ts'
+import { newestTime, rowsAsRecords } from '../../../storage/parquet/rows-as-records.ts'
 import { deltaCommitKey } from '../../../storage/paths.ts'
 
 export const source = 'lake/clicks'
@@ -23,6 +23,7 @@ export const parquet: AttachedReadsDependencies['parquet'] = {
   countRows: async file => (await readFooter(rangeReaderOf(file))).rows,
   matchRows: request => matchRows(request.files.map(rangeReaderOf), request),
   absentKeys: request => absentKeys(request.files.map(rangeReaderOf), request),
+  newestTime: request => newestTime(rangeReaderOf(request.file), request),
   rowsAsRecords: request => rowsAsRecords(request.files.map(rangeReaderOf), request),
 }
 
