@@ -1,7 +1,8 @@
 /** What test/living/main.ts runs: each operation of each writer on each kind of table. docs/COMPATIBILITY.md is generated from these lists. */
 
 export type Writer = 'delta-rs' | 'DuckDB' | 'Spark'
-export type StreamReader = 'Spark readStream' | 'Spark change feed' | 'delta-rs change feed'
+export type Reader = Writer | 'Polars'
+export type StreamReader = "Pathway's rule" | 'Spark readStream' | 'Spark change feed' | 'delta-rs change feed'
 
 /** In the order of the first round, in which each one finds something to do. `own` and `attached`: what consumers must see. */
 export const operations = [
@@ -25,21 +26,28 @@ export interface TableKind {
   readonly isAttached: boolean
   readonly writers: readonly Writer[]
   /** Programs that query the table. Bayou does not write to attached tables, so they need none. */
-  readonly readers: readonly Writer[]
+  readonly readers: readonly Reader[]
   readonly streams: readonly StreamReader[]
 }
 
 const all: readonly Writer[] = ['delta-rs', 'DuckDB', 'Spark']
 
 export const kinds: readonly TableKind[] = [
-  { name: 'json', title: 'topic of JSON messages', isAttached: false, writers: all, readers: all, streams: ['Spark readStream'] },
+  {
+    name: 'json',
+    title: 'topic of JSON messages',
+    isAttached: false,
+    writers: all,
+    readers: [...all, 'Polars'],
+    streams: ['Spark readStream', "Pathway's rule"],
+  },
   {
     name: 'bytes',
     title: 'topic of bytes, with change data feed',
     isAttached: false,
     writers: ['delta-rs', 'Spark'],
-    readers: ['delta-rs', 'DuckDB'],
-    streams: ['delta-rs change feed', 'Spark change feed'],
+    readers: ['delta-rs', 'DuckDB', 'Polars'],
+    streams: ['delta-rs change feed', 'Spark change feed', "Pathway's rule"],
   },
   { name: 'attached', title: 'attached table', isAttached: true, writers: all, readers: [], streams: [] },
   {

@@ -19,6 +19,8 @@ export interface Job {
   readonly rows: readonly Row[]
   readonly version?: number
   readonly column?: string
+  /** For an append: further columns, with a value for each row. */
+  readonly more?: Readonly<Record<string, readonly (number | null)[]>>
 }
 
 export const idOf = ({ id }: Row): string => id

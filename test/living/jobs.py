@@ -1,9 +1,12 @@
-"""Jobs of delta-rs and DuckDB on tables in a folder. Answers each line of JSON with {"ok": rows of strings} or {"error"}: see programs.ts."""
+"""Jobs of delta-rs, DuckDB and Polars on tables in a folder. Answers each line of JSON with {"ok": rows of strings} or {"error"}: see programs.ts."""
 import json
 import sys
 from pathlib import Path
+from urllib.parse import unquote
 
+import polars
 import pyarrow as pa
+import pyarrow.parquet as pq
 from deltalake import DeltaTable, Field, write_deltalake
 
 sys.path.insert(0, str(Path(__file__).parent.parent / "support"))
@@ -12,7 +15,9 @@ import read_delta
 
 def rows_of(table, job):
     kind = pa.binary() if table["isBinary"] else pa.string()
-    return pa.table({table[name]: pa.array([row[name] for row in job["rows"]]).cast(kind) for name in ("id", "note")})
+    columns = {table[name]: pa.array([row[name] for row in job["rows"]]).cast(kind) for name in ("id", "note")}
+    more = {name: pa.array(values, pa.int32() if name == "partition" else pa.int64()) for name, values in job.get("more", {}).items()}
+    return pa.table(columns | more)
 
 
 def with_delta_rs(table, job, where, note):
@@ -53,8 +58,25 @@ def with_duckdb(table, job):
         connection.execute("DETACH target")
 
 
+def by_pathways_rule(table, version, skip_changes):
+    """Pathway skips a commit without any change of data, and takes all files of the others for changed, whatever each action says."""
+    folder = Path(table["path"])
+    while (commit := folder / "_delta_log" / f"{version:020}.json").exists():
+        version += 1
+        actions = [json.loads(line) for line in commit.read_text().splitlines()]
+        adds, removes = ([action[kind] for action in actions if kind in action] for kind in ("add", "remove"))
+        if not any(file["dataChange"] for file in adds + removes) or (skip_changes and any(file["dataChange"] for file in removes)):
+            continue
+        for add in adds:
+            yield from ([row[table["id"]]] for row in pq.read_table(folder / unquote(add["path"])).to_pylist())
+
+
 def run(op, table, **command):
     path = table["path"]
+    if op == "pathway":
+        return by_pathways_rule(table, command["version"], command["skipChanges"])
+    if op == "read" and command["engine"] == "polars":
+        return polars.read_delta(path, version=command["version"]).select(table["id"], table["note"], "partition", "offset").rows()
     if op == "read":
         sql = f'''SELECT "{table['id']}", "{table['note']}", "partition", "offset" FROM {{}}'''
         return read_delta.query(command["engine"], path, command["version"], sql)[0]

@@ -3,6 +3,7 @@
  * case of cases.ts once, and then random ones until the time is over. Needs Python, a JDK and Maven, and brings the libraries itself.
  *
  *   node test/living/main.ts [--seconds 600] [--only 'json delta-rs'] [--without Spark] [--kills 0.25] [--seed N] [--settle-seconds 120]
+ *                            [--all-readers]
  *
  * The seed decides the choice of jobs, not their timing. After a failure the folder with the tables and all logs is kept.
  */
@@ -25,6 +26,7 @@ const { values: options } = parseArgs({
   options: {
     seconds: { type: 'string', default: '0' },
     only: { type: 'string', default: '' },
+    'all-readers': { type: 'boolean', default: false },
     without: { type: 'string' },
     kills: { type: 'string', default: '0.25' },
     seed: { type: 'string', default: String(Date.now() % 1e6) },
@@ -45,6 +47,7 @@ const stage = {
   broker,
   programs: new Programs(folder),
   random,
+  allReaders: options['all-readers'],
   killShare: Number(options.kills),
   settleMs: Number(options['settle-seconds']) * 1000,
 }

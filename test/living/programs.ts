@@ -1,13 +1,14 @@
 /** delta-rs, DuckDB and Spark as writers and readers of tables in a folder. Python and the JVM each run once, as child processes. */
 import { spawn } from 'node:child_process'
-import { openSync } from 'node:fs'
+import { existsSync, openSync, renameSync } from 'node:fs'
+import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { deltaPython } from '../../bench/peers/delta-queue.ts'
 import { mavenClassPath } from '../../bench/peers/maven-jars.ts'
 import { runToEnd } from '../../bench/peers/processes.ts'
-import type { StreamReader, Writer } from './cases.ts'
+import type { Reader, StreamReader, Writer } from './cases.ts'
 import type { Job, PlacedRow, Row } from './checker.ts'
 
 /** A table, and the names of the columns with the id and the note of a row. */
@@ -20,6 +21,8 @@ export interface Table {
 
 /** Sends one command; the caller waits for its answer before the next. Rejects with what the program said. */
 type Ask = (command: object) => Promise<string[][]>
+
+const POLARS_VERSION = '2.2.0'
 
 const here = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
 
@@ -65,10 +68,10 @@ export class Programs {
   }
 
   /** The rows of a topic's own table at a version. */
-  async read(reader: Writer, table: Table, version: number): Promise<PlacedRow[]> {
+  async read(reader: Reader, table: Table, version: number): Promise<PlacedRow[]> {
     const rows = await (reader === 'Spark'
       ? this.sql(`SELECT string(${table.id}), string(${table.note}), partition, offset FROM ${nameOf(table)} VERSION AS OF ${version}`)
-      : this.#askPython({ op: 'read', engine: reader === 'DuckDB' ? 'duckdb' : 'deltalake', table, version }))
+      : this.#askPython({ op: 'read', engine: reader === 'delta-rs' ? 'deltalake' : reader.toLowerCase(), table, version }))
     return rows.map(([id, note, partition, offset]) => ({ id: id!, note: note!, partition: Number(partition), offset: Number(offset) }))
   }
 
@@ -76,6 +79,7 @@ export class Programs {
   async inserted(reader: StreamReader, table: Table, version: number, skipChanges: boolean): Promise<string[]> {
     const column = `string(${table.id})`
     if (reader === 'delta-rs change feed') return (await this.#askPython({ op: 'inserted', table, version })).flat()
+    if (reader === "Pathway's rule") return (await this.#askPython({ op: 'pathway', table, version, skipChanges })).flat()
     if (reader === 'Spark readStream') return (await this.#askSpark({ stream: table.path, version, column, skipChanges })).flat()
     return (await this.sql(`SELECT ${column} FROM table_changes_by_path('${table.path}', ${version}) WHERE _change_type = 'insert'`)).flat()
   }
@@ -86,13 +90,25 @@ export class Programs {
   }
 
   async #askPython(command: object): Promise<string[][]> {
-    const ask = await (this.#python ??= deltaPython().then(python => this.#start('python', python, ['-B', here('jobs.py')])))
+    const ask = await (this.#python ??= this.#startPython())
     return await ask(command)
   }
 
   async #askSpark(command: object): Promise<string[][]> {
     const ask = await (this.#spark ??= this.#startSpark())
     return await ask(command)
+  }
+
+  /** Polars is large and no other test needs it, so it has a folder of its own. */
+  async #startPython(): Promise<Ask> {
+    const python = await deltaPython()
+    const polars = join(process.env['BAYOU_CACHE'] ?? join(homedir(), '.cache', 'bayou'), `polars-${POLARS_VERSION}`)
+    if (!existsSync(polars)) {
+      const partial = `${polars}.${process.pid}`
+      await runToEnd(python, ['-m', 'pip', 'install', '--quiet', '--target', partial, `polars==${POLARS_VERSION}`], { timeoutMs: 600_000 })
+      renameSync(partial, polars)
+    }
+    return this.#start('python', python, ['-B', here('jobs.py')], { PYTHONPATH: polars })
   }
 
   async #startSpark(): Promise<Ask> {
@@ -112,9 +128,9 @@ export class Programs {
     ])
   }
 
-  #start(name: string, program: string, args: readonly string[]): Ask {
+  #start(name: string, program: string, args: readonly string[], variables = {}): Ask {
     const log = join(this.#folder, `${name}.log`)
-    const env = { ...process.env, SPARK_LOCAL_IP: '127.0.0.1' }
+    const env = { ...process.env, ...variables, SPARK_LOCAL_IP: '127.0.0.1' }
     const child = spawn(program, args, { cwd: this.#folder, env, stdio: ['pipe', 'pipe', openSync(log, 'a')] })
     process.once('exit', () => child.kill('SIGKILL'))
     const answers = createInterface({ input: child.stdout! })[Symbol.asyncIterator]()
@@ -146,10 +162,12 @@ function statementOf(table: Table, job: Job): string {
   const name = nameOf(table)
   const { id, note } = table
   const clauses = clausesOf(table, job)
-  const tuple = (row: Row): string => `(${literal(table, row.id)}, ${literal(table, row.note!)})`
+  const more = Object.entries(job.more ?? {})
+  const tuple = (row: Row, i: number): string =>
+    `(${[literal(table, row.id), literal(table, row.note!), ...more.map(([, cells]) => cells[i] ?? 'NULL')].join()})`
   const values = `VALUES ${job.rows.map(tuple).join()}`
   return {
-    append: `INSERT INTO ${name} (${id}, ${note}) ${values}`,
+    append: `INSERT INTO ${name} (${[id, note, ...more.map(([column]) => column)].join()}) ${values}`,
     overwrite: `INSERT OVERWRITE ${name} (${id}, ${note}) ${values}`,
     OPTIMIZE: `OPTIMIZE ${name}`,
     'Z-ORDER': `OPTIMIZE ${name} ZORDER BY (${id})`,

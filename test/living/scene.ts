@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { flushed } from '../readers/support.ts'
 import { streamsOf } from './cases.ts'
-import type { Operation, TableKind, Writer } from './cases.ts'
+import type { Operation, Reader, TableKind, Writer } from './cases.ts'
 import { applied, assertAscending, assertOnce, changesBetween, contentOf, idOf, placeOf, replacesAll, without } from './checker.ts'
 import type { Job, PlacedRow, Row } from './checker.ts'
 import type { KilledBroker } from './killed-broker.ts'
@@ -20,6 +20,8 @@ export interface Stage {
   readonly killShare: number
   /** Time for consumers and table to agree with the model. */
   readonly settleMs: number
+  /** Whether all readers check the versions between two steps, or only the first one. */
+  readonly allReaders: boolean
 }
 
 /** A version at which table, topic and model agreed. */
@@ -83,7 +85,7 @@ export class Scene {
   /** Runs and checks one job. Returns remarks for the report; throws if a check fails. */
   async step(writer: Writer, operation: Operation): Promise<string[]> {
     const before = this.#settled
-    const job = this.#jobOf(operation)
+    const job = operation === 'append' && !this.#kind.isAttached ? withPlaces(this.#jobOf(operation)) : this.#jobOf(operation)
     const remarks: string[] = []
     const added = await this.#whileFollowing(() => this.#change(writer, job, remarks))
     // A RESTORE cannot bring back vacuumed files, and streams would stop if it took a column away.
@@ -92,7 +94,9 @@ export class Scene {
     for (const reader of this.#kind.readers) await this.#checkTable(reader, this.#settled)
     // A VACUUM without retention leaves no older version to read.
     if (operation === 'VACUUM') return remarks
-    await this.#checkVersions(before, writer === 'delta-rs' && (operation === 'OPTIMIZE' || operation === 'Z-ORDER'), remarks)
+    const mayRepeat = writer === 'delta-rs' && (operation === 'OPTIMIZE' || operation === 'Z-ORDER')
+    for (const reader of this.#kind.readers.slice(0, this.#stage.allReaders ? undefined : 1))
+      await this.#checkVersions(reader, before, mayRepeat, remarks)
     await this.#checkStreams(before, job, added)
     return remarks
   }
@@ -105,7 +109,8 @@ export class Scene {
     const write = async (): Promise<readonly Row[]> => {
       await sleep(this.#stage.random() * 700)
       // The job meets rows that have no offset yet, or are just getting one.
-      const appended = replacesAll(job.name) || !this.#kind.writers.includes('delta-rs') ? [] : await this.#append('delta-rs')
+      const appended =
+        replacesAll(job.name) || !this.#kind.writers.includes('delta-rs') ? [] : await this.#append('delta-rs', job.name === 'ADD COLUMN')
       await this.#run(writer, job, async () => {
         remarks.push('conflict')
         stop.abort()
@@ -122,6 +127,9 @@ export class Scene {
     await this.#settle({ rows, news, uncertain })
     const places = this.#traffic.followed.map(placeOf)
     assertOnce('acknowledged offsets', places, without(produced, uncertain).map(placeOf), places)
+    const homes = this.#traffic.followed.map(({ id, partition }) => `${id}@${partition}`)
+    const named = job.more?.['partition']?.flatMap((partition, i) => (partition === null ? [] : `${job.rows[i]!.id}@${partition}`))
+    if (named !== undefined) assertOnce('partitions that rows name', homes, named, homes)
     return added
   }
 
@@ -137,9 +145,9 @@ export class Scene {
     }
   }
 
-  async #append(writer: Writer): Promise<readonly Row[]> {
+  async #append(writer: Writer, hasNewColumn = false): Promise<readonly Row[]> {
     const job = this.#jobOf('append')
-    await this.#run(writer, job)
+    await this.#run(writer, hasNewColumn ? { ...job, more: { [`appended_${this.#serial}`]: [...job.rows.keys()] } } : job)
     return job.rows
   }
 
@@ -217,7 +225,7 @@ export class Scene {
     return records
   }
 
-  async #checkTable(reader: Writer, { version, rows }: Settled): Promise<void> {
+  async #checkTable(reader: Reader, { version, rows }: Settled): Promise<void> {
     const found = await this.#stage.programs.read(reader, this.#table, version)
     assertOnce(`${reader} at version ${version}`, found.map(contentOf), rows.map(contentOf))
     assertOnce(`offsets for ${reader} at version ${version}`, found.map(placeOf), [], this.#newestPlaces())
@@ -227,11 +235,11 @@ export class Scene {
    * From its first version on, a row is in every version once, unless the job removes it. `mayRepeat`: delta-rs commits an OPTIMIZE of files
    * that have left the table, which repeats rows until the broker takes it back.
    */
-  async #checkVersions(before: Settled, mayRepeat: boolean, remarks: string[]): Promise<void> {
+  async #checkVersions(reader: Reader, before: Settled, mayRepeat: boolean, remarks: string[]): Promise<void> {
     const kept = new Set(this.#settled.rows.map(idOf))
     let previous = before.rows.map(idOf)
     for (let version = before.version + 1; version < this.#settled.version; version++) {
-      const ids = (await this.#stage.programs.read('delta-rs', this.#table, version)).map(idOf)
+      const ids = (await this.#stage.programs.read(reader, this.#table, version)).map(idOf)
       const distinct = [...new Set(ids)]
       if (distinct.length < ids.length) remarks.push(`rows twice in version ${version}`)
       assertOnce(
@@ -264,4 +272,10 @@ export class Scene {
     const commits = readdirSync(join(this.#table.path, '_delta_log')).filter(name => /^\d{20}\.json$/.test(name))
     return Number.parseInt(commits.sort().at(-1)!, 10)
   }
+}
+
+/** A third of the rows name their partition, and another third also claim offsets, of which some are taken. */
+function withPlaces(job: Job): Job {
+  const partition = job.rows.map((_, i) => (i % 3 === 0 ? null : i % partitions.length))
+  return { ...job, more: { partition, offset: job.rows.map((_, i) => (i % 3 === 2 ? (i - 2) ** 3 : null)) } }
 }

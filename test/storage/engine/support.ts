@@ -58,6 +58,7 @@ export class TestBroker {
       readonly segment?: SegmentConfig
       readonly compaction?: CompactionConfig
       readonly retention?: RetentionConfig
+      readonly isJson?: boolean
       readonly parquet?: InlineParquet
       readonly isReadOnly?: boolean
       readonly signal?: AbortSignal
@@ -88,6 +89,7 @@ export class TestBroker {
         flushBytes: settings.flushBytes ?? config.flushBytes,
         ...(settings.pollIntervalMs !== undefined && { pollIntervalMs: settings.pollIntervalMs }),
         segment: settings.segment ?? config.segment,
+        ...(settings.isJson === true && { values: { columnsMax: 200 } }),
         ...(settings.retention && { retention: settings.retention }),
         ...(settings.compaction && { compaction: settings.compaction }),
       }),
