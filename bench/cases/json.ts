@@ -48,8 +48,8 @@ export const jsonCases: readonly Case[] = [
         )
       client.close()
       await flushed(target)
-      // A table is merged within three minutes of its last commit.
-      await sleep(context.quick ? 0 : 200_000)
+      // A table is merged and has a checkpoint within five minutes of its last commit.
+      await sleep(context.quick ? 0 : 310_000)
       await target.stop()
       const args = [
         '-B',

@@ -62,6 +62,8 @@ const LOOK_EVERY_COMMITS = 16
 const CLEAN_EVERY_MS = 10 * 60_000
 /** A table is quiet after so long without a commit of ours, if no records wait for a flush. */
 const QUIET_MS = 2 * 60_000
+/** Readers take longer for so many commits than for a checkpoint. */
+const QUIET_CHECKPOINT_COMMITS = 8
 const LOCATE_ATTEMPTS_MAX = 3
 /** Merges per partition and look, so that other tables get their turn. */
 const MERGES_PER_LOOK = 8
@@ -74,6 +76,8 @@ interface TableState {
   commits: number
   /** Monotonic time of our last commit; null once the table was merged as a quiet one. */
   committedAtMs: number | null
+  /** The table is quiet and merged, and its log has not been given a last checkpoint. */
+  awaitsCheckpoint: boolean
   queued: boolean
   cleanedAtMs: number
   /** Rows below a log start may be in the table. */
@@ -104,6 +108,7 @@ export class TableMaintenance {
     if (this.#closed) return
     const state = this.#stateOf(topic)
     state.commits++
+    state.awaitsCheckpoint = false
     state.committedAtMs = this.#deps.env.clock.monotonic()
     if (state.trimDue || state.commits >= LOOK_EVERY_COMMITS || state.upkeep.checkpointDue || repeatsSince(state)) this.#enqueue(state)
   }
@@ -146,7 +151,14 @@ export class TableMaintenance {
       if (state.upkeep.mayHaveOrphans) state.sweep ??= { after: null }
     }
     for (const state of this.#states.values()) {
-      if (state.sweep !== null || this.#hasGoneQuiet(state) || this.#isCleanUpDue(state) || repeatsSince(state)) this.#enqueue(state)
+      if (
+        state.sweep !== null ||
+        this.#hasGoneQuiet(state) ||
+        isLastCheckpointDue(state) ||
+        this.#isCleanUpDue(state) ||
+        repeatsSince(state)
+      )
+        this.#enqueue(state)
     }
   }
 
@@ -193,6 +205,7 @@ export class TableMaintenance {
         upkeep,
         commits: 0,
         committedAtMs: null,
+        awaitsCheckpoint: false,
         queued: false,
         cleanedAtMs: env.clock.monotonic(),
         trimDue: false,
@@ -285,9 +298,14 @@ export class TableMaintenance {
       })
     }
     const isQuiet = this.#hasGoneQuiet(state)
-    if (isQuiet) state.committedAtMs = null
+    if (isQuiet) {
+      state.committedAtMs = null
+      state.awaitsCheckpoint = true
+    }
     if (options.compaction) await this.#job(topic, 'compaction', () => this.#compact(topic, isQuiet))
-    if (upkeep.checkpointDue) {
+    const isLast = isLastCheckpointDue(state)
+    if (isLast) state.awaitsCheckpoint = false
+    if (upkeep.checkpointDue || isLast) {
       await this.#job(topic, 'checkpoint', async () => {
         const outcome = await upkeep.checkpoint()
         return outcome.kind === 'written' ? { ...outcome } : null
@@ -310,7 +328,7 @@ export class TableMaintenance {
   }
 
   #hasGoneQuiet({ topic, committedAtMs }: TableState): boolean {
-    if (committedAtMs === null || this.#deps.env.clock.monotonic() - committedAtMs < QUIET_MS) return false
+    if (committedAtMs === null || !topic.table.isLoaded || this.#deps.env.clock.monotonic() - committedAtMs < QUIET_MS) return false
     return topic.logs.every(log => log.flushedOffset >= log.highWatermark)
   }
 
@@ -371,4 +389,11 @@ export class TableMaintenance {
 /** Whether another writer has repeated rows since the last look. */
 function repeatsSince({ topic: { table }, repeatedAt }: TableState): boolean {
   return table.isLoaded && table.snapshot.repeating().some(({ version }) => version > repeatedAt)
+}
+
+/** The checkpoint of a quiet table waits until it can include the commit of the merge. */
+function isLastCheckpointDue({ topic: { table }, awaitsCheckpoint }: TableState): boolean {
+  if (!awaitsCheckpoint || !table.isLoaded) return false
+  const { version } = table.snapshot
+  return table.settledVersion === version && version - table.checkpoint.version >= QUIET_CHECKPOINT_COMMITS
 }

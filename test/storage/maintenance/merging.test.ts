@@ -82,11 +82,12 @@ for (const partitions of [1, 3]) {
           await env.clock.sleep(20_000)
         }
         const busy = table.snapshot.fileCount
-        await env.clock.sleep(240_000)
+        await env.clock.sleep(300_000)
         return [busy, table.snapshot.fileCount]
       }
       assert.deepEqual(await filesAfter(10, 200), [10, 1])
       assert.deepEqual(await filesAfter(4, 1), [5, 2])
+      assert.equal(table.checkpoint.version, 11, 'the first merge has a checkpoint; the commits after it are too few for another')
     }
     return env.run(run())
   })
