@@ -94,7 +94,7 @@ export class DocumentReader {
   #fits = true
   #isChecked = false
   #values = 0
-  #hasNull = false
+  #nulls = 0
   #styles: number = everyStyle
   readonly #styleOf = new Uint8Array(valuesMax)
   /** Styles of the documents before, for those that say nothing about theirs. */
@@ -121,7 +121,7 @@ export class DocumentReader {
     this.#isChecked = false
     this.#values = 0
     this.#styles = everyStyle
-    this.#hasNull = false
+    this.#nulls = 0
     this.#number.isPlain = true
     let at = start
     let step = this.#start
@@ -143,9 +143,9 @@ export class DocumentReader {
     return this.#number.isPlain
   }
 
-  /** Whether the last document had a null in place of a value. */
-  get hasNull(): boolean {
-    return this.#hasNull
+  /** A bit for each value of the last document that was null. The highest stands for all from the 32nd on. */
+  get nulls(): number {
+    return this.#nulls
   }
 
   #next(step: Step, at: number, end: number): Step | null {
@@ -185,7 +185,7 @@ export class DocumentReader {
     const byte = bytes[at]!
     if (byte === letterN && target !== 'none') {
       this.#styleOf[this.#values] = everyStyle
-      this.#hasNull = true
+      this.#nulls |= 1 << Math.min(this.#values, 31)
       return isWord(bytes, at, end, 'null') ? at + 4 : -1
     }
     let to: number
@@ -530,7 +530,8 @@ function skipItems(bytes: Uint8Array, start: number, end: number, number: FoundN
 }
 
 function isText(bytes: Uint8Array, start: number, end: number): boolean {
-  return isUtf8(bytes.subarray(start, end))
+  for (let at = start; at < end; at++) if (bytes[at]! >= 0x80) return isUtf8(bytes.subarray(at, end))
+  return true
 }
 
 function parsedString(bytes: Uint8Array, start: number, end: number): string | null {

@@ -26,14 +26,17 @@ export interface TypedValues {
   readonly fractions: readonly ColumnPath[]
 }
 
+/** The marks that share the highest bit count only if a document had values at all of them. */
+const laterMarks = 1 << 31
+
 export class ValueEncoder {
   readonly columns = new TypedColumns()
   readonly #options: ValueOptions
   readonly #schema: ValueSchema
   readonly #reader: DocumentReader
   readonly #writer = new DocumentWriter()
-  /** By template: 1 if a document with a value at each mark came back. */
-  readonly #proven = new Uint8Array(templatesMax + 1)
+  /** By template: the marks at which a value came back, as bits like those of `DocumentReader.nulls`. */
+  readonly #proven = new Int32Array(templatesMax + 1)
   #generation = 0
   /** Leaves when the first row group ended. All row groups of a file have the same columns. */
   #leavesAtCut: number | null = null
@@ -57,10 +60,11 @@ export class ValueEncoder {
         this.#proven.fill(0)
       }
       const template = columns.templateOf[row]!
-      // Plain values come back by construction, if every mark of the template stands for the right column.
-      if (this.#reader.isPlain && this.#proven[template] === 1) return true
+      // Plain values come back by construction, if their marks in the template stand for the right columns.
+      const present = ~this.#reader.nulls
+      if (this.#reader.isPlain && ((present | laterMarks) & ~this.#proven[template]!) === 0) return true
       if (this.#comesBack(bytes, start, end, row)) {
-        if (!this.#reader.hasNull) this.#proven[template] = 1
+        this.#proven[template]! |= present
         return true
       }
     }
