@@ -9,7 +9,7 @@ const limits = [
     '([what to do](OPERATIONS.md#rows-that-other-programs-delete)).',
   'After an OPTIMIZE or Z-ORDER of delta-rs, some versions of the table can have rows twice, until Bayou takes that commit back ([details](OPERATIONS.md#optimize-by-other-programs)). Consumers get them once.',
   'Spark readStream needs `skipChangeCommits` for commits that delete or update rows, and is not tested across ADD COLUMN. No stream can read past a VACUUM without retention.',
-  "Appends to a topic's own table have rows without a place, with a partition, and with offsets that they claim; those of delta-rs also bring new columns.",
+  "Appends to a topic's own table have rows without a place, with a partition, and with offsets that they claim; those of delta-rs also bring new columns. `node test/living/large-append.ts` appends a gigabyte in one commit, by hand.",
   "Pathway's rule is a reader in the test that follows the log as Pathway does: if one action of a commit changes data, all its files count.",
   'DuckDB can only append, and must give all columns.',
   "The tables of this test are in a local folder, and Spark commits with a log store that creates each version only if it is absent. Spark's default log store for S3 can replace commits; that is tested with an imitation (`test/storage/flush/replaced-commits.test.ts`).",

@@ -1,5 +1,6 @@
 """Jobs of delta-rs, DuckDB and Polars on tables in a folder. Answers each line of JSON with {"ok": rows of strings} or {"error"}: see programs.ts."""
 import json
+import random
 import sys
 from pathlib import Path
 from urllib.parse import unquote
@@ -58,6 +59,13 @@ def with_duckdb(table, job):
         connection.execute("DETACH target")
 
 
+def append_many(table, count):
+    schema = pa.schema([("key", pa.binary()), ("value", pa.binary())])
+    parts = (range(start, min(count, start + 10_000)) for start in range(0, count, 10_000))
+    batches = (pa.record_batch([[b"%d" % n for n in part], [random.randbytes(1000) for _ in part]], schema=schema) for part in parts)
+    write_deltalake(table["path"], pa.RecordBatchReader.from_batches(schema, batches), mode="append", schema_mode="merge")
+
+
 def by_pathways_rule(table, version, skip_changes):
     """Pathway skips a commit without any change of data, and takes all files of the others for changed, whatever each action says."""
     folder = Path(table["path"])
@@ -86,7 +94,7 @@ def run(op, table, **command):
     if op == "properties":
         DeltaTable(path).alter.set_table_properties(command["properties"])
     else:
-        {"delta-rs": with_delta_rs, "duckdb": with_duckdb}[op](table, **command)
+        {"delta-rs": with_delta_rs, "duckdb": with_duckdb, "many": append_many}[op](table, **command)
     return []
 
 

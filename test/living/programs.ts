@@ -63,14 +63,20 @@ export class Programs {
     else await this.#askPython({ op: 'delta-rs', table, job, ...clausesOf(table, job) })
   }
 
+  /** Appends rows with their number as the key and 1,000 random bytes as the value, in one commit of delta-rs. */
+  async appendMany(table: Table, count: number): Promise<void> {
+    await this.#askPython({ op: 'many', table, count })
+  }
+
   async setProperties(table: Table, properties: Readonly<Record<string, string>>): Promise<void> {
     await this.#askPython({ op: 'properties', table, properties })
   }
 
-  /** The rows of a topic's own table at a version. */
-  async read(reader: Reader, table: Table, version: number): Promise<PlacedRow[]> {
+  /** The rows of a topic's own table at a version; null for the newest. */
+  async read(reader: Reader, table: Table, version: number | null): Promise<PlacedRow[]> {
+    const asOf = version === null ? '' : `VERSION AS OF ${version}`
     const rows = await (reader === 'Spark'
-      ? this.sql(`SELECT string(${table.id}), string(${table.note}), partition, offset FROM ${nameOf(table)} VERSION AS OF ${version}`)
+      ? this.sql(`SELECT string(${table.id}), string(${table.note}), partition, offset FROM ${nameOf(table)} ${asOf}`)
       : this.#askPython({ op: 'read', engine: reader === 'delta-rs' ? 'deltalake' : reader.toLowerCase(), table, version }))
     return rows.map(([id, note, partition, offset]) => ({ id: id!, note: note!, partition: Number(partition), offset: Number(offset) }))
   }
