@@ -179,8 +179,10 @@ const differences = [
   'ListOffsets by timestamp finds records only. Kafka can also return the offset of a transaction marker, which has the time of the broker.',
   'Records of aborted transactions are visible only for a time. Consumers with `isolation.level=read_uncommitted`, which is the default, see them while the broker has them in memory or in a lane. ' +
     'The table never has them, so consumers that read from it skip their offsets, like those of compacted records.',
-  'There is one broker, and the object store replicates. A replication factor from 1 to 16 is accepted and shown: a topic with the factor 3 has the replicas `0,0,0`, all in sync ' +
-    '([ADR 13](adr/0013-replication-factors-are-shown.md)). `min.insync.replicas` can have any value. Partitions can be assigned to this broker only.',
+  'The object store replicates. A replication factor from 1 to 16 is accepted and shown: a topic with the factor 3 has the replicas `1,2,0` among three brokers and `0,0,0` with one, all in sync ' +
+    '([ADR 13](adr/0013-replication-factors-are-shown.md)). `min.insync.replicas` can have any value.',
+  'All partitions of a topic have one leader, and one broker coordinates all groups and transactions. An assignment that would split a topic is refused. With several brokers, ' +
+    'DescribeQuorum is refused, because there is no quorum ([CLUSTER.md](CLUSTER.md#clients)).',
   'All topic configs of Kafka 4.4 and 3.9 are accepted, kept and shown. [CONFIG.md](CONFIG.md#configs-of-topics) says which of them have no effect here, such as those for index files and tiered storage. Regular expressions of client-metrics ' +
     'subscriptions have the syntax of RE2.',
   'Settings of the broker are fixed at its start; `kafka-configs --alter --entity-type brokers` is refused. The `server.properties` of a Kafka broker can be used as it is, except for key stores that are not PEM files and the users of JAAS configurations.',

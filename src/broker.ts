@@ -57,6 +57,7 @@ import { watchClusterGauges } from './metrics/cluster-gauges.ts'
 import { engineObserver } from './metrics/engine-observer.ts'
 import { watchGauges } from './metrics/gauges.ts'
 import type { Metrics } from './metrics/metrics.ts'
+import { Announcer } from './peers/announcer.ts'
 import { PeerIdentity } from './peers/identity.ts'
 import { PeerAcceptor } from './peers/peer-acceptor.ts'
 import { Peers } from './peers/peers.ts'
@@ -156,7 +157,8 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   const { engine, member, journal, workers } = storage
   started.member = member
   started.engine = engine
-  started.tables = { store: storage.store, checkpoints: storage.checkpoints, attached: storage.attached.topics }
+  troubles.follow(engine.bundles, journal)
+  started.tables = { journal, store: storage.store, checkpoints: storage.checkpoints, attached: storage.attached.topics }
 
   const endpoints = listeners.map(({ endpoint }) => endpoint)
   const configured = { users: await hashUsers(engine.clusterId), acls }
@@ -270,14 +272,15 @@ async function openStorage(
       store,
       parquet: workers,
       checkpoints,
-      leaderEpoch: engine.incarnation,
+      engine,
+      journal,
       isReadOnly: refusal !== undefined,
       cacheBytes: config['cold.cache.bytes'] / 2,
       config,
       openStore: address => openForeignStore(address, env, { s3 }),
       warn: (message, fields) => log.warn(fields, message),
     })
-    await attached.topics.start(journal.state.topics.values())
+    await attached.start()
     return { store, engine, member, journal, identity, workers, checkpoints, attached, tableReads: () => tableReads, close }
   } catch (error) {
     member?.close()
@@ -396,6 +399,7 @@ function startCoordinators(
     authorizer: config['authorizer.class.name'] === '' ? null : authorizerOf(config, acls),
     telemetry: new ClientTelemetry({ env, resourceConfigs, pushed: (clientId, points) => metrics.clientMetrics(clientId, points) }),
     leaders,
+    announcer: new Announcer({ peers, leaders, clock: env.clock, incarnation: engine.incarnation, pollMs: JOURNAL_POLL_MS }),
     coordinators,
     get groups() {
       return coordinators.current.groups

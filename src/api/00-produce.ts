@@ -4,7 +4,7 @@
 // (KIP-31, KIP-32). v13 names topics by id. All records of a batch are checked, also in compressed batches, so that nothing is acknowledged
 // that consumers or the table could not read. For the first batch of a transaction in a partition, the transaction coordinator is asked
 // (KIP-890). From v12 on, it adds the partition to the transaction; for older versions, the batch is refused if the client has not added
-// the partition.
+// the partition. Refusals name the present leader (KIP-951).
 import { KafkaError } from '../../protocol/errors.ts'
 import { Produce } from '../../protocol/messages/00-produce.ts'
 import type { ProduceRequest, ProduceResponse } from '../../protocol/messages/00-produce.ts'

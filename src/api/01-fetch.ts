@@ -241,8 +241,9 @@ function respond(
     if (bytes === 0) continue
     // A partition that had data goes to the end, so that a busy one does not starve the others of a limited answer.
     if (session?.partitions.delete(read.key) === true) session.partitions.set(read.key, read)
-    metrics.fetched(topic, bytes)
-    broker.topics.fetched(topic, bytes)
+    const name = topic === '' ? (broker.topics.byId(topicId)?.name ?? '') : topic
+    metrics.fetched(name, bytes)
+    broker.topics.fetched(name, bytes)
     metrics.read(source, bytes)
   }
   if (held.length > 0) context.whenSent(() => releaseAll(held))

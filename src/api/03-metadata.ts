@@ -10,6 +10,7 @@ import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { CHANGES_PER_REQUEST_MAX } from '../cluster/metadata-limits.ts'
 import { topicNameProblem } from '../cluster/topic-names.ts'
 import { allOperations, topicOperations } from './authorized-operations.ts'
+import { peerBroker } from '../security/principal.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { inTurns } from './in-turns.ts'
 import { shownLeader } from './partition-leaders.ts'
@@ -76,6 +77,9 @@ function resolve(
   }
   if (asked.name === null || asked.topicId !== ZERO_UUID) {
     const topic = topics.byId(asked.topicId)
+    // See `Announcer`.
+    if (topic !== null && context.principal === peerBroker)
+      return topics.whenReadable(topic).then(() => describe(topic, request, broker, context))
     if (topic !== null) return describe(topic, request, broker, context)
     return { errorCode: KafkaError.UNKNOWN_TOPIC_ID, name: null, topicId: asked.topicId, partitions: [] }
   }

@@ -18,8 +18,6 @@ import type { ApiHandler, Broker } from './services.ts'
 type AskedTopic = CreateTopicsRequest['topics'][number]
 type TopicResult = CreateTopicsResponse['topics'][number]
 
-/** The longest wait for the tables of new topics. A program that creates a topic may query its table next. */
-const TABLE_WAIT_MS = 1000
 const STRICT_QUOTA_SINCE = 6
 const ZERO_UUID = 'AAAAAAAAAAAAAAAAAAAAAA'
 
@@ -81,7 +79,7 @@ async function create(asked: AskedTopic, request: CreateTopicsRequest, broker: B
     { validateOnly: request.validateOnly, timeoutMs: request.timeoutMs },
   )
   if (outcome.kind === 'error') return failed(asked.name, outcome.code, outcome.message)
-  if (!request.validateOnly) await broker.engine.tableCreated(outcome.topic.id, TABLE_WAIT_MS)
+  if (!request.validateOnly) await broker.topics.whenReadable(outcome.topic)
   return created(outcome.topic, request.validateOnly, broker)
 }
 

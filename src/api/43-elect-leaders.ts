@@ -1,49 +1,92 @@
 // ElectLeaders (43), v0–2 (KIP-183, KIP-460).
-// There is one broker, so no election is ever needed. For a request without partitions the response has every topic with an empty list,
-// like in Kafka, which leaves out partitions that need no election.
+// The preferred leader of a topic is the broker to which it is assigned. Leaders move topics there by themselves, so an election only waits
+// for that. An unclean election is never needed. For a request without partitions the response leaves out those that need no election,
+// like in Kafka.
 import { KafkaError } from '../../protocol/errors.ts'
 import { ElectLeaders } from '../../protocol/messages/43-elect-leaders.ts'
 import type { ElectLeadersRequest, ElectLeadersResponse } from '../../protocol/messages/43-elect-leaders.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { assignmentOf } from '../cluster/assignments.ts'
+import type { TopicAssignment } from '../cluster/assignments.ts'
 import { namedPartitions } from './named-partitions.ts'
-import type { ApiHandler } from './services.ts'
+import type { ApiHandler, Broker } from './services.ts'
+
+type TopicResult = ElectLeadersResponse['replicaElectionResults'][number]
+
+interface Outcome {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+}
 
 /** Election types: 0 elects the preferred replica, 1 any replica, even one without all records. */
 const UNCLEAN = 1
+const WAIT_MAX_MS = 15_000
+const LOOK_MS = 200
+
+const NOT_NEEDED: Outcome = { errorCode: KafkaError.ELECTION_NOT_NEEDED, errorMessage: 'Leader election not needed for topic partition.' }
+/** By the status after the wait. */
+const OUTCOMES: Readonly<Record<TopicAssignment['status'], Outcome>> = {
+  unassigned: NOT_NEEDED,
+  fulfilled: { errorCode: KafkaError.NONE, errorMessage: null },
+  moving: { errorCode: KafkaError.REQUEST_TIMED_OUT, errorMessage: 'The topic is still on its way to its preferred leader.' },
+  unavailable: {
+    errorCode: KafkaError.PREFERRED_LEADER_NOT_AVAILABLE,
+    errorMessage: 'The topic is assigned to a broker that does not serve.',
+  },
+}
 
 export const electLeaders: ApiHandler<ElectLeadersRequest, ElectLeadersResponse> = {
   api: ElectLeaders,
   versions: [0, 2],
 
-  handle(request, broker) {
+  async handle(request, broker, { signal }) {
     const { electionType, topicPartitions } = request
     if (electionType < 0 || electionType > UNCLEAN)
       return refusedWhole(request, KafkaError.INVALID_REQUEST, `Unknown election type ${electionType}`)
-    if (topicPartitions === null)
-      return { replicaElectionResults: Array.from(broker.topics.all(), ({ name }) => ({ topic: name, partitionResult: [] })) }
-    const named = namedPartitions(
-      topicPartitions.map(({ topic, partitions }) => [topic, partitions]),
-      partition => partition,
-      broker,
-    )
-    return {
-      replicaElectionResults: Array.from(named, ([name, partitions]) => {
-        const topic = broker.topics.byName(name)
-        return {
-          topic: name,
-          partitionResult: Array.from(partitions.keys(), partitionId => {
-            const refused = (errorCode: number, errorMessage: string) => ({ partitionId, errorCode, errorMessage })
-            if (topic === null) return refused(KafkaError.UNKNOWN_TOPIC_OR_PARTITION, `No such topic as ${name}`)
-            if (!(partitionId >= 0 && partitionId < topic.partitions)) {
-              return refused(KafkaError.UNKNOWN_TOPIC_OR_PARTITION, `No such partition as ${name}-${partitionId}`)
-            }
-            return refused(KafkaError.ELECTION_NOT_NEEDED, 'Leader election not needed for topic partition.')
-          }),
-        }
-      }),
-    }
+    const asked = topicPartitions?.map(({ topic, partitions }) => [topic, partitions] as const)
+    const named = asked === undefined ? null : namedPartitions(asked, partition => partition, broker)
+    const topics = [...broker.topics.all()].filter(({ name }) => named?.has(name) !== false)
+    const outcomes = await elect(electionType === UNCLEAN ? [] : topics, request.timeoutMs, broker, signal)
+    const resultOf = (name: string, partitions: Iterable<number>): TopicResult => ({
+      topic: name,
+      partitionResult: Array.from(partitions, partitionId => ({
+        partitionId,
+        ...(unknown(name, partitionId, broker) ?? outcomes.get(name) ?? NOT_NEEDED),
+      })),
+    })
+    if (named !== null) return { replicaElectionResults: Array.from(named, ([name, partitions]) => resultOf(name, partitions.keys())) }
+    const elected = ({ name, partitions }: TopicRecord): number[] =>
+      Array.from({ length: outcomes.has(name) ? partitions : 0 }, (_, i) => i)
+    return { replicaElectionResults: topics.map(topic => resultOf(topic.name, elected(topic))) }
   },
 
   onError: (request, errorCode) => refusedWhole(request, errorCode, null),
+}
+
+/** Returns the outcomes of the topics that need an election, by name. */
+async function elect(
+  topics: readonly TopicRecord[],
+  timeoutMs: number,
+  broker: Broker,
+  signal: AbortSignal,
+): Promise<Map<string, Outcome>> {
+  const { clock } = broker.env
+  const statusOf = (topic: TopicRecord): TopicAssignment['status'] => assignmentOf(broker.journal.state, topic).status
+  const needed = topics.filter(topic => ['moving', 'unavailable'].includes(statusOf(topic)))
+  const untilMs = clock.monotonic() + Math.min(timeoutMs, WAIT_MAX_MS)
+  while (needed.some(topic => statusOf(topic) === 'moving') && clock.monotonic() < untilMs && !signal.aborted) {
+    await clock.sleep(LOOK_MS, signal)
+    await broker.leaders.refresh()
+  }
+  return new Map(needed.map(topic => [topic.name, OUTCOMES[statusOf(topic)]]))
+}
+
+/** Null if the partition exists. */
+function unknown(name: string, partition: number, { topics }: Broker): Outcome | null {
+  const topic = topics.byName(name)
+  if (topic !== null && partition >= 0 && partition < topic.partitions) return null
+  const errorMessage = topic === null ? `No such topic as ${name}` : `No such partition as ${name}-${partition}`
+  return { errorCode: KafkaError.UNKNOWN_TOPIC_OR_PARTITION, errorMessage }
 }
 
 /** The same error for the request and for each of its partitions. */

@@ -1,17 +1,44 @@
 // ListPartitionReassignments (46), v0 (KIP-455).
-// The list is always empty: there is one broker, and an assignment to it is complete at once.
+// Lists the topics that are assigned to a serving broker which does not lead them yet. A move copies nothing, so that lasts only a moment.
 import { ListPartitionReassignments } from '../../protocol/messages/46-list-partition-reassignments.ts'
 import type {
   ListPartitionReassignmentsRequest,
   ListPartitionReassignmentsResponse,
 } from '../../protocol/messages/46-list-partition-reassignments.ts'
-import type { ApiHandler } from './services.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { assignmentOf } from '../cluster/assignments.ts'
+import { replicasOf } from '../cluster/replicas.ts'
+import { namedPartitions } from './named-partitions.ts'
+import type { ApiHandler, Broker } from './services.ts'
+
+type Reassignment = ListPartitionReassignmentsResponse['topics'][number]['partitions'][number]
 
 export const listPartitionReassignments: ApiHandler<ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse> = {
   api: ListPartitionReassignments,
   versions: [0, 0],
 
-  handle: () => ({ errorMessage: null, topics: [] }),
+  handle(request, broker) {
+    const asked = request.topics?.map(({ name, partitionIndexes }) => [name, partitionIndexes] as const)
+    const named = asked === undefined ? null : namedPartitions(asked, partition => partition, broker)
+    const topics = Array.from(broker.topics.all(), topic => ({
+      name: topic.name,
+      partitions: ongoing(topic, broker).filter(
+        ({ partitionIndex }) => named === null || named.get(topic.name)?.has(partitionIndex) === true,
+      ),
+    }))
+    return { errorMessage: null, topics: topics.filter(({ partitions }) => partitions.length > 0) }
+  },
 
   onError: (_request, errorCode) => ({ errorCode, errorMessage: null, topics: [] }),
+}
+
+function ongoing(topic: TopicRecord, { journal, leaders }: Broker): Reassignment[] {
+  const { status, leader, target } = assignmentOf(journal.state, topic)
+  if (status !== 'moving') return []
+  const before = replicasOf(topic, leader, leaders.brokers())
+  const after = replicasOf(topic, target, leaders.brokers())
+  const addingReplicas = after.filter(id => !before.includes(id))
+  const removingReplicas = before.filter(id => !after.includes(id))
+  const replicas = [...after, ...removingReplicas]
+  return Array.from({ length: topic.partitions }, (_, partitionIndex) => ({ partitionIndex, replicas, addingReplicas, removingReplicas }))
 }

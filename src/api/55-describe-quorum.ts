@@ -1,6 +1,7 @@
 // DescribeQuorum (55), v0–2 (KIP-595).
 // The journal on the object store takes the place of Kafka's metadata log. Tools see a quorum with one voter, this broker, whose end offset
-// is the newest entry that it has read. The leader epoch is the incarnation.
+// is the newest entry that it has read. The leader epoch is the incarnation. With several brokers the request is refused, because
+// any answer would suggest that a majority of them has to run.
 import { KafkaError } from '../../protocol/errors.ts'
 import { DescribeQuorum } from '../../protocol/messages/55-describe-quorum.ts'
 import type { DescribeQuorumRequest, DescribeQuorumResponse } from '../../protocol/messages/55-describe-quorum.ts'
@@ -10,12 +11,15 @@ import { namedPartitions } from './named-partitions.ts'
 import type { ApiHandler } from './services.ts'
 
 const NO_LEADER = -1
+const NO_QUORUM =
+  'Bayou has no metadata quorum: its brokers agree by conditional writes to the object store, and any number of them may fail.'
 
 export const describeQuorum: ApiHandler<DescribeQuorumRequest, DescribeQuorumResponse> = {
   api: DescribeQuorum,
   versions: [0, 2],
 
   handle(request, broker) {
+    if (!broker.leaders.isAlone) return { errorCode: KafkaError.UNSUPPORTED_VERSION, errorMessage: NO_QUORUM, topics: [], nodes: [] }
     const { endpoints, node, engine, journal, env } = broker
     const named = namedPartitions(
       request.topics.map(({ topicName, partitions }) => [topicName, partitions]),

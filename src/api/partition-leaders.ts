@@ -19,7 +19,7 @@ export function shownLeader(topic: TopicRecord, leaders: Leaders, listener: stri
   const leader = leaders.of(bundleOf(topic))
   if (leader === null) return { errorCode: KafkaError.LEADER_NOT_AVAILABLE, leaderId: -1, leaderEpoch: -1, replicas: [] }
   const { broker, epoch: leaderEpoch } = leader
-  const replicas = replicasOf(topic, broker.brokerId)
+  const replicas = replicasOf(topic, broker.brokerId, leaders.brokers())
   if (nodeOf(broker, listener) === null) return { errorCode: KafkaError.LEADER_NOT_AVAILABLE, leaderId: -1, leaderEpoch, replicas }
   return { errorCode: KafkaError.NONE, leaderId: broker.brokerId, leaderEpoch, replicas }
 }

@@ -3,6 +3,7 @@ import type { ProduceRequest } from '../../protocol/messages/00-produce.ts'
 import type { FetchRequest } from '../../protocol/messages/01-fetch.ts'
 import type { ListOffsetsRequest } from '../../protocol/messages/02-list-offsets.ts'
 import type { OffsetCommitRequest } from '../../protocol/messages/08-offset-commit.ts'
+import type { CreateTopicsResponse } from '../../protocol/messages/19-create-topics.ts'
 import type { DeleteRecordsRequest } from '../../protocol/messages/21-delete-records.ts'
 import type { InitProducerIdRequest } from '../../protocol/messages/22-init-producer-id.ts'
 import type { OffsetForLeaderEpochRequest } from '../../protocol/messages/23-offset-for-leader-epoch.ts'
@@ -29,13 +30,16 @@ export interface Needs {
 }
 
 export interface RoutingRule {
-  readonly needs: (needs: Needs, request: never, context: RequestContext) => void
+  readonly needs: (needs: Needs, request: never) => void
+  /** Set if other brokers must know of the change before the client does. Returns the ids of the topics that were created. */
+  readonly announces?: (response: never) => readonly string[]
   /** Adds the present leaders to a response. */
   readonly hint?: (response: never, broker: Broker, context: RequestContext) => unknown
 }
 
 const nothing: RoutingRule = { needs: () => undefined }
 const journal: RoutingRule = { needs: needs => needs.journal() }
+const changes: RoutingRule = { ...journal, announces: () => [] }
 const coordinator: RoutingRule = { needs: needs => needs.coordinator() }
 const administersGroups: RoutingRule = {
   needs(needs) {
@@ -123,8 +127,7 @@ const rules: Readonly<Record<string, RoutingRule>> = {
   ListTransactions: administersGroups,
   OffsetCommit: commitsOffsets,
   TxnOffsetCommit: commitsOffsets,
-  // The offsets of a topic that was deleted through another broker must not be used for its successor.
-  OffsetFetch: administersGroups,
+  OffsetFetch: coordinator,
   JoinGroup: coordinator,
   SyncGroup: coordinator,
   Heartbeat: coordinator,
@@ -143,12 +146,20 @@ const rules: Readonly<Record<string, RoutingRule>> = {
   AlterShareGroupOffsets: administersGroups,
   DeleteShareGroupOffsets: administersGroups,
 
-  // A new connection sees the newest users, ACLs, quotas and configs. With SASL, the handshake reads them.
-  ApiVersions: {
-    needs(needs, _request, { authentication }) {
-      if (authentication === null) needs.journal()
-    },
-  },
+  CreateTopics: { ...journal, announces: ({ topics }: CreateTopicsResponse) => topics.flatMap(({ topicId }) => topicId ?? []) },
+  DeleteTopics: changes,
+  CreatePartitions: changes,
+  AlterConfigs: changes,
+  IncrementalAlterConfigs: changes,
+  CreateAcls: changes,
+  DeleteAcls: changes,
+  AlterClientQuotas: changes,
+  AlterUserScramCredentials: changes,
+  AlterPartitionReassignments: changes,
+
+  // A client that is not authenticated causes no request to the store.
+  ApiVersions: nothing,
+  SaslHandshake: nothing,
   SaslAuthenticate: nothing,
   GetTelemetrySubscriptions: nothing,
   PushTelemetry: nothing,

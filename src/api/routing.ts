@@ -14,14 +14,16 @@ import type { Broker } from './services.ts'
 
 /** Returns the handler with the waiting in front of it, and the hints for clients behind it. */
 export function routed(handler: RegisteredHandler): RegisteredHandler {
-  const { needs, hint } = routingRuleOf(handler.api.name)
-  const unmet = (request: unknown, broker: Broker, context: RequestContext): UnmetNeeds => {
+  const { needs, hint, announces } = routingRuleOf(handler.api.name)
+  const unmet = (request: unknown, broker: Broker): UnmetNeeds => {
     const found = new UnmetNeeds(broker)
-    needs(found, request as never, context)
+    needs(found, request as never)
     return found
   }
   const answer = (request: unknown, broker: Broker, context: RequestContext): unknown => {
+    const { version } = broker.journal.state
     const response = handler.handle(request, broker, context)
+    if (announces !== undefined) return announced(response, version, announces, broker)
     if (hint === undefined || broker.leaders.isAlone) return response
     const hinted = (value: unknown): unknown => (value === null ? null : hint(value as never, broker, context))
     return response instanceof Promise ? response.then(hinted) : hinted(response)
@@ -30,15 +32,28 @@ export function routed(handler: RegisteredHandler): RegisteredHandler {
     ...handler,
     handle(request, services, context) {
       const broker = services as Broker
-      const { isJournalDue, moving } = unmet(request, broker, context)
+      const { isJournalDue, moving } = unmet(request, broker)
       if (!isJournalDue && moving === null) return answer(request, broker, context)
       const wait = async (): Promise<void> => {
         if (isJournalDue) await broker.leaders.refresh()
-        await broker.leaders.whenSteady(unmet(request, broker, context).moving ?? [])
+        await broker.leaders.whenSteady(unmet(request, broker).moving ?? [])
       }
       return inOrder(context, wait(), () => answer(request, broker, context))
     },
   }
+}
+
+/** Holds a response back until the other brokers know the entries after `version`. */
+async function announced(
+  pending: unknown,
+  version: number,
+  createdIn: (response: never) => readonly string[],
+  { journal, leaders, topics, announcer }: Broker,
+): Promise<unknown> {
+  const response = await pending
+  if (response === null || leaders.isAlone || journal.state.version === version) return response
+  await announcer.announce(createdIn(response as never).flatMap(id => topics.byId(id) ?? []))
+  return response
 }
 
 /** Runs `handle` after `waiting`, but before the later requests of the connection. */

@@ -19,6 +19,7 @@ import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { Loggers } from '../loggers.ts'
 import type { Logger } from '../logging.ts'
 import type { Metrics } from '../metrics/metrics.ts'
+import type { Announcer } from '../peers/announcer.ts'
 import type { Peers } from '../peers/peers.ts'
 import type { ClientQuotas } from '../quotas/client-quotas.ts'
 import type { Authorizer } from '../security/authorizer.ts'
@@ -59,6 +60,7 @@ export interface Broker {
   readonly authorizer: Authorizer | null
   readonly telemetry: ClientTelemetry
   readonly leaders: Leaders
+  readonly announcer: Announcer
   /** The three coordinators are replaced whenever the internal topics come to this broker, so they must not be kept. */
   readonly groups: GroupCoordinator
   readonly shares: ShareCoordinator

@@ -6,6 +6,9 @@ import type { AttachedTopicsDependencies, Attachment } from '../../storage/attac
 import type { AttachConfig } from '../../storage/attached/source-schema.ts'
 import type { TablePlace } from '../../storage/attached/source-table.ts'
 import { DeltaError } from '../../storage/delta/errors.ts'
+import type { StorageEngine } from '../../storage/engine/engine.ts'
+import type { Journal } from '../../storage/journal/journal.ts'
+import { isAttached } from '../../storage/journal/locations.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { Config } from '../config/settings.ts'
@@ -44,8 +47,13 @@ function nullIfEmpty(text = ''): string | null {
   return text === '' ? null : text
 }
 
-export interface AttachmentsConfig extends Omit<AttachedTopicsDependencies, 'attachmentOf' | 'lookIntervalMs' | 'matchRowsMax'> {
+export interface AttachmentsConfig extends Omit<
+  AttachedTopicsDependencies,
+  'attachmentOf' | 'epochOf' | 'lookIntervalMs' | 'matchRowsMax'
+> {
   readonly config: Config
+  readonly engine: Pick<StorageEngine, 'bundles' | 'topic'>
+  readonly journal: Journal
   /** Opens the store at an address that is not that of the broker. Throws StoreError. */
   readonly openStore: (address: string) => Promise<ObjectStore>
 }
@@ -63,7 +71,27 @@ export class Attachments {
     const lookIntervalMs = deps.config['attach.poll.interval.ms']
     const matchRowsMax = deps.config['attach.match.rows.max']
     this.folders = listItems(deps.config['attach.tables']).map(pattern => pattern.slice(0, -'/*'.length))
-    this.topics = new AttachedTopics({ ...deps, lookIntervalMs, matchRowsMax, attachmentOf: ({ configs }) => this.#attachmentOf(configs) })
+    const { engine } = deps
+    const epochOf = (id: string): number | null =>
+      engine.bundles.statusOf(id) === 'elsewhere' ? null : (engine.topic(id)?.leaderEpoch ?? null)
+    this.topics = new AttachedTopics({
+      ...deps,
+      epochOf,
+      lookIntervalMs,
+      matchRowsMax,
+      attachmentOf: ({ configs }) => this.#attachmentOf(configs),
+    })
+  }
+
+  /** Opens the attached topics that this broker leads, and from then on follows their moves and deletions. */
+  async start(): Promise<void> {
+    const { engine, journal } = this.#deps
+    journal.watch(() => this.topics.closeDeleted(journal.state.topics))
+    engine.bundles.watch(bundle => {
+      const topic = journal.state.topics.get(bundle)
+      if (topic !== undefined && isAttached(topic)) this.topics.leaderChanged(topic)
+    })
+    await this.topics.start(journal.state.topics.values())
   }
 
   /** Checks the table of a new topic. Returns the configs to keep: `latest` becomes the version that it stands for. */

@@ -6,7 +6,7 @@ import { canonicalConfigs, topicConfigProblem } from './topic-configs.ts'
 import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, reservedNameProblem, topicNameProblem } from './topic-names.ts'
 import { topicError } from './topic-outcome.ts'
 import type { TopicError } from './topic-outcome.ts'
-import { replicasProblem, replicationFactorProblem } from './replicas.ts'
+import { SPLIT_TOPIC, replicasProblem, replicationFactorProblem } from './replicas.ts'
 
 export interface TopicSpec {
   readonly name: string
@@ -29,20 +29,24 @@ export interface NewTopic {
 }
 
 /** Checks everything that does not depend on other topics. */
-export function newTopic(spec: TopicSpec, config: Config): NewTopic | TopicError {
+export function newTopic(spec: TopicSpec, config: Config, brokerIds: ReadonlySet<number>): NewTopic | TopicError {
   const { name } = spec
   const badName = topicNameProblem(name)
   if (badName !== null) return topicError(KafkaError.INVALID_TOPIC_EXCEPTION, badName)
   const reserved = reservedNameProblem(name)
   if (reserved !== null) return topicError(KafkaError.INVALID_REQUEST, reserved)
-  const size = sizeOf(spec, config)
+  const size = sizeOf(spec, config, brokerIds)
   if ('kind' in size) return size
   const badConfig = topicConfigProblem(spec.configs, config)
   if (badConfig !== null) return topicError(KafkaError.INVALID_CONFIG, badConfig)
   return { kind: 'ok', name, ...size, configs: canonicalConfigs(spec.configs) }
 }
 
-function sizeOf(spec: TopicSpec, config: Config): { readonly partitions: number; readonly replicationFactor: number } | TopicError {
+function sizeOf(
+  spec: TopicSpec,
+  config: Config,
+  brokerIds: ReadonlySet<number>,
+): { readonly partitions: number; readonly replicationFactor: number } | TopicError {
   const { assignments } = spec
   if (assignments !== undefined && assignments.size > 0) {
     if (spec.replicationFactor !== -1) {
@@ -54,7 +58,7 @@ function sizeOf(spec: TopicSpec, config: Config): { readonly partitions: number;
     if (spec.partitions !== -1) {
       return topicError(KafkaError.INVALID_REQUEST, 'A manual partition assignment was specified, but numPartitions was not set to -1.')
     }
-    const problem = assignmentsProblem(assignments, config['node.id'])
+    const problem = assignmentsProblem(assignments, brokerIds)
     if (problem !== null) return topicError(KafkaError.INVALID_REPLICA_ASSIGNMENT, problem)
     return { partitions: assignments.size, replicationFactor: assignments.get(0)!.length }
   }
@@ -67,13 +71,14 @@ function sizeOf(spec: TopicSpec, config: Config): { readonly partitions: number;
   return { partitions, replicationFactor: spec.replicationFactor === -1 ? config['default.replication.factor'] : spec.replicationFactor }
 }
 
-function assignmentsProblem(assignments: ReadonlyMap<number, readonly number[]>, nodeId: number): string | null {
+function assignmentsProblem(assignments: ReadonlyMap<number, readonly number[]>, brokerIds: ReadonlySet<number>): string | null {
   const factor = assignments.get(0)?.length
   for (let partition = 0; partition < assignments.size; partition++) {
     const brokers = assignments.get(partition)
     if (brokers === undefined) return 'partitions should be a consecutive 0-based integer sequence'
-    const problem = replicasProblem(brokers, nodeId)
+    const problem = replicasProblem(brokers, brokerIds)
     if (problem !== null) return problem
+    if (brokers[0] !== assignments.get(0)![0]) return SPLIT_TOPIC
     if (brokers.length !== factor) {
       return `The manual partition assignment includes a partition with ${brokers.length} replica(s), but this is not consistent with previous partitions, which have ${factor} replica(s).`
     }

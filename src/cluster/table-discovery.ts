@@ -56,7 +56,8 @@ async function attachAll(
     }
     const configs = new Map([['bayou.attach.table', address]])
     const outcome = await topics.create({ name, partitions: -1, replicationFactor: -1, configs })
-    if (outcome.kind === 'error') problems.set(address, outcome.message)
+    // Another broker may have been first.
+    if (outcome.kind === 'error' && topics.byName(name)?.configs['bayou.attach.table'] !== address) problems.set(address, outcome.message)
   }
 }
 

@@ -13,13 +13,14 @@ import type { JournalState } from '../../storage/journal/state.ts'
 import type { PartitionLog } from '../../storage/partition/types.ts'
 import type { Config } from '../config/settings.ts'
 import type { Logger } from '../logging.ts'
+import { assignableBrokers, assignmentOf, createdOn } from './assignments.ts'
 import { attaches, changedAttachment } from './attachments.ts'
 import type { Attachments } from './attachments.ts'
 import { appendChange, givenUp } from './change.ts'
 import { CHANGES_PER_REQUEST_MAX, EXCESSIVE_PARTITIONS, configsTotalProblem, partitionCountProblem } from './metadata-limits.ts'
 import { newTopic, usedTopic } from './new-topic.ts'
 import type { TopicSpec } from './new-topic.ts'
-import { replicasProblem } from './replicas.ts'
+import { SPLIT_TOPIC, replicasProblem } from './replicas.ts'
 import { canonicalConfigs, configsWithoutEffect, topicConfigProblem } from './topic-configs.ts'
 import { isInternalTopic, reservedNameProblem, topicNameProblem } from './topic-names.ts'
 import { topicError as error } from './topic-outcome.ts'
@@ -37,6 +38,9 @@ export interface TopicsDependencies {
   readonly env: Env
   readonly log: Logger
 }
+
+/** The longest wait for the tables of new topics. A program that creates a topic may query its table next. */
+const TABLE_WAIT_MS = 1000
 
 export class Topics {
   readonly #deps: TopicsDependencies
@@ -75,7 +79,7 @@ export class Topics {
   async create(spec: TopicSpec, options: { readonly validateOnly?: boolean; readonly timeoutMs?: number } = {}): Promise<TopicOutcome> {
     const { journal, config, env, log } = this.#deps
     const { clock } = env
-    const checked = newTopic(spec, config)
+    const checked = newTopic(spec, config, assignableBrokers(journal.state, config['node.id']))
     if (checked.kind === 'error') return checked
     const { name, partitions, replicationFactor } = checked
     const isAttaching = attaches(checked.configs)
@@ -116,7 +120,12 @@ export class Topics {
       clock,
       state => {
         const built = build(state)
-        return 'kind' in built ? built : [{ type: 'topic-created', topic: built, ...this.#deps.member?.place(built) }]
+        if ('kind' in built) return built
+        return (
+          createdOn(state, built, spec.assignments?.get(0)?.[0]) ?? [
+            { type: 'topic-created', topic: built, ...this.#deps.member?.place(built) },
+          ]
+        )
       },
       options.timeoutMs,
     )
@@ -135,6 +144,12 @@ export class Topics {
       case 'unknown':
         return error(KafkaError.REQUEST_TIMED_OUT, givenUp(outcome))
     }
+  }
+
+  /** Waits a short time until a new topic that is led here has its table, or its offsets if it is attached. */
+  async whenReadable(topic: TopicRecord): Promise<void> {
+    const { engine, attached } = this.#deps
+    await (isAttached(topic) ? attached.topics.opened(topic.id) : engine.tableCreated(topic.id, TABLE_WAIT_MS))
   }
 
   /** Returns a topic that is used, and creates it with default configs if it does not exist. */
@@ -174,7 +189,6 @@ export class Topics {
     switch (outcome.kind) {
       case 'appended':
         this.#deps.engine.syncTopics()
-        this.#deps.attached.topics.deleted(id)
         this.#deps.log.info({ topic: topic.name, id }, 'topic deleted')
         return { kind: 'ok', topic }
       case 'refused':
@@ -218,8 +232,10 @@ export class Topics {
           `Attempted to add ${count - topic.partitions} additional partition(s), but only ${assignments.length} assignment(s) were specified.`,
         )
       }
+      const known = assignableBrokers(state, this.#deps.config['node.id'])
+      const { target } = assignmentOf(state, topic)
       for (const brokers of assignments) {
-        const bad = replicasProblem(brokers, this.#deps.config['node.id'])
+        const bad = replicasProblem(brokers, known) ?? (known.size > 1 && brokers[0] !== target ? SPLIT_TOPIC : null)
         if (bad !== null) return error(KafkaError.INVALID_REPLICA_ASSIGNMENT, bad)
       }
       return null

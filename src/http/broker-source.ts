@@ -3,10 +3,16 @@ import type { AttachedTopics } from '../../storage/attached/attached-topics.ts'
 import { isAbsolute } from '../../storage/attached/table-address.ts'
 import type { ClusterMember } from '../../storage/cluster/member.ts'
 import type { CheckpointEngine } from '../../storage/delta/checkpoint-engine.ts'
+import { loadTable } from '../../storage/delta/load.ts'
+import type { TableVersions } from '../../storage/delta/version-search.ts'
 import { versionsOfTopic } from '../../storage/delta/version-search.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
 import { flushLagOf } from '../../storage/engine/flush-lag.ts'
 import type { TopicLogs } from '../../storage/engine/topic-logs.ts'
+import { bundleOf, noLeader } from '../../storage/journal/cluster-state.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import type { Journal } from '../../storage/journal/journal.ts'
+import { topicByName } from '../../storage/journal/state.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
@@ -33,6 +39,7 @@ export interface SourceParts {
 
 /** What is needed to read the logs of tables. */
 export interface TableAccess {
+  readonly journal: Journal
   readonly store: ObjectStore
   readonly checkpoints: CheckpointEngine
   readonly attached: AttachedTopics
@@ -42,15 +49,17 @@ const OFFSETS_UNREAD = 'the offsets of the attached table could not be read yet'
 
 export function brokerSource({ store, clock, troubles, state, started }: SourceParts): HttpSource {
   const topics = (): TopicLogs[] => Array.from(started.engine?.topics() ?? [])
+  const locationOf = (record: TopicRecord): string => {
+    const address = isAttached(record) ? (record.configs['bayou.attach.table'] ?? '') : record.location
+    return isAbsolute(address) ? address : `${storeLocation(store.description)}/${address}`
+  }
   const tableStatus = (topic: TopicLogs): TableStatus => {
     const { name, record, table, logs } = topic
     if (isAttached(record)) {
       const attached = started.tables?.attached.table(topic.id) ?? null
       const version = attached === null || attached.map.table === null ? null : attached.map.tableVersion
-      const address = record.configs['bayou.attach.table'] ?? ''
-      const location = isAbsolute(address) ? address : `${storeLocation(store.description)}/${address}`
       return {
-        location,
+        location: locationOf(record),
         version,
         flushIntervalMs: 0,
         unflushedRecords: 0,
@@ -61,7 +70,7 @@ export function brokerSource({ store, clock, troubles, state, started }: SourceP
     const lag = flushLagOf(logs, clock.monotonic())
     const suspended = table.isLoaded ? table.suspended : null
     return {
-      location: `${storeLocation(store.description)}/${record.location}`,
+      location: locationOf(record),
       version: table.isLoaded ? table.snapshot.version : null,
       flushIntervalMs: Math.round(started.engine?.flushIntervalMs(topic) ?? topic.config.flushIntervalMs),
       unflushedRecords: lag.records,
@@ -93,24 +102,25 @@ export function brokerSource({ store, clock, troubles, state, started }: SourceP
         partitions: topic.record.partitions,
         table: tableStatus(topic),
       })),
+    elsewhere() {
+      const { engine, tables } = started
+      if (engine === undefined || tables === undefined) return []
+      const { topics: all, leaders, incarnations } = tables.journal.state
+      return [...all.values()]
+        .filter(({ id }) => engine.topic(id) === null)
+        .map(record => {
+          const { name, id, internal, partitions } = record
+          const leader = incarnations.get(leaders.get(bundleOf(record))?.leader ?? noLeader)?.brokerId ?? null
+          return { name, id, internal, partitions, leader, table: { location: locationOf(record) } }
+        })
+    },
     async versions(name) {
       const { engine, tables } = started
       if (engine === undefined || tables === undefined) throw new StoreError('unavailable', 'the broker is recovering')
-      const topic = topics().find(candidate => candidate.name === name)
-      if (topic === undefined) return null
-      const { partitions } = topic.record
-      if (isAttached(topic.record)) {
-        const attached = tables.attached.table(topic.id)
-        if (attached === null) throw new StoreError('unavailable', OFFSETS_UNREAD)
-        return { ...(await attached.versions()), partitions }
-      }
-      await topic.ensureTable()
-      await topic.table.catchUp(0)
-      const { location, snapshot } = topic.table
-      return {
-        ...(await versionsOfTopic({ ...tables, clock: engine.env.clock, location, topicId: topic.id }, snapshot.version)),
-        partitions,
-      }
+      const record = topicByName(tables.journal.state, name)
+      if (record === null) return null
+      const versions = isAttached(record) ? await tables.attached.versions(record) : await ownVersions(record, engine, tables)
+      return { ...versions, partitions: record.partitions }
     },
     topic(name): TopicDetail | null {
       const topic = topics().find(candidate => candidate.name === name)
@@ -124,7 +134,7 @@ export function brokerSource({ store, clock, troubles, state, started }: SourceP
           const log = topic.openPartition(partition)
           return {
             partition,
-            leaderEpoch: started.engine?.incarnation ?? 0,
+            leaderEpoch: topic.leaderEpoch,
             logStartOffset: log?.logStartOffset ?? 0,
             flushedOffset: log?.flushedOffset ?? end,
             highWatermark: log?.highWatermark ?? end,
@@ -137,6 +147,16 @@ export function brokerSource({ store, clock, troubles, state, started }: SourceP
       }
     },
   }
+}
+
+/** The versions of the table that Bayou writes for a topic, whichever broker leads it. */
+async function ownVersions({ id, location }: TopicRecord, engine: StorageEngine, tables: TableAccess): Promise<TableVersions> {
+  const { clock } = engine.env
+  const topic = engine.topic(id)
+  await topic?.ensureTable()
+  await topic?.table.catchUp(0)
+  const { snapshot } = topic?.table ?? (await loadTable(tables.store, clock, location, tables.checkpoints))
+  return await versionsOfTopic({ ...tables, clock, location: topic?.table.location ?? location, topicId: id }, snapshot.version)
 }
 
 /** The URL or path of a store, from its description (`s3://bucket/prefix at http://…`, `directory /data`). */

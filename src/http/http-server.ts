@@ -168,13 +168,18 @@ function health(app: FastifyInstance, source: HttpSource): void {
 function topics(app: FastifyInstance, source: HttpSource, viewerOf: (request: FastifyRequest) => Viewer): void {
   app.get('/v1/topics', request => {
     const viewer = viewerOf(request)
-    return { topics: source.topics().filter(({ name }) => viewer.maySeeTopic(name)) }
+    const elsewhere = source.elsewhere().filter(({ name }) => viewer.maySeeTopic(name))
+    return { topics: source.topics().filter(({ name }) => viewer.maySeeTopic(name)), ...(elsewhere.length > 0 && { elsewhere }) }
   })
   app.get<{ Params: { name: string } }>('/v1/topics/:name', async (request, reply) => {
     const { name } = request.params
     // A topic that the client may not see does not seem to exist.
-    const topic = viewerOf(request).maySeeTopic(name) ? await source.topic(name) : null
-    if (topic === null) return reply.code(404).send({ error: `no such topic: ${name}` })
-    return topic
+    if (viewerOf(request).maySeeTopic(name)) {
+      const topic = await source.topic(name)
+      if (topic !== null) return topic
+      const other = source.elsewhere().find(candidate => candidate.name === name)
+      if (other !== undefined) return reply.code(421).send({ error: `${name} is not served here: ask its leader`, ...other })
+    }
+    return reply.code(404).send({ error: `no such topic: ${name}` })
   })
 }

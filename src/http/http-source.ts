@@ -4,8 +4,11 @@ import type { TableVersions } from '../../storage/delta/version-search.ts'
 export interface HttpSource {
   /** Null if clients can be served, else the reason (`recovering`, `the object store has not answered for 7 s`). */
   notReady(): string | null | Promise<string | null>
+  /** The topics that this broker serves. */
   topics(): readonly TopicSummary[]
-  /** Null for a topic that does not exist. */
+  /** All other topics. */
+  elsewhere(): readonly TopicElsewhere[]
+  /** Null for a topic that this broker does not serve. */
   topic(name: string): TopicDetail | null | Promise<TopicDetail | null>
   /** Null for a topic that does not exist. Throws StoreError and DeltaError. */
   versions(name: string): Promise<TopicVersions | null>
@@ -31,6 +34,13 @@ export interface TopicSummary {
   /** Number of partitions. */
   readonly partitions: number
   readonly table: TableStatus
+}
+
+/** Only its leader knows the offsets of a topic and the lag of its table. */
+export interface TopicElsewhere extends Omit<TopicSummary, 'table'> {
+  /** The id of the broker; null if none lives. */
+  readonly leader: number | null
+  readonly table: Pick<TableStatus, 'location'>
 }
 
 export interface TopicDetail {

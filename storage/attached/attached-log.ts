@@ -87,7 +87,7 @@ export class AttachedLog implements PartitionLog {
     if (this.placeOf(fromOffset) === 'beyondEnd' && !(await this.refresh()))
       return { kind: 'unavailable', reason: 'the end of the topic is not known yet' }
     const place = this.placeOf(fromOffset)
-    if (place === 'closed') return { kind: 'deleted' }
+    if (place === 'closed') return { kind: this.#table.closeReason }
     if (place === 'end') return NOTHING
     if (place !== 'table') return { kind: 'outOfRange' }
     const held: BatchMemory[] = []

@@ -55,6 +55,7 @@ export class AttachedTable {
   #waitedAt = -Infinity
   #isFollowing = false
   #lookIntervalMs = (): number => 1000
+  #closeReason: 'deleted' | 'notLeader' = 'notLeader'
   #failures = 0
   #retryAt = -Infinity
   #warnedAt = -Infinity
@@ -87,6 +88,10 @@ export class AttachedTable {
   }
   get isClosed(): boolean {
     return this.#stop.signal.aborted
+  }
+  /** What consumers are told once the table is closed. */
+  get closeReason(): 'deleted' | 'notLeader' {
+    return this.#closeReason
   }
   /** Why new rows are not found at present; null if all is well. */
   get trouble(): string | null {
@@ -128,7 +133,8 @@ export class AttachedTable {
     await this.#offsets.load()
   }
 
-  close(): void {
+  close(reason = this.#closeReason): void {
+    this.#closeReason = reason
     this.#stop.abort()
     this.#callListeners()
   }

@@ -1,12 +1,13 @@
-/** The attached topics of a broker: opens their offsets at a start, and gives consumers the logs of their partitions. */
+/** The attached topics that a broker leads: opens their offsets, and gives consumers the logs of their partitions. */
 import { atOnce } from '../at-once.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import { DeltaError } from '../delta/errors.ts'
+import type { TableVersions } from '../delta/version-search.ts'
 import type { Env } from '../env.ts'
 import type { TopicRecord } from '../journal/entries.ts'
 import { isAttached } from '../journal/locations.ts'
 import { untilAnswered } from '../log/until-answered.ts'
-import type { Incarnation, TableVersion, Uuid } from '../types.ts'
+import type { TableVersion, Uuid } from '../types.ts'
 import { AttachedLog } from './attached-log.ts'
 import { AttachedReads } from './attached-reads.ts'
 import type { AttachedReadsDependencies } from './attached-reads.ts'
@@ -20,7 +21,8 @@ import type { TablePlace } from './source-table.ts'
 export interface AttachedTopicsDependencies extends AttachedReadsDependencies {
   readonly env: Env
   readonly checkpoints: CheckpointEngine
-  readonly leaderEpoch: Incarnation
+  /** The leader epoch of a topic that this broker serves, else null. */
+  readonly epochOf: (topicId: Uuid) => number | null
   readonly isReadOnly: boolean
   /** Longest interval between two looks at a table whose end a consumer waits for, in milliseconds. */
   readonly lookIntervalMs: number
@@ -46,6 +48,7 @@ const IDLE_LOOK_MS = 3_600_000
 
 interface OpenTopic {
   readonly table: AttachedTable
+  readonly epoch: number
   readonly logs: Map<number, AttachedLog>
 }
 
@@ -74,16 +77,40 @@ export class AttachedTopics {
     await this.#topics.get(topic.id)?.table.tryLook(FIRST_LOOK_MS)
   }
 
-  deleted(topicId: Uuid): void {
-    this.#topics.get(topicId)?.table.close()
-    this.#topics.delete(topicId)
+  /** Resolves when the offsets of a topic are no longer being read. */
+  async opened(topicId: Uuid): Promise<void> {
+    await this.#opening.get(topicId)
+  }
+
+  /** Closes the topics that are not among the `existing` ones. */
+  closeDeleted(existing: ReadonlyMap<Uuid, unknown>): void {
+    for (const id of this.#topics.keys()) if (!existing.has(id)) this.#close(id, 'deleted')
+  }
+
+  /** Closes a topic that has left this broker, and opens one that has come. */
+  leaderChanged(topic: TopicRecord): void {
+    if (this.#topics.get(topic.id)?.epoch !== this.#deps.epochOf(topic.id)) this.#close(topic.id, 'notLeader')
+    void this.#open(topic)
+  }
+
+  /** As `AttachedTable.versions`, also for a topic that is not open here: the log of offsets allows several writers. */
+  async versions(topic: TopicRecord): Promise<TableVersions> {
+    const open = this.table(topic.id)
+    if (open !== null) return await open.versions()
+    const table = this.#newTable(topic)
+    try {
+      await table.open()
+      return await table.versions()
+    } finally {
+      table.close()
+    }
   }
 
   table(topicId: Uuid): AttachedTable | null {
     return this.#topics.get(topicId)?.table ?? null
   }
 
-  /** The log of a partition; null if there is no such partition, or if the offsets of the topic could not be read yet. */
+  /** The log of a partition; null if there is no such partition here, or if the offsets of the topic could not be read yet. */
   partition(topic: TopicRecord, partition: number): AttachedLog | null {
     if (!Number.isInteger(partition) || partition < 0 || partition >= topic.partitions) return null
     const open = this.#topics.get(topic.id)
@@ -94,7 +121,7 @@ export class AttachedTopics {
     let log = open.logs.get(partition)
     if (log === undefined) {
       const place = { number: partition, count: topic.partitions }
-      log = new AttachedLog(open.table, this.#reads, place, this.#deps.leaderEpoch, () => this.#lookIntervalMs())
+      log = new AttachedLog(open.table, this.#reads, place, open.epoch, () => this.#lookIntervalMs())
       open.logs.set(partition, log)
     }
     return log
@@ -132,21 +159,31 @@ export class AttachedTopics {
   /** Never rejects: if the offsets cannot be read, the next request for the topic tries again. */
   #open(topic: TopicRecord): Promise<void> {
     let opening = this.#opening.get(topic.id)
-    if (opening === undefined && !this.#topics.has(topic.id)) {
-      opening = this.#load(topic).finally(() => this.#opening.delete(topic.id))
+    const epoch = this.#deps.epochOf(topic.id)
+    if (epoch !== null && opening === undefined && !this.#topics.has(topic.id)) {
+      opening = this.#load(topic, epoch).finally(() => this.#opening.delete(topic.id))
       this.#opening.set(topic.id, opening)
     }
     return opening ?? Promise.resolve()
   }
 
-  async #load(topic: TopicRecord): Promise<void> {
-    const { attachmentOf, ...deps } = this.#deps
-    const { env, warn } = deps
+  #close(topicId: Uuid, reason: AttachedTable['closeReason']): void {
+    this.#topics.get(topicId)?.table.close(reason)
+    this.#topics.delete(topicId)
+  }
+
+  #newTable(topic: TopicRecord): AttachedTable {
+    const { config, open } = this.#deps.attachmentOf(topic)
+    return new AttachedTable({ ...this.#deps, openSource: open, config }, topic)
+  }
+
+  async #load(topic: TopicRecord, epoch: number): Promise<void> {
+    const { env, warn, epochOf } = this.#deps
     try {
-      const { config, open } = attachmentOf(topic)
-      const table = new AttachedTable({ ...deps, openSource: open, config }, topic)
+      const table = this.#newTable(topic)
       await untilAnswered(env, () => table.open(), { signal: this.#stop.signal })
-      this.#topics.set(topic.id, { table, logs: new Map() })
+      if (epochOf(topic.id) !== epoch) return
+      this.#topics.set(topic.id, { table, epoch, logs: new Map() })
       this.#reads.warm()
     } catch (error) {
       if (!this.#stop.signal.aborted)

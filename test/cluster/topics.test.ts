@@ -28,7 +28,7 @@ async function world(): Promise<{ env: SimulatedEnv; topics: Topics; resources: 
   const topics = new Topics({
     journal,
     engine,
-    attached: { topics: { deleted: () => undefined } } as unknown as Attachments,
+    attached: {} as Attachments,
     config: defaultConfig(),
     env,
     log: silentLogger(),

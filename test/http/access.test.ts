@@ -42,7 +42,7 @@ async function open(
 ): Promise<{ readonly origin: string; readonly port: number }> {
   const flags = { '--http': '127.0.0.1:0', ...settings }
   const { config } = loadConfig({ flags, environment: {} })
-  const source = { notReady: () => null, topics: () => [], topic: () => null, versions: async () => null }
+  const source = { notReady: () => null, topics: () => [], elsewhere: () => [], topic: () => null, versions: async () => null }
   const metrics = new Metrics({ process: false })
   const http = await openHttp({ config, clock: realEnv.clock, log: silentLogger(), metrics, source, broker: () => null })
   assert.ok(http !== null)

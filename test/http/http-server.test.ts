@@ -32,6 +32,7 @@ async function start(
     source: {
       notReady: () => null,
       topics: () => [summary],
+      elsewhere: () => [],
       topic: name => (name === 'orders' ? orders : null),
       versions: async () => null,
       ...source,
@@ -119,7 +120,7 @@ test('a port that is in use is an error with the code of the system', async t =>
   const options = {
     config: defaultConfig({ http: { host: '127.0.0.1', port } }),
     clock: realEnv.clock,
-    source: { notReady: () => null, topics: () => [], topic: () => null, versions: async () => null },
+    source: { notReady: () => null, topics: () => [], elsewhere: () => [], topic: () => null, versions: async () => null },
     metrics: new Metrics({ process: false }),
     log: silentLogger(),
     broker: () => null,

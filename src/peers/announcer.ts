@@ -1,0 +1,71 @@
+/**
+ * Makes the other brokers read the journal after an administrator has changed something, so that the change is in force everywhere when it
+ * is acknowledged. The message is a Metadata request, before which a broker reads the journal anyway.
+ */
+import { Metadata } from '../../protocol/messages/03-metadata.ts'
+import type { Clock } from '../../storage/env.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import type { Incarnation } from '../../storage/types.ts'
+import type { Peers } from './peers.ts'
+import type { Leaders } from '../cluster/leaders.ts'
+
+export interface AnnouncerConfig {
+  readonly peers: Pick<Peers, 'send'>
+  readonly leaders: Leaders
+  readonly clock: Clock
+  readonly incarnation: Incarnation
+  /** The time within which a broker reads the journal by itself. */
+  readonly pollMs: number
+}
+
+/** A request that has not been sent yet. It resolves to whether the broker has answered. */
+interface Announcement extends PromiseWithResolvers<boolean> {
+  readonly topicIds: Set<string>
+}
+
+const VERSION = 12
+
+export class Announcer {
+  readonly #deps: AnnouncerConfig
+  readonly #next = new Map<Incarnation, Announcement>()
+  readonly #busy = new Set<Incarnation>()
+
+  constructor(deps: AnnouncerConfig) {
+    this.#deps = deps
+  }
+
+  /**
+   * Resolves when all brokers have read the journal, and the leaders of the `created` topics have made their tables. If a broker cannot be
+   * reached, resolves after `pollMs`. Never rejects.
+   */
+  async announce(created: readonly TopicRecord[]): Promise<void> {
+    const { leaders, clock, incarnation: own, pollMs } = this.#deps
+    const over = new AbortController()
+    const polled = clock.sleep(pollMs, over.signal)
+    const byLeader = Map.groupBy(created, ({ id }) => leaders.of(id)?.broker.incarnation)
+    const others = leaders.brokers().filter(({ incarnation }) => incarnation !== own)
+    const told = others.map(async ({ incarnation }) => (await this.#tell(incarnation, byLeader.get(incarnation) ?? [])) || polled)
+    await Promise.race([Promise.all(told), polled])
+    over.abort()
+  }
+
+  #tell(to: Incarnation, created: readonly TopicRecord[]): Promise<boolean> {
+    const next = this.#next.get(to) ?? { ...Promise.withResolvers<boolean>(), topicIds: new Set<string>() }
+    this.#next.set(to, next)
+    for (const { id } of created) next.topicIds.add(id)
+    if (!this.#busy.has(to)) void this.#sendAll(to)
+    return next.promise
+  }
+
+  /** One request at a time; the changes that are made meanwhile share the next one. */
+  async #sendAll(to: Incarnation): Promise<void> {
+    const { peers, pollMs } = this.#deps
+    this.#busy.add(to)
+    for (let next = this.#next.get(to); next !== undefined; next = this.#next.get(to)) {
+      this.#next.delete(to)
+      const topics = Array.from(next.topicIds, topicId => ({ name: null, topicId }))
+      next.resolve((await peers.send(to, Metadata, VERSION, { topics }, pollMs).catch(() => null)) !== null)
+    }
+    this.#busy.delete(to)
+  }
+}

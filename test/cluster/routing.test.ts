@@ -1,0 +1,235 @@
+/** Three brokers as clients see them: who is named, who refuses, and what happens to requests while a topic moves. */
+import assert from 'node:assert/strict'
+import { after, before, test } from 'node:test'
+import { Produce } from '../../protocol/messages/00-produce.ts'
+import { Fetch } from '../../protocol/messages/01-fetch.ts'
+import { ListOffsets } from '../../protocol/messages/02-list-offsets.ts'
+import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
+import { OffsetFetch } from '../../protocol/messages/09-offset-fetch.ts'
+import { FindCoordinator } from '../../protocol/messages/10-find-coordinator.ts'
+import { JoinGroup } from '../../protocol/messages/11-join-group.ts'
+import { ListGroups } from '../../protocol/messages/16-list-groups.ts'
+import { DeleteTopics } from '../../protocol/messages/20-delete-topics.ts'
+import { DeleteRecords } from '../../protocol/messages/21-delete-records.ts'
+import { OffsetForLeaderEpoch } from '../../protocol/messages/23-offset-for-leader-epoch.ts'
+import { DescribeQuorum } from '../../protocol/messages/55-describe-quorum.ts'
+import { DescribeCluster } from '../../protocol/messages/60-describe-cluster.ts'
+import { DescribeProducers } from '../../protocol/messages/61-describe-producers.ts'
+import { ListTransactions } from '../../protocol/messages/66-list-transactions.ts'
+import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { deltaCommitKey, journalPrefix } from '../../storage/paths.ts'
+import { registry } from '../../src/api/registry.ts'
+import { routedApis } from '../../src/api/routing-rules.ts'
+import { alterTopic, batchOf, createTopic, fetchOne, fetchRequest, freshName, isError, metadata, onlyPartition } from '../api/support.ts'
+import { produce, produceOk, produceRequest, readFrom, recordsIn } from '../api/support.ts'
+import type { TestTopic } from '../api/support.ts'
+import { RowTable } from '../storage/attached/row-table.ts'
+import { source } from '../storage/attached/support.ts'
+import { eventually } from '../support/broker.ts'
+import { TestCluster } from '../support/cluster.ts'
+import type { ClusterBroker } from '../support/cluster.ts'
+import type { RawClient } from '../support/raw-client.ts'
+
+let cluster: TestCluster
+let a: ClusterBroker, b: ClusterBroker, c: ClusterBroker
+let atA: RawClient, atB: RawClient, atC: RawClient
+
+before(async () => {
+  cluster = await TestCluster.start(0, { flags: { '--offsets-topic-num-partitions': '2', '--table-flush-interval-ms': '100' } })
+  a = await cluster.add(0)
+  b = await cluster.add(1, { '--broker-rack': 'west' })
+  c = await cluster.add(2, { '--http': '127.0.0.1:0' })
+  ;[atA, atB, atC] = await Promise.all([a.connect(), b.connect(), c.connect()])
+})
+after(() => cluster.stop())
+
+async function topicOn(leader: ClusterBroker, configs = {}): Promise<TestTopic> {
+  const name = freshName()
+  return { name, id: await cluster.createTopic(name, leader, 1, configs) }
+}
+
+function portOf({ addresses }: ClusterBroker): number {
+  return addresses.endpoints[0]!.address.port
+}
+
+async function httpOfC(path: string): Promise<Record<string, unknown>> {
+  const response = await fetch(`http://127.0.0.1:${c.addresses.http!.port}/v1/topics${path}`)
+  return { status: response.status, ...((await response.json()) as object) }
+}
+
+test('every rule names an API', () => {
+  assert.deepEqual(
+    routedApis.filter(name => !registry.some(({ api }) => api.name === name)),
+    [],
+  )
+})
+
+test('every broker names all brokers, and a new leader at once', async () => {
+  const topic = await topicOn(a)
+  await a.engine.bundles.move([topic.id], b.incarnation)
+  const { epoch } = a.journal.state.leaders.get(topic.id)!
+  const expected = [a, b, c].map(broker => [broker.nodeId, portOf(broker), broker === b ? 'west' : null])
+  for (const client of [atC, atB, atA]) {
+    const { brokers, topics } = await metadata(client, [{ name: topic.name }])
+    assert.deepEqual(
+      brokers.map(({ nodeId, port, rack }) => [nodeId, port, rack]),
+      expected,
+    )
+    assert.partialDeepStrictEqual(topics[0]!.partitions, [{ leaderId: 1, leaderEpoch: epoch, replicaNodes: [1] }])
+    const described = await client.send(DescribeCluster, 1, { includeClusterAuthorizedOperations: false })
+    assert.deepEqual(
+      described.brokers.map(({ brokerId, port, rack }) => [brokerId, port, rack]),
+      expected,
+    )
+  }
+  assert.match((await atA.send(DescribeQuorum, 2, { topics: [] })).errorMessage ?? '', /no metadata quorum/)
+})
+
+test('a broker refuses the partitions of another one, and names it', async () => {
+  const topic = await topicOn(b)
+  const { name } = topic
+  const produced = await atC.send(Produce, 12, produceRequest(topic, batchOf(['x'])))
+  const fetched = await atC.send(Fetch, 16, fetchRequest(topic, 0))
+  for (const { nodeEndpoints } of [produced, fetched])
+    assert.deepEqual(nodeEndpoints, [{ nodeId: 1, host: '127.0.0.1', port: portOf(b), rack: 'west' }])
+  for (const { errorCode, currentLeader } of [produced.responses[0]!.partitionResponses[0]!, onlyPartition(fetched)]) {
+    isError(errorCode, 'NOT_LEADER_OR_FOLLOWER')
+    assert.deepEqual(currentLeader, { leaderId: 1, leaderEpoch: b.engine.bundles.epochOf(topic.id) })
+  }
+  for (const [partitionIndex, error] of [
+    [0, 'NOT_LEADER_OR_FOLLOWER'],
+    [1, 'UNKNOWN_TOPIC_OR_PARTITION'],
+  ] as const) {
+    const responses = await Promise.all([
+      atC.send(ListOffsets, 7, { replicaId: -1, topics: [{ name, partitions: [{ partitionIndex, timestamp: -1 }] }] }),
+      atC.send(DeleteRecords, 2, { timeoutMs: 0, topics: [{ name, partitions: [{ partitionIndex, offset: 0 }] }] }),
+      atC.send(OffsetForLeaderEpoch, 4, { topics: [{ topic: name, partitions: [{ partition: partitionIndex, leaderEpoch: 0 }] }] }),
+      atC.send(DescribeProducers, 0, { topics: [{ name, partitionIndexes: [partitionIndex] }] }),
+    ])
+    for (const { topics } of responses) isError(topics[0]!.partitions[0]!.errorCode, error)
+  }
+})
+
+test('a producer waits for the end of a move, and the new leader takes its requests in order', async t => {
+  const [moved, staying] = [await topicOn(a), await topicOn(b)]
+  for (const { store } of [a, b]) store.rules = [{ prefix: 'lanes/', delayMs: [50, 50] }]
+  t.after(() => (a.store.rules = b.store.rules = []))
+  const leaving = new Promise(resolve => t.after(a.engine.bundles.watch(resolve)))
+  void a.engine.bundles.move([moved.id], b.incarnation)
+  await leaving
+  assert.equal((await produce(atA, moved, batchOf(['refused']))).currentLeader.leaderId, 1)
+
+  const first = produceRequest(moved, batchOf(['moved']))
+  first.topicData.push(...produceRequest(staying, batchOf(['first'])).topicData)
+  await Promise.all([atB.send(Produce, 12, first), produceOk(atB, staying, batchOf(['second']))])
+  assert.deepEqual(
+    [...(await readFrom(atB, moved)), ...(await readFrom(atB, staying))].map(({ value }) => value),
+    ['moved', 'first', 'second'],
+  )
+})
+
+test('a fetch session is woken when its topic leaves, and goes on when it returns', async () => {
+  const topic = await topicOn(a)
+  const { sessionId } = await atA.send(Fetch, 16, fetchRequest(topic, 0, { sessionEpoch: 0 }))
+  const next = async (sessionEpoch: number) =>
+    onlyPartition(
+      await atA.send(Fetch, 16, fetchRequest(topic, 0, { sessionId, sessionEpoch, topics: [], minBytes: 1, maxWaitMs: 60_000 })),
+    )
+  const waiting = next(1)
+  await eventually('the fetch waits', () => a.services.fetchSessions.get(sessionId)?.busy)
+  await cluster.move(topic.id, b)
+  assert.equal((await waiting).currentLeader.leaderId, 1)
+  await produceOk(atB, topic, batchOf(['away']))
+  await cluster.move(topic.id, a)
+  assert.equal(recordsIn(await next(2))[0]?.value, 'away')
+  assert.ok(a.engine.topic(topic.id)!.bytesOut > 0, 'a fetch by id counts for the balance')
+})
+
+test('the coordinator moves with the internal topics, and forgets what it knew', async () => {
+  const { name } = await topicOn(c)
+  const commit = async (client: RawClient, committedOffset: number): Promise<number> => {
+    const topics = [{ name, partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: '' }] }]
+    return (await client.send(OffsetCommit, 8, { groupId: 'g', memberId: '', topics })).topics[0]!.partitions[0]!.errorCode
+  }
+  const committed = (client: RawClient) => client.send(OffsetFetch, 7, { groupId: 'g', topics: [{ name, partitionIndexes: [0] }] })
+  isError((await committed(atB)).errorCode, 'NOT_COORDINATOR')
+  isError(await commit(atA, 1), 'NONE')
+  const protocols = [{ name: 'p', metadata: new Uint8Array() }]
+  const join = { groupId: 'j', sessionTimeoutMs: 60_000, rebalanceTimeoutMs: 60_000, memberId: '', protocolType: 't', protocols }
+  await atA.send(JoinGroup, 3, join)
+  const waiting = (await a.connect()).send(JoinGroup, 3, join)
+  await eventually('a rebalance', async () => (await atA.send(ListGroups, 4, { statesFilter: ['PreparingRebalance'] })).groups[0])
+
+  await a.engine.bundles.move([internalBundle], b.incarnation)
+  isError((await waiting).errorCode, 'NOT_COORDINATOR')
+  assert.equal((await atC.send(FindCoordinator, 3, { key: 'g' })).port, portOf(b))
+  isError(await commit(atB, 2), 'NONE')
+  isError(await commit(atA, 3), 'NOT_COORDINATOR')
+  assert.deepEqual(await atA.send(ListGroups, 4, {}), { throttleTimeMs: 0, errorCode: 0, groups: [] })
+  isError((await atA.send(ListTransactions, 0, { stateFilters: [], producerIdFilters: [] })).errorCode, 'NONE')
+
+  await cluster.move(internalBundle, a)
+  assert.equal((await committed(atA)).topics[0]!.partitions[0]!.committedOffset, 2)
+  await atB.send(DeleteTopics, 5, { topicNames: [name], timeoutMs: 0 })
+  await createTopic(atB, { name })
+  assert.equal((await committed(atA)).topics[0]!.partitions[0]!.committedOffset, -1)
+})
+
+test('a change through one broker is in force on the others when it is acknowledged', async t => {
+  const topic = await topicOn(a)
+  await alterTopic(atC, topic, 'max.message.bytes', '100')
+  isError((await produce(atA, topic, batchOf(['x'.repeat(200)]))).errorCode, 'MESSAGE_TOO_LARGE')
+  await atC.send(DeleteTopics, 5, { topicNames: [topic.name], timeoutMs: 0 })
+  isError((await produce(atA, topic, batchOf(['x']))).errorCode, 'UNKNOWN_TOPIC_OR_PARTITION')
+  for (const { store } of [a, b]) store.rules = [{ prefix: 'topics/', delayMs: [20, 20] }]
+  t.after(() => (a.store.rules = b.store.rules = []))
+  for (let isElsewhere = false; !isElsewhere;) {
+    const { name, id } = await createTopic(atC)
+    assert.notEqual(await cluster.store.head(deltaCommitKey(`topics/${name}`, 0)), null)
+    isElsewhere = c.services.leaders.isElsewhere(id)
+  }
+})
+
+test('an attached topic is followed by its leader alone', async () => {
+  const rows = new RowTable(cluster.store)
+  await rows.create()
+  await rows.append('a1')
+  const topic = await topicOn(a, { 'bayou.attach.table': source })
+  const hasRow = async (client: RawClient, leader: ClusterBroker, offset: number): Promise<boolean> =>
+    recordsIn(await fetchOne(client, topic, offset, { currentLeaderEpoch: leader.engine.bundles.epochOf(topic.id)! })).some(
+      record => record.offset === offset,
+    )
+  await eventually('the first row', () => hasRow(atA, a, 0))
+  const waiting = fetchOne(atA, topic, 1, { minBytes: 1, maxWaitMs: 60_000 })
+  await cluster.move(topic.id, b)
+  isError((await waiting).errorCode, 'NOT_LEADER_OR_FOLLOWER')
+  await rows.append('b2')
+  assert.deepEqual((await httpOfC(`/${topic.name}/versions/latest`))['endOffsets'], [2])
+  await eventually('the second row', () => hasRow(atB, b, 1))
+  await cluster.move(topic.id, a)
+  await eventually('the second row after the return', () => hasRow(atA, a, 1))
+})
+
+test('HTTP names the leader of a topic, and finds versions on any broker', async () => {
+  const topic = await topicOn(b)
+  await produceOk(atB, topic, batchOf(['x', 'y']))
+  assert.partialDeepStrictEqual(await httpOfC(`/${topic.name}`), { status: 421, leader: 1 })
+  assert.partialDeepStrictEqual(await httpOfC(''), { elsewhere: [{ name: topic.name, leader: 1 }] })
+  await eventually('a version', async () => JSON.stringify((await httpOfC(`/${topic.name}/versions/latest`))['endOffsets']) === '[2]')
+})
+
+test('Metadata is answered while the journal cannot be read', async t => {
+  c.store.rules = [{ prefix: journalPrefix, failBefore: 1 }]
+  t.after(() => (c.store.rules = []))
+  assert.equal((await metadata(atC, [])).brokers.length, 3)
+})
+
+test('a lone broker does not read the journal for Metadata', async t => {
+  const lone = await TestCluster.start(1)
+  t.after(() => lone.stop())
+  const client = await lone.brokers[0]!.connect()
+  const refresh = t.mock.method(lone.brokers[0]!.services.leaders, 'refresh')
+  await metadata(client, [{ name: 'missing' }])
+  await produceOk(client, await createTopic(client), batchOf(['x']))
+  assert.equal(refresh.mock.callCount(), 0)
+})
