@@ -12,6 +12,7 @@ import {
   BATCH_HEADER_SIZE,
   CODEC_ZSTD,
   attributes,
+  baseSequence,
   codecOf,
   isTransactional,
   producerEpoch,
@@ -20,6 +21,7 @@ import {
 import { DECOMPRESSED_BYTES_MAX_DEFAULT } from '../../protocol/records/compression.ts'
 import { isMessageSet, upConvert } from '../../protocol/records/message-set.ts'
 import type { UpConverted } from '../../protocol/records/message-set.ts'
+import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
 import { refusal } from '../../storage/partition/append-rules.ts'
@@ -28,6 +30,9 @@ import { Turns } from '../../storage/turns.ts'
 import { assertNever } from '../../storage/types.ts'
 import { isInternalTopic } from '../cluster/topic-names.ts'
 import type { RequestContext } from '../server/handler.ts'
+import { askCoordinator } from '../transactions/remote-admission.ts'
+import type { Admissions, FirstBatches } from '../transactions/remote-admission.ts'
+import type { Producer } from '../transactions/transaction.ts'
 import { missingLogError } from './partition-leaders.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
@@ -94,6 +99,8 @@ interface Call {
   readonly request: ProduceRequest
   readonly broker: Broker
   readonly context: RequestContext
+  /** What the coordinator has said, if it is on another broker. */
+  readonly admissions?: Admissions
 }
 
 /** The batch of one partition on its way into the log. */
@@ -113,7 +120,9 @@ interface Part {
 /** Appends all batches, and answers when they are durable, or after `timeoutMs`. */
 function appendAll(call: Call, timeoutMs: number): ProduceResponse | null | Promise<ProduceResponse | null> {
   const { request, broker, context } = call
-  if (request.transactionalId !== null && context.apiVersion >= ADDS_SINCE) addTogether(request.transactionalId, request, broker, context)
+  const first = call.admissions === undefined ? firstBatches(call) : null
+  if (first !== null && broker.engine.bundles.epochOf(internalBundle) === null) return appendWhenAdmitted(first, call, timeoutMs)
+  if (first?.adds === true) addTogether(first, broker)
   const parts: Part[] = []
   const response: ProduceResponse = { responses: request.topicData.map(topic => resultsOf(topic, parts, broker, context)) }
   const turns = new Turns(broker.env.clock, TURN_MS)
@@ -122,6 +131,21 @@ function appendAll(call: Call, timeoutMs: number): ProduceResponse | null | Prom
     return appendRest(parts.slice(i), turns, call, timeoutMs).then(() => answer(response, parts, call, timeoutMs))
   }
   return answer(response, parts, call, timeoutMs)
+}
+
+/** Asks the coordinator on another broker. Meanwhile the later requests of the connection wait, since their batches follow these. */
+async function appendWhenAdmitted(first: FirstBatches, call: Call, timeoutMs: number): Promise<ProduceResponse | null> {
+  const { broker, context } = call
+  const untilMs = broker.env.clock.monotonic() + timeoutMs
+  const release = context.holdLater()
+  let response: ReturnType<typeof appendAll>
+  try {
+    const admissions = await askCoordinator(broker, first, timeoutMs, context.signal)
+    response = appendAll({ ...call, admissions }, Math.max(0, untilMs - broker.env.clock.monotonic()))
+  } finally {
+    release()
+  }
+  return response
 }
 
 /** Returns the results of a topic, still without outcomes, and adds a part for each to `parts`. */
@@ -298,13 +322,15 @@ function topicOf(topic: Topic, broker: Broker, { apiVersion }: RequestContext): 
 }
 
 /** Returns NONE if a batch may be written within its transaction, otherwise an error code that clients of that version know. */
-function admission(topic: string, partition: number, log: PartitionLog, batch: Uint8Array, { request, broker, context }: Call): number {
+function admission(topic: string, partition: number, log: PartitionLog, batch: Uint8Array, call: Call): number {
+  const { request, broker, context, admissions } = call
   const producer = { producerId: producerId(batch, 0), producerEpoch: producerEpoch(batch, 0) }
   if (log.openTransaction(producer.producerId, producer.producerEpoch) !== null) return KafkaError.NONE
   const adds = context.apiVersion >= ADDS_SINCE
   if (!adds && !broker.config['transaction.partition.verification.enable']) return KafkaError.NONE
   // `handle` refuses requests with transactional batches and no id.
   if (request.transactionalId === null) return KafkaError.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+  if (admissions !== undefined) return known(admissions(log, producer), context.apiVersion)
   const { transactionalId } = request
   return known(broker.transactions.admit({ transactionalId, ...producer, topic, partition, adds }), context.apiVersion)
 }
@@ -313,11 +339,18 @@ function admission(topic: string, partition: number, log: PartitionLog, batch: U
  * Adds all new partitions of this request to the transaction with one record, if there are several. `admission` still asks for each one and
  * finds it already added.
  */
-function addTogether(transactionalId: string, request: ProduceRequest, broker: Broker, context: RequestContext): void {
-  const added = new Map<string, Set<number>>()
-  let first: Uint8Array | null = null
-  let count = 0
-  for (const topic of request.topicData) {
+function addTogether(first: FirstBatches, broker: Broker): void {
+  const added = new Map(Array.from(first.topics, ([name, logs]) => [name, new Set(Array.from(logs.keys(), log => log.partition))]))
+  if (added.size > 1 || added.values().next().value!.size > 1) broker.transactions.admitAll(first.transactionalId, first, added)
+}
+
+/** The batches for which the coordinator has to be asked; null if there are none. */
+function firstBatches({ request: { transactionalId, topicData }, broker, context }: Call): FirstBatches | null {
+  const adds = context.apiVersion >= ADDS_SINCE
+  if (transactionalId === null || (!adds && !broker.config['transaction.partition.verification.enable'])) return null
+  const topics = new Map<string, Map<PartitionLog, number>>()
+  let producer: Producer | null = null
+  for (const topic of topicData) {
     const found = topicOf(topic, broker, context)
     if (found === null || isInternalTopic(found.name) || isAttached(found)) continue
     for (const { index, records } of topic.partitionData) {
@@ -325,15 +358,11 @@ function addTogether(transactionalId: string, request: ProduceRequest, broker: B
       if (batch === undefined || !isTransactional(attributesOf(batch))) continue
       const log = broker.topics.partition(found.id, index)
       if (log === null || log.openTransaction(producerId(batch, 0), producerEpoch(batch, 0)) !== null) continue
-      first ??= batch
-      count++
-      const known = added.get(found.name)
-      if (known === undefined) added.set(found.name, new Set([index]))
-      else known.add(index)
+      producer ??= { producerId: producerId(batch, 0), producerEpoch: producerEpoch(batch, 0) }
+      topics.set(found.name, (topics.get(found.name) ?? new Map<PartitionLog, number>()).set(log, baseSequence(batch, 0)))
     }
   }
-  if (first === null || count < 2) return
-  broker.transactions.admitAll(transactionalId, { producerId: producerId(first, 0), producerEpoch: producerEpoch(first, 0) }, added)
+  return producer === null ? null : { transactionalId, ...producer, adds, topics }
 }
 
 /** Translates an error of the transaction coordinator into one that producers of that version know. */

@@ -1,6 +1,6 @@
 // WriteTxnMarkers (27), v0–2.
 // Ends open transactions of a producer in partitions without asking the coordinator. Administrators use it for transactions that hang
-// (KIP-664). The broker's own coordinator does not need it. When the response is sent, the markers are durable. From v2 on, a marker names
+// (KIP-664). Coordinators use DeliverMarkers instead. When the response is sent, the markers are durable. From v2 on, a marker names
 // the transaction version by whose rules the transaction ends (KIP-1228).
 import { WriteTxnMarkers } from '../../protocol/messages/27-write-txn-markers.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '../../protocol/messages/27-write-txn-markers.ts'
@@ -27,7 +27,7 @@ export const writeTxnMarkers: ApiHandler<WriteTxnMarkersRequest, WriteTxnMarkers
           const key = `${partitionIndex}/${name}`
           const known = written.get(key)
           if (known !== undefined) return known
-          const errorCode = broker.transactions.writeMarker(name, partitionIndex, ending)
+          const errorCode = broker.transactions.writeMarker(name, partitionIndex, ending, broker.leaders.coordinator?.epoch)
           written.set(key, errorCode)
           return errorCode
         },

@@ -29,6 +29,8 @@ export interface RegisteredHandler {
   readonly versions: readonly [first: number, last: number]
   readonly oneAtATime?: boolean
   readonly budgetBytes?: number
+  /** For everybody but other brokers, the API does not exist. */
+  readonly isForBrokers?: boolean
   handle(request: unknown, services: unknown, context: RequestContext): unknown
   onError?(request: unknown, errorCode: number, context: RequestContext, services: unknown): unknown
 }
@@ -126,7 +128,8 @@ export class Dispatcher {
     exchange.clientId = clientId
     exchange.apiVersion = apiVersion
     const entry = this.#entries[apiKey]
-    if (entry === undefined) return this.#refuse(exchange, `unknown API key ${apiKey}`)
+    const isHidden = entry?.handler.isForBrokers === true && exchange.principal.type !== 'Broker'
+    if (entry === undefined || isHidden) return this.#refuse(exchange, `unknown API key ${apiKey}`)
     const { handler } = entry
     const { api } = handler
     exchange.apiName = api.name

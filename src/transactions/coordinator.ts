@@ -90,11 +90,13 @@ export class TransactionCoordinator {
     return found.kind === 'ready' ? found.shard.add(transactionalId, producer, partitions, clientVersion) : found.errorCode
   }
 
-  /** Checks whether partitions are part of the transaction, and returns an error code for each. */
+  /** Checks whether partitions are part of the transaction, and returns an error code for each when that is durable. */
   async verify(transactionalId: string, producer: Producer, topic: string, partitions: readonly number[]): Promise<readonly number[]> {
     const found = await this.#existing(transactionalId)
     if (found.kind === 'unavailable') return partitions.map(() => found.errorCode)
-    return partitions.map(partition => found.shard.verify(transactionalId, producer, topic, partition))
+    const errorCodes = partitions.map(partition => found.shard.verify(transactionalId, producer, topic, partition))
+    const errorCode = await found.shard.whenDurable(transactionalId)
+    return errorCode === KafkaError.NONE ? errorCodes : partitions.map(() => errorCode)
   }
 
   /** Ends the transaction. Resolves when all of it is durable, including the markers. */
@@ -125,12 +127,11 @@ export class TransactionCoordinator {
 
   /**
    * Writes a marker for an administrator, whatever the state of the transaction. Resolves with an error code when it is durable. The
-   * coordinator epoch of the marker is at most that of this coordinator: after a later one, the partition would refuse the markers of all
-   * future transactions.
+   * coordinator epoch of the marker is at most that of the present coordinator: after a later one, the partition would refuse the markers
+   * of all future transactions. It also works while another broker coordinates.
    */
-  async writeMarker(topic: string, partition: number, marker: TransactionMarker): Promise<number> {
-    if (this.#shards.isStopped) return KafkaError.NOT_LEADER_OR_FOLLOWER
-    const coordinatorEpoch = Math.min(marker.coordinatorEpoch, this.#options.coordinatorEpoch)
+  async writeMarker(topic: string, partition: number, marker: TransactionMarker, presentEpoch = this.#options.coordinatorEpoch): Promise<number> {
+    const coordinatorEpoch = Math.min(marker.coordinatorEpoch, presentEpoch)
     return durableMarker(writeMarker(this.#options.targets, topic, partition, { ...marker, coordinatorEpoch }))
   }
 

@@ -15,16 +15,19 @@ export type MarkerOutcome =
   /** The partition knows a later epoch of the producer, or of its coordinator. If a transaction is open there, it is of that epoch. */
   | { readonly kind: 'refused'; readonly errorCode: number; readonly reason: string }
   | { readonly kind: 'gone' }
-  /** This broker does not lead any more. */
+  /** Another broker leads the topic, or it is moving. */
+  | { readonly kind: 'elsewhere' }
+  /** This broker cannot coordinate any more. */
   | { readonly kind: 'lost' }
 
 /** The marker for each partition of a transaction whose end is decided. */
-export function markerOf(transaction: Transaction, coordinatorEpoch: number): TransactionMarker {
+export function markerOf(transaction: Transaction, coordinatorEpoch: number, decision: number): Required<TransactionMarker> {
   const { producerId, producerEpoch, state, clientVersion } = transaction
   return {
     producerId,
     producerEpoch,
     coordinatorEpoch,
+    decision,
     committed: state === 'PrepareCommit',
     bumpsEpoch: clientVersion >= EPOCH_BUMP_VERSION,
   }
@@ -32,7 +35,8 @@ export function markerOf(transaction: Transaction, coordinatorEpoch: number): Tr
 
 export function writeMarker(targets: MarkerTargets, topic: string, partition: number, marker: TransactionMarker): MarkerOutcome {
   const log = targets.partitionLog(topic, partition)
-  if (log === null) return { kind: 'gone' }
+  if (log === null && !targets.exists(topic, partition)) return { kind: 'gone' }
+  if (log === null) return { kind: topic === OFFSETS_TOPIC ? 'lost' : 'elsewhere' }
   if (topic === OFFSETS_TOPIC) return { kind: 'handedOver', ...targets.endInOffsets(partition, marker) }
   const outcome = log.appendMarker(marker)
   switch (outcome.kind) {
@@ -50,12 +54,13 @@ export function writeMarker(targets: MarkerTargets, topic: string, partition: nu
     case 'deleted':
       return { kind: 'gone' }
     case 'notLeader':
+      return { kind: 'elsewhere' }
     case 'readOnly':
       return { kind: 'lost' }
   }
 }
 
-/** Whether a partition would refuse to end this transaction, because its producer id was used with a later epoch by another client. */
+/** Whether a partition of this broker would refuse to end the transaction, because another client used its producer id with a later epoch. */
 export function isOvertaken(targets: MarkerTargets, { partitions }: Transaction, marker: TransactionMarker): boolean {
   for (const [topic, ids] of partitions) {
     for (const partition of ids) {
@@ -84,12 +89,13 @@ export async function durableMarker(outcome: MarkerOutcome): Promise<number> {
       return outcome.errorCode
     case 'gone':
       return KafkaError.UNKNOWN_TOPIC_OR_PARTITION
+    case 'elsewhere':
     case 'lost':
       return KafkaError.NOT_LEADER_OR_FOLLOWER
   }
 }
 
-/** Whether the group coordinator may accept the marker after a retry. */
+/** Whether a coordinator may accept the request after a retry. */
 export function isTransient(errorCode: number): boolean {
   switch (errorCode) {
     case KafkaError.COORDINATOR_LOAD_IN_PROGRESS:

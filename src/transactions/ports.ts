@@ -2,6 +2,7 @@
 import type { Env } from '../../storage/env.ts'
 import type { PartitionLog, TransactionMarker } from '../../storage/partition/types.ts'
 import type { SnapshotLimits, SnapshotStore } from '../internal-topics/snapshots.ts'
+import type { Partitions } from './transaction.ts'
 
 /** Settings by their names in the configuration. */
 export interface TransactionConfig {
@@ -24,8 +25,15 @@ export interface StatePartitions {
 
 /** The partitions that transactions write to. */
 export interface MarkerTargets {
-  /** The log of a partition, by the current name of its topic; null if it was deleted. */
+  /** The log of a partition, by the current name of its topic; null if this broker does not serve it. */
   partitionLog(topic: string, partition: number): PartitionLog | null
+  /** Whether any broker leads the partition, or will. */
+  exists(topic: string, partition: number): boolean
+  /**
+   * Has the leaders of the partitions write a marker whose decision is durable, through moves and take-overs. Resolves with true when all
+   * are durable, and with false when they are no longer wanted, or another broker coordinates.
+   */
+  deliver(partitions: Partitions, marker: Required<TransactionMarker>, isWanted: () => boolean): Promise<boolean>
   /** Ends a transaction in a partition of `__consumer_offsets`, after loading it if necessary. */
   endInOffsets(partition: number, marker: TransactionMarker): OffsetsMarker
 }

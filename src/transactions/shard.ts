@@ -4,7 +4,8 @@
  *
  * The end of a transaction is written in one turn of the event loop: the record with the decision (Prepare…), a marker in each of its
  * partitions, and the record of its completion (Complete…). A coordinator that loads a Prepare… without its Complete… writes the markers
- * again. A marker without an open transaction has no effect.
+ * again. A marker without an open transaction has no effect. Markers for other lanes are sent when Prepare… is durable, and Complete…
+ * follows when they are.
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { RecordCursor } from '../../protocol/records/record.ts'
@@ -14,7 +15,8 @@ import type { Offset } from '../../storage/types.ts'
 import { PartitionSnapshots } from '../internal-topics/snapshots.ts'
 import type { SnapshotsOptions } from '../internal-topics/snapshots.ts'
 import type { StateSize } from '../internal-topics/state-size.ts'
-import { isOvertaken, isTransient, markerOf, writeMarker } from './markers.ts'
+import { durableMarker, isOvertaken, isTransient, markerOf, writeMarker } from './markers.ts'
+import type { MarkerOutcome } from './markers.ts'
 import type { MarkerTargets, TransactionEnd, TransactionLogger, TransactionMetrics } from './ports.ts'
 import { decodeTransactionRecord, expiryRecord, transactionRecord } from './records.ts'
 import { StateLog } from '../internal-topics/state-log.ts'
@@ -69,6 +71,8 @@ export class TransactionShard {
   readonly #log: StateLog
   readonly #entries = new Map<string, Entry>()
   readonly #snapshots: PartitionSnapshots
+  /** The responses to clients whose transactions wait for other brokers. */
+  readonly #delivering = new Set<(errorCode: number) => void>()
   /** Records since the last snapshot. */
   #records = 0
   #snapshotScheduled = false
@@ -110,6 +114,7 @@ export class TransactionShard {
   close(): void {
     this.#closed = true
     for (const entry of this.#entries.values()) this.#count(entry, 0)
+    for (const answer of this.#delivering) answer(KafkaError.NOT_COORDINATOR)
   }
 
   get openCount(): number {
@@ -159,8 +164,14 @@ export class TransactionShard {
   /** Adds partitions to a transaction, and begins it if necessary. Resolves with an error code when that is durable. */
   add(transactionalId: string, producer: Producer, partitions: Partitions, clientVersion: number): Promise<number> {
     const errorCode = this.admit(transactionalId, producer, partitions, clientVersion)
+    return errorCode === KafkaError.NONE ? this.whenDurable(transactionalId) : Promise.resolve(errorCode)
+  }
+
+  /** Resolves with an error code when the present state of an id is durable. */
+  whenDurable(transactionalId: string): Promise<number> {
+    if (this.#closed) return Promise.resolve(KafkaError.NOT_COORDINATOR)
     const entry = this.#entries.get(transactionalId)
-    if (errorCode !== KafkaError.NONE || entry === undefined) return Promise.resolve(errorCode)
+    if (entry === undefined) return Promise.resolve(KafkaError.NONE)
     return new Promise(resolve => this.#answer(entry.lastOffset, resolve))
   }
 
@@ -304,15 +315,17 @@ export class TransactionShard {
   /** Whether a partition of a transaction that is about to end would refuse its marker. */
   #isOvertaken(next: Transaction): boolean {
     const { targets, coordinatorEpoch } = this.#options
-    return isPrepared(next) && isOvertaken(targets, next, markerOf(next, coordinatorEpoch))
+    return isPrepared(next) && isOvertaken(targets, next, markerOf(next, coordinatorEpoch, Infinity))
   }
 
   /** Writes the markers and the end of a transaction whose Prepare… is in the log. Calls `done` when all of it is durable. */
   #finish(entry: Entry, how: TransactionEnd, done: (errorCode: number) => void): void {
     const { targets, coordinatorEpoch, log, metrics } = this.#options
     const { transactionalId, partitions } = entry.transaction
-    const marker = markerOf(entry.transaction, coordinatorEpoch)
-    const waits: { readonly partition: number; readonly errorCode: Promise<number> }[] = []
+    const marker = markerOf(entry.transaction, coordinatorEpoch, this.#log.endOffset)
+    const waits: Promise<unknown>[] = []
+    const remote = new Map<string, ReadonlySet<number>>()
+    let lastInLane: MarkerOutcome | null = null
     entry.busy = true
     // A producer that ends a transaction without partitions only asks for its next epoch.
     if (partitions.size > 0) metrics?.ended(how === 'committed' && !marker.committed ? 'fenced' : how)
@@ -321,9 +334,14 @@ export class TransactionShard {
         const outcome = writeMarker(targets, topic, partition, marker)
         switch (outcome.kind) {
           case 'appended':
+            lastInLane = outcome
+            break
+          case 'elsewhere':
+            remote.set(topic, ids)
             break
           case 'handedOver':
-            if (!outcome.appended) waits.push({ partition, errorCode: outcome.done })
+            if (outcome.appended) lastInLane = outcome
+            else waits.push(this.#untilEnded(partition, marker, outcome.done))
             break
           case 'refused':
             // Commits were checked before they were decided, so this is an abort, and nothing of the transaction is open here.
@@ -337,12 +355,46 @@ export class TransactionShard {
         }
       }
     }
+    if (remote.size > 0) {
+      if (lastInLane !== null) waits.push(durableMarker(lastInLane))
+      return void this.#finishRemotely(entry, remote, marker, waits, done)
+    }
     if (waits.length === 0) return this.#complete(entry, done)
     // Some partitions of `__consumer_offsets` are still being loaded. Complete… may only be written when all markers are.
-    void Promise.all(waits.map(({ partition, errorCode }) => this.#untilEnded(partition, marker, errorCode))).then(() => {
+    void Promise.all(waits).then(() => {
       if (this.#closed) done(KafkaError.NOT_COORDINATOR)
       else this.#complete(entry, done)
     })
+  }
+
+  /**
+   * The rest of `#finish` if markers go to other lanes. `local` resolve when those of this lane are durable. The client does not wait until
+   * Complete… is: no batch of its next transaction can become durable before a later record of this log. Never rejects.
+   */
+  async #finishRemotely(
+    entry: Entry,
+    remote: Partitions,
+    marker: Required<TransactionMarker>,
+    local: readonly Promise<unknown>[],
+    done: (errorCode: number) => void,
+  ): Promise<void> {
+    const { env, targets, log } = this.#options
+    const answer = (errorCode: number): void => {
+      timer.cancel()
+      if (this.#delivering.delete(answer)) done(errorCode)
+    }
+    const timer = env.clock.schedule(WRITE_TIMEOUT_MS, () => answer(KafkaError.COORDINATOR_NOT_AVAILABLE))
+    this.#delivering.add(answer)
+    try {
+      const isDecided = await new Promise<boolean>(resolve => this.#log.whenDurable(marker.decision - 1, resolve))
+      if (!isDecided || !(await targets.deliver(remote, marker, () => !this.#closed))) return this.#lose()
+      await Promise.all(local)
+      entry.busy = false
+      answer(this.#write(entry, completed(entry.transaction, this.#nowMs())))
+    } catch (error) {
+      log.error({ err: error, transactionalId: entry.transaction.transactionalId }, 'a bug: the end of a transaction failed')
+      this.#lose()
+    }
   }
 
   async #untilEnded(partition: number, marker: TransactionMarker, first: Promise<number>): Promise<void> {

@@ -149,6 +149,10 @@ export class AttachedLog implements PartitionLog {
   appendMarker(): MarkerAppend {
     return { kind: 'deleted' }
   }
+  lastMarkerOffset(): number {
+    return -1
+  }
+
   refusalOf(): null {
     return null
   }

@@ -240,7 +240,7 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
     const refusal = this.refusalOf(marker)
     if (refusal !== null) return refusal
     const nowMs = this.#host.env.clock.now()
-    const { baseOffset, lastOffset } = this.#accept(markerBatch(marker, nowMs), nowMs, null, marker.coordinatorEpoch)
+    const { baseOffset, lastOffset } = this.#accept(markerBatch(marker, nowMs), nowMs, null, marker)
     return { kind: 'appended', baseOffset, lastOffset }
   }
 
@@ -256,16 +256,20 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
     this.#waiters.advanced()
   }
 
+  lastMarkerOffset(producerId: number): Offset {
+    return this.#producers.lastMarkerOffset(producerId)
+  }
+
   refusalOf(marker: TransactionMarker): RefusedMarker | null {
     return this.#producers.refusalOf(marker)
   }
 
   /** Appends a batch to the end of the log and submits it to the lane. `memory`: as in `#append`. */
-  #accept(accepted: AcceptedBatch, nowMs: number, memory: BatchMemory | null, coordinatorEpoch = -1): PendingBatch {
+  #accept(accepted: AcceptedBatch, nowMs: number, memory: BatchMemory | null, marker?: TransactionMarker): PendingBatch {
     const baseOffset = this.#logEnd
     patchBatch(accepted.bytes, 0, { baseOffset, leaderEpoch: this.leaderEpoch })
     const batch = new PendingBatch(this, this.batches.end, baseOffset, accepted)
-    if (batch.producerId >= 0) this.#producers.accepted(batch, this.#durableEnd, nowMs, coordinatorEpoch)
+    if (batch.producerId >= 0) this.#producers.accepted(batch, this.#durableEnd, nowMs, marker)
     this.batches.push(batch, batch.bytes, memory)
     this.#epochs.assign(this.leaderEpoch, baseOffset)
     this.#logEnd = batch.lastOffset + 1
@@ -577,7 +581,7 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
     this.#logEnd = this.#durableEnd
     this.#epochs.assign(row.leaderEpoch, row.baseOffset)
     if (isTransactional(row.attributes)) this.#follow(row)
-    if (row.producerId >= 0) this.#producers.accepted(row, this.#durableEnd, nowMs, -1)
+    if (row.producerId >= 0) this.#producers.accepted(row, this.#durableEnd, nowMs)
     this.#adopt(row, ref)
   }
 

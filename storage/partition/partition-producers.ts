@@ -16,6 +16,8 @@ export class PartitionProducers {
   readonly #state = new ProducerState()
   /** First offset of each open transaction by producer id. Null until the first transaction. */
   #openTransactions: Map<number, Offset> | null = null
+  /** The last marker of each producer in this leader epoch. Requests for other epochs are refused, so it need not be stored. */
+  #markers: Map<number, { readonly offset: Offset; readonly decision: number }> | null = null
 
   get size(): number {
     return this.#state.size
@@ -58,7 +60,7 @@ export class PartitionProducers {
   }
 
   /** Why a marker must not be appended; null if it may be. */
-  refusalOf({ producerId, producerEpoch, coordinatorEpoch, bumpsEpoch }: TransactionMarker): RefusedMarker | null {
+  refusalOf({ producerId, producerEpoch, coordinatorEpoch, bumpsEpoch, decision }: TransactionMarker): RefusedMarker | null {
     const open = this.openTransaction(producerId) !== null
     const currentEpoch = this.#state.epochOf(producerId)
     if (producerEpoch < currentEpoch || (producerEpoch === currentEpoch && bumpsEpoch === true && open)) {
@@ -66,21 +68,37 @@ export class PartitionProducers {
       return open ? { kind: 'stillOpen', stale: 'producerEpoch', reason } : { kind: 'staleProducerEpoch', reason }
     }
     const currentCoordinator = this.#state.coordinatorEpochOf(producerId)
-    if (coordinatorEpoch < currentCoordinator) {
-      const reason = `a marker comes from coordinator epoch ${coordinatorEpoch}, ${currentCoordinator} is current`
+    const isRepeated = decision !== undefined && decision <= this.#lastDecision(producerId, coordinatorEpoch)
+    if (isRepeated || coordinatorEpoch < currentCoordinator) {
+      const reason = isRepeated ? `the marker of decision ${decision} is repeated or late` : `a marker comes from coordinator epoch ${coordinatorEpoch}, ${currentCoordinator} is current`
       return open ? { kind: 'stillOpen', stale: 'coordinatorEpoch', reason } : { kind: 'staleCoordinatorEpoch', reason }
     }
     return null
   }
 
+  /** See `PartitionLog`. */
+  lastMarkerOffset(producerId: number): Offset {
+    return this.#markers?.get(producerId)?.offset ?? -1
+  }
+
+  /** -1 if there was none in this coordinator epoch. */
+  #lastDecision(producerId: number, coordinatorEpoch: number): number {
+    return coordinatorEpoch === this.#state.coordinatorEpochOf(producerId) ? (this.#markers?.get(producerId)?.decision ?? -1) : -1
+  }
+
   /**
-   * A batch or marker of a producer was accepted. `durableEnd`: everything below this offset is durable. `coordinatorEpoch`: of a marker; -1
-   * if it is not known.
+   * A batch or marker of a producer was accepted. `durableEnd`: everything below this offset is durable. `marker`: absent for a batch,
+   * and during a recovery.
    */
-  accepted(row: LaneRow, durableEnd: Offset, nowMs: number, coordinatorEpoch: number): void {
+  accepted(row: LaneRow, durableEnd: Offset, nowMs: number, marker?: TransactionMarker): void {
     const { producerId, baseOffset } = row
     if (isControl(row.attributes)) {
-      this.#state.fence(producerId, row.producerEpoch, coordinatorEpoch, baseOffset, durableEnd, nowMs)
+      if (marker !== undefined) {
+        const decision = marker.decision ?? this.#lastDecision(producerId, marker.coordinatorEpoch)
+        this.#markers ??= new Map()
+        this.#markers.set(producerId, { offset: baseOffset, decision })
+      }
+      this.#state.fence(producerId, row.producerEpoch, marker?.coordinatorEpoch ?? -1, baseOffset, durableEnd, nowMs)
       this.#openTransactions?.delete(producerId)
       return
     }
@@ -97,6 +115,7 @@ export class PartitionProducers {
   /** Forgets producers that were not seen since `beforeMs` and have no transaction open. */
   expire(beforeMs: number): void {
     this.#state.expire(beforeMs, producerId => this.openTransaction(producerId) !== null)
+    for (const producerId of this.#markers?.keys() ?? []) if (this.#state.epochOf(producerId) < 0) this.#markers?.delete(producerId)
   }
 
   /** See `ProducerState.snapshot`. Open transactions are in the snapshot of the partition's transactions. */

@@ -128,6 +128,8 @@ export interface TransactionMarker {
   readonly committed: boolean
   /** The producer gets a new epoch with each end of a transaction (KIP-890), so a marker with the epoch of the open transaction is late. */
   readonly bumpsEpoch?: boolean
+  /** Within a coordinator epoch it grows with each transaction of the producer. Markers of administrators have none. */
+  readonly decision?: number
 }
 
 export type MarkerAppend =
@@ -139,7 +141,7 @@ export type MarkerAppend =
 export type RefusedMarker =
   /** The producer id is known with a later epoch, and has no transaction open. */
   | { readonly kind: 'staleProducerEpoch'; readonly reason: string }
-  /** A later coordinator has ended a transaction of the producer, which has none open now. */
+  /** A later coordinator, or this or a later decision, has ended a transaction of the producer, which has none open now. */
   | { readonly kind: 'staleCoordinatorEpoch'; readonly reason: string }
   /** Nothing was written because an epoch of the marker is stale, and the producer still has a transaction open: it has not ended here. */
   | { readonly kind: 'stillOpen'; readonly stale: 'producerEpoch' | 'coordinatorEpoch'; readonly reason: string }
@@ -241,6 +243,8 @@ export interface PartitionLog {
   appendMarker(marker: TransactionMarker): MarkerAppend
   /** Why `appendMarker` would refuse this marker now; null if it would not. */
   refusalOf(marker: TransactionMarker): RefusedMarker | null
+  /** Offset of the last marker of a producer in this leader epoch, durable or not; -1 if there is none. */
+  lastMarkerOffset(producerId: number): Offset
   /**
    * First offset of the open transaction of a producer, including batches that are not durable yet; null if it has none, or none with this
    * epoch.

@@ -178,6 +178,10 @@ export class MemoryLog implements PartitionLog {
     return { kind: 'appended', baseOffset, lastOffset: last, logAppendTimeMs: -1 }
   }
 
+  lastMarkerOffset(): number {
+    return -1
+  }
+
   refusalOf(): null {
     return null
   }

@@ -112,6 +112,10 @@ export class LaneLog implements PartitionLog {
     return { kind: 'appended', baseOffset, lastOffset: last, logAppendTimeMs: -1 }
   }
 
+  lastMarkerOffset(): number {
+    return -1
+  }
+
   refusalOf({ producerId: id, producerEpoch: epoch }: TransactionMarker): RefusedMarker | null {
     return epoch < this.#epochOf(id) ? { kind: 'staleProducerEpoch', reason: 'old' } : null
   }
@@ -353,6 +357,8 @@ export class World {
       },
       targets: {
         partitionLog: (topic, partition) => logs.get(`${topic}/${partition}`) ?? null,
+        exists: (topic, partition) => logs.has(`${topic}/${partition}`),
+        deliver: async () => false,
         endInOffsets: (partition, marker) => {
           const appended = this.offsetsLoaded && this.offsetsError === KafkaError.NONE
           return { appended, done: this.#endInOffsets(partition, marker) }

@@ -1,0 +1,24 @@
+/** The handlers of requests that only brokers can send (ADR 26). For clients their keys are unknown, and ApiVersions does not list them. */
+import type { RequestOf, ResponseOf } from '../../protocol/schema/api.ts'
+import type { RegisteredHandler } from '../server/dispatch.ts'
+import { AdmitWrites, DeliverMarkers } from '../transactions/peer-requests.ts'
+import { admitWrites, sameForAll } from '../transactions/remote-admission.ts'
+import { receiveMarkers } from '../transactions/remote-markers.ts'
+import type { ApiHandler } from './services.ts'
+
+type HandlerOf<A> = ApiHandler<RequestOf<A>, ResponseOf<A>>
+
+const admit: HandlerOf<typeof AdmitWrites> = {
+  api: AdmitWrites,
+  versions: [0, 0],
+  handle: (request, broker) => admitWrites(broker, request),
+  onError: sameForAll,
+}
+
+const markers: HandlerOf<typeof DeliverMarkers> = {
+  api: DeliverMarkers,
+  versions: [0, 0],
+  handle: (request, broker) => receiveMarkers(broker, request),
+}
+
+export const peerHandlers: readonly RegisteredHandler[] = [admit, markers].map(handler => ({ ...handler, isForBrokers: true }))

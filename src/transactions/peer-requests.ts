@@ -1,0 +1,83 @@
+/**
+ * The two requests of transactions over several brokers (docs/FORMATS.md, "Requests between brokers"). Only brokers can send them. Each
+ * names the version of its sender's journal, and the receiver reads that far before it decides anything.
+ */
+import { defineApi } from '../../protocol/schema/api.ts'
+import { array, boolean, int16, int32, int64, string, struct, uuid } from '../../protocol/schema/field.ts'
+import type { Env } from '../../storage/env.ts'
+import type { Journal } from '../../storage/journal/journal.ts'
+import { backoffMs } from '../../storage/log/create-once.ts'
+import type { Incarnation } from '../../storage/types.ts'
+import type { Leaders } from '../cluster/leaders.ts'
+import type { Topics } from '../cluster/topics.ts'
+import { PeerError } from '../peers/peer-connection.ts'
+import type { Peers } from '../peers/peers.ts'
+
+const outcomes = array(struct({ errorCode: int16 }))
+
+/** From a leader to the coordinator: may a producer begin to write to these partitions? The response has them in the same order. */
+export const AdmitWrites = defineApi({
+  key: 1000,
+  name: 'AdmitWrites',
+  versions: [0, 0],
+  flexible: Infinity,
+  request: struct({
+    journalVersion: int64,
+    transactionalId: string,
+    producerId: int64,
+    producerEpoch: int16,
+    adds: boolean,
+    topics: array(struct({ name: string, partitions: array(int32) })),
+  }),
+  response: struct({ partitions: outcomes }),
+})
+
+/** From the coordinator to a leader: the markers of a transaction whose decision is durable. The response has the topics in the same order. */
+export const DeliverMarkers = defineApi({
+  key: 1001,
+  name: 'DeliverMarkers',
+  versions: [0, 0],
+  flexible: Infinity,
+  request: struct({
+    journalVersion: int64,
+    producerId: int64,
+    producerEpoch: int16,
+    coordinatorEpoch: int32,
+    decision: int64,
+    committed: boolean,
+    bumpsEpoch: boolean,
+    topics: array(struct({ topicId: uuid, leaderEpoch: int32, partitions: array(int32) })),
+  }),
+  response: struct({ topics: outcomes }),
+})
+
+/** What both ends of these requests need. */
+export interface ClusterAccess {
+  readonly env: Env
+  readonly engine: { readonly incarnation: Incarnation }
+  readonly journal: Pick<Journal, 'state'>
+  readonly leaders: Pick<Leaders, 'of' | 'coordinator' | 'refresh' | 'whenSteady'>
+  readonly topics: Pick<Topics, 'byName' | 'partition'>
+  readonly peers: Pick<Peers, 'send'>
+}
+
+const RETRY_MS = 10
+const RETRY_MS_MAX = 500
+
+/** Reads the journal if it is older than `version`. Returns false if it still is. */
+export async function catchUp({ journal, leaders }: ClusterAccess, version: number): Promise<boolean> {
+  if (journal.state.version < version) await leaders.refresh()
+  return journal.state.version >= version
+}
+
+/** Pauses after a failed attempt, and looks for new leaders. */
+export async function beforeRetry({ env, leaders }: ClusterAccess, attempt: number): Promise<void> {
+  await env.clock.sleep(backoffMs(env, attempt, RETRY_MS, RETRY_MS_MAX))
+  await leaders.refresh()
+}
+
+/** For `catch`: a request without a response gives null. */
+export function unanswered(error: unknown): null {
+  if (error instanceof PeerError) return null
+  throw error
+}

@@ -1,0 +1,104 @@
+/**
+ * Markers for topics that the coordinator's broker does not serve: both ends of DeliverMarkers. A request can arrive late, twice, or from a
+ * coordinator that was replaced, and must never end a later transaction. So it counts only in the leader epoch that its sender saw, and
+ * within that epoch a log remembers the last decision of each producer (docs/CLUSTER.md, "Transactions").
+ */
+import { KafkaError } from '../../protocol/errors.ts'
+import type { RequestOf, ResponseOf } from '../../protocol/schema/api.ts'
+import { bundleOf } from '../../storage/journal/cluster-state.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { isAttached } from '../../storage/journal/locations.ts'
+import type { PartitionLog, TransactionMarker } from '../../storage/partition/types.ts'
+import { Turns } from '../../storage/turns.ts'
+import type { Incarnation } from '../../storage/types.ts'
+import { DeliverMarkers, beforeRetry, catchUp, unanswered } from './peer-requests.ts'
+import type { ClusterAccess } from './peer-requests.ts'
+import type { MarkerTargets } from './ports.ts'
+import type { Partitions } from './transaction.ts'
+
+type Request = RequestOf<typeof DeliverMarkers>
+type Response = ResponseOf<typeof DeliverMarkers>
+type AddressedTopic = Request['topics'][number]
+
+/** The partitions of all topics, wherever they are led. */
+export function clusterTargets(cluster: ClusterAccess): Omit<MarkerTargets, 'endInOffsets'> {
+  return {
+    partitionLog(name, partition) {
+      const topic = writable(cluster, name)
+      return topic === null ? null : cluster.topics.partition(topic.id, partition)
+    },
+    exists: (name, partition) => partition >= 0 && partition < (writable(cluster, name)?.partitions ?? 0),
+    deliver: (partitions, marker, isWanted) => deliver(cluster, partitions, marker, isWanted),
+  }
+}
+
+/** Handles DeliverMarkers. Resolves when the markers are durable. */
+export async function receiveMarkers(cluster: ClusterAccess, { journalVersion, topics, ...marker }: Request): Promise<Response> {
+  // From now on this broker asks no earlier coordinator, for which the transaction may still be open.
+  if (!(await catchUp(cluster, journalVersion))) return { topics: topics.map(() => ({ errorCode: KafkaError.NOT_LEADER_OR_FOLLOWER })) }
+  await cluster.leaders.whenSteady(topics.map(({ topicId }) => topicId))
+  const turns = new Turns(cluster.env.clock)
+  const ended: Promise<boolean>[] = []
+  for (const topic of topics) {
+    if (turns.isOver) await turns.next()
+    ended.push(endInTopic(cluster, topic, marker))
+  }
+  return { topics: (await Promise.all(ended)).map(isEnded => ({ errorCode: isEnded ? KafkaError.NONE : KafkaError.NOT_LEADER_OR_FOLLOWER })) }
+}
+
+/** Appends all markers in one turn of the event loop, so that no batch of the producer comes between them (P4). */
+async function endInTopic(cluster: ClusterAccess, { topicId, leaderEpoch, partitions }: AddressedTopic, marker: TransactionMarker): Promise<boolean> {
+  const logs: PartitionLog[] = []
+  for (const partition of partitions) {
+    const log = cluster.topics.partition(topicId, partition)
+    if (log?.leaderEpoch !== leaderEpoch) return false
+    const { kind } = log.appendMarker(marker)
+    if (kind === 'notLeader' || kind === 'readOnly' || kind === 'deleted') return false
+    logs.push(log)
+  }
+  // A marker that is refused as stale has nothing left to end, once the reason for that is durable.
+  const outcomes = await Promise.all(logs.map(log => new Promise(resolve => log.whenDurable(log.logEndOffset - 1, resolve))))
+  return outcomes.every(outcome => outcome === 'durable')
+}
+
+async function deliver(cluster: ClusterAccess, partitions: Partitions, marker: Required<TransactionMarker>, isWanted: () => boolean): Promise<boolean> {
+  const left = new Map(partitions)
+  // A coordinator must not address a leader epoch that began after its own has ended: that log may not know the decision.
+  for (let attempt = 1; isWanted() && cluster.leaders.coordinator?.epoch === marker.coordinatorEpoch; attempt++) {
+    const sent = Array.from(byLeader(cluster, left), async ([leader, topics]) => {
+      const response = await send(cluster, leader, { ...marker, journalVersion: cluster.journal.state.version, topics: [...topics.values()] })
+      for (const [i, name] of [...topics.keys()].entries()) if (response?.topics[i]?.errorCode === KafkaError.NONE) left.delete(name)
+    })
+    await Promise.all(sent)
+    // The coordinator's journal had a topic before it was added to the transaction, so one that it lacks now was deleted.
+    for (const name of left.keys()) if (writable(cluster, name) === null) left.delete(name)
+    if (left.size === 0) return true
+    await beforeRetry(cluster, attempt)
+  }
+  return false
+}
+
+/** The topics of each leader by their names. */
+function byLeader(cluster: ClusterAccess, all: Partitions): Map<Incarnation, Map<string, AddressedTopic>> {
+  const found = new Map<Incarnation, Map<string, AddressedTopic>>()
+  for (const [name, ids] of all) {
+    const topic = writable(cluster, name)
+    const leader = topic === null ? null : cluster.leaders.of(bundleOf(topic))
+    if (topic === null || leader === null) continue
+    // The topic may have been created again, with fewer partitions.
+    const partitions = [...ids].filter(id => id < topic.partitions)
+    const topics = found.get(leader.broker.incarnation) ?? new Map<string, AddressedTopic>()
+    found.set(leader.broker.incarnation, topics.set(name, { topicId: topic.id, leaderEpoch: leader.epoch, partitions }))
+  }
+  return found
+}
+
+function send(cluster: ClusterAccess, to: Incarnation, request: Request): Promise<Response | null> {
+  if (to === cluster.engine.incarnation) return receiveMarkers(cluster, request)
+  return cluster.peers.send(to, DeliverMarkers, 0, request).catch(unanswered)
+}
+
+function writable({ topics }: ClusterAccess, name: string): TopicRecord | null {
+  const topic = topics.byName(name)
+  return topic === null || isAttached(topic) ? null : topic
+}
