@@ -21,6 +21,7 @@ import { ThreadedRecordJobs } from '../storage/partition/record-jobs.ts'
 import type { TopicLogConfig } from '../storage/partition/types.ts'
 import { TableReads } from '../storage/partition/table-reads.ts'
 import { guarded } from './api/guard.ts'
+import { peerHandlers } from './api/peer-handlers.ts'
 import { registry } from './api/registry.ts'
 import { routed } from './api/routing.ts'
 import type { BoundEndpoint, Broker } from './api/services.ts'
@@ -374,7 +375,20 @@ function startCoordinators(
   const producerIds = new ProducerIds(journal, engine.incarnation)
   const self = { brokerId: config['node.id'], incarnation: engine.incarnation, ...registrationOf(config, endpoints) }
   const leaders = new Leaders({ journal, bundles: engine.bundles, clock: env.clock, self, isReadOnly: engine.isReadOnly })
-  const coordinators = new Coordinators({ config, env, loggers, metrics, store, engine, journal, topics, resourceConfigs, producerIds })
+  const coordinators = new Coordinators({
+    config,
+    env,
+    loggers,
+    metrics,
+    store,
+    engine,
+    journal,
+    topics,
+    resourceConfigs,
+    producerIds,
+    leaders,
+    peers,
+  })
   return {
     config,
     configOrigins: origins,
@@ -443,7 +457,7 @@ function startServer(broker: Broker, listeners: readonly OpenListener[], identit
   const handlers = (broker.authorizer === null ? registry : registry.map(guarded)).map(routed)
   const { quotas } = broker
   const dispatcher = new Dispatcher({
-    handlers,
+    handlers: [...handlers, ...peerHandlers],
     services: broker,
     largeRequests,
     verdicts,

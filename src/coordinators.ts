@@ -13,8 +13,20 @@ import { snapshotsIn } from './internal-topics/snapshot-store.ts'
 import { ShareCoordinator } from './share/coordinator.ts'
 import { localWrite, openDeadLetterTopic } from './share/dead-letter-topics.ts'
 import { TransactionCoordinator } from './transactions/coordinator.ts'
+import { clusterTargets } from './transactions/remote-markers.ts'
 
-type Services = 'config' | 'env' | 'loggers' | 'metrics' | 'engine' | 'journal' | 'topics' | 'resourceConfigs' | 'producerIds'
+type Services =
+  | 'config'
+  | 'env'
+  | 'loggers'
+  | 'metrics'
+  | 'engine'
+  | 'journal'
+  | 'topics'
+  | 'resourceConfigs'
+  | 'producerIds'
+  | 'leaders'
+  | 'peers'
 
 export interface CoordinatorsConfig extends Pick<Broker, Services> {
   readonly store: ObjectStore
@@ -111,10 +123,7 @@ function newTerm(deps: CoordinatorsConfig, coordinatorEpoch: number): Term {
     snapshots: snapshotsIn(store),
     statePartitions: partitionsOf(TRANSACTIONS_TOPIC, topics, coordinatorEpoch, config['transaction.state.log.num.partitions']),
     targets: {
-      partitionLog(name, partition) {
-        const topic = topics.byName(name)
-        return topic === null ? null : topics.partition(topic.id, partition)
-      },
+      ...clusterTargets(deps),
       endInOffsets: (partition, marker) => groups.offsets.endTransaction(partition, marker),
     },
     nextProducerId: async () => producerIds.next(),

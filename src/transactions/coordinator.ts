@@ -130,7 +130,12 @@ export class TransactionCoordinator {
    * coordinator epoch of the marker is at most that of the present coordinator: after a later one, the partition would refuse the markers
    * of all future transactions. It also works while another broker coordinates.
    */
-  async writeMarker(topic: string, partition: number, marker: TransactionMarker, presentEpoch = this.#options.coordinatorEpoch): Promise<number> {
+  async writeMarker(
+    topic: string,
+    partition: number,
+    marker: TransactionMarker,
+    presentEpoch = this.#options.coordinatorEpoch,
+  ): Promise<number> {
     const coordinatorEpoch = Math.min(marker.coordinatorEpoch, presentEpoch)
     return durableMarker(writeMarker(this.#options.targets, topic, partition, { ...marker, coordinatorEpoch }))
   }

@@ -44,7 +44,12 @@ const PUT_OFF_MS = 1000
 const putOff = new WeakMap<PartitionLog, Map<number, number>>()
 
 /** Asks the coordinator, wherever it is, for about `timeoutMs` at most. */
-export async function askCoordinator(cluster: AdmissionAccess, first: FirstBatches, timeoutMs: number, signal: AbortSignal): Promise<Admissions> {
+export async function askCoordinator(
+  cluster: AdmissionAccess,
+  first: FirstBatches,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<Admissions> {
   const batches = [...first.topics.values()].flatMap(logs => [...logs])
   const asked = new Map<PartitionLog, { readonly index: number; readonly endOffset: Offset }>(
     batches.map(([log], index) => [log, { index, endOffset: log.logEndOffset }]),
@@ -74,7 +79,9 @@ export async function admitWrites(cluster: AdmissionAccess, request: Request): P
     const added = new Map(topics.map(({ name, partitions }) => [name, new Set(partitions)]))
     return sameForAll(request, await transactions.addPartitions(transactionalId, request, added, EPOCH_BUMP_VERSION))
   }
-  const errorCodes = await Promise.all(topics.map(({ name, partitions }) => transactions.verify(transactionalId, request, name, partitions)))
+  const errorCodes = await Promise.all(
+    topics.map(({ name, partitions }) => transactions.verify(transactionalId, request, name, partitions)),
+  )
   return { partitions: errorCodes.flat().map(errorCode => ({ errorCode })) }
 }
 
@@ -84,7 +91,12 @@ export function sameForAll({ topics }: Request, errorCode: number): Response {
 }
 
 /** Null if no coordinator has decided in time. */
-async function untilDecided(cluster: AdmissionAccess, first: FirstBatches, timeoutMs: number, signal: AbortSignal): Promise<Response | null> {
+async function untilDecided(
+  cluster: AdmissionAccess,
+  first: FirstBatches,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<Response | null> {
   const { clock } = cluster.env
   const untilMs = clock.monotonic() + timeoutMs
   const topics = Array.from(first.topics, ([name, logs]) => ({ name, partitions: Array.from(logs.keys(), log => log.partition) }))

@@ -43,11 +43,17 @@ export async function receiveMarkers(cluster: ClusterAccess, { journalVersion, t
     if (turns.isOver) await turns.next()
     ended.push(endInTopic(cluster, topic, marker))
   }
-  return { topics: (await Promise.all(ended)).map(isEnded => ({ errorCode: isEnded ? KafkaError.NONE : KafkaError.NOT_LEADER_OR_FOLLOWER })) }
+  return {
+    topics: (await Promise.all(ended)).map(isEnded => ({ errorCode: isEnded ? KafkaError.NONE : KafkaError.NOT_LEADER_OR_FOLLOWER })),
+  }
 }
 
 /** Appends all markers in one turn of the event loop, so that no batch of the producer comes between them (P4). */
-async function endInTopic(cluster: ClusterAccess, { topicId, leaderEpoch, partitions }: AddressedTopic, marker: TransactionMarker): Promise<boolean> {
+async function endInTopic(
+  cluster: ClusterAccess,
+  { topicId, leaderEpoch, partitions }: AddressedTopic,
+  marker: TransactionMarker,
+): Promise<boolean> {
   const logs: PartitionLog[] = []
   for (const partition of partitions) {
     const log = cluster.topics.partition(topicId, partition)
@@ -61,12 +67,21 @@ async function endInTopic(cluster: ClusterAccess, { topicId, leaderEpoch, partit
   return outcomes.every(outcome => outcome === 'durable')
 }
 
-async function deliver(cluster: ClusterAccess, partitions: Partitions, marker: Required<TransactionMarker>, isWanted: () => boolean): Promise<boolean> {
+async function deliver(
+  cluster: ClusterAccess,
+  partitions: Partitions,
+  marker: Required<TransactionMarker>,
+  isWanted: () => boolean,
+): Promise<boolean> {
   const left = new Map(partitions)
   // A coordinator must not address a leader epoch that began after its own has ended: that log may not know the decision.
   for (let attempt = 1; isWanted() && cluster.leaders.coordinator?.epoch === marker.coordinatorEpoch; attempt++) {
     const sent = Array.from(byLeader(cluster, left), async ([leader, topics]) => {
-      const response = await send(cluster, leader, { ...marker, journalVersion: cluster.journal.state.version, topics: [...topics.values()] })
+      const response = await send(cluster, leader, {
+        ...marker,
+        journalVersion: cluster.journal.state.version,
+        topics: [...topics.values()],
+      })
       for (const [i, name] of [...topics.keys()].entries()) if (response?.topics[i]?.errorCode === KafkaError.NONE) left.delete(name)
     })
     await Promise.all(sent)

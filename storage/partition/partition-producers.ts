@@ -70,7 +70,9 @@ export class PartitionProducers {
     const currentCoordinator = this.#state.coordinatorEpochOf(producerId)
     const isRepeated = decision !== undefined && decision <= this.#lastDecision(producerId, coordinatorEpoch)
     if (isRepeated || coordinatorEpoch < currentCoordinator) {
-      const reason = isRepeated ? `the marker of decision ${decision} is repeated or late` : `a marker comes from coordinator epoch ${coordinatorEpoch}, ${currentCoordinator} is current`
+      const reason = isRepeated
+        ? `the marker of decision ${decision} is repeated or late`
+        : `a marker comes from coordinator epoch ${coordinatorEpoch}, ${currentCoordinator} is current`
       return open ? { kind: 'stillOpen', stale: 'coordinatorEpoch', reason } : { kind: 'staleCoordinatorEpoch', reason }
     }
     return null

@@ -1,0 +1,182 @@
+/** Brokers in virtual time, with the real engine, coordinators, Produce handler and requests between brokers, and a network that fails. */
+import { pino } from 'pino'
+import { peerHandlers } from '../../src/api/peer-handlers.ts'
+import type { Broker } from '../../src/api/services.ts'
+import type { Attachments } from '../../src/cluster/attachments.ts'
+import { Leaders } from '../../src/cluster/leaders.ts'
+import { ProducerIds } from '../../src/cluster/producer-ids.ts'
+import { Topics } from '../../src/cluster/topics.ts'
+import { loadConfig } from '../../src/config/load.ts'
+import { Coordinators } from '../../src/coordinators.ts'
+import { Loggers } from '../../src/loggers.ts'
+import { Metrics } from '../../src/metrics/metrics.ts'
+import { PeerError } from '../../src/peers/peer-connection.ts'
+import type { Peers } from '../../src/peers/peers.ts'
+import type { RequestContext } from '../../src/server/handler.ts'
+import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
+import { MemoryStore } from '../../storage/objects/memory-store.ts'
+import type { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
+import { SimProcess } from '../simulation/sim-env.ts'
+import type { SimEnv } from '../simulation/sim-env.ts'
+import { StandInParquet } from '../simulation/stand-in-parquet.ts'
+import { TestBroker } from '../storage/engine/support.ts'
+
+export interface Node {
+  readonly id: number
+  readonly process: SimProcess
+  readonly storage: TestBroker
+  readonly services: Broker
+  /** Each PUT of a segment waits for its result. */
+  beforeSegment: () => Promise<void> | void
+}
+
+/** Carries a request between brokers. `arrive` hands it to the receiver and gives the response; it may be called late, twice or never. */
+export type Link = (api: string, arrive: () => Promise<unknown>) => Promise<unknown>
+
+export const reliable: Link = (_api, arrive) => arrive()
+export const never = (): Promise<never> => new Promise(() => {})
+export const PARTITIONS = 3
+
+const flags = { '--transaction-state-log-num-partitions': '2', '--transaction-abort-timed-out-transaction-cleanup-interval-ms': '1000' }
+const { config } = loadConfig({ flags, environment: {} })
+const log = pino({ level: 'silent' })
+const shared = { config, log, loggers: new Loggers(log), metrics: new Metrics() }
+const PEER_TIMEOUT_MS = 300
+
+export class SimCluster {
+  readonly env: SimEnv
+  readonly store: MemoryStore
+  /** The newest process of each node id. */
+  readonly nodes: Node[] = []
+  /** Ids by name. */
+  readonly topics = new Map<string, string>()
+  link = reliable
+  readonly #started: Node[] = []
+  readonly #segmentBytesMax: number
+
+  private constructor(env: SimEnv, segmentBytesMax: number) {
+    this.env = env
+    this.store = new MemoryStore({ clock: env.clock })
+    this.#segmentBytesMax = segmentBytesMax
+  }
+
+  /** Three brokers, which lead the topics `a`, `b` and `c`. The first one coordinates. */
+  static async start(env: SimEnv, segmentBytesMax = 10_000): Promise<SimCluster> {
+    const cluster = new SimCluster(env, segmentBytesMax)
+    for (const [id, name] of ['a', 'b', 'c'].entries()) await cluster.createTopic(name, await cluster.add(id))
+    return cluster
+  }
+
+  /** Starts a process, which replaces one with the same id. */
+  async add(id: number): Promise<Node> {
+    const { env } = this
+    const process = new SimProcess(env)
+    let node: Node | null = null
+    const storage = await TestBroker.start(process, process.store(this.store), {
+      parquet: new StandInParquet() as unknown as InlineParquet,
+      flushIntervalMs: 150,
+      options: {
+        nodeId: id,
+        journalPollMs: 2000,
+        checkpointIntervalMs: 700,
+        lane: { lingerMs: 1, inflightMax: 2, segmentBytesMax: this.#segmentBytesMax, bufferBytesMax: 100_000 },
+      },
+      async gate(operation, key) {
+        if (operation !== 'putIfAbsent') return
+        if (/^lanes\/\d+\/\d+\/\d/.test(key)) await node?.beforeSegment()
+        await process.clock.sleep(1 + env.below(10))
+      },
+    })
+    node = { id, process, storage, services: this.#services(id, process, storage), beforeSegment: () => {} }
+    this.#started.push(node)
+    return (this.nodes[id] = node)
+  }
+
+  async createTopic(name: string, leader: Node): Promise<void> {
+    const id = await leader.storage.createTopic(name, PARTITIONS)
+    this.topics.set(name, id)
+    await this.move(id, leader)
+  }
+
+  /** The processes that believe that they serve a bundle. */
+  serving(bundle: BundleId): Node[] {
+    return this.#started.filter(({ process, storage }) => process.alive && storage.engine.bundles.epochOf(bundle) !== null)
+  }
+
+  /** Waits until a running process serves the bundle. */
+  async leaderOf(bundle: BundleId = internalBundle): Promise<Node> {
+    for (;;) {
+      const running = this.nodes.filter(({ process }) => process.alive && !process.paused)
+      for (const { storage } of running) await storage.journal.poll()
+      const leader = this.serving(bundle).find(node => running.includes(node))
+      if (leader !== undefined) return leader
+      await this.env.clock.sleep(5)
+    }
+  }
+
+  async move(bundle: BundleId, to: Node): Promise<void> {
+    const from = await this.leaderOf(bundle)
+    if (from !== to) await from.storage.engine.bundles.move([bundle], to.storage.engine.incarnation)
+    await this.leaderOf(bundle)
+  }
+
+  /** The next broker finds this one silent, and takes its bundles. */
+  async fence({ id, storage }: Node): Promise<void> {
+    const { journal, engine } = this.nodes[(id + 1) % this.nodes.length]!.storage
+    const { incarnation } = storage.engine
+    await journal.poll()
+    await journal.append(() => [
+      { type: 'incarnation-fenced', incarnation, by: engine.incarnation, why: 'silent', to: [engine.incarnation] },
+    ])
+  }
+
+  async crash(node: Node): Promise<void> {
+    node.process.kill()
+    await this.fence(node)
+  }
+
+  /** Runs the task in a process. Nothing comes back while that is paused or dead. */
+  call<T>({ process, services }: Node, task: (services: Broker) => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) =>
+      process.step(() => void task(services).then(value => process.step(() => resolve(value)), reject)),
+    )
+  }
+
+  #services(brokerId: number, env: SimProcess, { engine, journal }: TestBroker): Broker {
+    const self = { brokerId, incarnation: engine.incarnation, endpoints: [] }
+    const services = {
+      ...shared,
+      env,
+      engine,
+      journal,
+      topics: new Topics({ journal, engine, config, env, log, attached: {} as Attachments }),
+      leaders: new Leaders({ journal, bundles: engine.bundles, clock: env.clock, self, isReadOnly: false }),
+      producerIds: new ProducerIds(journal, engine.incarnation),
+      peers: this.#peers(env),
+    } as unknown as Broker
+    const coordinators = new Coordinators({ ...services, store: env.store(this.store) })
+    return Object.defineProperty(services, 'transactions', { get: () => coordinators.current.transactions })
+  }
+
+  #peers(from: SimProcess): Pick<Peers, 'send'> {
+    return {
+      send: (to, api, version, request) =>
+        new Promise((resolve, reject) => {
+          const bytes = Buffer.concat(api.encodeRequest(version, request))
+          const handler = peerHandlers.find(known => known.api.key === api.key)!
+          const arrive = (): Promise<unknown> => {
+            const node = this.#started.find(({ storage }) => storage.engine.incarnation === to)
+            if (node === undefined) return never()
+            return this.call(node, async services => handler.handle(api.decodeRequest(version, bytes), services, {} as RequestContext))
+          }
+          const timer = from.clock.schedule(PEER_TIMEOUT_MS, () => reject(new PeerError('no response')))
+          const answered = (response: unknown): void => {
+            timer.cancel()
+            resolve(response as never)
+          }
+          from.step(() => void this.link(api.name, arrive).then(response => from.step(() => answered(response))))
+        }),
+    }
+  }
+}
