@@ -36,7 +36,7 @@ async function committedOffset(groupId: string, topic: string): Promise<number |
   const { errorCode, topics } = await services.groups.offsets.fetch(groupId, null, false)
   if (errorCode === KafkaError.COORDINATOR_LOAD_IN_PROGRESS) return committedOffset(groupId, topic)
   assert.equal(errorCode, KafkaError.NONE)
-  return topics.find(({ name }) => name === topic)?.partitions[0]?.?.offset
+  return topics.find(({ name }) => name === topic)?.partitions[0]?.committedOffset
 }
 
 test('clients cannot send the requests of brokers', async () => {
