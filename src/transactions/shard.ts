@@ -20,7 +20,7 @@ import type { MarkerOutcome } from './markers.ts'
 import type { MarkerTargets, TransactionEnd, TransactionLogger, TransactionMetrics } from './ports.ts'
 import { decodeTransactionRecord, expiryRecord, transactionRecord } from './records.ts'
 import { StateLog } from '../internal-topics/state-log.ts'
-import { completed, decideAdd, decideEnd, decideInit, fence, isPrepared, mayExpire, replaceProducer, verify } from './transaction.ts'
+import { NONE, completed, decideAdd, decideEnd, decideInit, fence, isPrepared, mayExpire, replaceProducer, verify } from './transaction.ts'
 import type { Decision, EndRequest, InitRequest, Partitions, Producer, Transaction } from './transaction.ts'
 
 /** How long a client waits for the object store before it is told to ask again; Kafka's request.timeout.ms is 30 s. */
@@ -71,8 +71,8 @@ export class TransactionShard {
   readonly #log: StateLog
   readonly #entries = new Map<string, Entry>()
   readonly #snapshots: PartitionSnapshots
-  /** The responses to clients whose transactions wait for other brokers. */
-  readonly #delivering = new Set<(errorCode: number) => void>()
+  /** Each responds to a client whose transaction is decided and waits for other brokers. */
+  readonly #delivering = new Set<() => void>()
   /** Records since the last snapshot. */
   #records = 0
   #snapshotScheduled = false
@@ -114,7 +114,7 @@ export class TransactionShard {
   close(): void {
     this.#closed = true
     for (const entry of this.#entries.values()) this.#count(entry, 0)
-    for (const answer of this.#delivering) answer(KafkaError.NOT_COORDINATOR)
+    for (const answer of this.#delivering) answer()
   }
 
   get openCount(): number {
@@ -369,7 +369,8 @@ export class TransactionShard {
 
   /**
    * The rest of `#finish` if markers go to other lanes. `local` resolve when those of this lane are durable. The client does not wait until
-   * Complete… is: no batch of its next transaction can become durable before a later record of this log. Never rejects.
+   * Complete… is: no batch of its next transaction can become durable before a later record of this log. Only the first call of `done`
+   * counts. Never rejects.
    */
   async #finishRemotely(
     entry: Entry,
@@ -379,21 +380,28 @@ export class TransactionShard {
     done: (errorCode: number) => void,
   ): Promise<void> {
     const { env, targets, log } = this.#options
-    const answer = (errorCode: number): void => {
+    // A durable decision is final. So a client whose markers take too long, or are left to a successor, has success all the same.
+    let outcome: number = KafkaError.COORDINATOR_NOT_AVAILABLE
+    const answer = (): void => {
       timer.cancel()
-      if (this.#delivering.delete(answer)) done(errorCode)
+      this.#delivering.delete(answer)
+      done(outcome)
     }
-    const timer = env.clock.schedule(WRITE_TIMEOUT_MS, () => answer(KafkaError.COORDINATOR_NOT_AVAILABLE))
-    this.#delivering.add(answer)
+    const timer = env.clock.schedule(WRITE_TIMEOUT_MS, answer)
     try {
-      const isDecided = await new Promise<boolean>(resolve => this.#log.whenDurable(marker.decision - 1, resolve))
-      if (!isDecided || !(await targets.deliver(remote, marker, () => !this.#closed))) return this.#lose()
+      if (!(await new Promise<boolean>(resolve => this.#log.whenDurable(marker.decision - 1, resolve)))) return this.#lose()
+      // A new producer id counts from the completion on.
+      if (entry.transaction.nextProducerId === NONE) outcome = KafkaError.NONE
+      this.#delivering.add(answer)
+      if (!(await targets.deliver(remote, marker, () => !this.#closed))) return this.#lose()
       await Promise.all(local)
       entry.busy = false
-      answer(this.#write(entry, completed(entry.transaction, this.#nowMs())))
+      outcome = this.#write(entry, completed(entry.transaction, this.#nowMs()))
     } catch (error) {
       log.error({ err: error, transactionalId: entry.transaction.transactionalId }, 'a bug: the end of a transaction failed')
       this.#lose()
+    } finally {
+      answer()
     }
   }
 

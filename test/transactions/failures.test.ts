@@ -224,6 +224,17 @@ scenario('no batch overtakes one that could not reach the coordinator', async ({
   await succeeds(producer.write('c'))
 })
 
+scenario('a coordinator that moves after its decision confirms it', async ({ cluster, producer, coordinator, third }) => {
+  const { transactions } = coordinator.services
+  const [open] = (await transactions.list()).transactions
+  cluster.link = never
+  const ended = transactions.end({ ...open!, committed: true })
+  await cluster.move(internalBundle, third)
+  assert.equal((await ended).errorCode, 0)
+  cluster.link = reliable
+  await succeeds(producer.end(true))
+})
+
 scenario('a topic is leaving the broker of the coordinator', async ({ cluster, producer, coordinator, third, sleep }) => {
   const id = cluster.topics.get('a')!
   const { transactions, engine } = coordinator.services

@@ -7,12 +7,13 @@ import { Produce } from '../../protocol/messages/00-produce.ts'
 import { WriteTxnMarkers } from '../../protocol/messages/27-write-txn-markers.ts'
 import { encodeBatch } from '../../protocol/records/encoder.ts'
 import { AdmitWrites, DeliverMarkers } from '../../src/transactions/peer-requests.ts'
+import { isPrepared } from '../../src/transactions/transaction.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 
 const flags = { '--offsets-topic-num-partitions': '2', '--transaction-state-log-num-partitions': '2' }
-const cluster = await TestCluster.start(3, { flags })
+const cluster = await TestCluster.start(3, { flags: { ...flags, '--auto-leader-rebalance-enable': 'false' } })
 after(() => cluster.stop())
 const kafka = new kafkajs.Kafka({
   brokers: cluster.brokers.map(({ address }) => address),
@@ -37,6 +38,14 @@ async function committedOffset(groupId: string, topic: string): Promise<number |
   if (errorCode === KafkaError.COORDINATOR_LOAD_IN_PROGRESS) return committedOffset(groupId, topic)
   assert.equal(errorCode, KafkaError.NONE)
   return topics.find(({ name }) => name === topic)?.partitions[0]?.committedOffset
+}
+
+/** Waits until the coordinator is loaded and has written all markers. */
+async function quiet(): Promise<void> {
+  await eventually('a quiet coordinator', async () => {
+    const { errorCode, transactions } = await (await cluster.leaderOf(internalBundle)).services.transactions.list()
+    return errorCode === KafkaError.NONE && !transactions.some(isPrepared)
+  })
 }
 
 test('clients cannot send the requests of brokers', async () => {
@@ -77,8 +86,9 @@ test('kafkajs commits and aborts records and offsets while topics and the coordi
   const topics = ['a', 'b', 'c']
   const bundles = [internalBundle]
   for (const [i, name] of topics.entries()) bundles.push(await cluster.createTopic(name, cluster.brokers[i]!, 2))
-  const producer = await producerOf('moving')
+  let producer = await producerOf('moving')
   const expected: string[] = []
+  await cluster.brokers[0]!.services.topics.autoCreate('__consumer_offsets')
   for (let n = 0; n < 20; n++) {
     const bundle = bundles[n % bundles.length]!
     const to = cluster.brokers[((await cluster.leaderOf(bundle)).nodeId + 1) % 3]!
@@ -92,14 +102,23 @@ test('kafkajs commits and aborts records and offsets while topics and the coordi
     ]
     // Each bundle begins to move at each step once.
     let moved: Promise<void> | null = null
-    for (const [i, step] of steps.entries()) {
-      if (i === n % steps.length) moved = cluster.move(bundle, to)
-      await step()
+    try {
+      for (const [i, step] of steps.entries()) {
+        if (i === n % steps.length) moved = cluster.move(bundle, to)
+        await step()
+      }
+      if (commits) expected.push(String(n))
+    } catch (error) {
+      // kafkajs does not repeat EndTxn and the requests for offsets at another coordinator. A new producer aborts the transaction.
+      if (bundle !== internalBundle || !/coordinator/i.test(String(error))) throw error
+      await moved
+      producer = await producerOf('moving')
     }
     await moved
-    if (commits) expected.push(String(n))
-    assert.equal(await committedOffset('movers', 'a'), Number(expected.at(-1)))
+    await quiet()
+    assert.equal((await committedOffset('movers', 'a'))?.toString(), expected.at(-1))
   }
+  assert.ok(expected.length >= 10)
   const consumer = kafka.consumer({ groupId: 'readers', maxWaitTimeInMs: 50 })
   t.after(() => consumer.disconnect())
   const seen = new Map(topics.flatMap(topic => [0, 1].map(partition => [`${topic}/${partition}`, [] as string[]])))
@@ -120,7 +139,7 @@ test('offsets of an open transaction stay pending when the coordinator is replac
   await cluster.add(old.nodeId)
   assert.equal(await committedOffset('pending', 'pending'), undefined)
   const { transactions } = (await cluster.leaderOf(internalBundle)).services
-  await eventually('the loaded coordinator', async () => (await transactions.list()).errorCode === KafkaError.NONE)
+  await quiet()
   const found = await transactions.describe('pending')
   assert.ok(found.kind === 'found')
   assert.equal((await transactions.end({ ...found.transaction, committed: true })).errorCode, KafkaError.NONE)

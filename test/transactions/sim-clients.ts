@@ -187,10 +187,8 @@ async function tableVersions({ store }: SimCluster, location: string): Promise<s
   for (const { key } of await store.list(`${location}/_delta_log/`)) {
     if (!key.endsWith('.json')) continue
     const values: string[] = []
-    for (const line of new TextDecoder()
-      .decode((await store.get(key))!)
-      .trim()
-      .split('\n')) {
+    const commit = new TextDecoder().decode(await store.get(key))
+    for (const line of commit.trim().split('\n')) {
       const { add } = JSON.parse(line) as { add?: { path: string } }
       const file = add === undefined ? new Uint8Array() : (await store.get(`${location}/${decodeURIComponent(add.path)}`))!
       for (const { start } of iterateBatches(file)) values.push(...valuesOf(file, start, 0))
