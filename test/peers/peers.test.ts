@@ -20,7 +20,8 @@ import { eventually, freshStore, removeStore } from '../support/broker.ts'
 import { startSecuredBroker } from '../support/secured-broker.ts'
 
 const { clock } = realEnv
-const broker = await startSecuredBroker([], await freshStore())
+// This process writes no heartbeats.
+const broker = await startSecuredBroker(['--broker-session-timeout-ms', '600000'], await freshStore())
 const journal = await Journal.open(await openStore(broker.store, realEnv), realEnv)
 const { incarnation: target, endpoints, key } = liveIncarnations(journal.state)[0]!
 const everyAcl = {

@@ -13,7 +13,7 @@ import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 
 const flags = { '--offsets-topic-num-partitions': '2', '--transaction-state-log-num-partitions': '2' }
-const cluster = await TestCluster.start(3, { flags: { ...flags, '--auto-leader-rebalance-enable': 'false' } })
+const cluster = await TestCluster.start(3, { flags: { ...flags, '--broker-session-timeout-ms': '600000' } })
 after(() => cluster.stop())
 const kafka = new kafkajs.Kafka({
   brokers: cluster.brokers.map(({ address }) => address),
