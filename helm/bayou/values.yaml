@@ -12,7 +12,18 @@ imagePullSecrets: []
 nameOverride: ""
 fullnameOverride: ""
 
-# The object store, which holds all data. Only one release of this chart can use a store: a second broker takes it over from the first.
+# Number of brokers. More than one need store.url. A change restarts no pod.
+replicas: 1
+# Parallel starts and stops pods at the same time when replicas changes. Kubernetes does not allow a later change of this value.
+podManagementPolicy: OrderedReady
+
+zones:
+  # Spreads the brokers over zones and nodes: ScheduleAnyway, DoNotSchedule, or "" for no constraints.
+  spread: ScheduleAnyway
+  # The label of a pod that is its broker.rack. Kubernetes copies this one from the node since version 1.35.
+  rackLabel: topology.kubernetes.io/zone
+
+# The object store, which holds all data. Only one release of this chart can use a store, because the node ids of two would be the same.
 store:
   # s3://bucket/prefix. If empty, the broker uses a directory on a persistent volume (see persistence).
   url: ""
@@ -84,7 +95,7 @@ authorization:
   acls: []
 
 # host:port that clients are told to connect to. If empty, the name of the pod, which clients can resolve only inside the cluster.
-# For clients outside the cluster, set the address under which the Service (service.type) is reached.
+# With one broker, it can be the address under which the Service (service.type) is reached from outside. With several, see external.
 advertise: ""
 clusterDomain: cluster.local
 
@@ -100,6 +111,22 @@ service:
   loadBalancerSourceRanges: []
   # Only for the types NodePort and LoadBalancer. 0 lets the cluster choose.
   kafkaNodePort: 0
+
+# A second listener for clients outside the cluster, with the protocol of the first and a Service for each broker. Needs store.url.
+external:
+  enabled: false
+  # LoadBalancer or NodePort.
+  type: LoadBalancer
+  port: 9094
+  # The name that these clients are told. {id} stands for the number of the broker, here and in annotations: kafka-{id}.example.com.
+  # If it is empty with the type NodePort, the IP address of the node.
+  host: ""
+  annotations: {}
+  # Only for the type NodePort: the port of broker 0, a multiple of ten. Up to nine further brokers have the next ones.
+  firstNodePort: 30090
+  # Only for the type LoadBalancer.
+  loadBalancerClass: ""
+  loadBalancerSourceRanges: []
 
 resources:
   requests:
@@ -158,9 +185,9 @@ serviceMonitor:
   tlsConfig: {}
   authorization: {}
 
-# There is one broker. With minAvailable 1 its node cannot be drained; with maxUnavailable 1 the broker can be moved.
+# With maxUnavailable 1, nodes are drained one broker at a time.
 podDisruptionBudget:
-  enabled: false
+  enabled: true
   minAvailable: null
   maxUnavailable: 1
 

@@ -4,119 +4,15 @@
  * BAYOU_HELM is not set.
  */
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
 import { readFileSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import { promisify } from 'node:util'
-import { parse, parseAllDocuments } from 'yaml'
-import { loadConfig } from '../../src/config/load.ts'
+import { parse } from 'yaml'
 import { listenersOf } from '../../src/config/listeners.ts'
-import type { Config } from '../../src/config/settings.ts'
 import { configuredAcls } from '../../src/cluster/acl-store.ts'
 import { root } from '../support/source-scan.ts'
-
-const run = promisify(execFile)
-const helm = process.env['BAYOU_HELM'] ?? ''
-const chart = join(root, 'helm', 'bayou')
-const folder = (name: string): string => join(root, 'test', 'helm', name)
-
-interface Named {
-  readonly name: string
-}
-interface Container {
-  readonly image: string
-  readonly command: readonly string[]
-  readonly args: readonly string[]
-  readonly ports: readonly (Named & { readonly containerPort: number })[]
-  readonly env?: readonly (Named & {
-    readonly value?: string
-    readonly valueFrom?: { readonly secretKeyRef: Named & { readonly optional?: boolean } }
-  })[]
-  readonly volumeMounts: readonly (Named & { readonly mountPath: string })[]
-  readonly securityContext: Readonly<Record<string, unknown>>
-  readonly [probe: `${string}Probe`]: { readonly httpGet: { readonly path: string; readonly port: string; readonly scheme?: string } }
-}
-interface Manifest {
-  readonly kind: string
-  readonly metadata: Named & { readonly labels: Readonly<Record<string, string>>; readonly annotations?: Readonly<Record<string, string>> }
-  readonly data: Readonly<Record<string, string>>
-  readonly stringData: Readonly<Record<string, string>>
-  readonly spec: {
-    readonly replicas: number
-    readonly serviceName: string
-    readonly type: string
-    readonly clusterIP?: string
-    readonly selector: Readonly<Record<string, unknown>> & { readonly matchLabels?: Readonly<Record<string, string>> }
-    readonly ports: readonly (Named & { readonly port: number; readonly targetPort: string; readonly nodePort?: number })[]
-    readonly endpoints: readonly { readonly port: string; readonly scheme?: string }[]
-    readonly ingress: readonly { readonly ports: readonly { readonly port: string }[]; readonly from?: readonly object[] }[]
-    readonly podSelector: { readonly matchLabels: Readonly<Record<string, string>> }
-    readonly minAvailable?: number
-    readonly maxUnavailable?: number
-    readonly volumeClaimTemplates?: readonly { readonly metadata: Named }[]
-    readonly template: {
-      readonly metadata: { readonly labels: Readonly<Record<string, string>>; readonly annotations: Readonly<Record<string, string>> }
-      readonly spec: {
-        readonly serviceAccountName: string
-        readonly terminationGracePeriodSeconds: number
-        readonly securityContext: Readonly<Record<string, unknown>>
-        readonly containers: readonly [Container]
-        readonly volumes: readonly (Named & { readonly configMap?: Named })[]
-      }
-    }
-  }
-}
-
-/** The objects of one kind in what helm rendered. */
-class Rendered {
-  readonly #manifests: readonly Manifest[]
-
-  constructor(text: string) {
-    this.#manifests = parseAllDocuments(text)
-      .map(document => {
-        assert.deepEqual(document.errors, [])
-        return document.toJS() as Manifest | null
-      })
-      .filter(manifest => manifest !== null)
-  }
-
-  get kinds(): readonly string[] {
-    return this.#manifests.map(manifest => manifest.kind)
-  }
-
-  all(kind: string): readonly Manifest[] {
-    return this.#manifests.filter(manifest => manifest.kind === kind)
-  }
-
-  one(kind: string): Manifest {
-    const [found, ...others] = this.all(kind)
-    assert.ok(found !== undefined && others.length === 0, `one ${kind} in ${this.kinds.join(', ')}`)
-    return found
-  }
-
-  get pod(): Manifest['spec']['template'] {
-    return this.one('StatefulSet').spec.template
-  }
-
-  get container(): Container {
-    return this.pod.spec.containers[0]
-  }
-
-  /** What the broker makes of the settings file; throws ConfigError. */
-  get config(): Config {
-    const text = this.one('ConfigMap').data['bayou.yaml']
-    assert.ok(text !== undefined)
-    return loadConfig({ flags: { '--config': 'bayou.yaml' }, environment: {}, readFile: () => text }).config
-  }
-}
-
-async function render(values: string | null): Promise<Rendered> {
-  const files = values === null ? [] : ['--values', values]
-  // A helm that was built with `go install` thinks of an old Kubernetes.
-  const { stdout } = await run(helm, ['template', 'demo', chart, '--namespace', 'events', '--kube-version', '1.31', ...files])
-  return new Rendered(stdout)
-}
+import { chart, folder, helm, render, run } from './rendered.ts'
+import type { Rendered } from './rendered.ts'
 
 const goodFiles = readdirSync(folder('values')).map(name => join(folder('values'), name))
 
@@ -125,7 +21,7 @@ describe('the chart', { skip: helm === '' && 'BAYOU_HELM is not set; test/helm/c
     const title = values === null ? 'its own values' : values.slice(folder('').length)
 
     it(`lints with ${title}`, async () => {
-      await run(helm, ['lint', '--strict', chart, ...(values === null ? [] : ['--values', values])])
+      await run(helm, ['lint', '--strict', chart, '--kube-version', '1.31', ...(values === null ? [] : ['--values', values])])
     })
 
     it(`fits together with ${title}`, async () => {
@@ -201,7 +97,7 @@ describe('the chart', { skip: helm === '' && 'BAYOU_HELM is not set; test/helm/c
     assert.deepEqual(rendered.all('Secret'), [])
     assert.deepEqual(rendered.all('ServiceAccount'), [])
     assert.equal(rendered.pod.spec.serviceAccountName, 'events')
-    const secrets = rendered.container.env?.flatMap(variable => variable.valueFrom?.secretKeyRef.name ?? [])
+    const secrets = rendered.container.env?.flatMap(variable => variable.valueFrom?.secretKeyRef?.name ?? [])
     assert.deepEqual(new Set(secrets), new Set(['bayou-s3']))
     assert.equal(rendered.pod.metadata.labels['team'], 'events')
     assert.equal(rendered.one('PodDisruptionBudget').spec.maxUnavailable, 1)
@@ -258,6 +154,43 @@ describe('the chart', { skip: helm === '' && 'BAYOU_HELM is not set; test/helm/c
     )
   })
 
+  it('gives each broker its id, its zone, and addresses that lead to its pod', async () => {
+    const rendered = await render(join(folder('values'), 'cluster.yaml'))
+    assert.equal(rendered.one('StatefulSet').spec.replicas, 3)
+    for (const id of [0, 1, 2]) {
+      const config = rendered.configOf(id)
+      assert.deepEqual([config['node.id'], config['broker.rack']], [id, `zone-${id}`])
+      const service = rendered.all('Service').find(({ spec }) => spec.selector['statefulset.kubernetes.io/pod-name'] === `demo-bayou-${id}`)
+      assert.equal(service?.spec.ports[0]?.nodePort, 31_090 + id)
+      assert.deepEqual(
+        listenersOf(config).map(({ advertised }) => advertised),
+        [
+          { host: `demo-bayou-${id}.demo-bayou-headless.events.svc.cluster.local`, port: 9092 },
+          { host: `10.0.0.${id}`, port: 31_090 + id },
+        ],
+      )
+    }
+    assert.equal(rendered.one('PodDisruptionBudget').spec.maxUnavailable, 1)
+    assert.partialDeepStrictEqual(rendered.pod.spec, { topologySpreadConstraints: [{ topologyKey: 'topology.kubernetes.io/zone' }] })
+    const { ingress, podSelector } = rendered.one('NetworkPolicy').spec
+    assert.deepEqual(ingress[0]?.from?.at(-1), { podSelector }, 'brokers reach each other')
+  })
+
+  it('has the name of each load balancer in its Service, its broker and the certificate', async () => {
+    const rendered = await render(join(folder('values'), 'load-balancers.yaml'))
+    const host = 'kafka-1.example.com'
+    assert.partialDeepStrictEqual(listenersOf(rendered.configOf(1))[1], { protocol: 'SASL_SSL', advertised: { host, port: 9094 } })
+    const service = rendered.all('Service').find(({ metadata }) => metadata.name === 'demo-bayou-1')
+    assert.deepEqual(Object.values(service?.metadata.annotations ?? {}), [host])
+    assert.partialDeepStrictEqual(rendered.one('Certificate').spec, { dnsNames: ['*.demo-bayou-headless.events.svc.cluster.local', host] })
+  })
+
+  it('restarts no broker when their number changes', async () => {
+    const [one, five] = await Promise.all([1, 5].map(count => render(join(folder('values'), 'cluster.yaml'), `replicas=${count}`)))
+    assert.deepEqual(one!.pod, five!.pod)
+    assert.equal(five!.all('Service').length - one!.all('Service').length, 4)
+  })
+
   it('restarts the broker when its settings change', async () => {
     const sums = await Promise.all(
       [null, ...goodFiles].map(async values => (await render(values)).pod.metadata.annotations['checksum/settings']),
@@ -270,7 +203,6 @@ describe('the chart', { skip: helm === '' && 'BAYOU_HELM is not set; test/helm/c
 function fitsTogether(rendered: Rendered): void {
   const set = rendered.one('StatefulSet')
   const { pod, container } = rendered
-  assert.equal(set.spec.replicas, 1)
 
   // Selectors find the pod.
   const selects = (selector: Readonly<Record<string, unknown>>): void => {
@@ -279,7 +211,8 @@ function fitsTogether(rendered: Rendered): void {
   }
   selects(set.spec.selector.matchLabels ?? {})
   for (const service of rendered.all('Service')) {
-    selects(service.spec.selector)
+    const { 'statefulset.kubernetes.io/pod-name': _, ...selector } = service.spec.selector
+    selects(selector)
     for (const port of service.spec.ports)
       assert.ok(container.ports.some(one => one.name === port.targetPort && one.containerPort === port.port))
   }
@@ -313,7 +246,7 @@ function fitsTogether(rendered: Rendered): void {
     [rendered.one('ConfigMap').metadata.name],
   )
   for (const secret of rendered.all('Secret'))
-    assert.ok(container.env?.some(one => one.valueFrom?.secretKeyRef.name === secret.metadata.name))
+    assert.ok(container.env?.some(one => one.valueFrom?.secretKeyRef?.name === secret.metadata.name))
   for (const account of rendered.all('ServiceAccount')) assert.equal(pod.spec.serviceAccountName, account.metadata.name)
   assert.match(container.image, /^bayou(:|@sha256:)/)
   for (const { metadata } of [set, ...rendered.all('Service')]) assert.ok(metadata.name.length <= 63)
@@ -332,7 +265,7 @@ function fitsTogether(rendered: Rendered): void {
   assert.deepEqual(container.args, ['serve', '--config', '/etc/bayou/bayou.yaml'])
   assert.deepEqual(
     container.ports.map(port => port.containerPort),
-    [listenersOf(config)[0]?.address.port, config.http?.port],
+    [...listenersOf(config).map(({ address }) => address.port), config.http?.port],
   )
   assert.ok(pod.spec.terminationGracePeriodSeconds * 1000 > config['shutdown.timeout.ms'])
 }

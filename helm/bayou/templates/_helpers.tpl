@@ -72,7 +72,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- .Values.advertise -}}
 {{- else -}}
 {{- $name := include "bayou.fullname" . -}}
-{{- printf "%s-0.%s.%s.svc.%s:%d" $name (include "bayou.headless" .) .Release.Namespace .Values.clusterDomain (int .Values.listeners.kafka.port) -}}
+{{- printf "%s-0.%s:%d" $name (include "bayou.podDomain" .) (int .Values.listeners.kafka.port) -}}
 {{- end -}}
 {{- end -}}
 
@@ -86,7 +86,11 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- $_ := set $own "http.hosts" (printf "%s,%s.%s" $service $service .Values.clusterDomain) -}}
 {{- $address := printf "0.0.0.0:%d" (int .Values.listeners.kafka.port) -}}
 {{- $protocol := .Values.listeners.kafka.protocol -}}
-{{- if eq $protocol "PLAINTEXT" -}}
+{{- if .Values.external.enabled -}}
+{{- $_ := set $own "listeners" (printf "%s://%s,EXTERNAL://0.0.0.0:%d" $protocol $address (int .Values.external.port)) -}}
+{{- $_ := set $own "listener.security.protocol.map" (printf "%s:%s,EXTERNAL:%s" $protocol $protocol $protocol) -}}
+{{- $_ := set $own "inter.broker.listener.name" $protocol -}}
+{{- else if eq $protocol "PLAINTEXT" -}}
 {{- $_ := set $own "listen" $address -}}
 {{- $_ := set $own "advertise" (include "bayou.advertise" .) -}}
 {{- else -}}
@@ -123,6 +127,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 
 {{/* Checks that the schema cannot express. */}}
 {{- define "bayou.validate" -}}
+{{- include "bayou.validateBrokers" . -}}
 {{- $credentials := .Values.store.credentials -}}
 {{- if and $credentials.existingSecret (or $credentials.accessKeyId $credentials.secretAccessKey $credentials.sessionToken) -}}
 {{- fail "store.credentials: give existingSecret or the values themselves, not both" -}}

@@ -5,6 +5,14 @@
 {{- $isAddress := regexMatch "^[0-9.]+$|:" $advertised }}
 {{- $names := list $name $service (printf "%s.svc" $service) (printf "%s.svc.%s" $service .Values.clusterDomain) }}
 {{- $names = default $names .Values.tls.certManager.dnsNames }}
+{{- if and .Values.store.url (not .Values.advertise) }}
+{{- $names = append $names (printf "*.%s" (include "bayou.podDomain" .)) }}
+{{- end }}
+{{- if and .Values.external.enabled .Values.external.host }}
+{{- range until (int .Values.replicas) }}
+{{- $names = append $names (replace "{id}" (toString .) $.Values.external.host) }}
+{{- end }}
+{{- end }}
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:

@@ -13,9 +13,16 @@ spec:
   ingress:
     - ports:
         - port: kafka
+        {{- if .Values.external.enabled }}
+        - port: external
+        {{- end }}
       {{- with .Values.networkPolicy.kafka }}
       from:
         {{- toYaml . | nindent 8 }}
+        # The brokers connect to each other.
+        - podSelector:
+            matchLabels:
+              {{- include "bayou.selectorLabels" $ | nindent 14 }}
       {{- end }}
     {{- with .Values.networkPolicy.http }}
     - ports:

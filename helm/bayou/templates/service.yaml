@@ -36,7 +36,7 @@ spec:
       targetPort: http
     {{- end }}
 ---
-# A headless Service, which gives the pod the name that it advertises, and an endpoint for metrics. The name must resolve before the pod is ready.
+# A headless Service, which gives each pod the name that it advertises, and an endpoint for metrics. The name must resolve before the pod is ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -8,8 +8,9 @@ metadata:
   labels:
     {{- include "bayou.labels" . | nindent 4 }}
 spec:
-  # One broker for each store. A StatefulSet starts the next pod only when this one is gone. If it is wrong about that, fencing in the store still holds.
-  replicas: 1
+  # A StatefulSet starts a pod again only when it is gone. If it is wrong about that, fencing in the store still holds.
+  replicas: {{ .Values.replicas }}
+  podManagementPolicy: {{ .Values.podManagementPolicy }}
   serviceName: {{ include "bayou.headless" . }}
   selector:
     matchLabels:
@@ -52,8 +53,18 @@ spec:
           # Without the flags of the image, so that all settings come from the file. bin/bayou.js sets the size of the heap.
           command: [node, --max-semi-space-size=4, --semi-space-growth-factor=1, dist/src/main.js]
           args: [serve, --config, /etc/bayou/bayou.yaml]
-          {{- if or .Values.store.endpoint .Values.store.region $secret .Values.extraEnv }}
+          {{- if not $directory }}
+          # Moves the topics to the other brokers before the pod gets SIGTERM.
+          lifecycle:
+            preStop:
+              exec:
+                command: [node, dist/src/main.js, drain, --config, /etc/bayou/bayou.yaml]
+          {{- end }}
+          {{- if or (not $directory) .Values.extraEnv }}
           env:
+            {{- if not $directory }}
+            {{- include "bayou.brokerEnv" . | nindent 12 }}
+            {{- end }}
             {{- with .Values.store.endpoint }}
             - name: AWS_ENDPOINT_URL
               value: {{ . | quote }}
@@ -80,6 +91,10 @@ spec:
           ports:
             - name: kafka
               containerPort: {{ .Values.listeners.kafka.port }}
+            {{- if .Values.external.enabled }}
+            - name: external
+              containerPort: {{ .Values.external.port }}
+            {{- end }}
             - name: http
               containerPort: {{ .Values.listeners.http.port }}
           startupProbe:
@@ -132,6 +147,17 @@ spec:
           persistentVolumeClaim:
             claimName: {{ .Values.persistence.existingClaim }}
         {{- end }}
+      {{- if and .Values.zones.spread (not $directory) }}
+      topologySpreadConstraints:
+        {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+        - topologyKey: {{ . }}
+          maxSkew: 1
+          whenUnsatisfiable: {{ $.Values.zones.spread }}
+          labelSelector:
+            matchLabels:
+              {{- include "bayou.selectorLabels" $ | nindent 14 }}
+        {{- end }}
+      {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector:
         {{- toYaml . | nindent 8 }}

@@ -1,0 +1,71 @@
+{{/*
+What differs between the brokers. Kubernetes fills it in for each pod, so the template of the pods does not depend on their number, and
+scaling restarts none of them.
+*/}}
+{{- define "bayou.brokerEnv" -}}
+- name: POD_NAME
+  valueFrom:
+    fieldRef: { fieldPath: metadata.name }
+- name: POD_INDEX
+  valueFrom:
+    fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" }
+- name: NODE_IP
+  valueFrom:
+    fieldRef: { fieldPath: status.hostIP }
+{{- if not (hasKey .Values.config "node.id") }}
+- name: BAYOU_NODE_ID
+  value: $(POD_INDEX)
+{{- end }}
+{{- if and .Values.zones.rackLabel (not (hasKey .Values.config "broker.rack")) }}
+- name: BAYOU_BROKER_RACK
+  valueFrom:
+    fieldRef: { fieldPath: "metadata.labels['{{ .Values.zones.rackLabel }}']" }
+{{- end }}
+{{- $inside := default (printf "$(POD_NAME).%s:%d" (include "bayou.podDomain" .) (int .Values.listeners.kafka.port)) .Values.advertise }}
+{{- $protocol := .Values.listeners.kafka.protocol }}
+{{- if .Values.external.enabled }}
+- name: BAYOU_ADVERTISED_LISTENERS
+  value: {{ printf "%s://%s,EXTERNAL://%s" $protocol $inside (include "bayou.externalAddress" .Values.external) | quote }}
+{{- else if ne $protocol "PLAINTEXT" }}
+- name: BAYOU_ADVERTISED_LISTENERS
+  value: {{ printf "%s://%s" $protocol $inside | quote }}
+{{- else }}
+- name: BAYOU_ADVERTISE
+  value: {{ $inside | quote }}
+{{- end }}
+{{- end -}}
+
+{{- define "bayou.podDomain" -}}
+{{- printf "%s.%s.svc.%s" (include "bayou.headless" .) .Release.Namespace .Values.clusterDomain -}}
+{{- end -}}
+
+{{/* Kubernetes cannot add numbers, so the index of a pod is the last digit of its node port. */}}
+{{- define "bayou.externalAddress" -}}
+{{- $port := ternary (printf "%d$(POD_INDEX)" (div .firstNodePort 10)) (toString .port) (eq .type "NodePort") -}}
+{{- printf "%s:%s" (default "$(NODE_IP)" .host | replace "{id}" "$(POD_INDEX)") $port -}}
+{{- end -}}
+
+{{- define "bayou.validateBrokers" -}}
+{{- $several := gt (int .Values.replicas) 1 -}}
+{{- $external := .Values.external -}}
+{{- if and (or $several $external.enabled) (not .Values.store.url) -}}
+{{- fail "replicas and external need store.url: pods cannot share a directory" -}}
+{{- end -}}
+{{- if and $several (or .Values.advertise (hasKey .Values.config "node.id")) -}}
+{{- fail "advertise and node.id are for one broker: with more replicas, use external for clients outside the cluster" -}}
+{{- end -}}
+{{- if and (or $several $external.enabled) (semverCompare "<1.28.0-0" .Capabilities.KubeVersion.Version) -}}
+{{- fail "replicas and external need Kubernetes 1.28, which labels the pods of a StatefulSet with their index" -}}
+{{- end -}}
+{{- if $external.enabled -}}
+{{- if has (int $external.port) (list (int .Values.listeners.kafka.port) (int .Values.listeners.http.port)) -}}
+{{- fail "external.port must differ from the ports of listeners" -}}
+{{- end -}}
+{{- if and (eq $external.type "LoadBalancer") (not (contains "{id}" $external.host)) -}}
+{{- fail "external.host needs {id} for the type LoadBalancer, because each broker has an address of its own" -}}
+{{- end -}}
+{{- if and (eq $external.type "NodePort") (gt (int .Values.replicas) 10) -}}
+{{- fail "external.type NodePort is for up to ten replicas: use LoadBalancer" -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

@@ -1,0 +1,41 @@
+{{- with .Values.external }}
+{{- range $id := until (ternary (int $.Values.replicas) 0 .enabled) }}
+{{- $external := $.Values.external }}
+{{- $pod := printf "%s-%d" (include "bayou.fullname" $) $id }}
+---
+# The address of one broker for clients outside the cluster. A broker that drains is not ready, and must still send its clients on.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $pod }}
+  labels:
+    {{- include "bayou.labels" $ | nindent 4 }}
+    app.kubernetes.io/component: external
+  {{- with $external.annotations }}
+  annotations:
+    {{- toYaml . | replace "{id}" (toString $id) | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ $external.type }}
+  publishNotReadyAddresses: true
+  {{- if eq $external.type "LoadBalancer" }}
+  {{- with $external.loadBalancerClass }}
+  loadBalancerClass: {{ . | quote }}
+  {{- end }}
+  {{- with $external.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- end }}
+  selector:
+    {{- include "bayou.selectorLabels" $ | nindent 4 }}
+    statefulset.kubernetes.io/pod-name: {{ $pod }}
+  ports:
+    - name: external
+      port: {{ $external.port }}
+      targetPort: external
+      {{- if eq $external.type "NodePort" }}
+      nodePort: {{ add $external.firstNodePort $id }}
+      {{- end }}
+{{- end }}
+{{- end }}
