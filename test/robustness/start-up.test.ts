@@ -8,6 +8,7 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
+import { Kafka } from 'kafkajs'
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import { startTestBroker } from '../support/broker.ts'
 import { failedStart } from './support/failed-start.ts'
@@ -110,6 +111,10 @@ describe('start-up errors', { concurrency: 3 }, () => {
   test('damage in the store: the journal, checkpoints, and formats of a later release', async () => {
     const good = join(root, 'good')
     const broker = await startTestBroker({ store: good })
+    // A start reads checkpoints only for its topics.
+    const admin = new Kafka({ brokers: [broker.address] }).admin()
+    await admin.createTopics({ topics: [{ topic: 'orders' }] })
+    await admin.disconnect()
     assert.equal(await broker.stop(), 0)
     const journal = join('meta', 'journal', (await readdir(join(good, 'meta', 'journal')))[0]!)
     const checkpoints = join('lanes', '0', '1', 'checkpoints')
