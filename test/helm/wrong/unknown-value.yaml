@@ -1,2 +1,2 @@
-# expect: additional properties.*replicas
-replicas: 3
+# expect: additional properties.*replicaCount
+replicaCount: 3
