@@ -29,6 +29,13 @@ const DELETE = 1
 const APPEND = 2
 const SUBTRACT = 3
 
+/** `kafka-reassign-partitions` sets and clears these configs of brokers. A move copies nothing, so they are accepted and not kept. */
+const THROTTLES: ReadonlySet<string> = new Set([
+  'leader.replication.throttled.rate',
+  'follower.replication.throttled.rate',
+  'replica.alter.log.dirs.io.max.bytes.per.second',
+])
+
 /** Computes the configs of a resource after an alteration from those before it, or returns a refusal. */
 type Alteration = (
   current: Readonly<Record<string, string>>,
@@ -97,6 +104,8 @@ export async function alterResource(asked: Resource, alteration: Alteration, val
     if (resourceName !== '' && resourceName !== String(id)) {
       return failed(KafkaError.INVALID_REQUEST, `Unexpected broker id, expected ${id}, but received ${resourceName}`)
     }
+    if (asked.configs.length > 0 && asked.configs.every(({ name }) => THROTTLES.has(name)))
+      return { errorMessage: null, resourceType, resourceName }
     const names = asked.configs.map(({ name }) => name).join(', ')
     return failed(
       KafkaError.INVALID_REQUEST,

@@ -4,6 +4,7 @@
  * has accepted. So such an error is sent only if the journal has no successor. It is read after the request has arrived, with one GET for
  * all requests that wait. Fetches do the same for offsets beyond the end (`storage/partition/log-reads.ts`). Success needs no confirmation:
  * it is durable in the lane, which a successor would have fenced. The exception are committed offsets, which are read from memory.
+ * Planned moves need no such check: a leader seals its logs and stops its coordinators before another one can begin.
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import { Produce } from '../../protocol/messages/00-produce.ts'

@@ -19,7 +19,7 @@ import { SimulatedEnv } from '../support/env.ts'
 import { batchOf, plainRequest } from './support.ts'
 
 describe('an unforeseen failure is an answer (P9)', () => {
-  const broker = { node: { id: 0 }, clusterId: 'x' } as Broker
+  const broker = { node: { id: 0 }, clusterId: 'x', leaders: { nodes: () => [] } } as unknown as Broker
 
   for (const handler of registry) {
     const {
@@ -79,7 +79,11 @@ describe('a fetch that waits', () => {
       authorizer: null,
       fetchSessions: new FetchSessions(env, 10),
       metrics: { fetched: () => undefined, read: () => undefined },
-      topics: { byName: () => ({ id: 't', name: 'topic' }), partition: (_: string, partition: number) => logOf(partition) },
+      topics: {
+        fetched: () => undefined,
+        byName: () => ({ id: 't', name: 'topic' }),
+        partition: (_: string, partition: number) => logOf(partition),
+      },
       storeReads,
       quotas: { fetchBytesMax: () => Infinity },
     } as unknown as Broker

@@ -5,6 +5,7 @@ import { errorName } from '../../protocol/errors.ts'
 import { CreateTopics } from '../../protocol/messages/19-create-topics.ts'
 import { CreatePartitions } from '../../protocol/messages/37-create-partitions.ts'
 import { ElectLeaders } from '../../protocol/messages/43-elect-leaders.ts'
+import { IncrementalAlterConfigs } from '../../protocol/messages/44-incremental-alter-configs.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/45-alter-partition-reassignments.ts'
 import { ListPartitionReassignments } from '../../protocol/messages/46-list-partition-reassignments.ts'
 import { isError, metadata } from '../api/support.ts'
@@ -79,6 +80,12 @@ test('a reassignment is listed until the topic has moved, and an election waits 
   ])
   assert.equal(await elected, 'NONE')
   assert.deepEqual([await replicasOf('moved'), await ongoing(), await elect('moved')], ['2', [], 'ELECTION_NOT_NEEDED'])
+})
+
+test('the throttles of a reassignment can be cleared', async () => {
+  const configs = [{ name: 'leader.replication.throttled.rate', configOperation: 1, value: null }]
+  const resources = [{ resourceType: 4, resourceName: '0', configs }]
+  isError((await client.send(IncrementalAlterConfigs, 1, { resources, validateOnly: false })).responses[0]!.errorCode, 'NONE')
 })
 
 test('an assignment outlasts its broker until it is cancelled', async () => {

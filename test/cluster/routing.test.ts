@@ -17,6 +17,7 @@ import { DescribeCluster } from '../../protocol/messages/60-describe-cluster.ts'
 import { DescribeProducers } from '../../protocol/messages/61-describe-producers.ts'
 import { ListTransactions } from '../../protocol/messages/66-list-transactions.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { StoreError } from '../../storage/objects/object-store.ts'
 import { deltaCommitKey, journalPrefix } from '../../storage/paths.ts'
 import { registry } from '../../src/api/registry.ts'
 import { routedApis } from '../../src/api/routing-rules.ts'
@@ -216,6 +217,30 @@ test('HTTP names the leader of a topic, and finds versions on any broker', async
   assert.partialDeepStrictEqual(await httpOfC(`/${topic.name}`), { status: 421, leader: 1 })
   assert.partialDeepStrictEqual(await httpOfC(''), { elsewhere: [{ name: topic.name, leader: 1 }] })
   await eventually('a version', async () => JSON.stringify((await httpOfC(`/${topic.name}/versions/latest`))['endOffsets']) === '[2]')
+})
+
+test('a topic that cannot be recovered does not hold up the others', async t => {
+  const [stuck, other] = [await topicOn(a), await topicOn(b)]
+  b.store.rules = [{ prefix: 'lanes/', operations: ['get', 'getRange'], failBefore: 1 }]
+  t.after(() => (b.store.rules = []))
+  await a.engine.bundles.move([stuck.id], b.incarnation)
+  const [refused] = await Promise.all([produce(atB, stuck, batchOf(['x'])), produceOk(atB, other, batchOf(['x']))])
+  isError(refused.errorCode, 'NOT_LEADER_OR_FOLLOWER')
+})
+
+test('a broker that only reads serves the topics of all brokers', async t => {
+  const topics = [await topicOn(a), await topicOn(b)] as const
+  await produceOk(atA, topics[0], batchOf(['x']))
+  await produceOk(atB, topics[1], batchOf(['x']))
+  const reader = await cluster.add(3, {}, { refusal: new StoreError('denied', 'no writes') })
+  t.after(() => reader.stop())
+  const client = await reader.connect()
+  for (const topic of topics) {
+    const { leaderId, leaderEpoch } = (await metadata(client, [{ name: topic.name }])).topics[0]!.partitions[0]!
+    assert.equal(leaderId, 3)
+    assert.equal(recordsIn(await fetchOne(client, topic, 0, { currentLeaderEpoch: leaderEpoch })).length, 1)
+  }
+  isError((await client.send(OffsetFetch, 7, { groupId: 'g', topics: null })).errorCode, 'NONE')
 })
 
 test('Metadata is answered while the journal cannot be read', async t => {

@@ -323,3 +323,21 @@ test('a request can hold back those behind it, also one that was started and wai
   assert.deepEqual((await client.receive(3)).map(correlationId), [0, 1, 2])
   assert.deepEqual(started, ['start 0', 'start 1', 'done 1', 'start 2', 'done 0'])
 })
+
+test('requests that wait for a hold go on in the order in which they were sent', async t => {
+  const done: number[] = []
+  const room = gate()
+  const handler = echoHandler(async (request, context) => {
+    const release = request.id === 1 ? context.holdLater() : null
+    if (release === null) await room.promise
+    context.whenNotHeld(() => done.push(request.id))
+    room.open()
+    await new Promise(resolve => setImmediate(resolve))
+    release?.()
+    return request
+  })
+  const client = await RawClient.connect((await startTestServer(t, [handler])).port, t)
+  client.write(Buffer.concat([echoFrame(0), echoFrame(1)]))
+  await client.receive(2)
+  assert.deepEqual(done, [0, 1])
+})

@@ -5,7 +5,7 @@ import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import type { Broker } from '../../src/api/services.ts'
 import { startBroker } from '../../src/broker.ts'
-import type { RunningBroker } from '../../src/broker.ts'
+import type { BrokerParts, RunningBroker } from '../../src/broker.ts'
 import { loadConfig } from '../../src/config/load.ts'
 import { createLogger } from '../../src/logging.ts'
 import { Metrics } from '../../src/metrics/metrics.ts'
@@ -63,11 +63,11 @@ export class TestCluster {
   }
 
   /** Starts a broker, which replaces one with the same id. All brokers know of it when this resolves. */
-  async add(nodeId: number, flags: Flags = {}): Promise<ClusterBroker> {
+  async add(nodeId: number, flags: Flags = {}, parts: Pick<BrokerParts, 'refusal'> = {}): Promise<ClusterBroker> {
     const { config, origins } = loadConfig({ flags: { ...defaults, ...this.#flags, '--node-id': `${nodeId}`, ...flags }, environment: {} })
     const store = new FaultyStore(this.store, realEnv)
     const log = createLogger(config).child({ nodeId })
-    const running = await startBroker({ config, origins, env: realEnv, log, store, metrics: new Metrics() })
+    const running = await startBroker({ config, origins, env: realEnv, log, store, metrics: new Metrics(), ...parts })
     const { engine, journal } = running.services
     const address = `127.0.0.1:${running.addresses.endpoints[0]!.address.port}`
     const connect = async (): Promise<RawClient> => {
