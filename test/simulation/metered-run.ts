@@ -4,8 +4,9 @@
  */
 import { CREATE_TIME } from '../../protocol/records/batch.ts'
 import { encodeBatch } from '../../protocol/records/encoder.ts'
+import { ClusterMember } from '../../storage/cluster/member.ts'
 import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-engine.ts'
-import { StorageEngine } from '../../storage/engine/engine.ts'
+import type { StorageEngine } from '../../storage/engine/engine.ts'
 import { Journal } from '../../storage/journal/journal.ts'
 import { FaultyStore } from '../../storage/objects/faulty-store.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
@@ -17,6 +18,7 @@ import { engineOptions } from '../../src/broker.ts'
 import { logConfigOf } from '../../src/cluster/topic-log-config.ts'
 import type { Config } from '../../src/config/settings.ts'
 import type { RequestCount, Usage } from '../../src/cost/bill.ts'
+import { memberOptions } from '../../src/open-member.ts'
 import { SimEnv } from './sim-env.ts'
 import { StandInParquet } from './stand-in-parquet.ts'
 
@@ -41,6 +43,7 @@ export class MeteredRun {
   /** Time from each append until the batch was durable, milliseconds. */
   readonly produceMs: number[] = []
   readonly #journal: Journal
+  readonly #member: ClusterMember
   readonly #counts: Map<string, RequestCount>
   #countedFromMs = 0
   #isProducing = true
@@ -50,6 +53,7 @@ export class MeteredRun {
     memory: MemoryStore,
     engine: StorageEngine,
     journal: Journal,
+    member: ClusterMember,
     counts: Map<string, RequestCount>,
     troubles: string[],
   ) {
@@ -57,6 +61,7 @@ export class MeteredRun {
     this.memory = memory
     this.engine = engine
     this.#journal = journal
+    this.#member = member
     this.#counts = counts
     this.troubles = troubles
   }
@@ -76,7 +81,9 @@ export class MeteredRun {
     const troubles: string[] = []
     const start = async (): Promise<MeteredRun> => {
       const journal = await Journal.open(store, env)
-      const engine = await StorageEngine.start(
+      const observer = { info: () => undefined, warn: (message: string) => void troubles.push(message) }
+      const member = new ClusterMember({ env, store, journal, observer, options: memberOptions(config) })
+      const engine = await member.join(
         {
           env,
           store,
@@ -101,14 +108,13 @@ export class MeteredRun {
               failed: (topic, job, cause) => void troubles.push(`${topic}: ${job}: ${String(cause)}`),
               warn: (topic, message) => void troubles.push(`${topic}: ${message}`),
             },
-            info: () => undefined,
-            warn: message => void troubles.push(message),
+            ...observer,
           },
           onFenced: reason => void troubles.push(reason),
         },
         {},
       )
-      return new MeteredRun(env, memory, engine, journal, counts, troubles)
+      return new MeteredRun(env, memory, engine, journal, member, counts, troubles)
     }
     return await env.run(start())
   }
@@ -132,6 +138,7 @@ export class MeteredRun {
         const send = (): void => {
           if (!this.#isProducing) return
           this.env.clock.schedule(everyMs * (0.5 + this.env.random()), send)
+          void this.#member.admit(this.env.clock.monotonic())
           const sentMs = this.env.nowMs
           const outcome = log.append(this.#batch(value), { origin: 'client' })
           if (outcome.kind !== 'appended') return void this.troubles.push(`append: ${outcome.kind}`)

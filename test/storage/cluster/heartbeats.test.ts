@@ -104,6 +104,23 @@ clusterTest('a paused broker learns that it was found silent and leaves no heart
   assert.equal((await keysOf(cluster.store, 'meta/brokers/')).length, 2)
 })
 
+clusterTest('an outage of the store does not count as time in which a lane was stuck', async cluster => {
+  const [a, b] = await cluster.start(2)
+  const topics = await a.createTopics(2)
+  await cluster.produce(topics)
+  const door = new Door()
+  b.gate = (_, key) => (key.startsWith('lanes/') ? door.pass() : undefined)
+  const produced = cluster.produce(topics)
+  await door.reached
+  a.gate = b.gate = away
+  await cluster.pass(30_000)
+  a.gate = b.gate = null
+  await cluster.pass(10_000)
+  door.open()
+  await produced
+  assert.deepEqual(await cluster.liveIds(), [0, 1])
+})
+
 for (const prefix of ['lanes/', 'meta/journal/']) {
   clusterTest(`a broker whose requests to ${prefix} fail is replaced`, async cluster => {
     const [a, b] = await cluster.start(2)
