@@ -415,6 +415,7 @@ function startCoordinators(
     leaders,
     announcer: new Announcer({ peers, leaders, clock: env.clock, incarnation: engine.incarnation, pollMs: JOURNAL_POLL_MS }),
     coordinators,
+    shareLeader: coordinators.shareLeader,
     get groups() {
       return coordinators.current.groups
     },

@@ -11,7 +11,10 @@ import type { Topics } from './cluster/topics.ts'
 import { GroupCoordinator } from './groups/coordinator.ts'
 import { snapshotsIn } from './internal-topics/snapshot-store.ts'
 import { ShareCoordinator } from './share/coordinator.ts'
-import { localWrite, openDeadLetterTopic } from './share/dead-letter-topics.ts'
+import { leaderWrite, openDeadLetterTopic } from './share/dead-letter-topics.ts'
+import { ShareLeader } from './share/leader.ts'
+import type { DeliveryOptions } from './share/ports.ts'
+import { remoteLeaderOf } from './share/topic-leaders.ts'
 import { TransactionCoordinator } from './transactions/coordinator.ts'
 import { clusterTargets } from './transactions/remote-markers.ts'
 
@@ -36,6 +39,8 @@ export interface CoordinatorsConfig extends Pick<Broker, Services> {
 type Term = Pick<Broker, 'groups' | 'shares' | 'transactions'>
 
 export class Coordinators {
+  /** Runs on every broker, and works with the share coordinator wherever that is. */
+  readonly shareLeader: ShareLeader
   readonly #deps: CoordinatorsConfig
   readonly #unwatch: () => void
   #current: Term
@@ -48,6 +53,12 @@ export class Coordinators {
     this.#stopTerm()
     this.#follow()
     this.#unwatch = deps.engine.bundles.watch(() => this.#follow())
+    this.shareLeader = new ShareLeader({
+      ...deps,
+      ...deliveryOptions(deps),
+      bundles: deps.engine.bundles,
+      local: () => this.#current.shares,
+    })
   }
 
   /** While another broker coordinates, these are stopped and answer NOT_COORDINATOR. */
@@ -58,6 +69,7 @@ export class Coordinators {
   /** Stops them for good. */
   stop(): void {
     this.#unwatch()
+    this.shareLeader.stop()
     this.#stopTerm()
   }
 
@@ -82,7 +94,7 @@ export class Coordinators {
 }
 
 function newTerm(deps: CoordinatorsConfig, coordinatorEpoch: number): Term {
-  const { config, env, loggers, metrics, store, engine, journal, topics, resourceConfigs, producerIds } = deps
+  const { config, env, loggers, metrics, store, journal, topics, resourceConfigs, producerIds } = deps
   const groupConfig = (groupId: string, name: string): string => resourceConfigs.ofGroup(groupId, name)
   const groups: GroupCoordinator = new GroupCoordinator({
     env,
@@ -102,18 +114,10 @@ function newTerm(deps: CoordinatorsConfig, coordinatorEpoch: number): Term {
     defer: task => void env.clock.schedule(0, task),
   })
   const shares = new ShareCoordinator({
-    env,
-    log: loggers.of('groups'),
-    config,
+    ...deliveryOptions(deps),
     statePartitions: partitionsOf(SHARE_STATE_TOPIC, topics, coordinatorEpoch, config['share.coordinator.state.topic.num.partitions']),
     snapshots: snapshotsIn(store),
-    topics,
-    isReadOnly: engine.isReadOnly,
-    groupConfig,
-    openDeadLetterTopic: name => openDeadLetterTopic(name, { topics, config, write: localWrite(engine) }),
-    recordJobs: engine.recordJobs,
     hasMembers: groupId => groups.share.hasMembers(groupId),
-    observe: (event, records) => metrics.shareRecords(event, records),
   })
   const transactions = new TransactionCoordinator({
     env,
@@ -130,6 +134,22 @@ function newTerm(deps: CoordinatorsConfig, coordinatorEpoch: number): Term {
     coordinatorEpoch,
   })
   return { groups, shares, transactions }
+}
+
+function deliveryOptions(deps: CoordinatorsConfig): DeliveryOptions {
+  const { config, env, loggers, metrics, engine, topics, leaders, resourceConfigs } = deps
+  return {
+    env,
+    log: loggers.of('groups'),
+    config,
+    topics,
+    isReadOnly: engine.isReadOnly,
+    isElsewhere: topicId => remoteLeaderOf(deps, topicId) !== null,
+    groupConfig: (groupId, name) => resourceConfigs.ofGroup(groupId, name),
+    openDeadLetterTopic: name => openDeadLetterTopic(name, { topics, leaders, config, write: leaderWrite(deps, engine) }),
+    recordJobs: engine.recordJobs,
+    observe: (event, records) => metrics.shareRecords(event, records),
+  }
 }
 
 /** An internal topic, which is created on first use with `count` partitions. */

@@ -5,6 +5,8 @@
 import { KafkaError, errorMessage } from '../../protocol/errors.ts'
 import { ShareFetch } from '../../protocol/messages/78-share-fetch.ts'
 import type { ShareFetchRequest, ShareFetchResponse } from '../../protocol/messages/78-share-fetch.ts'
+import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { releaseAll } from '../../storage/partition/batch-memory.ts'
 import { Turns } from '../../storage/turns.ts'
 import type { RequestContext } from '../server/handler.ts'
@@ -20,6 +22,12 @@ import type { ApiHandler, Broker } from './services.ts'
 /** The partitions of the response by their `placeKey`. */
 type Results = Map<string, Place & Partial<Fetched>>
 
+interface Delivery {
+  readonly session: ShareSession
+  readonly untilMs: number
+  readonly results: Results
+}
+
 const BATCH_OPTIMIZED = 0
 const RECORD_LIMIT = 1
 /** A session with so many partitions takes no further ones that do not exist. They get their error once. */
@@ -31,12 +39,12 @@ export const shareFetch: ApiHandler<ShareFetchRequest, ShareFetchResponse> = {
   oneAtATime: true,
 
   async handle(request, broker, context) {
-    const { shares } = broker
+    const { shareLeader } = broker
     const member = memberOf(request)
     if (member === null || !isValid(request)) return failed(KafkaError.INVALID_REQUEST)
     const named = namedPlaces(request, broker)
     const epoch = request.shareSessionEpoch
-    const session = epoch === OPEN_EPOCH ? shares.sessions.open(member, context.signal) : shares.sessions.continue(member, epoch)
+    const session = epoch === OPEN_EPOCH ? shareLeader.sessions.open(member, context.signal) : shareLeader.sessions.continue(member, epoch)
     if (typeof session === 'number') return failed(session)
     // A small request takes memory for all partitions of its session, so other connections must not multiply it.
     if (session.isFetching && epoch !== CLOSE_EPOCH) return failed(KafkaError.INVALID_SHARE_SESSION_EPOCH)
@@ -58,12 +66,12 @@ async function fetchIn(
   broker: Broker,
   context: RequestContext,
 ): Promise<ShareFetchResponse> {
-  const { shares, env } = broker
+  const { shareLeader, env } = broker
   const untilMs = env.clock.monotonic() + Math.min(request.maxWaitMs, context.waitMsMax)
   const check = placeCheck(ShareFetch.name, broker, context)
   const results: Results = new Map()
   for (const [key, { topicId, partition }] of named) {
-    const place = { topicId, partition }
+    const place = { topicId, partition, isRedirected: false }
     const isKept =
       session.places.size < UNCHECKED_PLACES_MAX || (partition >= 0 && partition < (broker.topics.byId(topicId)?.partitions ?? 0))
     if (isKept) session.places.set(key, place)
@@ -72,12 +80,11 @@ async function fetchIn(
   for (const { topicId, partitions } of request.forgottenTopicsData) {
     for (const partition of partitions) session.places.delete(placeKey(topicId, partition))
   }
-  if (!shares.sessions.resized(session)) return failed(KafkaError.SHARE_SESSION_LIMIT_REACHED)
+  if (!shareLeader.sessions.resized(session)) return failed(KafkaError.SHARE_SESSION_LIMIT_REACHED)
 
   await acknowledge(request, session, named, broker, context)
   if (!request.isRenewAck && !session.signal.aborted) {
-    const sources = await sourcesOf(session, results, broker, context)
-    await acquire(request, { session, sources, untilMs, results }, broker, context)
+    await deliver(request, { session, untilMs, results }, broker, context)
   }
   const responses = byTopic(results.values(), ({ topicId, partition, errorCode = 0, records = [], acquiredRecords = [] }) => ({
     partitionIndex: partition,
@@ -87,7 +94,7 @@ async function fetchIn(
     records,
     acquiredRecords,
   }))
-  return { acquisitionLockTimeoutMs: shares.limitsOf(session.groupId).lockMs, responses, nodeEndpoints: [] }
+  return { acquisitionLockTimeoutMs: shareLeader.limitsOf(session.groupId).lockMs, responses, nodeEndpoints: [] }
 }
 
 function isValid({
@@ -107,18 +114,67 @@ function isValid({
   )
 }
 
-/** Returns the partitions of a session that can be read now. Those with an error are added to `results`. */
-async function sourcesOf(session: ShareSession, results: Results, broker: Broker, context: RequestContext): Promise<Source[]> {
+/** Adds records and errors to `results`. It ends early if a partition has another leader, so that the client can go there. */
+async function deliver(request: ShareFetchRequest, delivery: Delivery, broker: Broker, context: RequestContext): Promise<void> {
+  const { session, results } = delivery
+  // The session may have been opened on another connection.
+  const signals = [session.signal, context.signal]
+  const ended = new AbortController()
+  const end = (): void => ended.abort()
+  const bundles = new Set<BundleId>()
+  const unwatch = broker.engine.bundles.watch((bundle, status) => {
+    if (status !== 'leaving' && (bundle === internalBundle || bundles.has(bundle))) end()
+  })
+  for (const signal of signals) signal.addEventListener('abort', end)
+  try {
+    const { places, redirects } = await checkPlaces(delivery, bundles, broker, context)
+    const sources = await sourcesOf(session, places, broker)
+    if (session.places.size > 0 && !ended.signal.aborted && !context.signal.aborted)
+      await acquire(
+        request,
+        { session, results, sources, untilMs: redirects ? 0 : delivery.untilMs, signal: ended.signal },
+        broker,
+        context,
+      )
+    if (ended.signal.aborted && !signals.some(({ aborted }) => aborted)) await checkPlaces(delivery, bundles, broker, context)
+  } finally {
+    unwatch()
+    for (const signal of signals) signal.removeEventListener('abort', end)
+  }
+}
+
+/**
+ * Returns the partitions of a session that have no error, and adds their topics to `bundles`. The others are added to `results`.
+ * `redirects`: one has another leader, and the client was not told yet.
+ */
+async function checkPlaces(
+  { session, results }: Delivery,
+  bundles: Set<BundleId>,
+  broker: Broker,
+  context: RequestContext,
+): Promise<{ places: Map<string, Place>; redirects: boolean }> {
   const check = placeCheck(ShareFetch.name, broker, context)
   const turns = new Turns(broker.env.clock)
   const places = new Map<string, Place>()
+  let redirects = false
   for (const [key, place] of session.places) {
     if (turns.isOver) await turns.next()
     const errorCode = check(place)
-    if (errorCode === KafkaError.NONE) places.set(key, place)
-    else results.set(key, { ...place, errorCode })
+    const isElsewhere = errorCode === KafkaError.NOT_LEADER_OR_FOLLOWER
+    redirects ||= isElsewhere && !place.isRedirected
+    place.isRedirected = isElsewhere
+    if (errorCode === KafkaError.NONE) {
+      places.set(key, place)
+      bundles.add(place.topicId)
+    } else results.set(key, { ...place, errorCode })
   }
-  const partitions = places.size === 0 ? null : await broker.shares.prepare({ ...session, places })
+  return { places, redirects }
+}
+
+/** Returns those of the partitions that can be read now. */
+async function sourcesOf(session: ShareSession, places: Map<string, Place>, broker: Broker): Promise<Source[]> {
+  const partitions = places.size === 0 ? null : await broker.shareLeader.prepare({ ...session, places })
+  const turns = new Turns(broker.env.clock)
   const sources: Source[] = []
   for (const [key, place] of places) {
     if (turns.isOver) await turns.next()
@@ -133,19 +189,14 @@ async function sourcesOf(session: ShareSession, results: Results, broker: Broker
 /** Adds records to `results`, and waits for some until `untilMs`. */
 async function acquire(
   request: ShareFetchRequest,
-  { session, sources, untilMs, results }: { session: ShareSession; sources: readonly Source[]; untilMs: number; results: Results },
+  { session, sources, untilMs, results, signal }: Delivery & { sources: readonly Source[]; signal: AbortSignal },
   broker: Broker,
   context: RequestContext,
 ): Promise<void> {
-  const { shares, metrics, config, quotas } = broker
-  // The session may have been opened on another connection.
-  const ended = new AbortController()
-  const end = (): void => ended.abort()
-  const signals = [session.signal, context.signal]
-  if (session.places.size === 0 || signals.some(({ aborted }) => aborted)) return
+  const { shareLeader, metrics, config, quotas } = broker
   const acquisition = new Acquisition(request.maxBytes > 0 ? sources : [], {
     session,
-    limits: shares.limitsOf(session.groupId),
+    limits: shareLeader.limitsOf(session.groupId),
     maxRecords: request.maxRecords,
     isStrict: request.shareAcquireMode === RECORD_LIMIT,
     maxBytes: Math.max(0, Math.min(request.maxBytes, config['fetch.max.bytes'], context.answerBytesMax, quotas.fetchBytesMax(context))),
@@ -153,16 +204,11 @@ async function acquire(
     untilMs,
     clock: broker.env.clock,
     storeReads: broker.storeReads,
-    admitsRecords: () => shares.admitsRecords(),
-    signal: ended.signal,
+    admitsRecords: () => shareLeader.admitsRecords(),
+    signal,
   })
   context.whenSent(() => releaseAll(acquisition.held))
-  for (const signal of signals) signal.addEventListener('abort', end)
-  try {
-    await acquisition.run()
-  } finally {
-    for (const signal of signals) signal.removeEventListener('abort', end)
-  }
+  await acquisition.run()
   for (const [{ key, partition }, fetched] of acquisition.results) {
     results.set(key, { ...partition.key, ...fetched })
     const topic = broker.topics.byId(partition.key.topicId)?.name ?? ''

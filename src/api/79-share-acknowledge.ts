@@ -18,12 +18,12 @@ export const shareAcknowledge: ApiHandler<ShareAcknowledgeRequest, ShareAcknowle
     const member = memberOf(request)
     if (member === null) return failed(KafkaError.INVALID_REQUEST)
     if (request.shareSessionEpoch === OPEN_EPOCH) return failed(KafkaError.INVALID_SHARE_SESSION_EPOCH)
-    const session = broker.shares.sessions.continue(member, request.shareSessionEpoch)
+    const session = broker.shareLeader.sessions.continue(member, request.shareSessionEpoch)
     if (typeof session === 'number') return failed(session)
     const named = namedPlaces(request, broker)
     await acknowledge(request, session, named, broker, context)
     return {
-      acquisitionLockTimeoutMs: broker.shares.limitsOf(member.groupId).lockMs,
+      acquisitionLockTimeoutMs: broker.shareLeader.limitsOf(member.groupId).lockMs,
       responses: byTopic(named.values(), ({ partition, errorCode }) => ({
         partitionIndex: partition,
         errorCode,

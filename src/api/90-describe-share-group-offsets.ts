@@ -1,6 +1,6 @@
 /**
  * DescribeShareGroupOffsets (key 90, versions 0–1): the start offsets of share groups (KIP-932), from v1 on with the lag (KIP-1226). Both
- * are -1 until a member has fetched from the partition.
+ * are -1 until a member has fetched from the partition. The lag is also -1 while the leader of the topic does not answer.
  */
 import { DescribeShareGroupOffsets } from '../../protocol/messages/90-describe-share-group-offsets.ts'
 import type {
@@ -9,6 +9,7 @@ import type {
 } from '../../protocol/messages/90-describe-share-group-offsets.ts'
 import { ZERO_UUID } from '../../protocol/schema/field.ts'
 import { RequestLimitError } from '../server/handler.ts'
+import { LogBounds } from '../share/log-bounds.ts'
 import type { SharePartition } from '../share/partition.ts'
 import { placeKey } from '../share/records.ts'
 import { groupsInTurns, inTurns } from './in-turns.ts'
@@ -31,13 +32,14 @@ export const describeShareGroupOffsets: ApiHandler<DescribeShareGroupOffsetsRequ
     if (named > broker.config['broker.partitions.max'])
       throw new RequestLimitError('the request names more partitions than the broker may have')
     const different = new Map(groups.map(group => [group.groupId, group]))
-    return { groups: await inTurns(different.values(), broker.env.clock, group => describe(group, broker)) }
+    const bounds = new LogBounds(broker)
+    return { groups: await inTurns(different.values(), broker.env.clock, group => describe(group, bounds, broker)) }
   },
 
   onError: ({ groups }, errorCode) => ({ groups: groups.map(({ groupId }) => ({ groupId, errorCode, topics: [] })) }),
 }
 
-async function describe({ groupId, topics: asked }: AskedGroup, broker: Broker): Promise<GroupResult> {
+async function describe({ groupId, topics: asked }: AskedGroup, bounds: LogBounds, broker: Broker): Promise<GroupResult> {
   const { shares, topics, env } = broker
   const found = shares.hasState ? await shares.shardOf(groupId) : null
   if (found?.kind === 'unavailable') return { groupId, errorCode: found.errorCode, topics: [] }
@@ -47,14 +49,16 @@ async function describe({ groupId, topics: asked }: AskedGroup, broker: Broker):
     topicId: topics.byName(topicName)?.id ?? ZERO_UUID,
     partitions,
   }))
+  if (known !== undefined && known.size > 0) await bounds.load(new Set(wanted.map(({ topicId }) => topicId)))
   const results = await groupsInTurns(
     wanted,
     ({ partitions }) => partitions,
     env.clock,
     (partitionIndex, { topicId }) => {
       const deliveries = known?.get(placeKey(topicId, partitionIndex))?.deliveries
-      const log = deliveries === undefined ? null : topics.partition(topicId, partitionIndex)
-      if (deliveries === undefined || log === null) return { partitionIndex, startOffset: -1, leaderEpoch: 0 }
+      if (deliveries === undefined) return { partitionIndex, startOffset: -1, leaderEpoch: 0 }
+      const log = bounds.of(topicId, partitionIndex)
+      if (log === null) return { partitionIndex, startOffset: deliveries.startOffset, leaderEpoch: -1 }
       const lag = deliveries.lag(log.highWatermark) - deliveries.lag(log.logStartOffset)
       return { partitionIndex, startOffset: deliveries.startOffset, leaderEpoch: log.leaderEpoch, lag }
     },

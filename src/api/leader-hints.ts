@@ -2,6 +2,7 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import type { ProduceResponse } from '../../protocol/messages/00-produce.ts'
 import type { FetchResponse } from '../../protocol/messages/01-fetch.ts'
+import type { ShareAcknowledgeResponse } from '../../protocol/messages/79-share-acknowledge.ts'
 import { bundleOf } from '../../storage/journal/cluster-state.ts'
 import { nodeOf } from '../cluster/leaders.ts'
 import type { BrokerNode } from '../cluster/leaders.ts'
@@ -25,6 +26,12 @@ export function withProduceHints(response: ProduceResponse, broker: Broker, cont
 export function withFetchHints(response: FetchResponse, broker: Broker, context: RequestContext): FetchResponse {
   if (context.apiVersion < FETCH_SINCE) return response
   const nodes = response.responses.map(({ topic, topicId, partitions }) => hint(topic, topicId, partitions, broker, context))
+  return withEndpoints(response, nodes)
+}
+
+/** For ShareFetch and ShareAcknowledge. Changes the partitions of the response in place. */
+export function withShareHints(response: ShareAcknowledgeResponse, broker: Broker, context: RequestContext): ShareAcknowledgeResponse {
+  const nodes = response.responses.map(({ topicId, partitions }) => hint(undefined, topicId, partitions, broker, context))
   return withEndpoints(response, nodes)
 }
 

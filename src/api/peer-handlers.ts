@@ -1,6 +1,8 @@
 /** The handlers of requests that only brokers can send (ADR 26). For clients their keys are unknown, and ApiVersions does not list them. */
 import type { RequestOf, ResponseOf } from '../../protocol/schema/api.ts'
 import type { RegisteredHandler } from '../server/dispatch.ts'
+import { claimState, storeState } from '../share/claims.ts'
+import { ClaimShareState, StoreShareState } from '../share/peer-requests.ts'
 import { AdmitWrites, DeliverMarkers } from '../transactions/peer-requests.ts'
 import { admitWrites, sameForAll } from '../transactions/remote-admission.ts'
 import { receiveMarkers } from '../transactions/remote-markers.ts'
@@ -21,4 +23,19 @@ const markers: HandlerOf<typeof DeliverMarkers> = {
   handle: (request, broker) => receiveMarkers(broker, request),
 }
 
-export const peerHandlers: readonly RegisteredHandler[] = [admit, markers].map(handler => ({ ...handler, isForBrokers: true }))
+const claim: HandlerOf<typeof ClaimShareState> = {
+  api: ClaimShareState,
+  versions: [0, 0],
+  handle: (request, broker) => claimState(broker, request),
+}
+
+const store: HandlerOf<typeof StoreShareState> = {
+  api: StoreShareState,
+  versions: [0, 0],
+  handle: async (request, broker) => ({ errorCode: await storeState(broker, request) }),
+}
+
+export const peerHandlers: readonly RegisteredHandler[] = [admit, markers, claim, store].map(handler => ({
+  ...handler,
+  isForBrokers: true,
+}))

@@ -13,7 +13,7 @@ import type { DescribeProducersRequest } from '../../protocol/messages/61-descri
 import type { ShareFetchRequest } from '../../protocol/messages/78-share-fetch.ts'
 import { ZERO_UUID } from '../../protocol/schema/field.ts'
 import type { RequestContext } from '../server/handler.ts'
-import { withFetchHints, withProduceHints } from './leader-hints.ts'
+import { withFetchHints, withProduceHints, withShareHints } from './leader-hints.ts'
 import type { Broker } from './services.ts'
 
 /** `name`: the topic must be known, but may have any leader. */
@@ -63,6 +63,7 @@ const readsShares: RoutingRule = {
   needs(needs, { topics }: Pick<ShareFetchRequest, 'topics'>) {
     for (const { topicId, partitions } of topics) needs.topicById('read', topicId, last(partitions, 'partitionIndex'))
   },
+  hint: withShareHints,
 }
 
 const rules: Readonly<Record<string, RoutingRule>> = {

@@ -26,6 +26,7 @@ import type { Authorizer } from '../security/authorizer.ts'
 import type { RegisteredHandler } from '../server/dispatch.ts'
 import type { Endpoint, Handler } from '../server/handler.ts'
 import type { ShareCoordinator } from '../share/coordinator.ts'
+import type { ShareLeader } from '../share/leader.ts'
 import type { TransactionCoordinator } from '../transactions/coordinator.ts'
 
 /** A handler of src/api/. It receives the services of the broker with each request. */
@@ -65,6 +66,7 @@ export interface Broker {
   readonly groups: GroupCoordinator
   readonly shares: ShareCoordinator
   readonly transactions: TransactionCoordinator
+  readonly shareLeader: ShareLeader
   readonly fetchSessions: FetchSessions
   readonly storeReads: StoreReads
   /** The same kind of limit, for fetches that convert batches to message sets. */

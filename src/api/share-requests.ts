@@ -1,11 +1,13 @@
 /** What ShareFetch and ShareAcknowledge have in common: the checks of members and partitions, and acknowledgements. */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { ShareAcknowledgeRequest } from '../../protocol/messages/79-share-acknowledge.ts'
+import { bundleOf } from '../../storage/journal/cluster-state.ts'
 import { Turns } from '../../storage/turns.ts'
 import { RequestLimitError } from '../server/handler.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { Acknowledge } from '../share/deliveries.ts'
 import type { Acknowledgement } from '../share/deliveries.ts'
+import type { PartitionHost } from '../share/partition.ts'
 import { placeKey } from '../share/records.ts'
 import { CLOSE_EPOCH } from '../share/sessions.ts'
 import type { Member, Place, ShareSession } from '../share/sessions.ts'
@@ -17,7 +19,7 @@ type Batches = ShareAcknowledgeRequest['topics'][number]['partitions'][number]['
 /** Clients use UUIDs. */
 const MEMBER_ID_LENGTH_MAX = 36
 
-/** There is one broker, so responses never name another leader. */
+/** `leader-hints.ts` replaces it beside the errors that send a client elsewhere. */
 export const NO_LEADER = { leaderId: -1, leaderEpoch: -1 } as const
 
 /** A partition that a request names. */
@@ -54,9 +56,9 @@ export function namedPlaces({ topics }: ShareAcknowledgeRequest, { config }: Bro
   return named
 }
 
-/** Returns a function that returns an error code if a partition does not exist, or if the client may not read it. */
+/** Returns a function that returns an error code if a partition does not exist or is not led here, or if the client may not read it. */
 export function placeCheck(api: string, broker: Broker, context: RequestContext): (place: Place) => number {
-  const { topics, authorizer } = broker
+  const { topics, authorizer, engine } = broker
   const access = authorizer?.accessOf(context.principal, context.clientHost)
   return ({ topicId, partition }) => {
     const topic = topics.byId(topicId)
@@ -65,7 +67,8 @@ export function placeCheck(api: string, broker: Broker, context: RequestContext)
       logDenial({ api, operation: 'READ', type: 'TOPIC', name: topic.name }, broker, context)
       return KafkaError.TOPIC_AUTHORIZATION_FAILED
     }
-    return partition >= 0 && partition < topic.partitions ? KafkaError.NONE : KafkaError.UNKNOWN_TOPIC_OR_PARTITION
+    if (partition < 0 || partition >= topic.partitions) return KafkaError.UNKNOWN_TOPIC_OR_PARTITION
+    return engine.bundles.statusOf(bundleOf(topic)) === 'elsewhere' ? KafkaError.NOT_LEADER_OR_FOLLOWER : KafkaError.NONE
   }
 }
 
@@ -77,41 +80,50 @@ export async function acknowledge(
   broker: Broker,
   context: RequestContext,
 ): Promise<void> {
-  const { shares, env } = broker
+  const { shareLeader, env } = broker
   const { groupId, memberId } = session
-  const limits = shares.limitsOf(groupId)
+  const limits = shareLeader.limitsOf(groupId)
   const lock = { memberId, untilMs: env.clock.monotonic() + limits.lockMs }
-  const shard = shares.loadedShardOf(groupId)
+  const find = shareLeader.finderOf(groupId)
   const check = placeCheck('ShareAcknowledge', broker, context)
-  const apply = (key: string, { batches }: NamedPlace): number => {
+  const applied: { readonly place: NamedPlace; readonly host: PartitionHost }[] = []
+  const apply = (place: NamedPlace): number => {
+    const { batches } = place
     if (!areValid(batches, isRenewAck ? Acknowledge.RENEW : Acknowledge.REJECT)) return KafkaError.INVALID_REQUEST
-    const partition = shard?.of(groupId).get(key)
+    const partition = find(place)
     const isForbidden = !limits.mayRenew && batches.some(({ acknowledgeTypes }) => acknowledgeTypes.includes(Acknowledge.RENEW))
     if (partition === undefined || isForbidden) return KafkaError.INVALID_RECORD_STATE
-    return partition.change(deliveries => deliveries.acknowledge(rangesOf(batches), lock, limits))
+    const errorCode = partition.change(deliveries => deliveries.acknowledge(rangesOf(batches), lock, limits))
+    if (errorCode === KafkaError.NONE) applied.push({ place, host: partition.host })
+    return errorCode
   }
-  const applied: NamedPlace[] = []
   const turns = new Turns(env.clock)
   let release: (() => void) | null = null
   try {
-    for (const [key, place] of named) {
+    for (const place of named.values()) {
       if (place.batches.length === 0) continue
       if (turns.isOver) {
         // A later request may close the session.
         release ??= context.holdLater()
         await turns.next()
       }
-      place.errorCode ||= check(place) || apply(key, place)
-      if (place.errorCode === KafkaError.NONE) applied.push(place)
+      place.errorCode ||= check(place) || apply(place)
     }
-    if (shareSessionEpoch === CLOSE_EPOCH) shares.sessions.close(session)
+    if (shareSessionEpoch === CLOSE_EPOCH) shareLeader.sessions.close(session)
   } finally {
     release?.()
   }
-  if (shard === null || (applied.length === 0 && shareSessionEpoch !== CLOSE_EPOCH)) return
-  const errorCode = await shard.durable()
-  // Clients send these requests to the leader of the partition.
-  for (const place of applied) place.errorCode = errorCode === KafkaError.NOT_COORDINATOR ? KafkaError.NOT_LEADER_OR_FOLLOWER : errorCode
+  const waits = Array.from(
+    Map.groupBy(applied, ({ host }) => host),
+    async ([host, some]) => {
+      const errorCode = await host.durable()
+      // Clients send these requests to the leader of the partition.
+      for (const { place } of some)
+        place.errorCode = errorCode === KafkaError.NOT_COORDINATOR ? KafkaError.NOT_LEADER_OR_FOLLOWER : errorCode
+    },
+  )
+  if (shareSessionEpoch === CLOSE_EPOCH) waits.push(shareLeader.settled(groupId))
+  await Promise.all(waits)
 }
 
 /** Groups the results of partitions by topic. */

@@ -5,7 +5,7 @@ import { flushLagOf } from '../../storage/engine/flush-lag.ts'
 import type { FlushLag } from '../../storage/engine/flush-lag.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { KafkaServer } from '../server/server.ts'
-import type { ShareCoordinator } from '../share/coordinator.ts'
+import type { ShareLeader } from '../share/leader.ts'
 import type { TransactionCoordinator } from '../transactions/coordinator.ts'
 import type { Metrics } from './metrics.ts'
 
@@ -14,7 +14,7 @@ export function watchGauges(
   metrics: Metrics,
   engine: StorageEngine,
   server: KafkaServer,
-  broker: { readonly shares: ShareCoordinator; readonly groups: GroupCoordinator; readonly transactions: TransactionCoordinator },
+  broker: { readonly shareLeader: ShareLeader; readonly groups: GroupCoordinator; readonly transactions: TransactionCoordinator },
   coldCacheBytes: () => number,
 ): void {
   const lag = (): FlushLag => flushLagOf(Array.from(engine.topics(), topic => topic.logs).flat(), engine.env.clock.monotonic())
@@ -30,8 +30,8 @@ export function watchGauges(
     requestMemoryWaiting: () => server.budget.waiting,
     requestMemoryLimitBytes: () => server.budget.limitBytes,
     groups: () => broker.groups.groupCount,
-    shareSessions: () => broker.shares.sessions.size,
-    shareRecordsInFlight: () => broker.shares.inFlight,
+    shareSessions: () => broker.shareLeader.sessions.size,
+    shareRecordsInFlight: () => broker.shareLeader.inFlight,
     openTransactions: () => broker.transactions.openCount,
     topics: () => [...engine.topics()].length,
     partitions: () => [...engine.topics()].reduce((sum, topic) => sum + topic.record.partitions, 0),

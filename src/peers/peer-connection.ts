@@ -15,6 +15,12 @@ export class PeerError extends Error {
   override readonly name = 'PeerError'
 }
 
+/** For `catch`: a request without a response gives null. */
+export function unanswered(error: unknown): null {
+  if (error instanceof PeerError) return null
+  throw error
+}
+
 export interface PeerConnectionOptions {
   /** Tried in this order, until one leads to the owner of `key`. */
   readonly addresses: readonly Address[]

@@ -10,9 +10,8 @@ import { RateLimiter } from '../logging.ts'
 import { LETTER_BYTES_ENOUGH, encodeLetters } from './dead-letters.ts'
 import type { DeadLetter } from './dead-letters.ts'
 import type { SharePartition } from './partition.ts'
-import type { DeadLetterFailure, ShareCoordinatorOptions } from './ports.ts'
+import type { DeadLetterFailure, DeliveryOptions } from './ports.ts'
 import type { ShareKey } from './records.ts'
-import type { ShareShard } from './shard.ts'
 
 const BATCHES_AT_ONCE = 8
 const LETTERS_PER_BATCH_MAX = 1000
@@ -23,12 +22,11 @@ const NO_ORIGINALS: PickedRecords = { byOffset: new Map(), endOffset: Infinity }
 
 interface Job {
   readonly partition: SharePartition
-  readonly shard: Pick<ShareShard, 'durable'>
   failedReads: number
 }
 
 export class Archiver {
-  readonly #options: ShareCoordinatorOptions
+  readonly #options: DeliveryOptions
   readonly #limiter: RateLimiter
   /** The share partitions with a job that is queued, running or waiting for another attempt. */
   readonly #known = new Set<SharePartition>()
@@ -36,16 +34,16 @@ export class Archiver {
   #running = 0
   #isStopped = false
 
-  constructor(options: ShareCoordinatorOptions) {
+  constructor(options: DeliveryOptions) {
     this.#options = options
     this.#limiter = new RateLimiter(options.env.clock)
   }
 
   /** Works on a share partition until none of its records is archiving, or until it is closed. */
-  add(partition: SharePartition, shard: Job['shard']): void {
+  add(partition: SharePartition): void {
     if (this.#known.has(partition) || this.#options.isReadOnly) return
     this.#known.add(partition)
-    this.#enqueue({ partition, shard, failedReads: 0 })
+    this.#enqueue({ partition, failedReads: 0 })
   }
 
   /** Begins no further batch. */
@@ -56,6 +54,10 @@ export class Archiver {
   #enqueue(job: Job): void {
     this.#queue.add(job)
     this.#startJobs()
+  }
+
+  #retryLater(job: Job): void {
+    this.#options.env.clock.schedule(RETRY_MS, () => this.#enqueue(job))
   }
 
   #startJobs(): void {
@@ -72,11 +74,13 @@ export class Archiver {
     try {
       const letters = partition.isClosed ? [] : this.#nextLetters(partition)
       if (letters.length === 0) return void this.#known.delete(partition)
+      // The leader of the topic writes the letters. The job stays, because that may be this broker again.
+      if (this.#options.isElsewhere(partition.key.topicId)) return this.#retryLater(job)
       await this.#archive(job, letters)
       this.#queue.add(job)
     } catch (error) {
       this.#warn('dead letters of a share group are delayed', partition.key, { err: error })
-      this.#options.env.clock.schedule(RETRY_MS, () => this.#enqueue(job))
+      this.#retryLater(job)
     } finally {
       this.#running--
       this.#startJobs()
@@ -96,9 +100,9 @@ export class Archiver {
 
   /** Finishes the records of the first letters. Rejects if that has to be tried again. */
   async #archive(job: Job, letters: readonly DeadLetter[]): Promise<void> {
-    const { partition, shard } = job
+    const { partition } = job
     // Otherwise a record with a dead letter could be delivered again after a crash, and be accepted.
-    if ((await shard.durable()) !== KafkaError.NONE) throw new Error('the state of the group is not durable')
+    if ((await partition.host.durable()) !== KafkaError.NONE) throw new Error('the state of the group is not durable')
     const deadLetterTopic = this.#options.groupConfig(partition.key.groupId, 'errors.deadletterqueue.topic.name')
     const { count, failure } = await this.#write(deadLetterTopic, job, letters)
     if (failure?.kind === 'unavailable') throw new Error(`${deadLetterTopic} is unavailable: ${failure.reason}`)

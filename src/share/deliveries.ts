@@ -198,6 +198,11 @@ export class Deliveries {
     this.#replace(over.map(run => this.#failed(run, limits)))
   }
 
+  /** Ends all locks. Their attempts do not count. */
+  unlock(): void {
+    this.#replace(this.#runs.filter(({ lock }) => lock !== null).map(run => available(run, run.deliveries - 1)))
+  }
+
   /** Finishes the records of ascending ranges that wait for their dead letters. */
   archive(ranges: Iterable<Range>): void {
     const runs = Array.from(this.#within(ranges), ([, run]) => run)
@@ -211,10 +216,10 @@ export class Deliveries {
     this.#replace(gone.filter(isAvailable).map(done))
   }
 
-  /** Forgets all deliveries, and begins at another offset. */
-  reset(startOffset: number): void {
+  /** Forgets all deliveries, and begins anew as the constructor does. */
+  reset(startOffset: number, known: readonly Run[] = []): void {
     this.#runs = [available({ first: startOffset, end: Infinity }, 0)]
-    this.#replace(this.#runs)
+    this.#replace(known.length > 0 ? known : this.#runs)
   }
 
   #failed(run: Run, limits: DeliveryLimits): Run {

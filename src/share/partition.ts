@@ -15,6 +15,8 @@ export interface PartitionHost {
   readonly size: StateSize
   readonly limitsOf: (groupId: string) => DeliveryLimits
   readonly store: (partition: SharePartition) => void
+  /** Resolves with an error code when all changes so far are durable. */
+  readonly durable: () => Promise<number>
 }
 
 export class SharePartition {
@@ -23,7 +25,7 @@ export class SharePartition {
   readonly deliveries: Deliveries
   /** Called when records may have become available. */
   readonly listeners = new Set<() => void>()
-  readonly #host: PartitionHost
+  readonly host: PartitionHost
   #timer: Timer | null = null
   #timerAtMs = Infinity
   #bytes = 0
@@ -33,7 +35,7 @@ export class SharePartition {
   constructor(key: ShareKey, deliveries: Deliveries, host: PartitionHost) {
     this.key = key
     this.deliveries = deliveries
-    this.#host = host
+    this.host = host
     this.#count()
   }
 
@@ -64,7 +66,7 @@ export class SharePartition {
     this.#count()
     this.#arm()
     if (this.deliveries.revision !== revision) {
-      this.#host.store(this)
+      this.host.store(this)
       this.#wake()
     }
     return result
@@ -83,12 +85,12 @@ export class SharePartition {
   #count(): void {
     const records = Math.max(RESERVED_RECORDS, this.deliveries.inFlight)
     const bytes = this.#isClosed ? 0 : PARTITION_BYTES + this.key.groupId.length + RECORD_BYTES * records
-    this.#host.size.add(bytes - this.#bytes)
+    this.host.size.add(bytes - this.#bytes)
     this.#bytes = bytes
   }
 
   #arm(): void {
-    const { clock, limitsOf } = this.#host
+    const { clock, limitsOf } = this.host
     if (this.deliveries.nextExpiryMs >= this.#timerAtMs) return
     this.#timer?.cancel()
     this.#timerAtMs = this.deliveries.nextExpiryMs

@@ -32,13 +32,11 @@ export interface DeadLetterTopic {
   readonly write: (partition: number, batch: Uint8Array) => Promise<DeadLetterFailure | null>
 }
 
-export interface ShareCoordinatorOptions {
+/** What every broker needs that delivers records. */
+export interface DeliveryOptions {
   readonly env: Env
   readonly log: GroupLogger
   readonly config: Pick<Config, 'share.state.bytes' | 'group.share.max.share.sessions' | 'offsets.retention.check.interval.ms'>
-  /** `__share_group_state`. */
-  readonly statePartitions: OffsetsPartitions
-  readonly snapshots: SnapshotStore
   readonly topics: Pick<Topics, 'partition' | 'byId'>
   readonly openDeadLetterTopic: (name: string) => Promise<DeadLetterTopic | DeadLetterFailure>
   readonly recordJobs: RecordJobs
@@ -46,7 +44,15 @@ export interface ShareCoordinatorOptions {
   readonly isReadOnly: boolean
   /** Returns a config of a group, or its default. */
   readonly groupConfig: (groupId: string, name: string) => string
+  /** Whether another broker leads a topic. */
+  readonly isElsewhere: (topicId: string) => boolean
+  readonly observe: (event: DeliveryEvent, records: number) => void
+}
+
+export interface ShareCoordinatorOptions extends DeliveryOptions {
+  /** `__share_group_state`. */
+  readonly statePartitions: OffsetsPartitions
+  readonly snapshots: SnapshotStore
   /** Whether there is a share group of this id with members. */
   readonly hasMembers: (groupId: string) => Promise<boolean>
-  readonly observe: (event: DeliveryEvent, records: number) => void
 }

@@ -25,9 +25,14 @@ export interface Place {
   readonly partition: number
 }
 
+export interface SessionPlace extends Place {
+  /** Whether the last response has said that another broker leads it. */
+  isRedirected?: boolean
+}
+
 export interface ShareSession extends Member {
   /** By `placeKey`, in the order in which they are read. */
-  readonly places: Map<string, Place>
+  readonly places: Map<string, SessionPlace>
   /** Aborted when the session ends or is replaced. */
   readonly signal: AbortSignal
   /** Whether a fetch is in progress. */

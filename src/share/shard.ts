@@ -6,6 +6,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import type { RecordCursor } from '../../protocol/records/record.ts'
 import { ProtocolError } from '../../protocol/wire/protocol-error.ts'
 import type { PartitionLog } from '../../storage/partition/types.ts'
+import type { RecordBytes } from '../internal-topics/record-codec.ts'
 import { PartitionSnapshots } from '../internal-topics/snapshots.ts'
 import { StateLog } from '../internal-topics/state-log.ts'
 import { Deliveries } from './deliveries.ts'
@@ -20,11 +21,18 @@ export interface ShareShardOptions
   extends Pick<ShareCoordinatorOptions, 'env' | 'log' | 'snapshots' | 'observe'>, Pick<PartitionHost, 'size' | 'limitsOf'> {
   readonly partitionLog: PartitionLog
   /** Called with a share partition that has records which wait for their dead letters, after it was loaded or has changed. */
-  readonly onArchiving: (partition: SharePartition, shard: ShareShard) => void
+  readonly onArchiving: (partition: SharePartition) => void
   /** Called when the shard cannot be used any more. */
   readonly onFailed: (reason: string) => void
 }
 
+/** The right of a copy at another broker to replace the states of one group and one topic. It is not stored. */
+export interface Claim {
+  readonly id: string
+  readonly copyId: string
+}
+
+const LOST = 'it takes no writes from this broker'
 const NO_PARTITIONS: ReadonlyMap<string, SharePartition> = new Map()
 
 export class ShareShard {
@@ -34,6 +42,8 @@ export class ShareShard {
   readonly #snapshots: PartitionSnapshots
   readonly #host: PartitionHost
   readonly #groups = new Map<string, Map<string, SharePartition>>()
+  /** By the partitions of the group, and by topic id. */
+  readonly #claims = new WeakMap<object, Map<string, Claim>>()
   #count = 0
   #recordsSinceSnapshot = 0
   #isClosed = false
@@ -42,12 +52,13 @@ export class ShareShard {
     const { env, log, partitionLog, snapshots, size, limitsOf, onFailed } = options
     this.#options = options
     this.#log = new StateLog(partitionLog, env)
-    this.#writer = new StateWriter({ log: this.#log, clock: env.clock, onFailed, onAppended: records => this.#considerSnapshot(records) })
+    this.#writer = new StateWriter({ clock: env.clock, onFailed, write: (records, done) => this.#write(records, done) })
     this.#snapshots = new PartitionSnapshots({ env, log, partitionLog, store: snapshots })
     this.#host = {
       clock: env.clock,
       size,
       limitsOf,
+      durable: () => this.durable(),
       store: partition => {
         this.#writer.store(partition)
         this.#reportArchiving(partition)
@@ -68,6 +79,7 @@ export class ShareShard {
   startAt(key: ShareKey, startOffset: number): boolean {
     const known = this.of(key.groupId).get(placeKey(key.topicId, key.partition))
     if (known !== undefined) {
+      this.#endClaim(key)
       known.change(deliveries => deliveries.reset(startOffset))
       return true
     }
@@ -82,8 +94,20 @@ export class ShareShard {
 
   delete(partition: SharePartition): void {
     if (partition.isClosed) return
+    this.#endClaim(partition.key)
     this.#remove(partition.key)
     this.#writer.store(partition)
+  }
+
+  /** Gives the claim to a copy, unless it has it. The group must have state for the topic. A reset or a deletion ends the claim. */
+  claim(groupId: string, topicId: string, copyId: string): void {
+    if (this.claimOn(groupId, topicId)?.copyId === copyId) return
+    const claims = this.#claims.get(this.of(groupId)) ?? new Map<string, Claim>()
+    this.#claims.set(this.of(groupId), claims.set(topicId, { id: this.#options.env.uuid(), copyId }))
+  }
+
+  claimOn(groupId: string, topicId: string): Claim | undefined {
+    return this.#claims.get(this.of(groupId))?.get(topicId)
   }
 
   /** Resolves with an error code when all changes so far are durable. */
@@ -123,8 +147,19 @@ export class ShareShard {
     this.#groups.clear()
   }
 
+  #endClaim({ groupId, topicId }: ShareKey): void {
+    this.#claims.get(this.of(groupId))?.delete(topicId)
+  }
+
+  #write(records: readonly RecordBytes[], done: (failure: string | null) => void): void {
+    const outcome = this.#log.append(records)
+    if (outcome.kind !== 'appended') return done(outcome.kind === 'lost' ? LOST : outcome.reason)
+    this.#log.whenDurable(outcome.lastOffset, isDurable => done(isDurable ? null : LOST))
+    this.#considerSnapshot(records.length)
+  }
+
   #reportArchiving(partition: SharePartition): void {
-    if (partition.deliveries.archiving.length > 0) this.#options.onArchiving(partition, this)
+    if (partition.deliveries.archiving.length > 0) this.#options.onArchiving(partition)
   }
 
   #add(key: ShareKey, { startOffset, runs }: StoredState): SharePartition {

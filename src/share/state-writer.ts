@@ -1,24 +1,23 @@
 /**
- * Writes changed share partitions to one partition of `__share_group_state`. A share partition that changes many times before its turn is
- * written once, so a slow store makes acknowledgements wait and does not make records pile up (P8).
+ * Writes changed share partitions to `__share_group_state`, or to the coordinator. One that changes many times before its turn is written
+ * once, so a slow store makes acknowledgements wait and does not make records pile up (P8).
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Clock } from '../../storage/env.ts'
 import { inOwnTurn } from '../../storage/turns.ts'
 import type { RecordBytes } from '../internal-topics/record-codec.ts'
-import type { StateLog } from '../internal-topics/state-log.ts'
 import type { SharePartition } from './partition.ts'
 import { stateRecord } from './records.ts'
 
 /** A batch is closed at this size. With the largest record it stays below the default of `message.max.bytes`. */
 const BATCH_BYTES = 128 * 1024
 const PENDING_BYTES_MAX = 1024 * 1024
-const WRITE_TIMEOUT_MS = 20_000
+export const WRITE_TIMEOUT_MS = 20_000
 
 export interface StateWriterOptions {
-  readonly log: StateLog
   readonly clock: Clock
-  readonly onAppended: (records: number) => void
+  /** Calls back with null when the records are durable, in the order of the calls, or with the reason of a failure. */
+  readonly write: (records: readonly RecordBytes[], done: (failure: string | null) => void) => void
   /** Called if the log takes no more records, so that the state in memory is ahead of it for ever. */
   readonly onFailed: (reason: string) => void
 }
@@ -85,7 +84,7 @@ export class StateWriter {
   }
 
   #appendBatch(): void {
-    const { log, clock, onAppended, onFailed } = this.#options
+    const { clock, write, onFailed } = this.#options
     const records: RecordBytes[] = []
     let bytes = 0
     for (const partition of this.#queue) {
@@ -95,18 +94,15 @@ export class StateWriter {
       bytes += record.key.length + (record.value?.length ?? 0)
       if (bytes >= BATCH_BYTES) break
     }
-    const outcome = log.append(records)
-    if (outcome.kind !== 'appended') return onFailed(outcome.kind === 'lost' ? 'it takes no writes from this broker' : outcome.reason)
     this.#appended += records.length
     this.#pendingBytes += bytes
     const count = this.#appended
-    log.whenDurable(outcome.lastOffset, isDurable => {
+    write(records, failure => {
       if (this.#isClosed) return
-      if (!isDurable) return onFailed('it takes no writes from this broker')
+      if (failure !== null) return onFailed(failure)
       this.#pendingBytes -= bytes
       this.#advance(count)
     })
-    onAppended(records.length)
     this.#schedule()
   }
 

@@ -10,7 +10,6 @@ import { backoffMs } from '../../storage/log/create-once.ts'
 import type { Incarnation } from '../../storage/types.ts'
 import type { Leaders } from '../cluster/leaders.ts'
 import type { Topics } from '../cluster/topics.ts'
-import { PeerError } from '../peers/peer-connection.ts'
 import type { Peers } from '../peers/peers.ts'
 
 const outcomes = array(struct({ errorCode: int16 }))
@@ -74,10 +73,4 @@ export async function catchUp({ journal, leaders }: ClusterAccess, version: numb
 export async function beforeRetry({ env, leaders }: ClusterAccess, attempt: number): Promise<void> {
   await env.clock.sleep(backoffMs(env, attempt, RETRY_MS, RETRY_MS_MAX))
   await leaders.refresh()
-}
-
-/** For `catch`: a request without a response gives null. */
-export function unanswered(error: unknown): null {
-  if (error instanceof PeerError) return null
-  throw error
 }

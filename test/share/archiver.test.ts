@@ -7,6 +7,7 @@ import type { Topics } from '../../src/cluster/topics.ts'
 import { defaultConfig } from '../../src/config/settings.ts'
 import { ShareCoordinator } from '../../src/share/coordinator.ts'
 import { Acknowledge } from '../../src/share/deliveries.ts'
+import { limitsOf } from '../../src/share/limits.ts'
 import type { DeadLetterTopic } from '../../src/share/ports.ts'
 import { inlineRecordJobs } from '../../storage/partition/record-jobs.ts'
 import { batchOf } from '../api/support.ts'
@@ -15,6 +16,7 @@ import { ORDERS } from '../groups/world.ts'
 
 const config = defaultConfig()
 const configs = { 'errors.deadletterqueue.topic.name': 'dlq.g', 'errors.deadletterqueue.copy.record.enable': 'true' }
+const groupConfig = (_: string, name: string): string => groupConfigOf(name, configs, config)
 
 /** A group that has just rejected all offsets of these batches. `target.values` has the values of its letters. */
 async function rejected(...batches: Buffer[]) {
@@ -36,7 +38,8 @@ async function rejected(...batches: Buffer[]) {
       openDeadLetterTopic: async () => ({ kind: 'open', partitions: 1, batchBytesMax: 1_000_000, write }),
       recordJobs: inlineRecordJobs,
       isReadOnly: false,
-      groupConfig: (_, name) => groupConfigOf(name, configs, config),
+      groupConfig,
+      isElsewhere: () => false,
       hasMembers: async () => true,
       observe() {},
     })
@@ -45,7 +48,7 @@ async function rejected(...batches: Buffer[]) {
   }
   for (const batch of batches) source.append(batch)
   const shares = await start()
-  const [shard, limits] = [shares.loadedShardOf('g')!, shares.limitsOf('g')]
+  const [shard, limits] = [shares.loadedShardOf('g')!, limitsOf({ groupConfig }, 'g')]
   shard.startAt({ groupId: 'g', topicId: ORDERS, partition: 0 }, 0)
   const [all, lock] = [
     { first: 0, end: source.logEndOffset },

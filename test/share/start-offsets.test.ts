@@ -36,6 +36,7 @@ for (const [name, trouble] of Object.entries(troubles)) {
       recordJobs: inlineRecordJobs,
       isReadOnly: false,
       groupConfig: (_, key) => groupConfigOf(key, { 'share.auto.offset.reset': 'by_duration:PT1H' }, config),
+      isElsewhere: () => false,
       hasMembers: async () => true,
       observe() {},
     })

@@ -1,0 +1,66 @@
+/** The coordinator's side of the requests in `peer-requests.ts`. */
+import { KafkaError } from '../../protocol/errors.ts'
+import type { RequestOf, ResponseOf } from '../../protocol/schema/api.ts'
+import type { RecordBytes } from '../internal-topics/record-codec.ts'
+import type { ShareCoordinator } from './coordinator.ts'
+import { NO_CLAIM, NO_START } from './peer-requests.ts'
+import type { ClaimShareState, StoreShareState } from './peer-requests.ts'
+import { decodeStateRecord, placeKey, stateRecord } from './records.ts'
+import { leaderOfTopic } from './topic-leaders.ts'
+import type { ShareCluster } from './topic-leaders.ts'
+
+/** A response takes no further states at this size. */
+const STATE_BYTES_ENOUGH = 512 * 1024
+
+interface Host extends ShareCluster {
+  readonly shares: ShareCoordinator
+}
+
+/** Answers ClaimShareState. The states that it returns are durable. */
+export async function claimState(host: Host, request: RequestOf<typeof ClaimShareState>): Promise<ResponseOf<typeof ClaimShareState>> {
+  const { groupId, journalVersion } = request
+  if (host.journal.state.version < journalVersion) await host.leaders.refresh()
+  const { shares, env } = host
+  const found = await shares.shardToDeliver(groupId)
+  if (found?.kind !== 'ready') return { errorCode: found?.errorCode, topics: [] }
+  const { shard } = found
+  let bytes = 0
+  const topics = request.topics.map(({ topicId, leaderEpoch, copyId, partitions }) => {
+    const states: RecordBytes[] = []
+    const stateless: number[] = []
+    if (leaderOfTopic(host, topicId)?.epoch !== leaderEpoch)
+      return { errorCode: KafkaError.FENCED_LEADER_EPOCH, claim: NO_CLAIM, states, stateless }
+    for (const { partition, startOffset } of partitions) {
+      const key = placeKey(topicId, partition)
+      if (startOffset !== NO_START && !shard.of(groupId).has(key)) shard.startAt({ groupId, topicId, partition }, startOffset)
+      const known = shard.of(groupId).get(key)
+      if (known === undefined) stateless.push(partition)
+      if (known === undefined || bytes >= STATE_BYTES_ENOUGH) continue
+      // It has locks if this broker has led the topic.
+      known.change(deliveries => deliveries.unlock())
+      const record = stateRecord(known.key, known.deliveries.runs, env.clock.now())
+      states.push(record)
+      bytes += record.key.length + record.value!.length
+    }
+    if (states.length > 0) shard.claim(groupId, topicId, copyId)
+    const claim = shard.claimOn(groupId, topicId)
+    return { claim: claim?.copyId === copyId ? claim.id : NO_CLAIM, states, stateless }
+  })
+  const errorCode = bytes > 0 ? await shard.durable() : KafkaError.NONE
+  return errorCode === KafkaError.NONE ? { isFull: !shares.admitsRecords(), topics } : { errorCode, topics: [] }
+}
+
+/** Answers StoreShareState with an error code. It waits for nothing before it changes the states, so that requests keep their order. */
+export async function storeState(host: Host, request: RequestOf<typeof StoreShareState>): Promise<number> {
+  const { groupId, topicId, leaderEpoch, claim, states } = request
+  const shard = host.shares.loadedShardOf(groupId)
+  if (shard === null) return KafkaError.NOT_COORDINATOR
+  if (leaderOfTopic(host, topicId)?.epoch !== leaderEpoch) return KafkaError.FENCED_LEADER_EPOCH
+  if (shard.claimOn(groupId, topicId)?.id !== claim) return KafkaError.FENCED_STATE_EPOCH
+  for (const { key, state } of states.map(decodeStateRecord)) {
+    const partition = shard.of(groupId).get(placeKey(topicId, key.partition))
+    if (partition === undefined || state === null) return KafkaError.INVALID_REQUEST
+    partition.change(deliveries => deliveries.reset(state.startOffset, state.runs))
+  }
+  return await shard.durable()
+}

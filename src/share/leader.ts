@@ -1,0 +1,99 @@
+/**
+ * Share groups as the leader of topics sees them: the sessions, and the share partitions that fetches and acknowledgements work on. These
+ * are the coordinator's own if this broker coordinates, and copies otherwise.
+ */
+import type { LedBundles } from '../../storage/engine/led-bundles.ts'
+import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import type { ShareCoordinator } from './coordinator.ts'
+import { Copies } from './copies.ts'
+import { limitsOf } from './limits.ts'
+import type { SharePartition } from './partition.ts'
+import type { DeliveryOptions, ShareLimits } from './ports.ts'
+import { placeKey } from './records.ts'
+import { ShareSessions } from './sessions.ts'
+import type { Member, Place, ShareSession } from './sessions.ts'
+import type { ShareCluster } from './topic-leaders.ts'
+
+export interface ShareLeaderOptions extends DeliveryOptions, ShareCluster {
+  readonly bundles: Pick<LedBundles, 'watch'>
+  /** The coordinator of this process, which is stopped while another broker coordinates. */
+  readonly local: () => ShareCoordinator
+}
+
+export class ShareLeader {
+  readonly sessions: ShareSessions
+  readonly #options: ShareLeaderOptions
+  readonly #copies: Copies
+  readonly #unwatch: () => void
+
+  constructor(options: ShareLeaderOptions) {
+    const { env, config, bundles } = options
+    this.#options = options
+    this.#copies = new Copies(options)
+    this.sessions = new ShareSessions(env.clock, config['group.share.max.share.sessions'], member => this.#release(member))
+    this.#unwatch = bundles.watch((bundle, status) => {
+      if (bundle === internalBundle) for (const copy of this.#copies) copy.retire()
+      else if (status === 'elsewhere') this.#copies.retireTopic(bundle)
+    })
+  }
+
+  /** Acknowledgements in progress are still answered, and records that are locked lose no attempt. */
+  stop(): void {
+    this.#unwatch()
+    this.#copies.stop()
+  }
+
+  /** Records of the topics that are led here, which were delivered and are not done. */
+  get inFlight(): number {
+    let records = this.#options.local().inFlight
+    for (const { partitions } of this.#copies) for (const { deliveries } of partitions.values()) records += deliveries.inFlight
+    return records
+  }
+
+  /** Whether there is memory for more records in flight. */
+  admitsRecords(): boolean {
+    return (this.#usesCopies ? this.#copies : this.#options.local()).admitsRecords()
+  }
+
+  limitsOf(groupId: string): ShareLimits {
+    return limitsOf(this.#options, groupId)
+  }
+
+  /** Returns the share partitions from which a session can get records now, by their `placeKey`. */
+  prepare(session: ShareSession): Promise<ReadonlyMap<string, SharePartition> | null> {
+    const { leaders, local } = this.#options
+    return this.#usesCopies ? this.#copies.prepare(session, leaders.coordinator!.broker.incarnation) : local().prepare(session)
+  }
+
+  /** Returns a function that finds the share partitions of a group that are in memory. Others have no locked records. */
+  finderOf(groupId: string): (place: Place) => SharePartition | undefined {
+    if (this.#usesCopies) return ({ topicId, partition }) => this.#copies.of(groupId)?.get(topicId)?.partitions.get(partition)
+    const shard = this.#options.local().loadedShardOf(groupId)
+    return ({ topicId, partition }) => shard?.of(groupId).get(placeKey(topicId, partition))
+  }
+
+  /** Resolves when the changes that were made to a group here are durable or have failed. */
+  async settled(groupId: string): Promise<void> {
+    await Promise.all(Array.from(this.#copies.of(groupId)?.values() ?? [], copy => copy.durable()))
+    await this.#options.local().loadedShardOf(groupId)?.durable()
+  }
+
+  get #usesCopies(): boolean {
+    return this.#options.leaders.isElsewhere(internalBundle)
+  }
+
+  *#partitionsOf(groupId: string): Generator<SharePartition, void> {
+    yield* this.#options.local().loadedShardOf(groupId)?.of(groupId).values() ?? []
+    for (const { partitions } of this.#copies.of(groupId)?.values() ?? []) yield* partitions.values()
+  }
+
+  #release({ groupId, memberId }: Member): void {
+    const limits = this.limitsOf(groupId)
+    for (const partition of this.#partitionsOf(groupId)) {
+      if (partition.deliveries.inFlight === 0) continue
+      // The member could not acknowledge the records of a topic that has left, so their attempts do not count.
+      if (this.#options.isElsewhere(partition.key.topicId)) partition.change(deliveries => deliveries.unlock())
+      else partition.change(deliveries => deliveries.abandon(lock => lock.memberId === memberId, limits))
+    }
+  }
+}

@@ -1,0 +1,63 @@
+/** Chooses where a share group begins in partitions for which it has no state. Only the leader of a topic can. */
+import type { PartitionLog } from '../../storage/partition/types.ts'
+import { Turns } from '../../storage/turns.ts'
+import { resetDurationMs } from '../cluster/config-values.ts'
+import { RateLimiter } from '../logging.ts'
+import { limitsOf } from './limits.ts'
+import type { DeliveryOptions, ShareLimits } from './ports.ts'
+import type { Place } from './sessions.ts'
+
+/** A fetch spends at most about this time on start offsets. The next one continues. */
+export const START_MS_MAX = 5000
+const RETRY_MS_MIN = 500
+
+export class StartOffsets {
+  readonly #options: DeliveryOptions
+  readonly #limiter: RateLimiter
+  /** Topics whose start offsets could not be found, with the monotonic time of the next attempt. */
+  readonly #retryAtMs = new WeakMap<object, number>()
+
+  constructor(options: DeliveryOptions) {
+    this.#options = options
+    this.#limiter = new RateLimiter(options.env.clock)
+  }
+
+  /** Yields the start offsets that can be found now. */
+  async *of(groupId: string, places: Iterable<Place>, signal: AbortSignal): AsyncGenerator<Place & { startOffset: number }, void> {
+    const { env, topics } = this.#options
+    const turns = new Turns(env.clock)
+    const untilMs = env.clock.monotonic() + START_MS_MAX
+    for (const { topicId, partition } of places) {
+      if (turns.isOver) await turns.next()
+      const [log, topic] = [topics.partition(topicId, partition), topics.byId(topicId)]
+      const startedMs = env.clock.monotonic()
+      if (log === null || topic === null || startedMs < (this.#retryAtMs.get(topic) ?? 0)) continue
+      const startOffset = await this.#startOffset(log, limitsOf(this.#options, groupId))
+      if (signal.aborted) return
+      if (startOffset !== null) yield { topicId, partition, startOffset }
+      // The topic is left alone for as long as its failure took, so that the other topics get their time.
+      else this.#retryAtMs.set(topic, env.clock.monotonic() + Math.max(RETRY_MS_MIN, env.clock.monotonic() - startedMs))
+      if (env.clock.monotonic() > untilMs) return
+    }
+  }
+
+  /** Returns null if the end of the log is not known, or if its table cannot be read. */
+  async #startOffset(log: PartitionLog, { reset, isolation }: ShareLimits): Promise<number | null> {
+    if (reset === 'earliest') return log.logStartOffset
+    if ((await log.refresh?.()) === false) return null
+    const end = isolation === 'readCommitted' ? log.lastStableOffset : log.highWatermark
+    const durationMs = resetDurationMs(reset)
+    if (durationMs === null) return end
+    try {
+      return (await log.offsetForTimestamp(Math.max(0, this.#options.env.clock.now() - durationMs)))?.offset ?? end
+    } catch (error) {
+      const admitted = this.#limiter.admit('start')
+      if (admitted !== null)
+        this.#options.log.warn(
+          { ...admitted, topicId: log.topicId, err: error },
+          'the start offset of a share group could not be looked up',
+        )
+      return null
+    }
+  }
+}

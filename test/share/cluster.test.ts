@@ -1,0 +1,202 @@
+/** Share groups over three real brokers, through moves and take-overs of leaders and of the coordinator. */
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+import { KafkaError, errorName } from '../../protocol/errors.ts'
+import { DeleteGroups } from '../../protocol/messages/42-delete-groups.ts'
+import { ShareFetch } from '../../protocol/messages/78-share-fetch.ts'
+import { AlterShareGroupOffsets } from '../../protocol/messages/91-alter-share-group-offsets.ts'
+import { DeleteShareGroupOffsets } from '../../protocol/messages/92-delete-share-group-offsets.ts'
+import { Acknowledge, available } from '../../src/share/deliveries.ts'
+import { ClaimShareState, StoreShareState } from '../../src/share/peer-requests.ts'
+import { stateRecord } from '../../src/share/records.ts'
+import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { downRule } from '../../storage/objects/faulty-store.ts'
+import { batchOf, freshName, produceOk, readFrom } from '../api/support.ts'
+import { eventually } from '../support/broker.ts'
+import { TestCluster } from '../support/cluster.ts'
+import type { ClusterBroker } from '../support/cluster.ts'
+import { ShareConsumer } from './consumer.ts'
+
+const { ACCEPT, RELEASE, REJECT } = Acknowledge
+const flags = {
+  '--offsets-topic-num-partitions': '1',
+  '--share-coordinator-state-topic-num-partitions': '1',
+  '--broker-session-timeout-ms': '600000',
+}
+const cluster = await TestCluster.start(3, { flags })
+after(() => cluster.stop())
+const broker = (id: number): ClusterBroker => cluster.brokers[id]!
+const DOWN = [downRule(0, Infinity)]
+
+/** A new group at broker 0, and a topic with the records a to d at broker 1. `member` talks to the coordinator. */
+async function scene(partitions = 1) {
+  await cluster.move(internalBundle, broker(0))
+  const [name, groupId] = [freshName(), freshName('group')]
+  const topic = { name, id: await cluster.createTopic(name, broker(1), partitions) }
+  await produceOk(await broker(1).connect(), topic, batchOf(['a', 'b', 'c', 'd']), { partition: partitions - 1 })
+  const member = new ShareConsumer(await broker(0).connect(), groupId, topic)
+  await member.configure({ 'auto.offset.reset': 'earliest' })
+  await member.join()
+  await cluster.sync()
+  const sessionAt = async (id: number): Promise<ShareConsumer> =>
+    Object.assign(new ShareConsumer(await broker(id).connect(), groupId, topic), { partitions: member.partitions })
+  return { topic, groupId, member, sessionAt, session: await sessionAt(1) }
+}
+
+test('the state follows a topic to another leader, to the coordinator and away again', async () => {
+  const { topic, member, session, sessionAt } = await scene()
+  assert.equal(await session.next(), 'a:1 b:1 c:1 d:1')
+  assert.equal(await session.acknowledge([[1, 2, ACCEPT, RELEASE]]), 'NONE')
+  assert.deepEqual(await member.progress(), [[0, 3]])
+  let last = session
+  for (const [id, expected, offset] of [
+    [2, 'a:1 c:2 d:1', 0],
+    [0, 'c:2 d:1', 3],
+    [1, 'c:2', 2],
+  ] as const) {
+    await cluster.move(topic.id, broker(id))
+    assert.equal(await last.acknowledge([[offset, offset, ACCEPT]]), 'NOT_LEADER_OR_FOLLOWER')
+    last.sessionEpoch = -1
+    await last.acknowledge()
+    last = await sessionAt(id)
+    assert.equal(await last.next(), expected)
+    assert.equal(await last.acknowledge([[offset, offset, ACCEPT]]), 'NONE')
+  }
+  assert.deepEqual(await member.progress(), [[4, 0]])
+})
+
+test('a fetch that waits ends with a move, and names the new leader', async () => {
+  const { topic, groupId, session } = await scene()
+  await session.next()
+  const limits = { maxWaitMs: 600_000, minBytes: 1, maxRecords: 1, batchSize: 1 }
+  const request = { groupId, memberId: session.memberId, shareSessionEpoch: session.sessionEpoch, topics: [], forgottenTopicsData: [] }
+  const waiting = session.client.send(ShareFetch, 2, { ...request, ...limits })
+  const { listeners } = broker(1).services.shareLeader.finderOf(groupId)({ topicId: topic.id, partition: 0 })!
+  await eventually('the fetch to wait', () => listeners.size > 0)
+  await cluster.move(topic.id, broker(2))
+  assert.equal(listeners.size, 0)
+  const { responses, nodeEndpoints } = await waiting
+  const { errorCode, currentLeader } = responses[0]!.partitions[0]!
+  assert.equal(errorCode, KafkaError.NOT_LEADER_OR_FOLLOWER)
+  assert.deepEqual(currentLeader, { leaderId: 2, leaderEpoch: broker(2).engine.bundles.epochOf(topic.id) })
+  assert.deepEqual(
+    nodeEndpoints.map(({ host, port }) => `${host}:${port}`),
+    [broker(2).address],
+  )
+})
+
+test('a session outlives moves of the coordinator, also to its own broker and away', async () => {
+  const { session } = await scene()
+  for (const [offset, id] of [0, 2, 1, 0].entries()) {
+    await cluster.move(internalBundle, broker(id))
+    assert.equal(await session.next(), 'a:1 b:1 c:1 d:1'.slice(4 * offset))
+    assert.equal(await session.acknowledge([[offset, offset, ACCEPT]]), 'NONE')
+  }
+})
+
+test('members that begin together get each record once, and the end of a session releases it', async () => {
+  const { sessionAt } = await scene()
+  const sessions = await Promise.all([1, 1, 1, 1].map(sessionAt))
+  const got = await Promise.all(sessions.map(session => session.next({ maxRecords: 1, shareAcquireMode: 1 })))
+  assert.deepEqual(got.toSorted(), ['a:1', 'b:1', 'c:1', 'd:1'])
+  sessions[0]!.client.close()
+  assert.equal(await sessions[1]!.next(), got[0]!.replace('1', '2'))
+})
+
+test('a topic can have more partitions than one claim', async () => {
+  const { member, session } = await scene(1100)
+  assert.equal(await session.next(), 'a:1 b:1 c:1 d:1')
+  assert.deepEqual((await member.progress()).slice(1098), [
+    [0, 0],
+    [0, 4],
+  ])
+})
+
+test('a leader neither undoes nor overlooks a reset or a deletion', async () => {
+  const { topic, groupId, member, session } = await scene()
+  const topics = [{ topicName: topic.name, partitions: [{ partitionIndex: 0, startOffset: 2 }] }]
+  const { client } = member
+  await session.next()
+  for (const [change, expected] of [
+    [() => client.send(AlterShareGroupOffsets, 0, { groupId, topics }), 'c:1 d:1'],
+    [() => client.send(DeleteShareGroupOffsets, 0, { groupId, topics }), 'a:1 b:1 c:1 d:1'],
+    [() => client.send(DeleteGroups, 2, { groupsNames: [groupId] }), 'a:1 b:1 c:1 d:1'],
+  ] as const) {
+    for (const acknowledgesLate of [true, false]) {
+      await member.heartbeat(-1)
+      await change()
+      if (acknowledgesLate) assert.equal(await session.acknowledge([[3, 3, ACCEPT]]), 'NOT_LEADER_OR_FOLLOWER')
+      assert.deepEqual((await session.fetch({ maxWaitMs: 0 })).deliveries, [])
+      assert.equal(await member.heartbeat(0), 'NONE')
+      assert.equal(await session.next(), expected)
+    }
+  }
+})
+
+test('the coordinator refuses the late writes of an earlier copy and of an earlier leader', async () => {
+  const { topic, groupId, member } = await scene()
+  const { peers, engine, journal } = broker(1).services
+  const led = { groupId, topicId: topic.id, leaderEpoch: engine.bundles.epochOf(topic.id)! }
+  const claimFor = async (copyId: string) => {
+    const topics = [{ ...led, copyId, partitions: [{ partition: 0, startOffset: 0 }] }]
+    const request = { journalVersion: journal.state.version, groupId, topics }
+    return await eventually('a claim', async () => (await peers.send(broker(0).incarnation, ClaimShareState, 0, request)).topics[0])
+  }
+  const store = async ({ claim }: { claim: string }, first: number): Promise<string> => {
+    const states = [stateRecord({ ...led, partition: 0 }, [available({ first, end: Infinity }, 0)], 0)]
+    return errorName((await peers.send(broker(0).incarnation, StoreShareState, 0, { ...led, claim, states })).errorCode)
+  }
+  const [earlier, later] = [await claimFor('earlier'), await claimFor('later')]
+  assert.equal(await store(later, 3), 'NONE')
+  assert.equal(await store(earlier, 1), 'FENCED_STATE_EPOCH')
+  await cluster.move(topic.id, broker(0))
+  assert.equal(await store(later, 2), 'FENCED_LEADER_EPOCH')
+  assert.equal((await claimFor('deposed')).errorCode, KafkaError.FENCED_LEADER_EPOCH)
+  assert.deepEqual(await member.progress(), [[3, 1]])
+  await assert.rejects(member.client.send(StoreShareState, 0, { ...led, claim: later.claim, states: [] }))
+})
+
+test('dead letters go to a topic at a third broker, once', async () => {
+  const { member, session } = await scene()
+  const name = freshName('dlq.')
+  const id = await cluster.createTopic(name, broker(2), 1, { 'errors.deadletterqueue.group.enable': 'true' })
+  await member.configure({ 'topic.name': name, 'copy.record.enable': 'true' }, 'errors.deadletterqueue.')
+  await cluster.sync()
+  await session.next()
+  assert.equal(await session.acknowledge([[0, 3, ACCEPT, REJECT, ACCEPT, REJECT]]), 'NONE')
+  await eventually('no lag', async () => (await member.progress())[0]![1] === 0)
+  assert.deepEqual(
+    (await readFrom(await broker(2).connect(), { name, id })).map(({ value }) => value),
+    ['b', 'd'],
+  )
+})
+
+test('a leader that does not know of its successor confirms nothing', async () => {
+  const { topic, session, sessionAt } = await scene()
+  await session.next()
+  assert.equal(await session.acknowledge([[0, 0, ACCEPT]]), 'NONE')
+  const { store } = broker(1)
+  store.rules = DOWN
+  await cluster.add(1)
+  const next = await sessionAt(
+    (await eventually('a leader', () => cluster.brokers.find(({ engine }) => engine.bundles.epochOf(topic.id) !== null))).nodeId,
+  )
+  assert.equal(await next.next(), 'b:1 c:1 d:1')
+  assert.equal(await session.acknowledge([[1, 1, ACCEPT]]), 'NOT_LEADER_OR_FOLLOWER')
+  store.rules = []
+})
+
+test('an acknowledgement that the coordinator could not store before it was replaced is not confirmed', async () => {
+  const { groupId, session } = await scene()
+  await session.next()
+  assert.equal(await session.acknowledge([[0, 0, ACCEPT]]), 'NONE')
+  const { store, services } = broker(0)
+  store.rules = DOWN
+  const pending = session.acknowledge([[1, 1, ACCEPT]])
+  const [partition] = services.shares.loadedShardOf(groupId)!.of(groupId).values()
+  await eventually('the write to arrive', () => partition!.deliveries.startOffset === 2)
+  await cluster.add(0)
+  store.rules = []
+  assert.equal(await pending, 'NOT_LEADER_OR_FOLLOWER')
+  assert.equal(await session.next(), 'b:1 c:1 d:1')
+})
