@@ -4,6 +4,7 @@
  */
 import { attributes, computeCrc, crc, isControl, iterateBatches, lastOffset } from '../../protocol/records/batch.ts'
 import { recordsOf } from '../../protocol/records/record.ts'
+import type { ReadRequest } from '../../storage/partition/types.ts'
 import type { PartitionLedger } from './ledger.ts'
 import { encodePlan, makeKeyedRecord, makeRecord } from './records.ts'
 import type { BatchPlan } from './records.ts'
@@ -95,9 +96,12 @@ export class Producer {
       this.#world.count('request timeouts')
       this.#lose(oldest)
     }
-    const broker = this.#session?.broker ?? this.#world.contact()
+    const broker = this.#session?.broker ?? this.#world.contact(this.#ledger.topic)
     // Clients ask for metadata first, and a broker that does not know the topic yet gets no batch of it.
-    if (broker === null || broker.partition(this.#ledger.topic.record.id, this.#ledger.partition) === null) return
+    if (broker === null || broker.partition(this.#ledger.topic.record.id, this.#ledger.partition) === null) {
+      if (this.#session?.sent === 0) this.#session = null
+      return
+    }
     const session = (this.#session ??= { broker, sent: 0 })
     for (; session.sent < this.#pending.length; session.sent++) this.#send(session, this.#pending[session.sent]!)
   }
@@ -110,6 +114,7 @@ export class Producer {
       if (reply.kind !== 'acked') return
       this.#world.count('batches acknowledged')
       this.#ledger.noteAcked(reply.baseOffset, plan.records, session.broker.name)
+      if (reply.leaderEpoch !== null) this.#ledger.epochs.set(reply.baseOffset, reply.leaderEpoch)
     }
     session.broker.produce(this.#ledger.topic.record.id, this.#ledger.partition, encodePlan(plan), onAnswer, reply => {
       if (this.#session === session) this.#answered(batch, reply)
@@ -165,7 +170,7 @@ export class Consumer {
   async #run(): Promise<void> {
     const { env } = this.#world
     while (!this.#ledger.topic.deleteRequested) {
-      const broker = this.#world.contact()
+      const broker = this.#world.contact(this.#ledger.topic)
       const maxBytes = env.oneIn(4) ? 1 : 200 + env.below(20_000)
       const reply = broker === null ? null : await fetchFrom(this.#world, broker, this.#ledger, this.#next, maxBytes)
       if (reply?.kind === 'outOfRange' && mayBeGone(this.#ledger, this.#next)) {
@@ -193,17 +198,17 @@ export class Deleter {
   readonly #world: World
   readonly #ledger: PartitionLedger
 
-  constructor(world: World, ledger: PartitionLedger) {
+  constructor(world: World, ledger: PartitionLedger, pauseMs = 800) {
     this.#world = world
     this.#ledger = ledger
-    this.done = this.#run()
+    this.done = this.#run(pauseMs)
   }
 
-  async #run(): Promise<void> {
+  async #run(pauseMs: number): Promise<void> {
     const { env } = this.#world
     while (!this.#world.draining && !this.#ledger.topic.deleteRequested) {
-      await env.clock.sleep(env.below(800))
-      const broker = this.#world.leader()
+      await env.clock.sleep(env.below(pauseMs))
+      const broker = this.#world.leader(this.#ledger.topic)
       const below = env.below(this.#ledger.seenEnd + 1)
       if (broker === null || below === 0) continue
       this.#ledger.mayBeginAt = Math.max(this.#ledger.mayBeginAt, below)
@@ -226,10 +231,11 @@ export async function fetchFrom(
   ledger: PartitionLedger,
   fromOffset: number,
   maxBytes: number,
+  isolation: ReadRequest['isolation'] = 'readUncommitted',
 ): Promise<FetchReply | null> {
   const { promise, resolve } = Promise.withResolvers<FetchReply | null>()
   const timer = world.env.setTimer(REQUEST_TIMEOUT_MS, () => resolve(null))
-  broker.fetch(ledger.topic.record.id, ledger.partition, { fromOffset, maxBytes, atLeastOne: true, isolation: 'readUncommitted' }, resolve)
+  broker.fetch(ledger.topic.record.id, ledger.partition, { fromOffset, maxBytes, atLeastOne: true, isolation }, resolve)
   const reply = await promise
   timer.cancel()
   if (reply?.kind === 'outOfRange' && !mayBeGone(ledger, fromOffset) && !ledger.topic.deleteRequested) {

@@ -15,7 +15,7 @@ import type { BrokerSettings, SimBroker } from './sim-broker.ts'
 import type { World } from './world.ts'
 
 /** Longer than the second pass over a deleted topic's folder takes to come. */
-const PURGED_MS = 65_000
+export const PURGED_MS = 65_000
 
 export async function finale(world: World, clients: readonly { readonly done: Promise<void> }[], before: BrokerSettings): Promise<void> {
   const settings = { ...before, skew: null }
@@ -70,7 +70,8 @@ export async function startLast(world: World, settings: BrokerSettings): Promise
   return null
 }
 
-async function compare(world: World, broker: SimBroker, topics: readonly TopicLedger[], complete: boolean): Promise<void> {
+/** `complete`: everything should be in the tables. */
+export async function compare(world: World, broker: SimBroker, topics: readonly TopicLedger[], complete: boolean): Promise<void> {
   for (const { partitions } of topics) {
     const readBacks: ReadBack[] = []
     for (const ledger of partitions) {
@@ -87,9 +88,11 @@ async function compare(world: World, broker: SimBroker, topics: readonly TopicLe
   }
 }
 
-/** P3: no epoch ends before it begins, and the newest ends with the log. */
+/** P3: records keep their epoch, no epoch ends before it begins, and the newest ends with the log. */
 function checkEpochs(world: World, broker: SimBroker, ledger: PartitionLedger): void {
   const log = broker.partition(ledger.topic.record.id, ledger.partition)!
+  for (const [offset, epoch] of ledger.epochs)
+    if (log.epochOf(offset) !== epoch) world.fail(`P3: ${ledger.name}@${offset} had epoch ${epoch} and has ${log.epochOf(offset)}`)
   let before = 0
   for (let epoch = 1; epoch <= log.leaderEpoch; epoch++) {
     const end = log.endOffsetForEpoch(epoch)

@@ -26,6 +26,8 @@ export class PartitionLedger {
   readonly partition: number
   readonly sent = new Map<string, Sent>()
   readonly acked = new Map<number, { readonly identity: string; readonly by: string }>()
+  /** The epochs of the leaders that accepted and acknowledged batches, by first offset. */
+  readonly epochs = new Map<number, number>()
   readonly seen = new Map<number, Seen>()
   /** Offsets that readers passed over in a compacted topic, and when they did so first, milliseconds of the wall clock. */
   readonly passedOver = new Map<number, number>()

@@ -39,7 +39,7 @@ for (const mode of values.mode === undefined ? modes : [values.mode as Mode]) {
     const world = await runOne(mode, seed)
     if (world.counts['accidents'] === 0) {
       if (++misses < 3) continue
-      console.log(`${mode}: ${seed} await points`)
+      console.log(`${mode}: the await points end before run ${seed}`)
       break
     }
     misses = 0
@@ -54,12 +54,16 @@ for (const mode of values.mode === undefined ? modes : [values.mode as Mode]) {
     if (values.bail) break
   }
 }
+const { user, system } = process.cpuUsage()
+const cpuMs = (user + system) / 1000 / (passed + failed)
 const seconds = (Date.now() - startedMs) / 1000
 console.log(
   Object.entries(counts)
     .map(([what, n]) => `${what}: ${n}`)
     .join(', '),
 )
-console.log(`${passed + failed} seeds in ${seconds.toFixed(1)} s, ${((passed + failed) / seconds).toFixed(1)} seeds/s`)
+console.log(
+  `${passed + failed} seeds in ${seconds.toFixed(1)} s, ${((passed + failed) / seconds).toFixed(1)} seeds/s, ${cpuMs.toFixed(0)} ms of CPU each`,
+)
 console.log(`${passed} passed, ${failed} failed`)
 process.exitCode = failed > 0 ? 1 : 0

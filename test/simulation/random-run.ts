@@ -212,7 +212,7 @@ class Script {
   }
 }
 
-function compacted(env: SimEnv): Record<string, string> {
+export function compacted(env: SimEnv): Record<string, string> {
   return {
     'cleanup.policy': env.oneIn(3) ? 'compact,delete' : 'compact',
     'retention.ms': `${500 + env.below(5000)}`,
@@ -267,7 +267,7 @@ export function settingsOf(env: SimEnv, isLong: boolean): BrokerSettings {
   }
 }
 
-function faults(env: SimEnv): FaultRule {
+export function faults(env: SimEnv): FaultRule {
   const isCalm = env.oneIn(4)
   const chance = (): number => (isCalm ? 0 : env.random() * 0.08)
   return {

@@ -1,18 +1,25 @@
 /** The kinds of runs by name, and the command that replays one. */
+import { longScript, shortScript } from './cluster/random-run.ts'
+import { handOverModes, handOverScript } from './cluster/systematic-run.ts'
+import { ClusterWorld } from './cluster/world.ts'
 import { damagedRun } from './damaged-run.ts'
 import { randomRun } from './random-run.ts'
 import { systematicModes, systematicRun } from './systematic-run.ts'
-import type { SystematicMode } from './systematic-run.ts'
 import { World } from './world.ts'
 
-export const modes = ['random', 'damaged', ...systematicModes] as const
+const randomModes = ['random', 'damaged', 'cluster', 'clusterShort'] as const
+export const modes = [...randomModes, ...systematicModes, ...handOverModes] as const
 export type Mode = (typeof modes)[number]
 
-/** For the modes that are not random, `seed` is the await point at which the accident happens. Never rejects: what a run throws is a violation too. */
+/** For the modes that are not random, `seed` says at which await point the accident happens. Never rejects: what a run throws is a violation too. */
 export async function runOne(mode: Mode, seed: number, onTrace?: (line: string) => void): Promise<World> {
   try {
     if (mode === 'random') return await randomRun(seed, onTrace)
-    return await (mode === 'damaged' ? damagedRun(seed, onTrace) : systematicRun(mode, seed, onTrace))
+    if (mode === 'damaged') return await damagedRun(seed, onTrace)
+    if (mode === 'cluster') return await play(new ClusterWorld(seed, onTrace), longScript)
+    if (mode === 'clusterShort') return await play(new ClusterWorld(seed, onTrace, false), shortScript)
+    if (isOneOf(systematicModes, mode)) return await systematicRun(mode, seed, onTrace)
+    return await play(new ClusterWorld(1, onTrace), world => handOverScript(world, mode, seed))
   } catch (error) {
     const world = new World(seed)
     world.violations.push(error instanceof Error ? (error.stack ?? error.message) : String(error))
@@ -20,10 +27,20 @@ export async function runOne(mode: Mode, seed: number, onTrace?: (line: string) 
   }
 }
 
-export function isSystematic(mode: Mode): mode is SystematicMode {
-  return mode !== 'random' && mode !== 'damaged'
+export function isSystematic(mode: Mode): boolean {
+  return !isOneOf(randomModes, mode)
 }
 
 export function replayCommand(mode: Mode, seed: number): string {
   return `npx node test/simulation/replay.ts --mode ${mode} --seed ${seed}`
+}
+
+/** Runs a script of a cluster to its end. */
+export async function play(world: ClusterWorld, script: (world: ClusterWorld) => Promise<void>): Promise<World> {
+  await world.env.run(script(world), 600_000)
+  return world
+}
+
+function isOneOf<Some extends Mode>(some: readonly Some[], mode: Mode): mode is Some {
+  return some.includes(mode as Some)
 }

@@ -2,6 +2,7 @@
  * One life of a broker process: the real journal and storage engine on a faulty store of its own, in a process that can be killed or paused
  * at any await point. Clients send it requests that take time and whose responses may never arrive.
  */
+import { ClusterMember } from '../../storage/cluster/member.ts'
 import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-engine.ts'
 import { TableUpkeep } from '../../storage/delta/upkeep.ts'
 import { StorageEngine } from '../../storage/engine/engine.ts'
@@ -40,10 +41,14 @@ export interface BrokerSettings {
   readonly rebuiltCodec: 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd'
   /** Delay between a client and the broker, milliseconds; always the same, so that what a connection carries stays in order. */
   readonly networkMs: number
+  /** If set, the broker writes heartbeats and watches those of the others. */
+  readonly sessionTimeoutMs?: number
+  readonly balanceIntervalMs?: number
 }
 
 export type ProduceReply =
-  | { readonly kind: 'acked'; readonly baseOffset: number }
+  /** `leaderEpoch` is null for a batch that the log had before. */
+  | { readonly kind: 'acked'; readonly baseOffset: number; readonly leaderEpoch: number | null }
   | { readonly kind: 'refused'; readonly outcome: AppendOutcome }
   | { readonly kind: 'failed'; readonly why: Exclude<DurableOutcome, 'durable'> | 'noTopic' | 'notServing' }
 
@@ -60,6 +65,9 @@ export class SimBroker {
   readonly started: Promise<void>
   engine: StorageEngine | null = null
   journal: Journal | null = null
+  member: ClusterMember | null = null
+  /** No move begins any more, so that the checkers can read its topics. */
+  isPinned = false
   fenced = false
   /** Its orderly stop came to an end. */
   closed = false
@@ -70,6 +78,7 @@ export class SimBroker {
   readonly #upkeeps = new Map<string, TableUpkeep>()
   #commits = 0
   #closing = false
+  #tasks = 0
 
   constructor(world: World, name: string, settings: BrokerSettings, rules: readonly FaultRule[]) {
     this.#world = world
@@ -94,6 +103,19 @@ export class SimBroker {
     return this.engine !== null && this.process.alive && !this.fenced && !this.#closing
   }
 
+  /** Whether a move or a task of `perform` has not ended. */
+  get isBusy(): boolean {
+    return this.#tasks > 0
+  }
+
+  /** Runs a task in the process, which may be paused now, if it serves then. */
+  async perform(task: () => Promise<unknown>): Promise<void> {
+    this.#tasks++
+    await new Promise<void>(resolve => this.process.step(resolve))
+    if (this.serving) await task()
+    this.#tasks--
+  }
+
   kill(): void {
     this.process.kill()
   }
@@ -106,6 +128,12 @@ export class SimBroker {
     this.process.kill()
   }
 
+  /** Moves its bundles away while it serves, then stops. */
+  async drain(timeoutMs: number): Promise<void> {
+    await this.member!.drain(timeoutMs)
+    await this.close(timeoutMs)
+  }
+
   async #start(): Promise<void> {
     const world = this.#world
     const { parquet } = world
@@ -116,7 +144,15 @@ export class SimBroker {
     const journal = await Journal.open(store, env, { snapshotEveryChanges: 7 })
     this.journal = journal
     const { settings } = this
-    this.engine = await StorageEngine.start(
+    const observer = this.#observer(store)
+    const { sessionTimeoutMs: timeoutMs, balanceIntervalMs } = settings
+    if (timeoutMs !== undefined) {
+      const options = { session: { timeoutMs, intervalMs: Math.floor(timeoutMs / 3) }, ...(balanceIntervalMs && { balanceIntervalMs }) }
+      const counts = { moved: (why: string) => world.count(`moves for ${why}`), fencedSilent: () => world.count('silent brokers fenced') }
+      this.member = new ClusterMember({ env, store, journal, options, observer: { ...observer, ...counts } })
+    }
+    const start = this.member?.join.bind(this.member) ?? StorageEngine.start
+    this.engine = await start(
       {
         env,
         store,
@@ -133,7 +169,7 @@ export class SimBroker {
           }),
         configOf: topic => this.#configOf(topic),
         options: { sharesFiles: world.sharesFiles, ...settings.engine },
-        observer: this.#observer(store),
+        observer,
         onFenced: reason => {
           this.fenced = true
           world.note(`${this.name} fenced: ${reason}`)
@@ -143,7 +179,17 @@ export class SimBroker {
       },
       { host: this.name },
     )
+    this.#watchMoves(this.engine)
     world.note(`${this.name} serves as incarnation ${this.engine.incarnation}`)
+  }
+
+  #watchMoves({ bundles }: StorageEngine): void {
+    const move = bundles.move.bind(bundles)
+    bundles.move = async (...args) => {
+      this.#tasks++
+      if (!this.isPinned) await move(...args)
+      this.#tasks--
+    }
   }
 
   #configOf(topic: TopicRecord): TopicLogConfig {
@@ -251,8 +297,9 @@ export class SimBroker {
         return
       }
       if (outcome.kind !== 'appended' && outcome.kind !== 'duplicate') return answer({ kind: 'refused', outcome })
+      const leaderEpoch = outcome.kind === 'appended' ? log.leaderEpoch : null
       log.whenDurable(outcome.lastOffset, result => {
-        answer(result === 'durable' ? { kind: 'acked', baseOffset: outcome.baseOffset } : { kind: 'failed', why: result })
+        answer(result === 'durable' ? { kind: 'acked', baseOffset: outcome.baseOffset, leaderEpoch } : { kind: 'failed', why: result })
       })
     })
   }
@@ -312,6 +359,7 @@ export class SimBroker {
 
 /** Errors that no weather explains. */
 function isBug(error: unknown): boolean {
+  if (error instanceof Error && error.message.includes('does not fit the journal')) return true
   return error instanceof TypeError || error instanceof RangeError || error instanceof ReferenceError
 }
 

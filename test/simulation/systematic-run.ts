@@ -14,9 +14,9 @@ export const systematicModes = ['crash', 'pause', 'crashRecovering', 'pauseRecov
 export type SystematicMode = (typeof systematicModes)[number]
 
 /** The store answers after a moment and does what it is asked for; only accidents happen. */
-const calm: FaultRule = { delayMs: [1, 1] }
+export const calm: FaultRule = { delayMs: [1, 1] }
 
-const calmly: Omit<BrokerSettings, 'skew'> = {
+export const calmly: Omit<BrokerSettings, 'skew'> = {
   engine: {
     nodeId: 1,
     lane: { lingerMs: 2, inflightMax: 3, segmentBytesMax: 600, bufferBytesMax: 100_000 },

@@ -1,4 +1,4 @@
-/** Everything that a run consists of: the disk, the brokers one after the other, the clients, and the errors found so far. */
+/** Everything that a run consists of: the disk, the brokers, the clients, and the errors found so far. */
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { EngineDependencies } from '../../storage/engine/engine-dependencies.ts'
 import type { FaultRule } from '../../storage/objects/faulty-store.ts'
@@ -37,9 +37,9 @@ export class World {
   /** In the other runs, topics have tables as earlier versions created them. */
   readonly sharesFiles: boolean
 
-  constructor(seed: number, onTrace?: (line: string) => void) {
+  constructor(seed: number, onTrace?: (line: string) => void, hasRealParquet = seed % 3 === 0) {
     this.env = new SimEnv(seed)
-    this.parquet = seed % 3 === 0 ? realParquet : standIn
+    this.parquet = hasRealParquet ? realParquet : standIn
     this.sharesFiles = seed % 4 !== 0
     this.#onTrace = onTrace
     this.tracing = onTrace !== undefined
@@ -85,12 +85,12 @@ export class World {
   }
 
   /** The newest broker that serves. */
-  leader(): SimBroker | null {
+  leader(_topic?: TopicLedger): SimBroker | null {
     return this.brokers.findLast(broker => broker.serving) ?? null
   }
 
   /** The broker that a client connects to: the newest one, or sometimes one that has not noticed its end. */
-  contact(): SimBroker | null {
+  contact(_topic: TopicLedger): SimBroker | null {
     const open = this.brokers.filter(broker => broker.serving)
     return open[this.env.oneIn(6) ? this.env.below(open.length) : open.length - 1] ?? null
   }
@@ -102,10 +102,11 @@ export class World {
   /** Creates a topic with patience; its ledger is there before a client can use it. */
   async createTopic(name: string, partitions: number, configs: Readonly<Record<string, string>>): Promise<TopicLedger> {
     const id = this.env.uuid()
+    const internal = name.startsWith('__')
     while (!this.disk.topics.has(id)) {
       const leader = this.leader()
       const change = leader?.change(state => {
-        if (state.topics.has(id) || state.topicIdsByName.has(name)) return { kind: 'refused', reason: 'there' }
+        if (state.topics.has(id) || this.disk.topics.has(id) || state.topicIdsByName.has(name)) return { kind: 'refused', reason: 'there' }
         const topic = {
           id,
           name,
@@ -113,15 +114,15 @@ export class World {
           configs,
           location: newLocation(state, name, id),
           createdMs: this.env.clock.now(),
-          internal: false,
+          internal,
         }
-        return [{ type: 'topic-created', topic }]
+        return [{ type: 'topic-created', topic, leader: leader.engine!.incarnation }]
       })
       await Promise.race([change, this.env.clock.sleep(200)])
       await this.env.clock.sleep(5)
     }
     const { location } = this.disk.topics.get(id)!
-    const record = { id, name, partitions, configs, location, createdMs: this.env.clock.now(), internal: false }
+    const record = { id, name, partitions, configs, location, createdMs: this.env.clock.now(), internal }
     const ledger = new TopicLedger(record, what => this.fail(what))
     this.topics.push(ledger)
     return ledger

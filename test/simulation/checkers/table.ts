@@ -6,6 +6,7 @@
  */
 import { recordsOf } from '../../../protocol/records/record.ts'
 import type { DecodedRecord } from '../../../protocol/records/record.ts'
+import type { TopicRecord } from '../../../storage/journal/entries.ts'
 import type { ReadBack } from '../read-back.ts'
 import { identityOf, shown } from '../records.ts'
 import type { World } from '../world.ts'
@@ -30,29 +31,30 @@ interface Action {
 /** `readBacks` are all partitions of one topic; `complete` when everything should be in the table. */
 export async function checkTable(world: World, readBacks: readonly ReadBack[], complete: boolean): Promise<void> {
   const topic = readBacks[0]!.ledger.topic.record
-  const prefix = `${topic.location}/_delta_log/`
   const table = new Table(world, topic.location, readBacks)
-  let version = 0
-  for (const { key } of await world.disk.memory.list(prefix, { limit: 1_000_000 })) {
-    const name = /(\d{20})\.json$/.exec(key)
-    if (name === null) continue
-    if (Number(name[1]) !== version) return world.fail(`P7: ${topic.name} has version ${name[1]} where ${version} is due`)
-    const lines = Buffer.from((await world.disk.memory.get(key))!)
-      .toString()
-      .split('\n')
-      .filter(line => line !== '')
-    await table.apply(
-      `${topic.name} version ${version}`,
-      lines.map(line => JSON.parse(line) as Action),
-    )
-    version++
-  }
+  for (const [version, actions] of (await versionsOf(world, topic)).entries())
+    await table.apply(`${topic.name} version ${version}`, actions)
   if (complete) await table.checkFiles()
   for (const readBack of readBacks) {
     table.checkEnd(readBack, complete)
     const rows = table.compacted.get(readBack.ledger.partition)
     if (rows !== undefined) checkCompacted(world, readBack, rows)
   }
+}
+
+/** The actions of each version of a table. */
+export async function versionsOf(world: World, topic: TopicRecord): Promise<Action[][]> {
+  const versions: Action[][] = []
+  for (const { key } of await world.disk.memory.list(`${topic.location}/_delta_log/`, { limit: 1_000_000 })) {
+    const name = /(\d{20})\.json$/.exec(key)
+    if (name === null) continue
+    if (Number(name[1]) !== versions.length) world.fail(`P7: ${topic.name} has version ${name[1]} where ${versions.length} is due`)
+    const lines = Buffer.from((await world.disk.memory.get(key))!)
+      .toString()
+      .split('\n')
+    versions.push(lines.filter(line => line !== '').map(line => JSON.parse(line) as Action))
+  }
+  return versions
 }
 
 class Table {
@@ -210,7 +212,13 @@ type RowsByPartition = ReadonlyMap<number, readonly DecodedRecord[]>
 /** Rows of files that were looked at before, by key: a file never changes. */
 const known = new WeakMap<World, Map<string, RowsByPartition>>()
 
-async function rowsOf(world: World, location: string, where: string, add: Add, partitions: readonly number[]): Promise<RowsByPartition> {
+export async function rowsOf(
+  world: World,
+  location: string,
+  where: string,
+  add: Add,
+  partitions: readonly number[],
+): Promise<RowsByPartition> {
   const files = known.get(world) ?? new Map<string, RowsByPartition>()
   known.set(world, files)
   const key = `${location}/${add.path}`

@@ -1,0 +1,78 @@
+/** The simulation of clusters can fail: each mistake that the model finds is planted in the real code, and some short run finds it. */
+import assert from 'node:assert/strict'
+import { mock, test } from 'node:test'
+import { DeadLanes } from '../../../storage/engine/dead-lanes.ts'
+import { LaneCheckpoints } from '../../../storage/engine/lane-checkpoints.ts'
+import { Settlement } from '../../../storage/engine/settlement.ts'
+import { TopicLogs } from '../../../storage/engine/topic-logs.ts'
+import { Transfers } from '../../../storage/engine/transfers.ts'
+import { Journal } from '../../../storage/journal/journal.ts'
+import { plantedFaults } from '../../model/faults.ts'
+import type { PlantedFault } from '../../model/faults.ts'
+import { play } from '../runs.ts'
+import { shortScript } from './random-run.ts'
+import { ClusterWorld } from './world.ts'
+
+Error.stackTraceLimit = 0
+
+/** Far more than any fault needs: each change of the code leads to other runs. */
+const SEEDS_MAX = 1500
+
+const plants: Record<PlantedFault, (world: ClusterWorld) => unknown> = {
+  'a successor does not fence': ({ disk }) =>
+    mock.method(DeadLanes.prototype, 'fence', async ({ brokerId, incarnation }: { brokerId: number; incarnation: number }) => {
+      let end = 0
+      while (disk.lanes.get(`${brokerId}/${incarnation}`)?.rows.has(end) === true) end++
+      return end
+    }),
+  'a transfer lacks the state of its bundles': () => around(LaneCheckpoints.prototype, 'encodeTransfer', real => real([])),
+  'a transfer does not wait for accepted batches': () => mock.getter(TopicLogs.prototype, 'hasPending', () => false),
+  'the old leader collects the segments of a transfer': () => around(LaneCheckpoints.prototype, 'hold', () => undefined),
+  'a transfer is deleted before its bundles are settled': world => around(Transfers.prototype, 'collect', real => withoutHops(world, real)),
+  'settled when one checkpoint has the bundle, not both': () => {
+    const { get } = Object.getOwnPropertyDescriptor(LaneCheckpoints.prototype, 'count') as { get: () => number }
+    mock.getter(LaneCheckpoints.prototype, 'count', function (this: LaneCheckpoints) {
+      return 2 * get.call(this)
+    })
+  },
+  'settled while a checkpoint refers to another lane': () => around(Settlement.prototype, 'add', (real, id, epoch) => real(id, epoch, [])),
+  'a lane is emptied before its bundles are settled': world =>
+    around(DeadLanes.prototype, 'retireUnneeded', real => withoutHops(world, real)),
+  'a checkpoint claims bundles that have not arrived': () => around(LaneCheckpoints.prototype, 'recovered', real => real(1_000_000)),
+}
+
+for (const fault of plantedFaults) {
+  test(`the simulation finds a planted fault: ${fault}`, async t => {
+    for (let seed = 1; seed <= SEEDS_MAX; seed++) {
+      const world = new ClusterWorld(seed, undefined, false)
+      plants[fault](world)
+      await play(world, shortScript).finally(() => mock.reset())
+      const broken = world.violations.find(violation => /: P\d: /.test(violation))
+      if (broken === undefined) continue
+      assert.deepEqual((await play(new ClusterWorld(seed, undefined, false), shortScript)).violations, [], 'also without the fault')
+      return t.diagnostic(`seed ${seed}, ${broken}`)
+    }
+    assert.fail(`${SEEDS_MAX} runs have not found it`)
+  })
+}
+
+type Method = (...args: unknown[]) => unknown
+
+/** Replaces a method by a function that gets the real one and the arguments. */
+function around<T extends object>(prototype: T, name: keyof T & string, instead: (real: Method, ...args: unknown[]) => unknown): void {
+  const methods = prototype as Record<string, Method>
+  const real = methods[name]!
+  mock.method(methods, name, function (this: T, ...args: unknown[]) {
+    return instead(real.bind(this), ...args)
+  })
+}
+
+/** Until its first `await`, the task sees a journal without hops. */
+function withoutHops({ disk }: ClusterWorld, task: Method): unknown {
+  const state = mock.getter(Journal.prototype, 'state', () => ({ ...disk.journal, leaders: new Map() }))
+  try {
+    return task()
+  } finally {
+    state.mock.restore()
+  }
+}

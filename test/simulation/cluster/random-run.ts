@@ -1,0 +1,84 @@
+/** Runs of a cluster in which the seed decides everything: settings, faults of the store, load, and accidents. */
+import { compacted, faults, settingsOf } from '../random-run.ts'
+import { skewOf } from '../skewed-store.ts'
+import { anyAccident } from './accidents.ts'
+import { clusterFinale } from './finale.ts'
+import { plainTopic, transactionalTopic } from './load.ts'
+import type { Load } from './load.ts'
+import type { ClusterWorld } from './world.ts'
+
+/** Three to seven brokers, topics of all kinds that come and go, and up to twelve accidents. */
+export async function longScript(world: ClusterWorld): Promise<void> {
+  const { env } = world
+  const base = settingsOf(env, false)
+  const engine = { ...base.engine, journalPollMs: 100 + env.below(400), flushedKeptMs: env.oneIn(2) ? 0 : env.below(2000) }
+  world.settings = { ...base, engine, sessionTimeoutMs: 600 + env.below(900), ...(env.oneIn(2) && { balanceIntervalMs: 500 }) }
+  const weather = faults(env)
+  world.rules = [{ ...weather, delayMs: [0.1, Math.min(weather.delayMs![1], 40)] }]
+  await startBrokers(world, 3 + env.below(5))
+  const load = (): Load => ({
+    partitions: 1 + env.below(2),
+    batchesMax: 10 + env.below(25),
+    pauseMs: 40 + env.below(200),
+    // With wrong clocks, nobody can say when records may go.
+    configs: !base.clocksDiffer && env.oneIn(4) ? compacted(env) : {},
+  })
+  const comeAndGo = async (name: string): Promise<void> => {
+    await env.clock.sleep(env.below(2000))
+    const topic = await plainTopic(world, name, load())
+    if (!env.oneIn(4)) return
+    await env.clock.sleep(env.below(1500))
+    await world.deleteTopic(topic)
+    if (env.oneIn(2)) await plainTopic(world, name, load())
+  }
+  const creations = [
+    plainTopic(world, 'plain', load()),
+    plainTopic(world, '__first', load()),
+    transactionalTopic(world, 'transactional', { ...load(), partitions: 2 + env.below(2) }),
+    comeAndGo(env.oneIn(3) ? '__second' : 'late'),
+  ]
+  world.clients.push({ done: Promise.all(creations) })
+  await strike(world, 3 + env.below(10), 800)
+  await clusterFinale(world, true)
+}
+
+/** Three brokers, two bundles, few records, and two to four accidents in quick succession. */
+export async function shortScript(world: ClusterWorld): Promise<void> {
+  const { env } = world
+  const base = settingsOf(env, false)
+  world.settings = {
+    ...base,
+    engine: { ...base.engine, journalPollMs: 50 + env.below(80), checkpointIntervalMs: 40 + env.below(120), flushedKeptMs: 0 },
+    topic: { flushIntervalMs: 40 + env.below(250), flushBytes: 10_000 },
+    skew: null,
+    tableCheckpointEvery: 0,
+    sessionTimeoutMs: 300,
+  }
+  if (env.oneIn(3)) world.settings = { ...world.settings, skew: skewOf(env.below(5), 40) }
+  await startBrokers(world, 3)
+  const load = { partitions: 1, batchesMax: 5, pauseMs: 120 }
+  await Promise.all([
+    plainTopic(world, env.oneIn(2) ? '__first' : 'first', load),
+    env.oneIn(3) ? transactionalTopic(world, 'second', { ...load, partitions: 2 }) : plainTopic(world, 'second', load),
+  ])
+  world.rules = [{ ...faults(env), lateMs: [1, 200], delayMs: [0.1, 1 + env.below(6)] }]
+  for (const { door } of world.brokers) door.rules = world.rules
+  await strike(world, 2 + env.below(3), 150)
+  await clusterFinale(world, false)
+}
+
+export async function startBrokers(world: ClusterWorld, count: number): Promise<void> {
+  await Promise.all(Array.from({ length: count }, () => world.join().started))
+}
+
+async function strike(world: ClusterWorld, count: number, pauseMs: number): Promise<void> {
+  const { env } = world
+  for (let i = 0; i < count; i++) {
+    await env.clock.sleep(env.below(env.oneIn(3) ? pauseMs / 8 : pauseMs))
+    // A supervisor replaces processes that have ended.
+    const living = world.brokers.filter(({ process, fenced }) => process.alive && !fenced)
+    if (living.length < (env.oneIn(2) ? 3 : 2)) world.join(env.oneIn(2) ? world.pick(world.brokers)!.settings.engine.nodeId : undefined)
+    anyAccident(world)
+  }
+  await env.clock.sleep(env.below(env.oneIn(10) ? 10 * world.settings.sessionTimeoutMs! : 2 * pauseMs))
+}

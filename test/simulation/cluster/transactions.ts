@@ -1,0 +1,92 @@
+/** A transactional producer together with its coordinator: it writes to several partitions of a topic, decides, and sends the markers. */
+import { encodeBatch } from '../../../protocol/records/encoder.ts'
+import type { StoredPartitionLog } from '../../../storage/partition/log.ts'
+import type { AppendOutcome, MarkerAppend } from '../../../storage/partition/types.ts'
+import type { PartitionLedger, TopicLedger } from '../ledger.ts'
+import { makeRecord } from '../records.ts'
+import type { World } from '../world.ts'
+
+const REQUEST_TIMEOUT_MS = 300
+
+export interface Transaction {
+  readonly name: string
+  readonly committed: boolean
+  /** Where its records were acknowledged. */
+  readonly records: { readonly partition: number; readonly offset: number }[]
+}
+
+export interface TransactionalPlan {
+  readonly transactionsMax: number
+  /** Between two requests, at most, milliseconds. */
+  readonly pauseMs: number
+}
+
+export class TransactionalProducer {
+  readonly done: Promise<void>
+  readonly #world: World
+  readonly #plan: TransactionalPlan
+  readonly #producerId: number
+  readonly #sequences = new Map<PartitionLedger, number>()
+
+  /** Adds each transaction to `begun`. */
+  constructor(world: World, topic: TopicLedger, plan: TransactionalPlan, begun: Transaction[]) {
+    this.#world = world
+    this.#plan = plan
+    this.#producerId = world.nextProducerId()
+    this.done = this.#run(topic, begun)
+  }
+
+  async #run({ partitions }: TopicLedger, begun: Transaction[]): Promise<void> {
+    const { env } = this.#world
+    for (let i = 0; i < this.#plan.transactionsMax && !this.#world.draining; i++) {
+      const transaction: Transaction = { name: `${this.#producerId}.${i}`, committed: !env.oneIn(3), records: [] }
+      begun.push(transaction)
+      const parts = partitions.filter(() => !env.oneIn(5))
+      do await Promise.all(parts.map(ledger => this.#write(ledger, transaction)))
+      while (env.oneIn(4))
+      const marker = { producerId: this.#producerId, producerEpoch: 0, coordinatorEpoch: 0, committed: transaction.committed }
+      await Promise.all(parts.map(ledger => this.#untilDurable(ledger, log => log.appendMarker(marker))))
+      this.#world.count('transactions')
+    }
+  }
+
+  async #write(ledger: PartitionLedger, transaction: Transaction): Promise<void> {
+    const { env } = this.#world
+    const name = `transactional${this.#producerId}`
+    const baseSequence = this.#sequences.get(ledger) ?? 0
+    const records = Array.from({ length: 1 + env.below(2) }, (_, i) => makeRecord(env, name, baseSequence + i))
+    this.#sequences.set(ledger, baseSequence + records.length)
+    for (const [i, record] of records.entries()) ledger.noteSent(name, baseSequence + i, record, true)
+    const batch = { baseOffset: 0, producerId: this.#producerId, producerEpoch: 0, baseSequence, transactional: true, records }
+    const baseOffset = await this.#untilDurable(ledger, log => log.append(encodeBatch(batch), { origin: 'client' }))
+    ledger.noteAcked(baseOffset, records, 'its leader')
+    for (const i of records.keys()) transaction.records.push({ partition: ledger.partition, offset: baseOffset + i })
+  }
+
+  /** Repeats a request until it is acknowledged, and returns its offset. A request that has timed out is not handled any more. */
+  async #untilDurable(ledger: PartitionLedger, append: (log: StoredPartitionLog) => AppendOutcome | MarkerAppend): Promise<number> {
+    const world = this.#world
+    for (;;) {
+      await world.env.clock.sleep(3 + world.env.below(this.#plan.pauseMs))
+      const broker = world.contact(ledger.topic)
+      if (broker === null) continue
+      const { promise, resolve } = Promise.withResolvers<number | null>()
+      const endMs = world.env.nowMs + REQUEST_TIMEOUT_MS
+      const timer = world.env.setTimer(REQUEST_TIMEOUT_MS, () => resolve(null))
+      broker.process.step(() => {
+        const log = broker.partition(ledger.topic.record.id, ledger.partition)
+        if (log === null || !broker.serving || world.env.nowMs >= endMs) return resolve(null)
+        const outcome = append(log)
+        if (outcome.kind === 'appended' || outcome.kind === 'duplicate')
+          return log.whenDurable(outcome.lastOffset, result => resolve(result === 'durable' ? outcome.baseOffset : null))
+        // A broker that has been replaced does not know the latest sequences.
+        if (outcome.kind !== 'notLeader' && broker === world.leader(ledger.topic))
+          world.fail(`${ledger.name}: ${broker.name} refused a part of a transaction: ${JSON.stringify(outcome)}`)
+        resolve(null)
+      })
+      const offset = await promise
+      timer.cancel()
+      if (offset !== null) return offset
+    }
+  }
+}

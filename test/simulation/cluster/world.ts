@@ -1,0 +1,47 @@
+/** A world in which several brokers serve at once, and clients look for the leader of their topic. */
+import { bundleOf } from '../../../storage/journal/cluster-state.ts'
+import type { FaultRule } from '../../../storage/objects/faulty-store.ts'
+import type { TopicLedger } from '../ledger.ts'
+import type { BrokerSettings, SimBroker } from '../sim-broker.ts'
+import { World } from '../world.ts'
+import type { Transaction } from './transactions.ts'
+
+export class ClusterWorld extends World {
+  readonly clients: { readonly done: Promise<unknown> }[] = []
+  /** Topics whose producers are transactional. Their logs have gaps, so they have a checker of their own. */
+  readonly transactions = new Map<TopicLedger, Transaction[]>()
+  /** Run when the cluster has come to rest. */
+  readonly lastChecks: (() => Promise<void>)[] = []
+  /** For the brokers that start from now on. Must be set before the first one. */
+  settings!: BrokerSettings
+  rules: readonly FaultRule[] = []
+  #nodeIdMax = 0
+
+  /** Starts a broker, by default with a node id that none had before. */
+  join(nodeId = ++this.#nodeIdMax): SimBroker {
+    return this.startBroker({ ...this.settings, engine: { ...this.settings.engine, nodeId } }, this.rules)
+  }
+
+  /** Also those that are paused, or do not know yet that they are fenced. */
+  serving(): SimBroker[] {
+    return this.brokers.filter(broker => broker.serving)
+  }
+
+  pick<T>(items: readonly T[]): T | null {
+    return items[this.env.below(items.length)] ?? null
+  }
+
+  /** The broker that the journal names for a topic. Without a topic, any broker: each may change the journal. */
+  override leader(topic?: TopicLedger): SimBroker | null {
+    if (topic === undefined) return this.pick(this.serving())
+    const leader = this.disk.journal.leaders.get(bundleOf(topic.record))?.leader
+    return this.serving().find(({ engine }) => engine!.incarnation === leader) ?? null
+  }
+
+  /** Asks any broker for the leader, as a client does with Metadata. The answer may be old. */
+  override contact(topic: TopicLedger): SimBroker | null {
+    const serving = this.serving()
+    const leader = this.pick(serving)?.journal!.state.leaders.get(bundleOf(topic.record))?.leader
+    return serving.find(({ engine }) => engine!.incarnation === leader) ?? null
+  }
+}
