@@ -351,13 +351,15 @@ export class LogReads {
   /**
    * Runs a search over the table (if `hasOlder`) and then the batches. The batches are taken before anything is awaited: what leaves memory
    * during the search is in the table only, perhaps in a version that was not searched. If a batch turns out to be gone from its lane as
-   * well, it has been flushed, and the search starts again.
+   * well, it has been flushed, and the search starts again without the flushed batches: an evicted one stays in the list as long as the cache
+   * keeps one before it.
    */
   async #lookUp<T>(search: (batches: BatchRun, hasOlder: boolean) => Promise<T>): Promise<T> {
     const log = this.#log
     for (let attempt = 1; ; attempt++) {
-      const visible = log.batches.run(log.batches.firstAtOrAfter(log.logStartOffset), log.batches.firstAtOrAfter(log.highWatermark))
-      const hasOlder = this.memoryStart > log.logStartOffset && log.flushedOffset > log.logStartOffset
+      const from = Math.max(log.logStartOffset, attempt === 1 ? this.memoryStart : log.flushedOffset)
+      const visible = log.batches.run(log.batches.firstAtOrAfter(from), log.batches.firstAtOrAfter(log.highWatermark))
+      const hasOlder = from > log.logStartOffset && log.flushedOffset > log.logStartOffset
       try {
         return await search(visible, hasOlder || hasReservation(visible))
       } catch (error) {

@@ -92,3 +92,16 @@ test('on a LogAppendTime topic no timestamp of a producer is refused or kept', a
     }
   }
 })
+
+test('a flushed batch that was evicted before an earlier one is looked up in the table when its segment is gone', async () => {
+  const host = new TestHost()
+  const log = openLog(host)
+  host.cold.batches = [10, 20].map(timestamp => encodeBatch({ baseOffset: 0, records: [{ timestamp, key: null, value: null }] }))
+  for (const batch of host.cold.batches) append(log, batch)
+  await host.settle()
+  log.evict(1)
+  log.markFlushed(2)
+  host.segments.clear()
+  assert.partialDeepStrictEqual(await log.offsetForTimestamp(15), { offset: 1, timestampMs: 20 })
+  assert.partialDeepStrictEqual(await log.offsetOfMaxTimestamp(), { offset: 1, timestampMs: 20 })
+})
