@@ -1,4 +1,4 @@
-/** Producers, transactions, jobs of another writer, faults of the store and crashes, in the order that the seed gives. */
+/** Producers, transactions, jobs of another writer, faults of the store, moves and crashes, in the order that the seed gives. */
 import assert from 'node:assert/strict'
 import { isOwnCommit } from '../../../storage/delta/foreign-files.ts'
 import { append, batchOf } from '../partition/support.ts'
@@ -48,7 +48,8 @@ export class RandomRun {
   async #step(): Promise<void> {
     const scene = this.#scene
     const { env, other } = scene
-    const choice = env.below(32)
+    const choice = env.below(34)
+    if (choice >= 32) return await scene.move()
     if (choice < 7) return this.#produce(choice < 2)
     if (choice < 9) return this.#endTransactions()
     if (choice < 11) return scene.process.killAfter(1 + env.below(30))

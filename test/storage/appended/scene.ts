@@ -50,6 +50,7 @@ export class Scene {
   topic = ''
   readonly #settings: Settings
   readonly #positions = new Map<string, number>()
+  #nodeId = 1
 
   private constructor(seed: number, settings: Settings) {
     this.env = new SimEnv(seed)
@@ -68,13 +69,35 @@ export class Scene {
 
   /** Starts a broker, which takes over from the one before. */
   async start(): Promise<void> {
-    this.process = new SimProcess(this.env)
-    this.faults = new FaultyStore(this.store, this.env, [slowStore])
-    this.broker = await TestBroker.start(this.process, this.process.store(this.faults), this.#settings)
+    await this.#startBroker()
     if (this.topic === '') {
       this.topic = await this.broker.createTopic('orders', PARTITIONS)
       await this.broker.engine.tableCreated(this.topic, 1000)
     }
+    this.#startConsumers()
+  }
+
+  /** Starts a broker with another node id, to which the present one moves the topic. If that one is paused, it goes on with the move. */
+  async move(): Promise<void> {
+    const { broker, process } = this
+    this.#nodeId++
+    await this.#startBroker()
+    process.disarm()
+    process.resume()
+    await broker.engine.bundles.move([this.topic], this.broker.engine.incarnation)
+    await this.broker.journal.poll()
+    while (this.broker.engine.topic(this.topic) === null) await this.pass(1)
+    this.#startConsumers()
+  }
+
+  async #startBroker(): Promise<void> {
+    this.process = new SimProcess(this.env)
+    this.faults = new FaultyStore(this.store, this.env, [slowStore])
+    const options = { ...this.#settings.options, nodeId: this.#nodeId }
+    this.broker = await TestBroker.start(this.process, this.process.store(this.faults), { ...this.#settings, options })
+  }
+
+  #startConsumers(): void {
     for (let partition = 0; partition < PARTITIONS && this.#settings.hasConsumers !== false; partition++) {
       void this.#follow(this.process, this.log(partition), 'readUncommitted', this.consumed)
       void this.#follow(this.process, this.log(partition), 'readCommitted', this.committed)

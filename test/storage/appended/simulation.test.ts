@@ -10,7 +10,7 @@ import { location } from './other-program.ts'
 import { RandomRun } from './random-run.ts'
 import { Scene } from './scene.ts'
 
-for (const how of ['killed', 'asleep', 'killed during a VACUUM'] as const) {
+for (const how of ['killed', 'asleep', 'told to move the topic', 'killed during a VACUUM'] as const) {
   test(`a broker that is ${how} at each step of a hand-over`, async () => {
     let gaps = 0
     for (let step = 1, isOver = false; !isOver; step++) {
@@ -25,19 +25,19 @@ for (const how of ['killed', 'asleep', 'killed during a VACUUM'] as const) {
         await scene.other.append([{ id: 'c', partition: 0, offset: 0 }])
         const old = scene.process
         const vacuum = await scene.other.vacuum()
-        if (how === 'asleep') old.pauseAfter(step)
-        else old.killAfter(step)
+        if (how.startsWith('killed')) old.killAfter(step)
+        else old.pauseAfter(step)
         await new Promise(resolve => old.whenStopped(resolve))
         isOver = scene.consumed.length === 5
         if (how === 'killed during a VACUUM') await vacuum()
-        await scene.start()
+        await (how === 'told to move the topic' ? scene.move() : scene.start())
         if (how === 'asleep') old.resume()
         await scene.broker.produce(scene.topic, ['later'])
         await scene.check(['flushed', 'unflushed', 'a', 'b', 'c', 'later'])
         if (scene.log().highWatermark > 4) gaps++
       }).catch((cause: unknown) => Promise.reject(new Error(`step ${step}`, { cause })))
     }
-    assert.ok(gaps > 0, 'some steps lie between the reservation and the commit')
+    assert.ok(gaps > 0 || how === 'told to move the topic', 'some steps lie between the reservation and the commit')
   })
 }
 
