@@ -65,7 +65,7 @@ export class Producer {
       if (!mayMake && this.#pending.length === 0) return
       if (mayMake && this.#pending.length < PIPELINE) this.#make()
       this.#pump()
-      await env.clock.sleep(env.below(this.#plan.pauseMs) + (this.#session === null ? 10 : 0))
+      await this.#world.pause(env.below(this.#plan.pauseMs) + (this.#session === null ? 10 : 0))
     }
   }
 

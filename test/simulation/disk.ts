@@ -12,6 +12,7 @@ import { readSegmentIndex } from '../../storage/lane/segment.ts'
 import type { GuardHead, SegmentRow } from '../../storage/lane/segment.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome } from '../../storage/objects/object-store.ts'
+import { laneSegmentKey } from '../../storage/paths.ts'
 import type { Clock } from '../../storage/env.ts'
 
 /** Objects that may be overwritten. */
@@ -54,6 +55,8 @@ export class Disk implements ObjectStore {
   journal = emptyJournalState
   /** Data files that another program has deleted. */
   readonly wiped = new Map<string, Uint8Array>()
+  /** Objects of lanes that a broker has deleted. If one is there, a write that was delayed has brought it back. */
+  readonly collected = new Set<string>()
   /** Locations of tables whose folder another program has deleted. */
   readonly #removed = new Set<string>()
   readonly #clock: Pick<Clock, 'now'>
@@ -220,6 +223,7 @@ export class Disk implements ObjectStore {
   }
 
   async #deleting(key: string): Promise<void> {
+    if (key.startsWith('lanes/')) this.collected.add(key)
     const segment = /^lanes\/(\d+\/\d+)\/(\d{20})$/.exec(key)
     if (segment !== null) return this.#deletingSegment(this.#lane(segment[1]!), Number(segment[2]))
     const checkpoint = /^lanes\/(\d+\/\d+)\/checkpoints\/(\d{20})$/.exec(key)
@@ -280,14 +284,15 @@ export function newestTwo({ checkpoints }: LaneBook): number[] {
   return [...checkpoints.keys()].sort((a, b) => a - b).slice(-2)
 }
 
-/** What of a lane is in the store: for the check at the end. */
+/** What of a lane is in the store, without what delayed writes have brought back: for the check at the end. */
 export async function laneObjects(disk: Disk, name: string): Promise<{ segments: number[]; guards: number[]; checkpoints: number[] }> {
   const [brokerId, incarnation] = name.split('/').map(Number) as [number, number]
   const segments: number[] = []
   const guards: number[] = []
   for await (const { seq, kind } of listSegments(disk.memory, { brokerId, incarnation }, 0))
-    (kind === 'segment' ? segments : guards).push(seq)
+    if (kind !== 'segment') guards.push(seq)
+ else if (!disk.collected.has(laneSegmentKey(brokerId, incarnation, seq))) segments.push(seq)
   const prefix = `lanes/${name}/checkpoints/`
-  const checkpoints = (await disk.memory.list(prefix)).map(({ key }) => Number(key.slice(prefix.length)))
+  const checkpoints = (await disk.memory.list(prefix)).filter(({ key }) => !disk.collected.has(key)).map(({ key }) => Number(key.slice(prefix.length)))
   return { segments, guards, checkpoints }
 }

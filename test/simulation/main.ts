@@ -25,6 +25,7 @@ const { values } = parseArgs({
 // Most errors of a run are simulated ones, and their stacks cost more than the rest of it.
 Error.stackTraceLimit = 0
 
+const cpuMs = (): number => (process.cpuUsage().user + process.cpuUsage().system) / 1000
 let passed = 0
 let failed = 0
 const counts: Record<string, number> = {}
@@ -44,6 +45,7 @@ for (const mode of values.mode === undefined ? modes : [values.mode as Mode]) {
     }
     misses = 0
     for (const [what, n] of Object.entries(world.counts)) counts[what] = (counts[what] ?? 0) + n
+    if (seed % 1000 === 0) console.log(`${mode}: run ${seed} after ${(cpuMs() / 1000).toFixed(0)} s of CPU, ${failed} failed`)
     if (world.violations.length === 0) {
       passed++
       continue
@@ -54,8 +56,6 @@ for (const mode of values.mode === undefined ? modes : [values.mode as Mode]) {
     if (values.bail) break
   }
 }
-const { user, system } = process.cpuUsage()
-const cpuMs = (user + system) / 1000 / (passed + failed)
 const seconds = (Date.now() - startedMs) / 1000
 console.log(
   Object.entries(counts)
@@ -63,7 +63,7 @@ console.log(
     .join(', '),
 )
 console.log(
-  `${passed + failed} seeds in ${seconds.toFixed(1)} s, ${((passed + failed) / seconds).toFixed(1)} seeds/s, ${cpuMs.toFixed(0)} ms of CPU each`,
+  `${passed + failed} seeds in ${seconds.toFixed(1)} s, ${((passed + failed) / seconds).toFixed(1)} seeds/s, ${(cpuMs() / (passed + failed)).toFixed(0)} ms of CPU each`,
 )
 console.log(`${passed} passed, ${failed} failed`)
 process.exitCode = failed > 0 ? 1 : 0

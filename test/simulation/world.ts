@@ -95,6 +95,11 @@ export class World {
     return open[this.env.oneIn(6) ? this.env.below(open.length) : open.length - 1] ?? null
   }
 
+  /** The time between two requests of a producer. */
+  pause(ms: number): Promise<void> {
+    return this.env.clock.sleep(ms)
+  }
+
   nextProducerId(): number {
     return this.#producerIds++
   }

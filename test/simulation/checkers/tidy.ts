@@ -1,6 +1,6 @@
 /**
  * The reverse of P5: what is no longer needed is deleted. After some time without faults the lanes of dead incarnations are retired, the
- * live one keeps only what its older checkpoint needs and its newest segments for consumers, all fences are there, and nothing is left of deleted topics.
+ * live ones keep only what their older checkpoint needs and their newest segments for consumers, all fences are there, and nothing is left of deleted topics.
  */
 import { checkpointsKept } from '../../../storage/lane/checkpoint-store.ts'
 import { laneSegmentKey } from '../../../storage/paths.ts'
@@ -20,6 +20,8 @@ export async function checkTidy(world: World, living: readonly SimBroker[]): Pro
       if (seq >= end && !guards.includes(seq)) world.fail(`P5: the ${kind} at ${seq} of lane ${lane.name} is gone`)
     const owner = owners.get(lane.incarnation)
     if (owner !== undefined) {
+      for (const { key } of await disk.memory.list(`lanes/${lane.name}/transfers/`))
+        if (!disk.collected.has(key)) world.fail(`tidy: ${key} is left`)
       if (checkpoints.length > checkpointsKept) world.fail(`tidy: ${checkpoints.length} checkpoints are left in the living lane`)
       const { retainedLane } = owner.engine!
       const superfluous = segments.filter(seq => seq < Math.min(checkpoints[0]!, retainedLane?.firstSeq ?? Infinity))

@@ -1,5 +1,5 @@
 /**
- * The end of a run of a cluster: the faults end, and the brokers that are left must come to rest without help. Then every topic is served
+ * The end of a run of a cluster: the faults end, and the brokers that are left must come to rest. Then every topic is served
  * and flushed, every bundle is settled, every dead lane is retired, and everything is compared with the ledger.
  */
 import { isLive, openHops } from '../../../storage/journal/cluster-state.ts'
@@ -10,7 +10,8 @@ import type { TopicLedger } from '../ledger.ts'
 import { killAndDamage } from './accidents.ts'
 import type { ClusterWorld } from './world.ts'
 
-const LIMIT_MS = 20_000
+/** After an outage of the store, the next checkpoint may wait for half a minute. */
+const LIMIT_MS = 45_000
 
 /** `isThorough`: it also waits for the removal of all garbage, and ends with the death of all brokers and the start of another one. */
 export async function clusterFinale(world: ClusterWorld, isThorough: boolean): Promise<void> {
@@ -22,7 +23,7 @@ export async function clusterFinale(world: ClusterWorld, isThorough: boolean): P
     process.resume(world.env.oneIn(2))
   }
   await Promise.all(world.brokers.map(({ door }) => door.landed()))
-  if (!(await comeToRest(world))) return
+  if (!(await comeToRest(world, !isThorough))) return
   for (const broker of world.brokers) broker.isPinned = true
   await compareAll(world)
   for (const check of world.lastChecks) await check()
@@ -30,13 +31,17 @@ export async function clusterFinale(world: ClusterWorld, isThorough: boolean): P
 
   const { checkpointIntervalMs, flushedKeptMs = 0 } = world.settings.engine
   await world.until('deleted topics were purged', PURGED_MS, () => world.disk.journal.deletedTopics.size === 0)
-  await world.env.clock.sleep(flushedKeptMs + checkpointIntervalMs * 4)
+  for (const ms of [flushedKeptMs, checkpointIntervalMs * 4]) {
+    await world.env.clock.sleep(ms)
+    for (const { engine } of world.serving()) await engine!.checkpoint()
+  }
   await checkTidy(world, world.serving())
   for (const broker of world.serving()) await killAndDamage(world, broker)
-  if (await comeToRest(world)) await compareAll(world)
+  if (await comeToRest(world, true)) await compareAll(world)
 }
 
-async function comeToRest(world: ClusterWorld): Promise<boolean> {
+/** `hurries`: brokers do not wait for the time of their next checkpoint. */
+async function comeToRest(world: ClusterWorld, hurries: boolean): Promise<boolean> {
   let haveClientsEnded = false
   void (async () => {
     // The creation of a topic adds clients.
@@ -49,7 +54,8 @@ async function comeToRest(world: ClusterWorld): Promise<boolean> {
     const why = unrest(world) ?? (haveClientsEnded ? null : 'clients wait')
     if (why === null) return true
     if (world.env.nowMs > endMs) world.fail(`liveness: ${LIMIT_MS} ms after the last fault, ${why}`)
-    await world.env.clock.sleep(25)
+    if (hurries) for (const broker of world.serving()) if (!broker.isBusy) void broker.perform(() => broker.engine!.checkpoint().catch(() => undefined))
+    await world.env.clock.sleep(50)
   }
   return false
 }

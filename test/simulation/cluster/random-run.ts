@@ -56,7 +56,7 @@ export async function shortScript(world: ClusterWorld): Promise<void> {
   }
   if (env.oneIn(3)) world.settings = { ...world.settings, skew: skewOf(env.below(5), 40) }
   await startBrokers(world, 3)
-  const load = { partitions: 1, batchesMax: 5, pauseMs: 120 }
+  const load = { partitions: 1, batchesMax: 7, pauseMs: 250 }
   await Promise.all([
     plainTopic(world, env.oneIn(2) ? '__first' : 'first', load),
     env.oneIn(3) ? transactionalTopic(world, 'second', { ...load, partitions: 2 }) : plainTopic(world, 'second', load),
@@ -78,7 +78,9 @@ async function strike(world: ClusterWorld, count: number, pauseMs: number): Prom
     // A supervisor replaces processes that have ended.
     const living = world.brokers.filter(({ process, fenced }) => process.alive && !fenced)
     if (living.length < (env.oneIn(2) ? 3 : 2)) world.join(env.oneIn(2) ? world.pick(world.brokers)!.settings.engine.nodeId : undefined)
+    world.stir(12)
+    await env.clock.sleep(env.below(12))
     anyAccident(world)
   }
-  await env.clock.sleep(env.below(env.oneIn(10) ? 10 * world.settings.sessionTimeoutMs! : 2 * pauseMs))
+  await env.clock.sleep(env.below(env.oneIn(25) ? 10 * world.settings.sessionTimeoutMs! : 2 * pauseMs))
 }

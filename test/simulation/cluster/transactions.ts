@@ -67,7 +67,7 @@ export class TransactionalProducer {
   async #untilDurable(ledger: PartitionLedger, append: (log: StoredPartitionLog) => AppendOutcome | MarkerAppend): Promise<number> {
     const world = this.#world
     for (;;) {
-      await world.env.clock.sleep(3 + world.env.below(this.#plan.pauseMs))
+      await world.pause(3 + world.env.below(this.#plan.pauseMs))
       const broker = world.contact(ledger.topic)
       if (broker === null) continue
       const { promise, resolve } = Promise.withResolvers<number | null>()

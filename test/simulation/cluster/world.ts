@@ -15,6 +15,7 @@ export class ClusterWorld extends World {
   /** For the brokers that start from now on. Must be set before the first one. */
   settings!: BrokerSettings
   rules: readonly FaultRule[] = []
+  readonly #pausing: (() => void)[] = []
   #nodeIdMax = 0
 
   /** Starts a broker, by default with a node id that none had before. */
@@ -25,6 +26,18 @@ export class ClusterWorld extends World {
   /** Also those that are paused, or do not know yet that they are fenced. */
   serving(): SimBroker[] {
     return this.brokers.filter(broker => broker.serving)
+  }
+
+  override pause(ms: number): Promise<void> {
+    return new Promise(resolve => {
+      this.env.setTimer(this.draining ? Math.min(ms, 30) : ms, resolve)
+      this.#pausing.push(resolve)
+    })
+  }
+
+  /** Ends the pauses of all producers within `ms`, so that an accident meets requests although these are few. */
+  stir(ms: number): void {
+    for (const wake of this.#pausing.splice(0)) this.env.setTimer(this.env.random() * ms, wake)
   }
 
   pick<T>(items: readonly T[]): T | null {
