@@ -291,8 +291,10 @@ export async function laneObjects(disk: Disk, name: string): Promise<{ segments:
   const guards: number[] = []
   for await (const { seq, kind } of listSegments(disk.memory, { brokerId, incarnation }, 0))
     if (kind !== 'segment') guards.push(seq)
- else if (!disk.collected.has(laneSegmentKey(brokerId, incarnation, seq))) segments.push(seq)
+    else if (!disk.collected.has(laneSegmentKey(brokerId, incarnation, seq))) segments.push(seq)
   const prefix = `lanes/${name}/checkpoints/`
-  const checkpoints = (await disk.memory.list(prefix)).filter(({ key }) => !disk.collected.has(key)).map(({ key }) => Number(key.slice(prefix.length)))
+  const checkpoints = (await disk.memory.list(prefix))
+    .filter(({ key }) => !disk.collected.has(key))
+    .map(({ key }) => Number(key.slice(prefix.length)))
   return { segments, guards, checkpoints }
 }

@@ -3,7 +3,14 @@
  * time, so that more seeds can run; every third seed uses the real one. The leader epoch of a batch is its partition, or -1 in tables that
  * are partitioned by it.
  */
-import { LOG_APPEND_TIME, attributes, iterateBatches, partitionLeaderEpoch, timestampTypeOf } from '../../protocol/records/batch.ts'
+import {
+  LOG_APPEND_TIME,
+  attributes,
+  isControl,
+  iterateBatches,
+  partitionLeaderEpoch,
+  timestampTypeOf,
+} from '../../protocol/records/batch.ts'
 import type { TimestampType } from '../../protocol/records/batch.ts'
 import { codecNumber } from '../../protocol/records/compression.ts'
 import { encodeBatch } from '../../protocol/records/encoder.ts'
@@ -42,6 +49,7 @@ export class StandInParquet implements Codec {
     const runs = request.runs ?? [{ ...request, partition: -1, batches: request.batches.length }]
     const rows = runs.flatMap(({ partition, fromOffset = 0, endOffset = Infinity, batches: count }) =>
       Array.from({ length: count }, () => batches.next().value!)
+        .filter(batch => !isControl(attributes(batch, 0)))
         .flatMap(rowsOf)
         .filter(({ offset }) => offset >= fromOffset && offset < endOffset)
         .map(row => ({ ...row, partition })),

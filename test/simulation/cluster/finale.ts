@@ -54,7 +54,9 @@ async function comeToRest(world: ClusterWorld, hurries: boolean): Promise<boolea
     const why = unrest(world) ?? (haveClientsEnded ? null : 'clients wait')
     if (why === null) return true
     if (world.env.nowMs > endMs) world.fail(`liveness: ${LIMIT_MS} ms after the last fault, ${why}`)
-    if (hurries) for (const broker of world.serving()) if (!broker.isBusy) void broker.perform(() => broker.engine!.checkpoint().catch(() => undefined))
+    if (hurries)
+      for (const broker of world.serving())
+        if (!broker.isBusy) void broker.perform(() => broker.engine!.checkpoint().catch(() => undefined))
     await world.env.clock.sleep(50)
   }
   return false

@@ -47,7 +47,7 @@ for (const fault of plantedFaults) {
       const world = new ClusterWorld(seed, undefined, false)
       plants[fault](world)
       await play(world, shortScript).finally(() => mock.reset())
-      const broken = world.violations.find(violation => /: P\d: /.test(violation))
+      const [broken] = world.violations
       if (broken === undefined) continue
       assert.deepEqual((await play(new ClusterWorld(seed, undefined, false), shortScript)).violations, [], 'also without the fault')
       return t.diagnostic(`seed ${seed}, ${broken}`)

@@ -81,8 +81,8 @@ export class Scene {
   async move(): Promise<void> {
     const { broker, process } = this
     this.#nodeId++
-    await this.#startBroker()
     process.disarm()
+    await this.#startBroker()
     process.resume()
     await broker.engine.bundles.move([this.topic], this.broker.engine.incarnation)
     await this.broker.journal.poll()

@@ -1,0 +1,31 @@
+/** A few runs of clusters. `../main.ts` runs more of them. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { replayCommand, runOne } from '../runs.ts'
+import { handOverModes } from './systematic-run.ts'
+
+Error.stackTraceLimit = 0
+
+test('brokers that move topics, die, sleep and fence each other keep every promise', async () => {
+  const missed = new Set(['batches acknowledged', 'transactions', 'moveBack', 'damage', 'silent brokers fenced', 'moves for drain'])
+  for (let seed = 1; missed.size > 0; seed++) {
+    assert(seed < 200, `no run had ${[...missed].join()}`)
+    const { violations, counts } = await runOne('clusterShort', seed)
+    assert.deepEqual(violations, [], replayCommand('clusterShort', seed))
+    for (const what of Object.keys(counts)) missed.delete(what)
+  }
+})
+
+for (const mode of handOverModes) {
+  test(`an accident at an await point breaks no promise: ${mode}`, async () => {
+    const { violations, counts } = await runOne(mode, 32)
+    assert.deepEqual(violations, [], replayCommand(mode, 32))
+    assert.equal(counts['accidents'], 1)
+  })
+}
+
+test('a seed gives the same run of a cluster twice', async () => {
+  const [one, two] = [await runOne('cluster', 2), await runOne('cluster', 2)]
+  assert.deepEqual(one.violations, [])
+  assert.equal(one.hash, two.hash)
+})
