@@ -71,12 +71,12 @@ export class Producer {
 
   #make(): void {
     const { env } = this.#world
-    const count = 1 + env.below(env.oneIn(5) ? 20 : 4)
+    const count = 1 + env.below(env.oneIn(5) && !this.#world.isLight ? 20 : 4)
     const make = this.#ledger.topic.compaction === null ? makeRecord : makeKeyedRecord
     const records = Array.from({ length: count }, (_, i) => make(env, this.name, this.#records + i))
     const plan = {
       records,
-      codec: env.oneIn(4) ? env.below(5) : 0,
+      codec: env.oneIn(4) && !this.#world.isLight ? env.below(5) : 0,
       producerId: this.#producerId,
       producerEpoch: this.#plan.idempotent ? 0 : -1,
       baseSequence: this.#plan.idempotent ? this.#records : -1,
@@ -181,7 +181,7 @@ export class Consumer {
       }
       if (reply === null || reply.kind !== 'records' || reply.bytes === 0) {
         if (this.#world.draining && reply?.kind === 'records' && this.#next === this.#greatest) return
-        await env.clock.sleep(5 + env.below(30))
+        await env.clock.sleep(5 + env.below(this.#world.isLight ? 150 : 30))
         continue
       }
       this.#next = takeRecords(this.#world, this.#ledger, this.#next, reply, broker!.name).next

@@ -151,7 +151,7 @@ export class SimBroker {
       const counts = { moved: (why: string) => world.count(`moves for ${why}`), fencedSilent: () => world.count('silent brokers fenced') }
       this.member = new ClusterMember({ env, store, journal, options, observer: { ...observer, ...counts } })
     }
-    const start = this.member?.join.bind(this.member) ?? StorageEngine.start
+    const start = this.member?.join.bind(this.member) ?? StorageEngine.start.bind(StorageEngine)
     this.engine = await start(
       {
         env,

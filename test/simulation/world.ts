@@ -33,13 +33,16 @@ export class World {
   #hash = 0
   #producerIds = 0
 
+  /** Saves time on what does not bear on the order of events: no real Parquet, no compression, no hash, fewer empty fetches. */
+  readonly isLight: boolean
   readonly parquet: SimulatedParquet
   /** In the other runs, topics have tables as earlier versions created them. */
   readonly sharesFiles: boolean
 
-  constructor(seed: number, onTrace?: (line: string) => void, hasRealParquet = seed % 3 === 0) {
+  constructor(seed: number, onTrace?: (line: string) => void, isLight = false) {
+    this.isLight = isLight
     this.env = new SimEnv(seed)
-    this.parquet = hasRealParquet ? realParquet : standIn
+    this.parquet = seed % 3 === 0 && !isLight ? realParquet : standIn
     this.sharesFiles = seed % 4 !== 0
     this.#onTrace = onTrace
     this.tracing = onTrace !== undefined
@@ -65,7 +68,7 @@ export class World {
 
   /** Part of the run's hash. */
   note(line: string): void {
-    this.#hash = crc32c(Buffer.from(`${this.env.nowMs} ${line}\n`), this.#hash)
+    if (!this.isLight) this.#hash = crc32c(Buffer.from(`${this.env.nowMs} ${line}\n`), this.#hash)
     this.trace(line)
   }
 

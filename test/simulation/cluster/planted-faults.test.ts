@@ -44,12 +44,12 @@ const plants: Record<PlantedFault, (world: ClusterWorld) => unknown> = {
 for (const fault of plantedFaults) {
   test(`the simulation finds a planted fault: ${fault}`, async t => {
     for (let seed = 1; seed <= SEEDS_MAX; seed++) {
-      const world = new ClusterWorld(seed, undefined, false)
+      const world = new ClusterWorld(seed, undefined, true)
       plants[fault](world)
       await play(world, shortScript).finally(() => mock.reset())
       const [broken] = world.violations
       if (broken === undefined) continue
-      assert.deepEqual((await play(new ClusterWorld(seed, undefined, false), shortScript)).violations, [], 'also without the fault')
+      assert.deepEqual((await play(new ClusterWorld(seed, undefined, true), shortScript)).violations, [], 'also without the fault')
       return t.diagnostic(`seed ${seed}, ${broken}`)
     }
     assert.fail(`${SEEDS_MAX} runs have not found it`)

@@ -50,20 +50,20 @@ export async function shortScript(world: ClusterWorld): Promise<void> {
     ...base,
     engine: { ...base.engine, journalPollMs: 50 + env.below(80), checkpointIntervalMs: 40 + env.below(120), flushedKeptMs: 0 },
     topic: { flushIntervalMs: 40 + env.below(250), flushBytes: 10_000 },
-    skew: null,
+    skew: env.oneIn(3) ? skewOf(env.below(5), 40) : null,
+    rebuiltCodec: 'none',
     tableCheckpointEvery: 0,
     sessionTimeoutMs: 300,
   }
-  if (env.oneIn(3)) world.settings = { ...world.settings, skew: skewOf(env.below(5), 40) }
   await startBrokers(world, 3)
   const load = { partitions: 1, batchesMax: 7, pauseMs: 250 }
   await Promise.all([
     plainTopic(world, env.oneIn(2) ? '__first' : 'first', load),
     env.oneIn(3) ? transactionalTopic(world, 'second', { ...load, partitions: 2 }) : plainTopic(world, 'second', load),
   ])
-  world.rules = [{ ...faults(env), lateMs: [1, 200], delayMs: [0.1, 1 + env.below(6)] }]
+  world.rules = [{ ...faults(env), lateMs: [1, 120], delayMs: [0.1, 1 + env.below(6)] }]
   for (const { door } of world.brokers) door.rules = world.rules
-  await strike(world, 2 + env.below(3), 150)
+  await strike(world, 2 + env.below(3), 110)
   await clusterFinale(world, false)
 }
 

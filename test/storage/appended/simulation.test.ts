@@ -49,7 +49,7 @@ for (let seed = firstSeed; seed <= lastSeed; seed++) {
   const options = { laneRetention, cacheBytes: seed % 2 === 0 ? 0 : 100_000, flushedKeptMs: 60_000, maintenance }
   const settings = { flushIntervalMs: seed % 3 === 0 ? 1000 : 100, options }
   test(`producers, jobs, faults and crashes at random, seed ${seed}`, () => Scene.run(seed, settings, scene => new RandomRun(scene).run()))
-  test(`appends that replace commits, and crashes, seed ${seed}`, () => Scene.run(seed, settings, replacingRun))
+  test(`appends that replace commits, moves and crashes, seed ${seed}`, () => Scene.run(seed, settings, replacingRun))
 }
 
 async function replacingRun(scene: Scene): Promise<void> {
@@ -60,7 +60,9 @@ async function replacingRun(scene: Scene): Promise<void> {
     ids.push(`record ${n}`, `row ${n}`)
     await scene.broker.produce(scene.topic, [`record ${n}`], env.below(2))
     if (env.oneIn(4)) scene.process.killAfter(1 + env.below(40))
+    const moving = n % 4 === 1 ? scene.move() : null
     await spark.commit({ adds: [await other.write([{ id: `row ${n}` }])] }, env.below(400))
+    await moving
     await scene.pass(env.below(200))
     scene.process.disarm()
     if (!scene.process.alive) await scene.start()
