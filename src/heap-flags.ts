@@ -23,6 +23,11 @@ const helperSteps = 5
 /** Must be called before worker threads start, so that their heaps use the same flags. V8 ignores flags that it does not know. */
 export function tuneHeap(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
+  // Objects that wait for a PUT survive a young collection, so V8 would allocate all of their kind in the old generation. There they keep
+  // the young objects that they refer to alive until the next full collection.
+  setFlagsFromString('--no-allocation-site-pretenuring')
+  // Only for heaps that are created from now on: little survives in worker threads.
+  setFlagsFromString('--max-semi-space-size=4')
   followHeap()
   setInterval(followHeap, followMs).unref()
   stepBackHelpers()
@@ -54,9 +59,8 @@ function followHeap(): void {
 /**
  * Frees memory that only the start needed: code that ran once, and the sources that were read to compile it. Called once, before clients
  * are served; takes about 50 ms.
- * Afterwards a young generation may grow with its load from 1 MB to the 4 MB that bin/bayou.js allows. With 1 MB, requests that wait for a
- * PUT would be copied about twice as often; with V8's default of 16 MB, collections take as long as with 4 MB, and 40 MB more memory is
- * used. During the start the young generation must not grow, because what is loaded then stays alive.
+ * Afterwards the young generation may grow with its load from 1 MB to the 16 MB that bin/bayou.js allows, so that the objects of a request
+ * or a flush die young. During the start the young generation must not grow, because what is loaded then stays alive.
  */
 export function collectAfterStart(): void {
   setFlagsFromString('--expose-gc')

@@ -51,7 +51,7 @@ spec:
           image: {{ include "bayou.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           # Without the flags of the image, so that all settings come from the file. bin/bayou.js sets the size of the heap.
-          command: [node, --max-semi-space-size=4, --semi-space-growth-factor=1, dist/src/main.js]
+          command: [node, --max-semi-space-size=16, --semi-space-growth-factor=1, dist/src/main.js]
           args: [serve, --config, /etc/bayou/bayou.yaml]
           {{- if not $directory }}
           # Moves the topics to the other brokers before the pod gets SIGTERM.
