@@ -61,9 +61,12 @@ export class PartitionFetch {
   #aborted = NO_TRANSACTIONS
   /** Whether the log has changed since it was read. */
   #stale = false
+  /** Whether the log had no records for this fetch when it was last asked. */
+  #wasAtEnd = false
   #moved: (() => void) | null = null
   readonly #onAdvance = (): void => {
     this.#stale = true
+    this.#wasAtEnd = false
     this.#moved?.()
   }
 
@@ -84,6 +87,7 @@ export class PartitionFetch {
 
   /** Starts the next response. `log` is the current log of the partition. If it is null, `missing` is the error code. */
   begin(log: PartitionLog | null, missing: number, isolation: Isolation): void {
+    this.#wasAtEnd = false
     this.#log = log
     this.#isolation = isolation
     this.#diverging = null
@@ -125,7 +129,10 @@ export class PartitionFetch {
 
   /** Whether `read` would return no records. */
   get isAtEnd(): boolean {
-    return this.#log === null || this.#log.placeOf(this.#fetchOffset, this.#isolation) === 'end'
+    // A watched log reports its changes, so that it need not be asked again each time that another partition gets records.
+    if (this.#moved !== null && this.#wasAtEnd) return true
+    this.#wasAtEnd = this.#log === null || this.#log.placeOf(this.#fetchOffset, this.#isolation) === 'end'
+    return this.#wasAtEnd
   }
 
   /** Whether `read` would need requests to the store. */

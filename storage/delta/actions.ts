@@ -117,7 +117,7 @@ export interface Commit {
 /** The lines of a commit, each ending in a line feed: no blank line, no byte-order mark (both break readers). */
 export function encodeCommit(commit: Partial<Commit>): Uint8Array {
   const lines: string[] = []
-  const line = (kind: string, value: unknown) => lines.push(`${JSON.stringify({ [kind]: value })}\n`)
+  const line = (kind: string, value: unknown) => lines.push(`{"${kind}":${JSON.stringify(value)}}\n`)
   if (commit.commitInfo !== undefined) line('commitInfo', commit.commitInfo)
   if (commit.protocol !== undefined) line('protocol', commit.protocol)
   if (commit.metadata !== undefined) line('metaData', commit.metadata)

@@ -61,6 +61,7 @@ export function planCompaction(snapshot: SnapshotView, partition: number, option
 }
 
 function cheapestRun(files: readonly TableFile[], options: CompactionOptions): CompactionPlan | null {
+  if (files.length === 0) return null
   const filesMin = options.filesMin ?? 32
   const filesMax = options.filesMax ?? 1024
   const targetBytes = options.targetBytes ?? mergedBytesMax

@@ -102,6 +102,11 @@ export class OffsetIndex<T extends Ranged> {
     }
   }
 
+  /** All files by first offset. Several times faster than the iterator. */
+  toArray(): T[] {
+    return ([] as T[]).concat(...this.#blocks.map(({ entries }) => entries))
+  }
+
   *[Symbol.iterator](): Generator<T> {
     for (const block of this.#blocks) yield* block.entries
   }

@@ -297,7 +297,7 @@ export class Snapshot implements SnapshotView {
 
   files(partition: number): TableFile[] {
     const files = this.#partitions.get(partition)
-    return [...(files?.ranged ?? []), ...this.unlocated(partition)]
+    return (files?.ranged.toArray() ?? []).concat(this.unlocated(partition))
   }
 
   filesForOffset(partition: number, offset: number): FilesForOffset {

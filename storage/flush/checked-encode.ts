@@ -137,7 +137,7 @@ export function problemOf(
   { batches, fromOffset, endOffset }: FlushRun,
   left: readonly { readonly baseOffset: Offset }[] = [],
 ): string | null {
-  const unreadable = new Set(left.map(({ baseOffset }) => baseOffset))
+  const unreadable = left.length === 0 ? null : new Set(left.map(({ baseOffset }) => baseOffset))
   let rows = 0
   let minOffset = -1
   let maxOffset = -1
@@ -146,7 +146,8 @@ export function problemOf(
   for (let i = 0; i < batches.length; i++) {
     const baseOffset = batches.baseOffset(i)
     const lastOffset = batches.lastOffset(i)
-    if (isControl(batches.attributes(i)) || lastOffset < fromOffset || baseOffset >= endOffset || unreadable.has(baseOffset)) continue
+    if (isControl(batches.attributes(i)) || lastOffset < fromOffset || baseOffset >= endOffset || unreadable?.has(baseOffset) === true)
+      continue
     isCut ||= baseOffset < fromOffset || lastOffset >= endOffset
     const first = Math.max(baseOffset, fromOffset)
     if (rows === 0) minOffset = first

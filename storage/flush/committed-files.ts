@@ -134,6 +134,14 @@ export class CommittedFiles {
     return true
   }
 
+  /** Returns a copy of a range of a file, or null if the file is not kept in one piece. */
+  read(topicId: string, path: string, start: number, end: number): Uint8Array | null {
+    for (const { path: kept, parquet } of this.#states.get(topicId)?.files ?? []) {
+      if (kept === path && parquet.length === 1) return new Uint8Array(parquet[0]!.subarray(start, end))
+    }
+    return null
+  }
+
   /** Stops watching a topic. Resolves when nothing is written to its table any more. */
   async forget(topicId: string): Promise<void> {
     const state = this.#states.get(topicId)

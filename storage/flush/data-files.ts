@@ -73,6 +73,7 @@ const FILES_AT_ONCE_OF_MANY = 16
 const ENCODES_AT_ONCE = 2
 /** Files of a commit that is this many times larger than usual, for one large transaction, are not held in memory. */
 const HELD_COMMITS_MAX = 2
+const NONE: readonly never[] = []
 
 export class DataFiles {
   readonly #deps: DataFilesDependencies
@@ -164,7 +165,8 @@ export class DataFiles {
       const inputs: RunInput[] = []
       const turns = new Turns(env.clock)
       for (const { log, run } of runs) {
-        const read = await batches.of(run)
+        const intact = batches.resident(run, held)
+        const read = intact === null ? await batches.of(run) : { intact, damaged: NONE, held: NONE }
         held.push(...read.held)
         inputs.push({ partition: log.partition, run, batches: read.intact, damaged: read.damaged })
         if (turns.isOver) await turns.next()

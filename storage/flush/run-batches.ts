@@ -67,12 +67,25 @@ export class RunBatches {
     }
   }
 
+  /** Returns the batches of a run and adds their memory to `held`, if all are in memory. Otherwise returns null, and `of` must be called. */
+  resident(run: FlushRun, held: BatchMemory[]): Uint8Array[] | null {
+    const { batches } = run
+    for (let i = 0; i < batches.length; i++) if (!batches.isResident(i)) return null
+    this.#groups.delete(run)
+    const intact: Uint8Array[] = []
+    for (let i = 0; i < batches.length; i++) {
+      batches.hold(i, held)
+      intact.push(batches.bytes(i)!)
+    }
+    return intact
+  }
+
   /** To be called once per run. Throws StoreErrors and LaneObjectMissingError. */
   async of(run: FlushRun): Promise<RunBytes> {
     const group = this.#groups.get(run)
     if (group === undefined) throw new Error('a run is asked for twice, or is none of these')
+    group.read ??= this.#read(group.runs.filter(other => this.#groups.has(other)))
     this.#groups.delete(run)
-    group.read ??= this.#read(group.runs)
     const read = await group.read
     const batches = read.get(run)!
     // The caller owns the batches of this run from here on. Those of the other runs may stay in memory for seconds.

@@ -46,6 +46,7 @@ export function flushableBytes(topic: FlushableTopic): number {
 
 /** A new string would be built and hashed several times for each partition and flush. */
 const appIds = new WeakMap<StoredPartitionLog, string>()
+const appendedAppIds = new WeakMap<StoredPartitionLog, string>()
 
 /** `txn.appId` of the flushes of a partition. */
 export function appIdOf(topic: FlushableTopic, log: StoredPartitionLog): string {
@@ -60,7 +61,9 @@ export function txnOf(topic: FlushableTopic, log: StoredPartitionLog): number | 
 
 /** The end of the last reservation that the table has settled; 0 if there is none. */
 export function settledEnd(topic: FlushableTopic, log: StoredPartitionLog): Offset {
-  return topic.table.snapshot.txn(appendedAppId(topic.id, log.partition)) ?? 0
+  let appId = appendedAppIds.get(log)
+  if (appId === undefined) appendedAppIds.set(log, (appId = appendedAppId(topic.id, log.partition)))
+  return topic.table.snapshot.txn(appId) ?? 0
 }
 
 /** Transactions of the partitions that the plan moves, as they stand before it; `previous` is a plan that is carried out first. */

@@ -10,7 +10,7 @@ import { NotMergeableError } from '../parquet/errors.ts'
 import type { FileSlice } from '../parquet/file-slices.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { WrittenFile } from '../parquet/topic-file-writer.ts'
-import { commitFiles, inputsOf, isApplied, newestModifiedMs, writeFile } from './rewriting.ts'
+import { commitFiles, isApplied, newestModifiedMs, recentInputsOf, writeFile } from './rewriting.ts'
 import type { NewFile, RewritingDependencies, RewrittenTopic } from './rewriting.ts'
 
 /** Limits of the files that are separated at once. */
@@ -33,11 +33,11 @@ export async function arrange(
   deps: ArrangementDependencies,
   dataChange = false,
 ): Promise<boolean> {
-  const { env, store, parquet, options } = deps
+  const { env, parquet, options } = deps
   const { table } = topic
   if (!plan.files.every(({ path }) => table.snapshot.hasFile(path))) return false
   const before = plan.files.flatMap(file => table.snapshot.fileSlices(file))
-  const files = await inputsOf(table, plan.files, store)
+  const files = await recentInputsOf(topic, plan.files, deps)
   const merged = await parquet.mergeShared({ files, blockPartitions, compression: options.parquetCompression })
   assertArrangedFrom(before, merged)
   const written: NewFile[] = []
@@ -94,9 +94,11 @@ export function assertArrangedFrom(before: readonly FileSlice[], merged: readonl
 function boundsOf(slices: readonly FileSlice[]): Map<number, string> {
   const bounds = new Map<number, { rows: number; first: number; last: number }>()
   for (const { partition, rows, firstOffset, lastOffset } of slices) {
-    const known = bounds.get(partition) ?? { rows: 0, first: Infinity, last: -1 }
-    const [first, last] = [Math.min(known.first, firstOffset), Math.max(known.last, lastOffset)]
-    bounds.set(partition, { rows: known.rows + rows, first, last })
+    let known = bounds.get(partition)
+    if (known === undefined) bounds.set(partition, (known = { rows: 0, first: firstOffset, last: lastOffset }))
+    known.rows += rows
+    known.first = Math.min(known.first, firstOffset)
+    known.last = Math.max(known.last, lastOffset)
   }
   return new Map(Array.from(bounds, ([partition, { rows, first, last }]) => [partition, `${rows} rows from ${first} to ${last}`]))
 }

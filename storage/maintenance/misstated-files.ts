@@ -22,6 +22,8 @@ export interface RepairDependencies extends RewritingDependencies {
 export async function repairMisstated(topic: RewrittenTopic, deps: RepairDependencies): Promise<{ readonly files: number } | null> {
   const { env, store, parquet, options } = deps
   const { table } = topic
+  // A pass over the partitions visits each shared file once for each of them.
+  if (!Array.from(table.snapshot.allFiles()).some(({ isMisstated }) => isMisstated)) return null
   let repaired = 0
   for (const partition of table.snapshot.partitions()) {
     for (const file of table.snapshot.files(partition)) {

@@ -44,22 +44,37 @@ export interface NewChangeFile {
 /** Total size of the files of a job that are fetched whole. They stay in memory until the job ends. */
 const WHOLE_FILES_BYTES_MAX = 8 * 1024 * 1024
 
+/** Returns a range of a file from memory, or null if it has to be fetched. */
+type KeptRanges = (file: TableFile, start: number, end: number) => Uint8Array | null
+
+/** As `inputsOf`, without requests for files that were committed so recently that they are still in memory. */
+export function recentInputsOf(
+  { id, table }: RewrittenTopic,
+  files: readonly TableFile[],
+  deps: RewritingDependencies,
+): Promise<ParquetInput[]> {
+  return inputsOf(table, files, deps.store, ({ key }, start, end) => deps.committedFiles.read(id, key, start, end))
+}
+
 /** Opens files: small ones are fetched whole, large ones in ranges as they are read. Rejects with FileGoneError if a file is gone. */
-export function inputsOf(table: DeltaTable, files: readonly TableFile[], store: ObjectStore): Promise<ParquetInput[]> {
+export function inputsOf(table: DeltaTable, files: readonly TableFile[], store: ObjectStore, kept?: KeptRanges): Promise<ParquetInput[]> {
   const wholeBytesMax = WHOLE_FILES_BYTES_MAX / files.length
   return Promise.all(
     files.map(async file => {
-      if (file.objectBytes > wholeBytesMax) return rangesOf(table, file, store)
+      if (file.objectBytes > wholeBytesMax) return rangesOf(table, file, store, kept)
       const key = keyOf(table, file)
-      return found(key, await store.get(key, Math.floor(wholeBytesMax)))
+      return kept?.(file, 0, file.objectBytes) ?? found(key, await store.get(key, Math.floor(wholeBytesMax)))
     }),
   )
 }
 
 /** Opens a file whose ranges are fetched as they are read. Its reader rejects with FileGoneError if the file is gone. */
-export function rangesOf(table: DeltaTable, file: TableFile, store: ObjectStore): RangeReader {
+export function rangesOf(table: DeltaTable, file: TableFile, store: ObjectStore, kept?: KeptRanges): RangeReader {
   const key = keyOf(table, file)
-  return { size: file.objectBytes, read: async (start, end) => found(key, await store.getRange(key, start, end)) }
+  return {
+    size: file.objectBytes,
+    read: async (start, end) => kept?.(file, start, end) ?? found(key, await store.getRange(key, start, end)),
+  }
 }
 
 /**

@@ -21,7 +21,7 @@ import type { TrimmedTopic } from './log-start-deletion.ts'
 import { assertMergedFrom } from './merged-bounds.ts'
 import { repairMisstated } from './misstated-files.ts'
 import { takeBackRepeating } from './repeated-rows.ts'
-import { commitFiles, inputsOf, isApplied, newestModifiedMs, rangesOf, writeFile } from './rewriting.ts'
+import { commitFiles, isApplied, newestModifiedMs, rangesOf, recentInputsOf, writeFile } from './rewriting.ts'
 import type { RewritingDependencies } from './rewriting.ts'
 import { SweepSchedule } from './sweep-schedule.ts'
 
@@ -349,7 +349,7 @@ export class TableMaintenance {
   }
 
   async #compact(topic: MaintainedTopic, isQuiet: boolean): Promise<Readonly<Record<string, unknown>> | null> {
-    const { env, store, parquet, options } = this.#deps
+    const { env, parquet, options } = this.#deps
     const limits = {
       ...(isQuiet && quietTable),
       targetBytes: Math.min(topic.segment.bytes, mergedBytesMax),
@@ -363,11 +363,13 @@ export class TableMaintenance {
       files += plan.files.length
       bytes += plan.bytes
     }
+    const turns = new Turns(env.clock)
     for (const partition of topic.table.snapshot.partitions()) {
+      if (turns.isOver) await turns.next()
       for (let merges = 0; merges < MERGES_PER_LOOK && !this.#closed && !topic.deleted; merges++) {
         const plan = planCompaction(topic.table.snapshot, partition, limits)
         if (plan === null) break
-        const inputs = await inputsOf(topic.table, plan.files, store)
+        const inputs = await recentInputsOf(topic, plan.files, this.#deps)
         const merged = await parquet.mergeByOffset({
           files: inputs,
           partitionColumn: partitionColumnOf(topic.table.snapshot.metadata, partition),

@@ -13,6 +13,7 @@ import type { OpenFile } from './ordered-rows.ts'
 import type { RowColumns } from './row-columns.ts'
 import type { RowGroupReader } from './row-group-reader.ts'
 import { copyRow, offsetAt } from './row-view.ts'
+import { ShortSlices } from './short-slices.ts'
 import { TopicFileWriter } from './topic-file-writer.ts'
 import type { FileLayout, WrittenFile } from './topic-file-writer.ts'
 
@@ -26,6 +27,8 @@ export interface SharedMergeOptions {
   /** BIGINT columns that are DOUBLE in the result. */
   readonly doubles?: readonly ColumnPath[]
 }
+
+const ROWS_PER_PAUSE = 8192
 
 interface KeptFile extends OpenFile {
   readonly kept: Map<number, RowGroupReader>
@@ -52,6 +55,8 @@ export async function mergeShared(
       else sharing.push(file)
     }
   }
+  const short = await ShortSlices.decode(files)
+  let rowsSincePause = 0
   const written: WrittenFile[] = []
   let writer: TopicFileWriter | null = null
   let block = -1
@@ -65,11 +70,17 @@ export async function mergeShared(
     }
     writer.startPartition(partition)
     const limit = layout.fromOffsets?.get(partition) ?? 0
-    const limits = layout.droppedOnly === true ? { fromOffset: 0, endOffset: limit } : { fromOffset: limit }
-    await forEachOrdered(sharing, { ...wholeFile(layout, writer), ...limits, partitionColumn: partition }, (view, order) => {
-      for (const row of order) copyRow(view, row, offsetAt(view, row)!, columns)
-      return true
-    })
+    const [fromOffset, endOffset] = layout.droppedOnly === true ? [0, limit] : [limit, Number.MAX_SAFE_INTEGER]
+    const rows = short.copy(sharing, partition, fromOffset, endOffset, writer)
+    if (rows === null) {
+      await forEachOrdered(sharing, { ...wholeFile(layout, writer), fromOffset, endOffset, partitionColumn: partition }, (view, order) => {
+        for (const row of order) copyRow(view, row, offsetAt(view, row)!, columns)
+        return true
+      })
+    } else if ((rowsSincePause += rows) >= ROWS_PER_PAUSE) {
+      rowsSincePause = 0
+      await layout.pause?.()
+    }
     for (const file of sharing) dropFinished(file, partition)
   }
   for (const { kept } of files) for (const reader of kept.values()) reader.drop()

@@ -131,6 +131,16 @@ export class RowGroupReader {
     return true
   }
 
+  /** Decodes all rows as they are stored, into one view that is valid until `drop`. Returns null if only the library can read them. */
+  async readStored(): Promise<RowView | null> {
+    if (this.#hasTypedValues) {
+      const { columns, typed } = (this.#typedGroup ??= await this.#decodeTyped())
+      return rowView(columns, this.#meta.rows, typed)
+    }
+    const decoded = await this.#decoded(new Set(topicColumns))
+    return decoded === null ? null : rowView(decoded, this.#meta.rows)
+  }
+
   /** Releases what was read and decoded. Views on it become invalid. */
   drop(): void {
     for (const column of this.#paged.values()) column?.drop()

@@ -55,9 +55,14 @@ export class RowQueue {
   /** Copies the rows to the start of a buffer that has room for half as many more. */
   #move(): void {
     const rows = Math.max(ROWS_MIN, Math.ceil((this.#length + 1) * 1.5))
-    const numbers = rows * this.#width === this.#numbers.length ? this.#numbers : new Float64Array(rows * this.#width)
-    numbers.set(this.#numbers.subarray(this.#first * this.#width, (this.#first + this.#length) * this.#width))
-    this.#numbers = numbers
+    const [from, to] = [this.#first * this.#width, (this.#first + this.#length) * this.#width]
+    const old = this.#numbers
+    // A queue whose length varies a little keeps its buffer.
+    if (rows * this.#width <= old.length && old.length <= 1.5 * rows * this.#width) old.copyWithin(0, from, to)
+    else {
+      this.#numbers = new Float64Array(rows * this.#width)
+      this.#numbers.set(old.subarray(from, to))
+    }
     this.#first = 0
   }
 }

@@ -10,6 +10,8 @@ interface Waiter {
   readonly done: (outcome: DurableOutcome) => void
 }
 
+const RESOLVED = Promise.resolve()
+
 export class LogWaiters {
   readonly #log: { readonly durableEnd: Offset }
   readonly #failed: (error: unknown) => void
@@ -52,15 +54,18 @@ export class LogWaiters {
   advanced(): void {
     if (this.#advanceScheduled) return
     this.#advanceScheduled = true
-    queueMicrotask(() => {
-      this.#advanceScheduled = false
-      const { durableEnd } = this.#log
-      const waiters = this.#waiters
-      let count = 0
-      while (count < waiters.length && waiters[count]!.lastOffset < durableEnd) count++
-      if (count > 0) for (const waiter of waiters.splice(0, count)) this.#settle(waiter, 'durable')
-      this.#callListeners()
-    })
+    // Not `queueMicrotask`, for which Node creates an async resource with each call.
+    void RESOLVED.then(this.#notify)
+  }
+
+  readonly #notify = (): void => {
+    this.#advanceScheduled = false
+    const { durableEnd } = this.#log
+    const waiters = this.#waiters
+    let count = 0
+    while (count < waiters.length && waiters[count]!.lastOffset < durableEnd) count++
+    if (count > 0) for (const waiter of waiters.splice(0, count)) this.#settle(waiter, 'durable')
+    this.#callListeners()
   }
 
   /** The log is closed: calls all waiters and listeners at once. */

@@ -1,6 +1,6 @@
 /** Tables whose partitions share data files: one file per flush, and what maintenance and other writers make of it. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { iterateBatches, lastOffset } from '../../../protocol/records/batch.ts'
 import { recordsOf } from '../../../protocol/records/record.ts'
@@ -229,4 +229,19 @@ simulated('topics of earlier versions keep their partition columns, and new topi
   await flushEach(broker, added, 'a', partitions)
   assert.deepEqual(broker.engine.topic(added)!.table.snapshot.metadata.partitionColumns, [])
   assert.deepEqual(broker.warnings, [])
+})
+
+simulated('files that were just flushed are merged without being fetched', async ({ store, start, env }) => {
+  const reads = [mock.method(store, 'get'), mock.method(store, 'getRange')]
+  const broker = await start({ options: { maintenance: { ...engineOptions.maintenance, compaction: true } } })
+  const topic = await broker.createTopic('orders', 2)
+  const values = Array.from({ length: 50 }, (_, i) => `value ${i}`)
+  for (const value of values) await flushEach(broker, topic, value, [0, 1])
+  while (broker.engine.topic(topic)!.table.snapshot.fileCount > 40) await env.clock.sleep(100)
+  const keys = reads.flatMap(read => read.mock.calls.map(call => call.arguments[0]))
+  assert.deepEqual(
+    keys.filter(key => key.endsWith('.parquet') && !key.includes('_delta_log')),
+    [],
+  )
+  assert.deepEqual(await valuesOf(broker, topic, 1), expected(values, 1))
 })

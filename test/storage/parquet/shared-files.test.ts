@@ -188,3 +188,29 @@ test('a partition is read from small parts of a shared file', async () => {
   assert.deepEqual([baseOffset(batches[0]!, 0), lastOffset(batches.at(-1)!, 0)], [0, 1999])
   assert.ok(bytes < file.length / 4, `${bytes} of ${file.length} bytes`)
 })
+
+test('short slices are merged by offset, whether their files follow each other, interleave or repeat rows', async () => {
+  const lists = fc.array(anyBatches, { minLength: 2, maxLength: 4 })
+  const parts = fc.array(fc.subarray([0, 1, 2], { minLength: 1 }), { minLength: 1, maxLength: 3 })
+  await fc.assert(
+    fc.asyncProperty(lists, parts, fc.nat(), fc.boolean(), async (all, picks, cut, droppedOnly) => {
+      const picked = (batches: readonly Uint8Array[], pick: readonly number[]) => batches.filter((_, i) => pick.includes(i % 3))
+      const encoded = await Promise.all(picks.map(pick => encode(new Map(all.map((batches, i) => [i, picked(batches, pick)])))))
+      const files = encoded.filter(({ rows }) => rows > 0).map(bytesOf)
+      const records = all.map(batches => plainRecords(picked(batches, picks.flat())))
+      const fromOffsets = new Map(records.map((own, i) => [i, own[cut % own.length]?.offset ?? 0]))
+      const [merged] = await parquet.mergeShared({
+        files,
+        blockPartitions: Infinity,
+        compression,
+        fromOffsets,
+        droppedOnly,
+        rowGroupRows: 7,
+      })
+      const expected = records.map((own, i) => own.filter(({ offset }) => offset < fromOffsets.get(i)! === droppedOnly))
+      assert.equal(merged?.rows ?? 0, expected.flat().length)
+      if (merged !== undefined) for (const [i, own] of expected.entries()) assert.deepEqual(await rowsOf(bytesOf(merged), i), own)
+    }),
+    { numRuns: 30 },
+  )
+})

@@ -1,0 +1,82 @@
+/**
+ * Copies the rows of a partition from small shared files. Frequent flushes of many partitions leave a few rows per file and partition, and
+ * `forEachOrdered` would spend far more on preparing each of these slices than on its rows.
+ */
+import type { OpenFile } from './ordered-rows.ts'
+import { RowGroupReader } from './row-group-reader.ts'
+import { copyRow, offsetAt } from './row-view.ts'
+import type { RowView } from './row-view.ts'
+import type { TopicFileWriter } from './topic-file-writer.ts'
+
+/** Average rows of the slices of a file up to which they count as short. */
+const SLICE_ROWS_MAX = 64
+/** Memory for the decoded files of one merge, and what a row takes there besides its key, value and headers. */
+const DECODED_BYTES_MAX = 32 * 1024 * 1024
+const ROW_BYTES = 32
+
+interface Slice {
+  readonly view: RowView
+  readonly start: number
+  readonly end: number
+  readonly firstOffset: number
+}
+
+export class ShortSlices {
+  readonly #views = new Map<OpenFile, RowView>()
+
+  /** Decodes the files that have one row group and short slices, as far as memory allows. Throws as `forEachOrdered`. */
+  static async decode(files: readonly OpenFile[]): Promise<ShortSlices> {
+    const short = new ShortSlices()
+    let bytes = 0
+    for (const file of files) {
+      const { footer, spans, deleted } = file
+      if (footer.rowGroups.length !== 1 || deleted !== null || footer.rows > spans.size * SLICE_ROWS_MAX) continue
+      const group = footer.rowGroups[0]!
+      bytes += group.uncompressedBytes + group.rows * ROW_BYTES
+      if (bytes > DECODED_BYTES_MAX) break
+      const reader = new RowGroupReader(file.reader, footer, group, { isNarrow: false, asStored: true })
+      file.kept?.set(group.index, reader)
+      const view = await reader.readStored()
+      if (view?.rows === footer.rows) short.#views.set(file, view)
+    }
+    return short
+  }
+
+  /**
+   * Writes the rows of a partition with from ≤ offset < end, and returns the number of all its rows. Writes nothing and returns null if one
+   * of the files was not decoded, or if their offsets interleave or repeat.
+   */
+  copy(files: readonly OpenFile[], partition: number, fromOffset: number, endOffset: number, writer: TopicFileWriter): number | null {
+    const slices: Slice[] = []
+    for (const file of files) {
+      const view = this.#views.get(file)
+      const span = file.spans.get(partition)
+      if (view === undefined || span === undefined) return null
+      slices.push({ view, start: span.start, end: span.start + span.count, firstOffset: offsetAt(view, span.start) ?? -1 })
+    }
+    slices.sort((a, b) => a.firstOffset - b.firstOffset)
+    if (!ascends(slices)) return null
+    let rows = 0
+    for (const { view, start, end } of slices) {
+      for (let row = start; row < end; row++) {
+        const offset = offsetAt(view, row)!
+        if (offset >= fromOffset && offset < endOffset) copyRow(view, row, offset, writer.columns)
+        writer.cutIfFull()
+      }
+      rows += end - start
+    }
+    return rows
+  }
+}
+
+function ascends(slices: readonly Slice[]): boolean {
+  let last = -1
+  for (const { view, start, end } of slices) {
+    for (let row = start; row < end; row++) {
+      const offset = offsetAt(view, row) ?? -1
+      if (offset <= last) return false
+      last = offset
+    }
+  }
+  return true
+}
