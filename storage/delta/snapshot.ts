@@ -132,6 +132,8 @@ export interface SnapshotView {
   filesForOffset(partition: number, offset: number): FilesForOffset
   /** Files, of one partition or of all, whose offsets are not known because their writer left no statistics. */
   unlocated(partition?: number): TableFile[]
+  /** Every file once; shared ones as a whole. */
+  allFiles(): Iterable<TableFile>
   /** Files that several partitions share, as a whole. */
   sharedFiles(): TableFile[]
   /** A shared file as each of its partitions has it; empty if the file is gone. */

@@ -6,6 +6,7 @@ import type { ColumnPath } from '../values/schema-growth.ts'
 import type { RangeReader } from './byte-source.ts'
 import { findSlices } from './find-slices.ts'
 import type { FileSlice } from './file-slices.ts'
+import { ColumnLevels } from './format/page-level.ts'
 import { finishMerged, mergedLayout, openMergeable, typedColumnsOf, wholeFile } from './merge.ts'
 import type { Pauses } from './merge.ts'
 import { forEachOrdered } from './ordered-rows.ts'
@@ -57,6 +58,7 @@ export async function mergeShared(
   }
   const short = await ShortSlices.decode(files)
   let rowsSincePause = 0
+  const levels = new ColumnLevels(layout.compressionLevel ?? mergedLayout.compressionLevel)
   const written: WrittenFile[] = []
   let writer: TopicFileWriter | null = null
   let block = -1
@@ -64,7 +66,7 @@ export async function mergeShared(
     const nextBlock = Math.floor(partition / layout.blockPartitions)
     if (writer === null || nextBlock !== block) {
       if (writer !== null) written.push(await finishMerged(writer, files, layout))
-      writer = new TopicFileWriter(columns, { ...mergedLayout, ...layout }, typedColumnsOf(files, layout.doubles))
+      writer = new TopicFileWriter(columns, { ...mergedLayout, ...layout, levels }, typedColumnsOf(files, layout.doubles))
       for (const { footer } of files) writer.codecs.addFile(footer)
       block = nextBlock
     }

@@ -21,6 +21,8 @@ export interface FileLayout {
   readonly compression: PageCompression
   /** Level of zstd, from 1 (fast) to 19. Default 1; merged files, which are kept for long, have 3. */
   readonly compressionLevel?: number
+  /** In place of `compressionLevel`, for files of one job: they share what was found out about the levels. */
+  readonly levels?: ColumnLevels
   readonly rowGroupRows?: number
   /** Bytes of keys, values and headers, uncompressed. */
   readonly rowGroupBytes?: number
@@ -90,7 +92,7 @@ export class TopicFileWriter {
     this.columns = columns
     this.#layout = {
       compression: layout.compression,
-      levels: new ColumnLevels(layout.compressionLevel ?? 1),
+      levels: layout.levels ?? new ColumnLevels(layout.compressionLevel ?? 1),
       rowGroupRows: layout.rowGroupRows ?? rowGroupRowsDefault,
       rowGroupBytes: layout.rowGroupBytes ?? rowGroupBytesDefault,
       packed: layout.packed ?? false,

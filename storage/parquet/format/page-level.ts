@@ -10,36 +10,58 @@ const fastLevel = -5
 const worthwhileRatio = 0.4
 /** Greatest size of pages of the fast level, as a multiple of that of the usual level. */
 const tolerance = 1.05
+/** The second level that is tried: the fastest if the fast one was good enough, else the middle one. It may cost hardly any bytes. */
+const fastestLevel = -16
+const middleLevel = 1
+const refinedTolerance = 1.01
 
 /** Pages after which the levels are compared again, because the content may have changed. */
 const trialPages = 16
 
 export class PageLevel {
   readonly #level: number
-  #state: 'usual' | 'trying' | 'fast' | 'settled' = 'usual'
-  #usualRatio = 0
+  #state: 'usual' | 'trying' | 'refining' | 'settled' = 'usual'
+  #next: number
+  /** The fastest level that was good enough since the trial began, and its ratio. */
+  #chosen: number
+  #chosenRatio = 0
   #pages = 0
 
   constructor(level: number) {
     this.#level = level
+    this.#next = level
+    this.#chosen = level
   }
 
   /** The level for the next page. */
   get next(): number {
-    return this.#state === 'trying' || this.#state === 'fast' ? Math.min(fastLevel, this.#level) : this.#level
+    return Math.min(this.#next, this.#level)
   }
 
   /** Notes the size of a page before and after compression. */
   wrote(plainBytes: number, compressedBytes: number): void {
     if (plainBytes === 0) return
     const ratio = compressedBytes / plainBytes
-    if (this.#state === 'usual' && ratio > worthwhileRatio) {
-      this.#usualRatio = ratio
+    if (++this.#pages % trialPages === 0) {
+      this.#state = 'usual'
+      this.#next = this.#level
+    } else if (this.#state === 'usual' && ratio > worthwhileRatio) {
+      this.#choose(ratio)
       this.#state = 'trying'
+      this.#next = fastLevel
     } else if (this.#state === 'trying') {
-      this.#state = ratio > this.#usualRatio * tolerance ? 'settled' : 'fast'
+      if (ratio <= this.#chosenRatio * tolerance) this.#choose(ratio)
+      this.#state = 'refining'
+      this.#next = this.#chosen === fastLevel ? fastestLevel : middleLevel
+    } else if (this.#state === 'refining') {
+      if (ratio > this.#chosenRatio * refinedTolerance) this.#next = this.#chosen
+      this.#state = 'settled'
     }
-    if (++this.#pages % trialPages === 0) this.#state = 'usual'
+  }
+
+  #choose(ratio: number): void {
+    this.#chosen = this.#next
+    this.#chosenRatio = ratio
   }
 }
 

@@ -207,7 +207,7 @@ test('short slices are merged by offset, whether their files follow each other, 
         droppedOnly,
         rowGroupRows: 7,
       })
-      const expected = records.map((own, i) => own.filter(({ offset }) => offset < fromOffsets.get(i)! === droppedOnly))
+      const expected = records.map((own, i) => own.filter(({ offset }) => droppedOnly === offset < fromOffsets.get(i)!))
       assert.equal(merged?.rows ?? 0, expected.flat().length)
       if (merged !== undefined) for (const [i, own] of expected.entries()) assert.deepEqual(await rowsOf(bytesOf(merged), i), own)
     }),

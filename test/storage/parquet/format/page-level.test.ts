@@ -26,7 +26,7 @@ test('random bytes get the fast level from the second page on, and are no larger
     Buffer.concat(Array.from({ length: 200 }, () => [randomBytes(512), Buffer.alloc(512, 'abcdefgh')]).flat()),
   )
   const { levels, bytes } = write(pages, 1)
-  assert.deepEqual(levels, [1, -5, -5, -5])
+  assert.deepEqual(levels.slice(0, 3), [1, -5, -16])
   assert.ok(bytes < atLevel(pages, 1) * 1.01, `${bytes} bytes`)
 })
 
@@ -50,6 +50,15 @@ test('where the fast level costs bytes, it is tried once', () => {
   assert.ok(bytes < atLevel(pages, -5))
 })
 
+test('a second level is kept only if it costs hardly any bytes', () => {
+  const after = (...sizes: number[]): number => {
+    const level = new PageLevel(3)
+    for (const size of sizes) level.wrote(1000, size)
+    return level.next
+  }
+  assert.deepEqual([after(500, 510, 512), after(500, 510, 520), after(500, 540, 502), after(500, 540, 510)], [-16, -5, 1, 3])
+})
+
 test('an empty page tells nothing', () => {
   const level = new PageLevel(1)
   level.wrote(0, 9)
@@ -59,5 +68,5 @@ test('an empty page tells nothing', () => {
 test('the usual level returns when the content changes', () => {
   const pages = Array.from({ length: 20 }, (_, page) => (page < 3 ? randomBytes(10_000) : Buffer.alloc(10_000, 'text')))
   const { levels } = write(pages, 1)
-  assert.deepEqual([levels[2], levels[19]], [-5, 1])
+  assert.deepEqual([levels[2], levels[19]], [-16, 1])
 })
