@@ -86,7 +86,8 @@ export class TableLoader {
     const loaded = await this.#loadOrRemake(known, config)
     const logId = loaded.snapshot.metadata.configuration[logIdProperty]
     if (logId !== undefined) this.#recent.forgetOtherLogs(logId)
-    if (loaded.newestOwn !== null) this.#noticeNewest(loaded.newestOwn)
+    const newest = loaded.newestOwn ?? (known === null ? await this.#newsInCheckpoint(loaded) : null)
+    if (newest !== null) this.#noticeNewest(newest)
     const isWhole = await this.#repeatAll(loaded.snapshot, await this.#recent.findReplaced(loaded))
     // A checkpoint of another writer may have dropped them.
     for (const txn of this.#recent.transactionsUpTo(loaded.checkpointVersion))
@@ -134,6 +135,13 @@ export class TableLoader {
     if (found === undefined) return { adds, txns }
     const known = new Map([...txns, ...found.txns].map(txn => [txn.appId, txn]))
     return { adds: [...adds, ...found.adds], txns: [...known.values()] }
+  }
+
+  /** Returns the last commit of the checkpoint if that has a flush of which the lanes do not know. */
+  async #newsInCheckpoint({ snapshot, checkpointVersion: version }: LoadedTable): Promise<VersionedCommit | null> {
+    const hasNews = Array.from(snapshot.txns).some(([appId, end]) => this.#options.isNews?.({ appId, version: end }) === true)
+    const commit = hasNews && version >= 0 ? await readCommit(this.#store, this.#location, version, this.#env.clock) : null
+    return commit === null ? null : { version, commit }
   }
 
   /** Watches the newest commit of Bayou in the log: a predecessor may have ended before a copy of its last commit was durable. */
