@@ -192,7 +192,7 @@ const differences = [
   'Every member of a share group is assigned all partitions of its topics. `share.partition.max.record.locks` counts unfinished records only, so one slow record does not stop its partition ([ADR 23](adr/0023-share-groups.md)).',
   'Dead letters wait for a topic that is unavailable, and a record that is too large gets a letter without its key and value ([OPERATIONS](OPERATIONS.md#dead-letter-topics)).',
   'A streams group has at most 5,000 tasks, 20,000 partitions to consume, and by default 500 members. Stateful tasks warm up before they move, and an empty group accepts a new topology ([ADR 24](adr/0024-streams-groups.md)).',
-  'The broker has at most `broker.partitions.max` partitions. One request can change at most 10,000 partitions, topics or configs, as in Kafka.',
+  'The cluster has at most `broker.partitions.max` partitions. One request can change at most 10,000 partitions, topics or configs, as in Kafka.',
 ]
 
 export function compatibilityDocument(): string {

@@ -58,6 +58,7 @@ import { watchClusterGauges } from './metrics/cluster-gauges.ts'
 import { engineObserver } from './metrics/engine-observer.ts'
 import { watchGauges } from './metrics/gauges.ts'
 import type { Metrics } from './metrics/metrics.ts'
+import { checkAddresses } from './peers/address-check.ts'
 import { Announcer } from './peers/announcer.ts'
 import { PeerIdentity } from './peers/identity.ts'
 import { PeerAcceptor } from './peers/peer-acceptor.ts'
@@ -138,13 +139,13 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   try {
     hashUsers = configuredUsers(config)
     acls = configuredAcls(config)
-    // Bind the ports before the store is taken over: a broker that already uses one of them must not lose its lane.
+    // Bind the ports before joining the cluster: a broker that already uses one of them must not lose its lane.
     for (const listener of listenersOf(config)) listeners.push(await openListener(listener, { config, clock: env.clock, loggers, metrics }))
     const bound = listeners.map(({ endpoint }) => endpoint)
     const registration = registrationOf(config, bound)
     storage = await openStorage(parts, store, registration, engineObserver(env, loggers.of('storage'), metrics, troubles), reason => {
       state.notReady = `fenced: ${reason}`
-      log.error({ reason }, 'fenced: another broker process took over this store; nothing is acknowledged any more')
+      log.error({ reason }, 'fenced: another broker process took over the topics of this one; nothing is acknowledged any more')
       fatal.resolve(new Error(`fenced: ${reason}`))
     })
   } catch (error) {
@@ -175,6 +176,8 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   if (parts.refusal === undefined) {
     const { folders, placeOf } = storage.attached
     void discoverTables({ folders, placeOf, topics: broker.topics, clock: env.clock, log }, stopping.signal)
+    const warn = (message: string, fields: object): void => log.warn(fields, message)
+    checkAddresses({ journal, peers: broker.peers, clock: env.clock, incarnation: engine.incarnation, warn, signal: stopping.signal })
   }
   // If there are topics, tables will be written and read soon.
   if (journal.state.topics.size > 0) workers.warm()
@@ -221,7 +224,7 @@ interface Storage {
   close(): Promise<void>
 }
 
-/** Takes over the store and recovers what was acknowledged. `onFenced` is called when another broker takes over in turn. */
+/** Joins the cluster and recovers the topics that this broker leads. `onFenced` is called when this process is replaced. */
 async function openStorage(
   { config, env, log, metrics, refusal }: BrokerParts,
   watched: WatchedStore,

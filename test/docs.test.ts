@@ -16,6 +16,7 @@ const documents = [
   'docs/GETTING-STARTED.md',
   'docs/COMPARISON.md',
   'docs/ARCHITECTURE.md',
+  'docs/CLUSTER.md',
   'docs/FORMATS.md',
   'docs/OPERATIONS.md',
   'docs/PERFORMANCE.md',

@@ -46,7 +46,10 @@ class Supervisor {
       const { code, wasReady } = await this.#run(flags)
       if (signal.aborted || (pauseMs === 0 && !wasReady) || code === exitCodes.fenced) {
         this.exitCode ||= code
-        if (!signal.aborted) this.stop('SIGTERM')
+        if (signal.aborted) return
+        const why = code === exitCodes.fenced ? 'another process took the node.id of one' : 'one could not start'
+        this.#log.error({ process: index, code }, `all broker processes are stopped, because ${why}`)
+        this.stop('SIGTERM')
         return
       }
       pauseMs = wasReady ? RESTART_MS : Math.min(2 * pauseMs, RESTART_MAX_MS)

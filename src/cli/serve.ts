@@ -221,7 +221,7 @@ function explain(error: unknown, config: Config): string | null {
   const where = `${address ?? config.listen.host}:${port ?? config.listen.port}`
   switch (code ?? '') {
     case 'EADDRINUSE':
-      return `${where} is in use: stop the program that has it, or choose another address with --listen or --http (port 0 picks a free one)`
+      return `${where} is in use: stop the program that has it, or choose another address with --listen or --http (port 0 picks a free one). An additional broker needs both, and its own --node-id`
     case 'EACCES':
       return `no permission to listen on ${where}: choose a port above 1023 with --listen or --http`
     case 'EADDRNOTAVAIL':

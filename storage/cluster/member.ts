@@ -134,7 +134,7 @@ export class ClusterMember {
   }
 
   #begin(incarnation: Incarnation, brokerId: number, pollMs: number): void {
-    const { env, journal, options, wake } = this.#deps
+    const { env, journal, options, observer, wake } = this.#deps
     const meter = new TrafficMeter(env.clock, () => this.#engine?.topics() ?? [])
     const context = { ...this.#deps, incarnation, signal: this.#stop.signal, traffic: () => meter.sample() }
     const clusterIntervalMs = (): number | null =>
@@ -158,6 +158,10 @@ export class ClusterMember {
     )
     const lone = this.#peers[0] ?? (replaced?.status === 'replaced' ? replaced : undefined)
     if (lone !== undefined) wake?.(lone)
+    if (replaced?.status === 'replaced')
+      observer.info(`this process replaces the last one with node.id ${brokerId}; an additional broker needs another id`, {
+        replaced: replaced.host,
+      })
   }
 
   #followPeers(): void {

@@ -118,7 +118,8 @@ export class LedBundles {
     this.#announce(leaving)
     const moved = leaving.flatMap(({ id }) => topics.of(id))
     await transfers.send(new Map(leaving.map(({ id, epoch }) => [id, epoch])), moved, to)
-    if (!signal.aborted) observer.info('moved', { topics: moved.length, to, millis: Math.round(env.clock.monotonic() - startedMs) })
+    if (!signal.aborted)
+      observer.info('moved', { topics: moved.length, toIncarnation: to, millis: Math.round(env.clock.monotonic() - startedMs) })
   }
 
   /** This process is fenced or stops: all bundles are `elsewhere`. Resolves when no recovery runs; the signal must have been aborted. */

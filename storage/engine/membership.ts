@@ -44,6 +44,9 @@ export async function announceStop(journal: Journal, incarnation: Incarnation, s
 export function reasonToEnd(state: JournalState, brokerId: number, own: Incarnation, isReadOnly: boolean): string | null {
   if (!isReadOnly && isLive(state, own)) return null
   const later = [...state.incarnations.values()].find(other => other.incarnation > own && (isReadOnly || other.brokerId === brokerId))
-  if (later !== undefined) return `incarnation ${later.incarnation} took over`
+  if (later !== undefined) {
+    const { host = 'unknown', pid = 'unknown' } = later.host
+    return `incarnation ${later.incarnation} (host ${host}, pid ${pid}) took over node.id ${later.brokerId}`
+  }
   return isReadOnly ? null : 'the other brokers took over, because they saw no heartbeat'
 }
