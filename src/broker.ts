@@ -372,7 +372,7 @@ function startCoordinators(
 ): Broker & { readonly coordinators: Coordinators } {
   const topics = new Topics({ journal, engine, member, attached, config, env, log })
   const resourceConfigs = new ResourceConfigs({ journal, clock: env.clock, config, origins })
-  const peers = new Peers({ identity, journal, listenerName: config['inter.broker.listener.name'], clock: env.clock, log })
+  const peers = new Peers({ identity, journal, listenerName: config['inter.broker.listener.name'], clock: env.clock, log, metrics })
   const acls = new AclStore(journal, env.clock, configured.acls)
   const quotaStore = new QuotaStore(journal, env.clock)
   const producerIds = new ProducerIds(journal, engine.incarnation)

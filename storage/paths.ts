@@ -6,6 +6,7 @@ export function digits20(n: number): string {
 }
 
 export const journalPrefix = 'meta/journal/'
+const heartbeatPrefix = 'meta/brokers/'
 export const journalSnapshotPrefix = 'meta/snapshots/'
 /** Lists the tables that are not at `topics/<name>`; a hint (`engine/table-places.ts`). */
 export const tablePlacesKey = 'meta/tables'
@@ -45,7 +46,12 @@ export function laneTransferKey(brokerId: number, incarnation: Incarnation, numb
 
 /** Overwritten while its broker process lives; a hint. */
 export function heartbeatKey(incarnation: Incarnation): string {
-  return `meta/brokers/${incarnation}`
+  return `${heartbeatPrefix}${incarnation}`
+}
+
+/** Whether a broker is fenced if such requests are late: those for heartbeats and the journal, and writes to lanes. */
+export function keepsSession(key: string, isWrite: boolean): boolean {
+  return key.startsWith(heartbeatPrefix) || key.startsWith(journalPrefix) || (isWrite && key.startsWith('lanes/'))
 }
 
 /** A segment whose index is damaged, so that the partitions of its records are unknown. */

@@ -59,6 +59,19 @@ const onShareSession = custom([need('READ', 'GROUP'), need('READ', 'TOPIC', 'eac
   request['groupId'] === null ? next(request) : onNamed('READ', 'GROUP', 'groupId').check(call, request, next),
 )
 
+/** Kafka does not check the dead-letter topic. There, whoever configures a group can write to those of all other groups. */
+const onAlteredConfigs = inOrder(
+  onConfigs('ALTER_CONFIGS', 'responses'),
+  custom([need('WRITE', 'TOPIC', 'that is named for dead letters')], (call, request, next) =>
+    split(call, request, next, {
+      request: 'resources',
+      response: 'responses',
+      errorCode: TOPIC_AUTHORIZATION_FAILED,
+      isAllowed: item => deadLetterTopicsIn(item as Message).every(name => call.can('WRITE', 'TOPIC', name)),
+    }),
+  ),
+)
+
 export const accessRules: Readonly<Record<string, Check>> = {
   Produce: {
     needs: [need('WRITE', 'TRANSACTIONAL_ID', 'for transactional batches'), need('WRITE', 'TOPIC', 'each')],
@@ -145,7 +158,7 @@ export const accessRules: Readonly<Record<string, Check>> = {
   CreateAcls: onCluster('ALTER'),
   DeleteAcls: onCluster('ALTER'),
   DescribeConfigs: onConfigs('DESCRIBE_CONFIGS', 'results'),
-  AlterConfigs: onConfigs('ALTER_CONFIGS', 'responses'),
+  AlterConfigs: onAlteredConfigs,
   AlterReplicaLogDirs: onCluster('ALTER'),
   DescribeLogDirs: custom([need('DESCRIBE', 'CLUSTER')], (call, request, next) =>
     call.can('DESCRIBE', 'CLUSTER') ? next(request) : { errorCode: CLUSTER_AUTHORIZATION_FAILED, results: [] },
@@ -154,7 +167,7 @@ export const accessRules: Readonly<Record<string, Check>> = {
   CreatePartitions: onEach('ALTER', 'TOPIC', 'topics', 'results'),
   DeleteGroups: onEach('DELETE', 'GROUP', 'groupsNames', 'results'),
   ElectLeaders: onCluster('ALTER'),
-  IncrementalAlterConfigs: onConfigs('ALTER_CONFIGS', 'responses'),
+  IncrementalAlterConfigs: onAlteredConfigs,
   AlterPartitionReassignments: onCluster('ALTER'),
   ListPartitionReassignments: onCluster('DESCRIBE'),
   OffsetDelete: inOrder(
@@ -381,6 +394,11 @@ function onConfigs(operation: Operation, response: string): Check {
       ),
     ),
   )
+}
+
+function deadLetterTopicsIn({ resourceType, configs }: Message): string[] {
+  const named = resourceType === GROUP ? (configs as Items).filter(({ name }) => name === 'errors.deadletterqueue.topic.name') : []
+  return named.map(({ value }) => ((value ?? '') as string).trim()).filter(name => name !== '')
 }
 
 function findCoordinator(call: CheckedCall, request: Message, next: (request: Message) => Answer): Answer {

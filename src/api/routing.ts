@@ -15,8 +15,8 @@ import type { Broker } from './services.ts'
 /** Returns the handler with the waiting in front of it, and the hints for clients behind it. */
 export function routed(handler: RegisteredHandler): RegisteredHandler {
   const { needs, hint, announces } = routingRuleOf(handler.api.name)
-  const unmet = (request: unknown, broker: Broker): UnmetNeeds => {
-    const found = new UnmetNeeds(broker)
+  const unmet = (request: unknown, broker: Broker, context: RequestContext): UnmetNeeds => {
+    const found = new UnmetNeeds(broker, context)
     needs(found, request as never)
     return found
   }
@@ -32,11 +32,11 @@ export function routed(handler: RegisteredHandler): RegisteredHandler {
     ...handler,
     handle(request, services, context) {
       const broker = services as Broker
-      const { isJournalDue, moving } = unmet(request, broker)
+      const { isJournalDue, moving } = unmet(request, broker, context)
       if (!isJournalDue && moving === null) return answer(request, broker, context)
       const wait = async (): Promise<void> => {
         if (isJournalDue) await broker.leaders.refresh()
-        await broker.leaders.whenSteady(unmet(request, broker).moving ?? [])
+        await broker.leaders.whenSteady(unmet(request, broker, context).moving ?? [])
       }
       return inOrder(context, wait(), () => answer(request, broker, context))
     },
@@ -80,9 +80,11 @@ class UnmetNeeds implements Needs {
   /** Null if there are none. */
   moving: Set<BundleId> | null = null
   readonly #broker: Broker
+  readonly #context: RequestContext
 
-  constructor(broker: Broker) {
+  constructor(broker: Broker, context: RequestContext) {
     this.#broker = broker
+    this.#context = context
   }
 
   journal(): void {
@@ -94,11 +96,19 @@ class UnmetNeeds implements Needs {
   }
 
   topic(use: TopicUse, name: string, lastPartition: number): void {
+    const wasDue = this.isJournalDue
     this.#topic(use, this.#broker.topics.byName(name), lastPartition)
+    // The time of a read would tell whether a hidden topic exists, and how many partitions it has.
+    if (this.isJournalDue && !wasDue) this.isJournalDue = this.#isVisible(name)
   }
 
   topicById(use: TopicUse, id: string, lastPartition: number): void {
     this.#topic(use, this.#broker.topics.byId(id), lastPartition)
+  }
+
+  #isVisible(name: string): boolean {
+    const access = this.#broker.authorizer?.accessOf(this.#context.principal, this.#context.clientHost)
+    return access?.can('DESCRIBE', 'TOPIC', name) ?? true
   }
 
   #topic(use: TopicUse, topic: TopicRecord | null, lastPartition: number): void {

@@ -438,7 +438,12 @@ const storeSettings = {
     'Memory in bytes for records that were read back from the write-ahead log and from tables.',
   ),
   'store.request.timeout.ms': integer(10 * second, 100, 10 * minute, 'Milliseconds that one request to the object store may take.'),
-  'store.connections.max': integer(64, 1, 10_000, 'Most connections to the object store.'),
+  'store.connections.max': integer(
+    64,
+    1,
+    10_000,
+    'Most connections to the object store. Heartbeats, the journal and writes to the write-ahead log can have as many of their own.',
+  ),
 }
 
 export const settings = {

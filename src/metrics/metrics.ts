@@ -128,6 +128,7 @@ export class Metrics implements RequestObserver, ConnectionObserver, LaneObserve
   readonly #flushTrouble = this.#counter('bayou_flush_failures_total', 'Flushes that failed and are tried again')
   readonly #moves = this.#counter('bayou_cluster_moves_total', 'Topics that this broker has given to others', ['reason'])
   readonly #takeOvers = this.#counter('bayou_cluster_takeovers_total', 'Brokers that this one has fenced because they had no heartbeat')
+  readonly #peerFailures = this.#counter('bayou_cluster_request_failures_total', 'Requests to other brokers without a response', ['api'])
   readonly #quarantined = this.#counter('bayou_quarantined_batches_total', 'Batches that are damaged and not in their table')
   readonly #maintenance = this.#counter('bayou_table_maintenance_total', 'Jobs that changed a table or its files, or failed', [
     'job',
@@ -285,6 +286,10 @@ export class Metrics implements RequestObserver, ConnectionObserver, LaneObserve
 
   brokerFenced(): void {
     this.#takeOvers.inc()
+  }
+
+  peerRequestFailed(api: string): void {
+    this.#peerFailures.labels(api).inc()
   }
 
   batchQuarantined(): void {

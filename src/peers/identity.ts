@@ -2,13 +2,21 @@
  * The key with which a broker process proves who it is (ADR 26). The journal lists its public half; the private half exists only in memory.
  * TLS needs a certificate around the key, so there is a minimal one (RFC 8410). Nothing in it is checked except the key.
  */
-import { X509Certificate, generateKeyPairSync, sign } from 'node:crypto'
+import { X509Certificate, generateKeyPairSync, hash, sign } from 'node:crypto'
 import type { KeyObject } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
 import type { SecureContext, TLSSocket } from 'node:tls'
 
 /** The application protocol (ALPN) of connections between brokers. */
 export const peerProtocol = 'bayou-peer/1'
+
+/**
+ * A second application protocol in the ClientHello, which names the broker that is meant. It shows that the sender has read the journal or
+ * overheard a broker. That is no authentication, but it spares the handshake with all others.
+ */
+export function addresseeOf(key: string): string {
+  return hash('sha256', key, 'base64url')
+}
 
 export class PeerIdentity {
   readonly #pair = generateKeyPairSync('ed25519')

@@ -5,8 +5,10 @@ import type { Clock } from '../../storage/env.ts'
 import { isLive, liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import type { Incarnation } from '../../storage/types.ts'
+import { AuthenticationQueue } from '../server/authentication-queue.ts'
+import type { Attempt } from '../server/authentication-queue.ts'
 import type { PeerEntrance } from '../server/server.ts'
-import { peerProtocol, provenKey } from './identity.ts'
+import { addresseeOf, peerProtocol, provenKey } from './identity.ts'
 import type { PeerIdentity } from './identity.ts'
 import { pendingMax } from './peer-connection.ts'
 
@@ -16,17 +18,20 @@ export interface PeerAcceptorOptions {
   readonly clock: Clock
 }
 
-/** Beyond it, the handshake that began first ends. */
-const handshakesMax = 250
+/** Listeners without TLS and SASL pace nothing, and neither are connections beyond the limits paced. */
+const handshakeLimits = { failureRate: 20, attemptsMax: 250 }
 const handshakeMs = 10_000
-/** Anybody can show an unknown key, so the journal is read for such keys only once in this time. */
+/** The journal is read for unknown keys only once in this time. */
 const pollIntervalMs = 1000
 const tlsHandshakeRecord = 0x16
 
 export class PeerAcceptor implements PeerEntrance {
   readonly inflightMax = pendingMax
   readonly #options: PeerAcceptorOptions
-  readonly #handshakes = new Set<TLSSocket>()
+  readonly #addressee: string
+  readonly #queue: AuthenticationQueue
+  /** Functions that end the handshakes which wait or are in progress. */
+  readonly #handshakes = new Set<() => void>()
   readonly #accepted = new Map<TLSSocket, Incarnation>()
   readonly #unwatch: () => void
   #nextPoll: Promise<void> | null = null
@@ -34,9 +39,15 @@ export class PeerAcceptor implements PeerEntrance {
 
   constructor(options: PeerAcceptorOptions) {
     this.#options = options
+    this.#addressee = addresseeOf(options.identity.key)
+    this.#queue = new AuthenticationQueue(handshakeLimits, options.clock)
     this.#unwatch = options.journal.watch(() => {
       for (const [socket, incarnation] of this.#accepted) if (!isLive(options.journal.state, incarnation)) socket.destroy()
     })
+  }
+
+  get hasPeers(): boolean {
+    return liveIncarnations(this.#options.journal.state).length > 1
   }
 
   recognises(first: Buffer): boolean {
@@ -44,39 +55,56 @@ export class PeerAcceptor implements PeerEntrance {
   }
 
   accept(socket: Socket, first: Buffer, done: (authenticated: Socket | null) => void): void {
-    const { identity, clock } = this.#options
+    let secure: TLSSocket | null = null
+    let attempt: Attempt | null = null
+    const refuse = (): void => {
+      if (!this.#handshakes.delete(refuse)) return
+      secure?.destroy()
+      socket.destroy()
+      attempt?.closed()
+      queueMicrotask(() => done(null))
+    }
+    const identified = (incarnation: Incarnation | null): void => {
+      if (incarnation === null || secure?.destroyed !== false) return refuse()
+      this.#handshakes.delete(refuse)
+      this.#accepted.set(secure, incarnation)
+      attempt?.succeeded()
+      done(secure)
+    }
+    const start = (started: Attempt): void => {
+      attempt = started
+      if (socket.destroyed) return refuse()
+      secure = this.#handshake(socket, identified)
+    }
+    this.#handshakes.add(refuse)
+    if (!first.includes(this.#addressee)) return refuse()
     socket.pause()
     socket.unshift(Buffer.from(first))
     socket.allowHalfOpen = false
-    // The key is checked below, in place of a chain of certificates.
-    const tls = { secureContext: identity.secureContext, requestCert: true, rejectUnauthorized: false, ALPNProtocols: [peerProtocol] }
-    const secure = new TLSSocket(socket, { isServer: true, ...tls })
-    const timer = clock.schedule(handshakeMs, () => secure.destroy())
-    if (this.#handshakes.add(secure).size > handshakesMax) this.#refuse(this.#handshakes.values().next().value!)
-    secure.on('error', () => secure.destroy())
-    secure.once('close', () => {
-      timer.cancel()
-      this.#handshakes.delete(secure)
-      if (!this.#accepted.delete(secure)) done(null)
-    })
-    const identified = (incarnation: Incarnation | null): void => {
-      if (incarnation === null || secure.destroyed) return this.#refuse(secure)
-      timer.cancel()
-      this.#handshakes.delete(secure)
-      this.#accepted.set(secure, incarnation)
-      done(secure)
-    }
-    secure.once('secure', () => void this.#identify(secure).then(identified, () => identified(null)))
+    this.#queue.add({ ip: socket.remoteAddress ?? '', start, evict: refuse })
   }
 
   close(): void {
     this.#unwatch()
-    for (const socket of this.#handshakes) this.#refuse(socket)
+    for (const refuse of this.#handshakes) refuse()
   }
 
-  #refuse(socket: TLSSocket): void {
-    this.#handshakes.delete(socket)
-    socket.destroy()
+  /** Calls `identified` once; with null if the other end is no broker, takes too long or has gone. */
+  #handshake(socket: Socket, identified: (incarnation: Incarnation | null) => void): TLSSocket {
+    const { identity, clock } = this.#options
+    // The key is checked below, in place of a chain of certificates.
+    const tls = { secureContext: identity.secureContext, requestCert: true, rejectUnauthorized: false, ALPNProtocols: [peerProtocol] }
+    const secure = new TLSSocket(socket, { isServer: true, ...tls })
+    const { promise, resolve } = Promise.withResolvers<Incarnation | null>()
+    const timer = clock.schedule(handshakeMs, () => resolve(null))
+    secure.on('error', () => secure.destroy())
+    secure.once('close', () => {
+      this.#accepted.delete(secure)
+      resolve(null)
+    })
+    secure.once('secure', () => void this.#identify(secure).then(resolve, () => resolve(null)))
+    void promise.finally(() => timer.cancel()).then(identified)
+    return secure
   }
 
   /** Rejects if the journal cannot be read. */

@@ -7,7 +7,7 @@ import type { Api } from '../../protocol/schema/api.ts'
 import type { Clock, Timer } from '../../storage/env.ts'
 import type { Address } from '../config/setting.ts'
 import { FrameAssembler } from '../server/frame-assembler.ts'
-import { peerProtocol, provenKey } from './identity.ts'
+import { addresseeOf, peerProtocol, provenKey } from './identity.ts'
 import type { PeerIdentity } from './identity.ts'
 
 /** A request to another broker got no response. It may have taken effect, or may still do so. */
@@ -96,7 +96,7 @@ export class PeerConnection {
     const { addresses, key, identity, clock } = this.#options
     const { host, port } = addresses[index]!
     // The key is checked below, in place of a chain of certificates. The name is for proxies that route by it.
-    const tls = { secureContext: identity.secureContext, rejectUnauthorized: false, ALPNProtocols: [peerProtocol] }
+    const tls = { secureContext: identity.secureContext, rejectUnauthorized: false, ALPNProtocols: [peerProtocol, addresseeOf(key)] }
     const socket = (this.#socket = connect({ host, port, ...tls, ...(isIP(host) === 0 && { servername: host }) }))
     const timer = clock.schedule(connectMs, () => socket.destroy(new Error(`no connection within ${connectMs} ms`)))
     let reason = 'closed by the other end'

@@ -16,6 +16,7 @@ export interface PeersOptions {
   readonly listenerName: string
   readonly clock: Clock
   readonly log: Pick<Logger, 'warn'>
+  readonly metrics: { peerRequestFailed(api: string): void }
 }
 
 const defaultTimeoutMs = 10_000
@@ -50,7 +51,8 @@ export class Peers {
     try {
       return await this.#connection(to, api.key).send(api, version, request, timeoutMs)
     } catch (error) {
-      const { journal, log } = this.#options
+      const { journal, log, metrics } = this.#options
+      metrics.peerRequestFailed(api.name)
       const admitted = !this.#isClosed && isLive(journal.state, to) ? this.#logLimiter.admit(String(to)) : null
       const fields = { nodeId: journal.state.incarnations.get(to)?.brokerId, api: api.name, reason: String(error) }
       if (admitted !== null) log.warn({ ...fields, ...admitted }, 'a request to another broker failed')

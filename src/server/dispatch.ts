@@ -18,7 +18,7 @@ import type { RequestContext } from './handler.ts'
 import type { Logger, RateLimiter } from '../logging.ts'
 import type { ClientQuotas } from '../quotas/client-quotas.ts'
 import type { Exchange } from './exchange.ts'
-import type { LargeRequests } from './large-requests.ts'
+import { LargeRequests } from './large-requests.ts'
 import { quotaUse } from './quota-use.ts'
 import { compileFirstError } from './response-errors.ts'
 import type { FirstError } from './response-errors.ts'
@@ -85,6 +85,7 @@ interface Entry {
 const ordinary = { budgetBytes: 512 * 1024 }
 /** How long a large request may wait for records. */
 const largeWaitMsMax = 500
+const largeOfPeersBytesMax = 128 * 1024 * 1024
 
 const apiVersionsKey = ApiVersions.key
 const produceKey = Produce.key
@@ -93,9 +94,12 @@ export class Dispatcher {
   readonly #options: DispatcherOptions
   readonly #entries: Entry[] = []
   readonly #interceptors = new Map<number, Interceptor>()
+  /** Large requests of clients keep their places while they wait for other brokers, so brokers must not wait for these places. */
+  readonly #largeOfPeers: LargeRequests
 
   constructor(options: DispatcherOptions) {
     this.#options = options
+    this.#largeOfPeers = new LargeRequests(options.clock, largeOfPeersBytesMax)
     for (const handler of options.handlers) {
       const { key, name } = handler.api
       if (this.#entries[key] !== undefined) throw new Error(`two handlers for ${name}`)
@@ -156,7 +160,8 @@ export class Dispatcher {
   /** Decodes a large request when it is admitted. Later requests of the connection wait for it, because their order matters. */
   #decodeLarge(call: Call, body: Uint8Array): void {
     const { exchange, entry } = call
-    const { clock, largeRequests } = this.#options
+    const { clock } = this.#options
+    const largeRequests = exchange.principal.type === 'Broker' ? this.#largeOfPeers : this.#options.largeRequests
     call.isLarge = true
     exchange.waitMsMax = largeWaitMsMax
     const release = exchange.holdLater()

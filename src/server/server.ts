@@ -18,6 +18,7 @@ import type { Dispatcher } from './dispatch.ts'
 import type { Endpoint } from './handler.ts'
 import { Listener } from './listener.ts'
 import { MemoryBudget } from './memory-budget.ts'
+import { Overflow } from './overflow.ts'
 import type { SaslOptions } from '../security/sasl-session.ts'
 import type { TlsAcceptor } from './tls-acceptor.ts'
 
@@ -64,6 +65,8 @@ interface Arrival {
 export interface PeerEntrance {
   /** Requests in flight on a connection of a broker, which speaks for many clients. */
   readonly inflightMax: number
+  /** Whether other brokers are known. */
+  readonly hasPeers: boolean
   /** Whether a connection that begins with these bytes claims to come from a broker. */
   recognises(first: Buffer): boolean
   /** Calls `done` once and later: with the socket for requests, or with null when the connection is closed. */
@@ -89,6 +92,8 @@ export interface KafkaServerOptions {
 }
 
 const idleSweepMsMax = 10_000
+/** Requests of clients keep their memory while they wait for other brokers. With one budget for both, brokers would wait for each other. */
+const peerBudgetBytes = 32 * 1024 * 1024
 const int32Max = 2_147_483_647
 const unlimited: AdmissionLimits = { connectionsMax: Infinity, creationRate: Infinity }
 
@@ -117,6 +122,8 @@ export class KafkaServer {
   readonly #connections = new Map<Connection, () => void>()
   /** Connections that wait because there are too many in a second, or too many that fail to authenticate. */
   readonly #delayed = new Set<Socket>()
+  readonly #overflow: Overflow
+  readonly #peerBudget: MemoryBudget
   readonly #deps: ConnectionDeps
   readonly #listeners: { readonly listener: Listener; readonly tls: TlsAcceptor | null }[] = []
   #nextId = 0
@@ -129,6 +136,8 @@ export class KafkaServer {
     const { limits, dispatcher, clock, log, logLimiter } = options
     this.#admission = new AdmissionControl(options)
     this.budget = new MemoryBudget(limits.budgetBytes, clock)
+    this.#peerBudget = new MemoryBudget(peerBudgetBytes, clock)
+    this.#overflow = new Overflow(clock)
     this.#deps = { limits, dispatcher, budget: this.budget, clock, log, logLimiter, closed: (...args) => this.#closed(...args) }
   }
 
@@ -136,7 +145,7 @@ export class KafkaServer {
     return this.#connections.size
   }
 
-  /** Connections together with those that wait or whose TLS handshake is in progress. The limits count all. */
+  /** Connections of clients together with those that wait or whose TLS handshake is in progress. The limits count all. */
   get admitted(): number {
     return this.#admission.count
   }
@@ -172,6 +181,7 @@ export class KafkaServer {
     this.#stopping = true
     this.#sweeper?.cancel()
     this.#options.peers?.close()
+    this.#overflow.close()
     for (const { listener, tls } of this.#listeners) {
       listener.close()
       tls?.close()
@@ -200,15 +210,27 @@ export class KafkaServer {
       return
     }
     const admission = this.#admission.admit(ip, served.gate)
-    if (admission.kind === 'refused') {
-      this.#noteRefusal(ip, served.endpoint, admission.reason, admission.setting)
-      socket.destroy()
-      return
-    }
+    if (admission.kind === 'refused') return this.#refuse({ socket, ip, served }, admission.reason, admission.setting)
     const arrival: Arrival = { socket, ip, served, leave: admission.leave, connection: null }
     this.#delayed.add(socket)
     if (admission.delayMs <= 0) this.#enqueue(arrival)
     else this.#options.clock.schedule(admission.delayMs, () => this.#enqueue(arrival))
+  }
+
+  /** Closes a socket that has not been read, unless it comes from a broker. */
+  #refuse({ socket, ip, served }: Pick<Arrival, 'socket' | 'ip' | 'served'>, reason: RefusalReason, setting: string): void {
+    const { peers } = this.#options
+    const refused = (): void => this.#noteRefusal(ip, served.endpoint, reason, setting)
+    if (peers?.hasPeers !== true || socket.destroyed) {
+      socket.destroy()
+      return refused()
+    }
+    const divert = (first: Buffer): boolean => {
+      if (!peers.recognises(first)) return false
+      this.#beginPeer(peers, { socket, ip, served, leave: () => {}, connection: null }, first, null)
+      return true
+    }
+    this.#overflow.add(socket, divert, refused)
   }
 
   #noteRefusal(ip: string, { name }: Endpoint, reason: RefusalReason, setting: string): void {
@@ -226,10 +248,13 @@ export class KafkaServer {
       ip,
       start: attempt => this.#begin(arrival, attempt),
       evict: () => {
+        if (this.#delayed.delete(arrival.socket)) {
+          arrival.leave()
+          return this.#refuse(arrival, 'not authenticated', 'max.connection.failure.rate')
+        }
         this.#noteRefusal(ip, served.endpoint, 'not authenticated', 'max.connection.failure.rate')
         if (arrival.connection !== null) return arrival.connection.destroy('too many clients are not authenticated')
         arrival.socket.destroy()
-        if (this.#delayed.delete(arrival.socket)) arrival.leave()
       },
     })
   }
@@ -266,20 +291,21 @@ export class KafkaServer {
     tls.accept(socket, open, divert)
   }
 
-  /** Authenticates another broker, and serves it. */
+  /** Authenticates another broker, and serves it outside of the limits for clients. */
   #beginPeer(peers: PeerEntrance, arrival: Arrival, first: Buffer, attempt: Attempt | null): void {
     const { log, logLimiter, limits } = this.#options
     const { ip, served, leave } = arrival
     peers.accept(arrival.socket, first, socket => {
+      leave()
       if (socket === null) {
         const admitted = this.#stopping ? null : logLimiter.admit(`peer ${ip}`)
         if (admitted !== null)
           log.warn({ client: `/${ip}`, ...admitted }, 'a client has not proved that it is a broker of this cluster: closed')
-        attempt?.closed()
-        return leave()
+        return attempt?.closed()
       }
       const client = { ip, endpoint: served.endpoint, principal: peerBroker, sasl: null, attempt: null }
-      arrival.connection = this.#open(socket, client, leave, { ...this.#deps, limits: { ...limits, inflightMax: peers.inflightMax } })
+      const deps = { ...this.#deps, budget: this.#peerBudget, limits: { ...limits, inflightMax: peers.inflightMax } }
+      arrival.connection = this.#open(socket, client, () => {}, deps)
       attempt?.succeeded()
     })
   }

@@ -21,6 +21,11 @@ const TOLERANCE: Readonly<Record<Measure, number>> = { partitions: 0.2, traffic:
 const GAP_SHARE_MAX = 0.75
 /** Bundles in one plan. It bounds the size of journal entries and transfers, and the time for which producers wait. */
 const MOVES_MAX = 500
+/**
+ * A bundle with so many hops stays until it is settled, unless its broker drains. Each hop keeps a transfer and segments, and each move puts
+ * the settling off. Whoever may configure a topic can change its rack; assignments come from administrators.
+ */
+const HOPS_MAX = { rack: 8, assignment: 128 }
 
 /** Gives a bundle to the least loaded broker that may lead it. Returns undefined if there is none. */
 export function place(loads: Loads, bundle: BundleLoad, from?: BrokerLoad): BrokerLoad | undefined {
@@ -41,9 +46,12 @@ export function successorsOf(loads: Loads, dead: Incarnation): Incarnation[] {
 export function requiredMoves(loads: Loads, own: BrokerLoad, bundles: readonly BundleLoad[]): Move[] {
   const moves: Move[] = []
   for (const bundle of bundles) {
-    const to = loads.allowed(bundle).includes(own) ? undefined : place(loads, bundle, own)
-    if (to === undefined) continue
-    const reason = own.status === 'draining' ? 'drain' : loads.state.assignments.get(bundle.id) === to.brokerId ? 'assignment' : 'rack'
+    const allowed = loads.allowed(bundle)
+    if (allowed.length === 0 || allowed.includes(own)) continue
+    const reason =
+      own.status === 'draining' ? 'drain' : loads.state.assignments.get(bundle.id) === allowed[0]!.brokerId ? 'assignment' : 'rack'
+    if (reason !== 'drain' && loads.state.leaders.get(bundle.id)!.hops.length >= HOPS_MAX[reason]) continue
+    const to = place(loads, bundle, own)!
     if (moves.push({ bundle: bundle.id, to, reason }) === MOVES_MAX) break
   }
   return moves

@@ -44,6 +44,8 @@ export interface S3Request {
   /** Names in lower case; `host`, `content-length` and `x-amz-*` are added. */
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: readonly Uint8Array[]
+  /** Such requests have connections of their own, so they never wait behind the others. */
+  readonly isUrgent?: boolean
 }
 
 export interface S3Response {
@@ -66,6 +68,7 @@ const answerBytesMax = 256 * 1024 * 1024
 export class S3SignedClient {
   readonly #options: SignedClientOptions
   readonly #pool: Pool
+  readonly #urgentPool: Pool
   readonly #host: string
   #signingKey: { readonly scope: string; readonly secret: string; readonly key: KeyObject } | null = null
   /** How far the store's clock is ahead of ours. */
@@ -75,7 +78,7 @@ export class S3SignedClient {
   constructor(options: SignedClientOptions) {
     this.#options = options
     this.#host = new URL(options.origin).host
-    this.#pool = new UndiciPool(options.origin, {
+    const poolOptions = {
       connections: options.connectionsMax,
       pipelining: 1,
       allowH2: false,
@@ -84,7 +87,9 @@ export class S3SignedClient {
       headersTimeout: 0,
       bodyTimeout: 0,
       connect: { timeout: options.deadlineMs },
-    })
+    }
+    this.#pool = new UndiciPool(options.origin, poolOptions)
+    this.#urgentPool = new UndiciPool(options.origin, poolOptions)
   }
 
   /**
@@ -100,16 +105,16 @@ export class S3SignedClient {
     const deadlineMs = this.#options.deadlineMs + bytes / 1024
     // By default undici closes the connection after every HEAD, because some servers answer it with a body.
     const options = { method: request.method, path, headers, body: bodyOf(request.body ?? [], bytes), reset: false }
-    const response = await this.#dispatch(options, deadlineMs)
+    const response = await this.#dispatch(request.isUrgent === true ? this.#urgentPool : this.#pool, options, deadlineMs)
     if (response.status === 403) this.#learnFrom(response)
     return response
   }
 
   async close(): Promise<void> {
-    await this.#pool.destroy()
+    await Promise.all([this.#pool.destroy(), this.#urgentPool.destroy()])
   }
 
-  #dispatch(options: Dispatcher.DispatchOptions, deadlineMs: number): Promise<S3Response> {
+  #dispatch(pool: Pool, options: Dispatcher.DispatchOptions, deadlineMs: number): Promise<S3Response> {
     return new Promise((resolve, reject) => {
       let controller: Dispatcher.DispatchController | null = null
       let late: Error | null = null
@@ -124,7 +129,7 @@ export class S3SignedClient {
       let status = 0
       let headers: S3Response['headers'] = {}
       let body: AnswerBody | null = null
-      this.#pool.dispatch(options, {
+      pool.dispatch(options, {
         onRequestStart: started => {
           controller = started
           if (late !== null) started.abort(late)

@@ -8,6 +8,7 @@
 import type { S3ClientConfig } from '@aws-sdk/client-s3'
 import { DeleteObjectsCommand, HeadBucketCommand, ListObjectsV2Command, S3Client } from '@aws-sdk/client-s3'
 import type { Clock, Env } from '../env.ts'
+import { keepsSession } from '../paths.ts'
 import { assertKey, assertPrefix, assertRange } from './keys.ts'
 import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome, StoreErrorKind } from './object-store.ts'
 import { StoreError } from './object-store.ts'
@@ -192,7 +193,8 @@ class S3Store implements ObjectStore {
 
   async #send(request: S3Request): Promise<S3Response> {
     try {
-      return await this.#signed.request({ ...request, key: this.#prefix + request.key })
+      const isUrgent = keepsSession(request.key, request.method === 'PUT')
+      return await this.#signed.request({ ...request, key: this.#prefix + request.key, isUrgent })
     } catch (error) {
       throw connectionError(error, `${request.method} ${request.key}`)
     }

@@ -1,14 +1,14 @@
 /** This process registers in the journal of a real broker with every kind of listener and an authorizer, and talks to it as a broker. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { createServer } from 'node:net'
+import { createConnection, createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { after, test } from 'node:test'
-import { connect } from 'node:tls'
+import { TLSSocket, connect } from 'node:tls'
 import { DescribeAcls } from '../../protocol/messages/29-describe-acls.ts'
 import { AlterClientQuotas } from '../../protocol/messages/49-alter-client-quotas.ts'
 import { encodeRequestFrame } from '../../protocol/messages/header.ts'
-import { PeerIdentity, peerProtocol } from '../../src/peers/identity.ts'
+import { PeerIdentity, addresseeOf, peerProtocol } from '../../src/peers/identity.ts'
 import { PeerConnection, PeerError, pendingMax } from '../../src/peers/peer-connection.ts'
 import { Peers } from '../../src/peers/peers.ts'
 import { realEnv } from '../../src/real-env.ts'
@@ -49,7 +49,7 @@ async function register(): Promise<PeerIdentity> {
 }
 
 function peersOf(identity: PeerIdentity, listenerName = ''): Peers {
-  return new Peers({ identity, journal, listenerName, clock, log: { warn: () => {} } })
+  return new Peers({ identity, journal, listenerName, clock, log: { warn: () => {} }, metrics: { peerRequestFailed: () => {} } })
 }
 
 const ask = (peers: Peers) => peers.send(target, DescribeAcls, 3, everyAcl)
@@ -77,10 +77,15 @@ test('quotas do not count for brokers', async () => {
 test('a key that the journal does not list is refused on every listener, and so is no key', async () => {
   await Promise.all(endpoints.map(({ name }) => assert.rejects(ask(peersOf(new PeerIdentity(), name)), PeerError)))
   for (const { host, port } of endpoints) {
-    const socket = connect({ host, port, rejectUnauthorized: false, ALPNProtocols: [peerProtocol] })
+    const socket = connect({ host, port, rejectUnauthorized: false, ALPNProtocols: [peerProtocol, addresseeOf(key!)] })
     socket.write(Buffer.concat(encodeRequestFrame(DescribeAcls, 3, { correlationId: 1, clientId: null }, everyAcl)))
     assert.deepEqual(await socket.toArray().catch(() => []), [])
   }
+})
+
+test('a client that does not know the key of the broker gets no handshake', async () => {
+  for (const { host, port } of endpoints)
+    await assert.rejects(once(connect({ host, port, rejectUnauthorized: false, ALPNProtocols: [peerProtocol] }), 'secureConnect'))
 })
 
 test('a broker that is replaced loses its connections', async () => {
@@ -90,9 +95,14 @@ test('a broker that is replaced loses its connections', async () => {
   await eventually('a refusal', async () => (await ask(peers).catch((error: unknown) => error)) instanceof PeerError)
 })
 
-test('nothing is sent to a process with another key, and the next address is tried', async () => {
+test('nothing is sent to a process with another key, and the next address is tried', async t => {
+  const { secureContext } = new PeerIdentity()
+  const impostor = createServer(socket => new TLSSocket(socket, { isServer: true, secureContext }).on('error', () => {}))
+  t.after(() => impostor.close())
+  await once(impostor.listen(0, '127.0.0.1'), 'listening')
+  const addresses = [{ host: '127.0.0.1', port: (impostor.address() as AddressInfo).port }]
   const identity = await register()
-  const wrong = new PeerConnection({ addresses: endpoints.slice(0, 1), key: identity.key, identity, clock })
+  const wrong = new PeerConnection({ addresses, key: key!, identity, clock })
   await assert.rejects(wrong.send(DescribeAcls, 3, everyAcl, 10_000), /another process listens there/)
   const right = new PeerConnection({ addresses: [{ host: '127.0.0.1', port: 1 }, ...endpoints], key: key!, identity, clock })
   assert.equal((await right.send(DescribeAcls, 3, everyAcl, 10_000)).errorCode, 0)
@@ -109,4 +119,17 @@ test('requests to a silent process are limited in number and time', async t => {
   const outcomes = await Promise.all(Array.from({ length: pendingMax + 1 }, send))
   assert.equal(outcomes.pop(), 'too many requests wait')
   assert.deepEqual(new Set(outcomes), new Set(['no response within 50 ms']))
+})
+
+test('failing handshakes are paced on a listener without TLS and SASL, and one that has waited succeeds', async () => {
+  const { host, port } = endpoints.find(({ name }) => name === 'PLAINTEXT')!
+  const peers = peersOf(await register(), 'PLAINTEXT')
+  const overheard = `\x16\x03\x01\x00\x04oops${peerProtocol}${addresseeOf(key!)}`
+  const fail = (): Promise<unknown> => createConnection({ host, port }).end(overheard).toArray()
+  const startedMs = clock.monotonic()
+  // 200 at once, then 20 a second.
+  await Promise.allSettled(Array.from({ length: 220 }, fail))
+  assert.equal((await ask(peers)).errorCode, 0)
+  assert.ok(clock.monotonic() - startedMs >= 1000)
+  peers.close()
 })

@@ -9,7 +9,9 @@ import { CreateTopics } from '../../protocol/messages/19-create-topics.ts'
 import { DescribeAcls } from '../../protocol/messages/29-describe-acls.ts'
 import { DeleteAcls } from '../../protocol/messages/31-delete-acls.ts'
 import { DescribeConfigs } from '../../protocol/messages/32-describe-configs.ts'
+import { AlterConfigs } from '../../protocol/messages/33-alter-configs.ts'
 import { SaslAuthenticate } from '../../protocol/messages/36-sasl-authenticate.ts'
+import { IncrementalAlterConfigs } from '../../protocol/messages/44-incremental-alter-configs.ts'
 import { DescribeClientQuotas } from '../../protocol/messages/48-describe-client-quotas.ts'
 import { AlterClientQuotas } from '../../protocol/messages/49-alter-client-quotas.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/51-alter-user-scram-credentials.ts'
@@ -64,6 +66,17 @@ describe('a hostile user', () => {
     const { topics } = await metadata(mallory, [{ name: 'own-any', topicId: id }])
     isError(topics[0]!.errorCode, 'TOPIC_AUTHORIZATION_FAILED')
     assert.notEqual(topics[0]!.name, name)
+  })
+
+  test('cannot direct dead letters to a topic that it may not write', async () => {
+    await createAcls(admin, ['GROUP:LITERAL:queue ALLOW ALTER_CONFIGS * User:mallory', 'TOPIC:LITERAL:own-not DENY WRITE * User:mallory'])
+    const denied = 'TOPIC_AUTHORIZATION_FAILED'
+    for (const [value, error] of Object.entries({ 'dlq.other': denied, 'own-not ': denied, 'own-letters': 'NONE', '': 'NONE' } as const)) {
+      const configs = [{ name: 'errors.deadletterqueue.topic.name', configOperation: 0, value }]
+      const request = { resources: [{ resourceType: 32, resourceName: 'queue', configs }], validateOnly: false }
+      isError((await mallory.send(IncrementalAlterConfigs, 1, request)).responses[0]!.errorCode, error)
+      isError((await mallory.send(AlterConfigs, 2, request)).responses[0]!.errorCode, error)
+    }
   })
 
   test('is assigned only visible topics for a regular expression, and others when they become visible', async () => {

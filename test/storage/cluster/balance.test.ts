@@ -99,6 +99,18 @@ clusterTest('topics are led in their rack while it has a broker', async cluster 
   await cluster.produce(topics)
 })
 
+clusterTest('a topic whose rack changes all the time has few hops, and follows the last change when it is settled', async cluster => {
+  const [west, east] = [await cluster.add(0, { rack: 'west' }), await cluster.add(1, { rack: 'east' })]
+  const id = await west.createTopic(1, { 'bayou.rack': 'west' })
+  const { journal } = west.broker
+  for (let i = 0; i < 15; i++) {
+    await journal.append(() => [{ type: 'topic-configs-set', id, configs: { 'bayou.rack': i % 2 === 0 ? 'east' : 'west' } }])
+    await cluster.pass(2000)
+    assert.ok(journal.state.leaders.get(id)!.hops.length <= 8)
+  }
+  await cluster.until(() => cluster.leaderOf(id) === east, 180_000)
+})
+
 clusterTest('a drain also moves what arrives meanwhile', async cluster => {
   const [a, b, c] = await cluster.start(3)
   const topics = await a.createTopics(6)

@@ -10,6 +10,7 @@ import { createOnce } from '../../../storage/log/create-once.ts'
 import type { ObjectStore, StoreErrorKind } from '../../../storage/objects/object-store.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import { openS3Store } from '../../../storage/objects/s3-store.ts'
+import { heartbeatKey, journalKey, laneSegmentKey } from '../../../storage/paths.ts'
 import { testEnv } from '../../support/env.ts'
 import { bytes, text } from './contract.ts'
 
@@ -61,6 +62,17 @@ describe('s3 answers', () => {
   })
   beforeEach(() => {
     requests = []
+  })
+
+  it('does not let heartbeats, the journal and writes to lanes wait behind the reads of consumers', async () => {
+    answer = emptyList
+    const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    const narrow = await openS3Store('bucket', 'p/', env, { endpoint, credentials, region: 'eu-central-1', connectionsMax: 1 })
+    answer = (request, response) => (request.method === 'GET' && request.url!.includes('lanes') ? undefined : response.end())
+    const read = narrow.get(laneSegmentKey(0, 1, 0)).catch(() => 'late')
+    const urgent = [narrow.put(heartbeatKey(1), []), narrow.get(journalKey(1)), narrow.putIfAbsent(laneSegmentKey(0, 1, 1), [])]
+    assert.notEqual(await Promise.race([read, Promise.all(urgent)]), 'late')
+    await narrow.close()
   })
 
   it('keeps the connection after every kind of request that succeeds', async () => {
