@@ -73,7 +73,8 @@ export class Alarm {
 
   /** Ends the present pause, or else the next one. */
   ring(): void {
-    this.#rung.abort()
+    // Each call of `abort` makes an exception, and a take-over rings once for each topic.
+    if (!this.#rung.signal.aborted) this.#rung.abort()
   }
 
   /** Resolves after `ms`, which may be Infinity, after `ring`, or when the signal aborts. */

@@ -14,7 +14,7 @@ import type { PartitionCheckpoint } from '../partition/partition-checkpoint.ts'
 import { expireProducers } from '../partition/producer-expiry.ts'
 import type { PartitionLog } from '../partition/types.ts'
 import { laneCheckpointKey } from '../paths.ts'
-import { Turns } from '../turns.ts'
+import { STEP_ITEMS, Turns, eachInSteps, inTurns } from '../turns.ts'
 import type { LogVersion } from '../types.ts'
 import { encodeCheckpoint, encodePartition } from './checkpoint-codec.ts'
 import type { KeptRows } from './checkpoint-codec.ts'
@@ -130,7 +130,9 @@ export class LaneCheckpoints {
 
   /** The state of topics as of this call, in the format of a checkpoint. */
   async encodeTransfer(topics: readonly TopicLogs[]): Promise<Uint8Array[]> {
-    const partitions = this.#partitions(topics.flatMap(({ logs }) => logs))
+    const logs = topics.flatMap(topic => topic.logs)
+    if (logs.length > STEP_ITEMS) await this.#prepare(logs)
+    const partitions = this.#partitions(logs)
     const commits = recentCommits(topics)
     // Without the rows that are kept for checkpoints, because one may be being encoded.
     return encodeCheckpoint(partitions.length, await this.#encode(partitions, () => undefined), commits)
@@ -180,6 +182,9 @@ export class LaneCheckpoints {
   /** Writes a checkpoint, and notes the segments that were still needed at its position. */
   async #write(): Promise<void> {
     const { store, env, writer, producerExpirationMs, signal } = this.#deps
+    const open = [...this.#deps.topics()].flatMap(topic => topic.logs)
+    expireProducers(open, env.clock.now(), producerExpirationMs)
+    if (open.length > STEP_ITEMS) await this.#prepare(open)
     if (this.#seqs.at(-1) === writer.committedSeq) await this.#advanceLane()
     if (signal.aborted) return
     // No `await` until the state of all partitions is taken: it must be that of one lane position.
@@ -188,7 +193,6 @@ export class LaneCheckpoints {
     const asOf = this.#asOf
     const topics = [...this.#deps.topics()]
     const logs = topics.flatMap(topic => topic.logs)
-    expireProducers(logs, env.clock.now(), producerExpirationMs)
     const partitions = this.#partitions(logs)
     const needed = this.#neededSegments()
     const commits = recentCommits(topics)
@@ -213,6 +217,11 @@ export class LaneCheckpoints {
     return new Promise(resolve => {
       if (!this.#deps.writer.appendControl(emptyControl, { durable: () => resolve(), failed: () => resolve() })) resolve()
     })
+  }
+
+  /** Takes the states in slices, so that the turn which needs all of them only takes those that have changed since. */
+  async #prepare(logs: readonly StoredPartitionLog[]): Promise<void> {
+    await inTurns(this.#deps.env.clock, eachInSteps(logs, log => this.#partitions([log])))
   }
 
   #partitions(logs: readonly StoredPartitionLog[]): (readonly [PartitionLog, PartitionLine])[] {

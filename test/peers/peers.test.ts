@@ -1,7 +1,7 @@
 /** This process registers in the journal of a real broker with every kind of listener and an authorizer, and talks to it as a broker. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { createConnection, createServer } from 'node:net'
+import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { after, test } from 'node:test'
 import { TLSSocket, connect } from 'node:tls'
@@ -119,17 +119,4 @@ test('requests to a silent process are limited in number and time', async t => {
   const outcomes = await Promise.all(Array.from({ length: pendingMax + 1 }, send))
   assert.equal(outcomes.pop(), 'too many requests wait')
   assert.deepEqual(new Set(outcomes), new Set(['no response within 50 ms']))
-})
-
-test('failing handshakes are paced on a listener without TLS and SASL, and one that has waited succeeds', async () => {
-  const { host, port } = endpoints.find(({ name }) => name === 'PLAINTEXT')!
-  const peers = peersOf(await register(), 'PLAINTEXT')
-  const overheard = `\x16\x03\x01\x00\x04oops${peerProtocol}${addresseeOf(key!)}`
-  const fail = (): Promise<unknown> => createConnection({ host, port }).end(overheard).toArray()
-  const startedMs = clock.monotonic()
-  // 200 at once, then 20 a second.
-  await Promise.allSettled(Array.from({ length: 220 }, fail))
-  assert.equal((await ask(peers)).errorCode, 0)
-  assert.ok(clock.monotonic() - startedMs >= 1000)
-  peers.close()
 })

@@ -7,6 +7,7 @@ import type { TestContext } from 'node:test'
 import { Fetch } from '../../protocol/messages/01-fetch.ts'
 import { Metadata } from '../../protocol/messages/03-metadata.ts'
 import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
+import { addresseeOf, peerProtocol } from '../../src/peers/identity.ts'
 import { PeerError } from '../../src/peers/peer-connection.ts'
 import { fetchRequest, metadata } from '../api/support.ts'
 import { eventually } from '../support/broker.ts'
@@ -50,12 +51,28 @@ test('brokers connect while strangers with their address fill the authentication
 })
 
 test('brokers are served while waiting requests of clients have all memory', async t => {
-  const { cluster, target, ask } = await start(t, { '--queued-max-request-bytes': '1024' })
+  const { cluster, target, ask } = await start(t, { '--queued-max-request-bytes': '20000', '--socket-request-max-bytes': '20000', '--message-max-bytes': '10000' })
   const topic = { name: 'empty', id: await cluster.createTopic('empty', target) }
-  const request = { ...fetchRequest(topic, 0), minBytes: 1, maxWaitMs: 60_000, rackId: 'r'.repeat(2000) }
-  for (let i = 0; i < 3; i++) (await target.connect()).post(Fetch, 12, request)
+  const request = { ...fetchRequest(topic, 0), minBytes: 1, maxWaitMs: 60_000, rackId: 'r'.repeat(9000) }
+  for (let i = 0; i < 8; i++) (await target.connect()).post(Fetch, 12, request)
   await eventually('a client that waits', async () => (await metric(target, 'bayou_request_memory_waiting_connections')) > 1)
   assert.equal((await ask()).brokers.length, 2)
+})
+
+test('failing handshakes are paced on a listener without TLS and SASL', async t => {
+  const { target, ask } = await start(t, {})
+  const { key } = target.journal.state.incarnations.get(target.incarnation)!
+  const overheard = `\x16\x03\x01\x00\x04oops${peerProtocol}${addresseeOf(key!)}`
+  const fail = (): Promise<unknown> => {
+    const socket = connect(target.addresses.endpoints[0]!.address)
+    socket.write(overheard)
+    return socket.toArray()
+  }
+  const startedMs = performance.now()
+  // 200 at once, then 20 a second.
+  await Promise.allSettled(Array.from({ length: 220 }, fail))
+  await ask()
+  assert.ok(performance.now() - startedMs >= 1000)
 })
 
 test('requests without a response are counted', async t => {

@@ -111,6 +111,28 @@ clusterTest('a topic whose rack changes all the time has few hops, and follows t
   await cluster.until(() => cluster.leaderOf(id) === east, 180_000)
 })
 
+clusterTest('a move takes the states of many partitions in several turns', async cluster => {
+  const from = await cluster.add(0)
+  const id = await from.createTopic(2500)
+  const to = await cluster.add(1)
+  await from.broker.journal.poll()
+  for (let partition = 0; partition < 2500; partition++) from.broker.log(id, partition).skipTo(1)
+  const events: string[] = []
+  for (const partition of [0, 2499]) {
+    const log = from.broker.log(id, partition)
+    const checkpoint = log.checkpoint.bind(log)
+    log.checkpoint = () => {
+      events.push('state')
+      cluster.env.clock.schedule(0, () => events.push('turn'))
+      return checkpoint()
+    }
+  }
+  await from.broker.engine.bundles.move([id], to.broker.engine.incarnation)
+  assert.deepEqual(events.slice(0, 3), ['state', 'turn', 'state'])
+  await cluster.until(() => cluster.leaderOf(id) === to)
+  assert.equal(to.broker.log(id, 2499).logEndOffset, 1)
+})
+
 clusterTest('a drain also moves what arrives meanwhile', async cluster => {
   const [a, b, c] = await cluster.start(3)
   const topics = await a.createTopics(6)
