@@ -221,7 +221,10 @@ export class LaneCheckpoints {
 
   /** Takes the states in slices, so that the turn which needs all of them only takes those that have changed since. */
   async #prepare(logs: readonly StoredPartitionLog[]): Promise<void> {
-    await inTurns(this.#deps.env.clock, eachInSteps(logs, log => this.#partitions([log])))
+    await inTurns(
+      this.#deps.env.clock,
+      eachInSteps(logs, log => this.#partitions([log])),
+    )
   }
 
   #partitions(logs: readonly StoredPartitionLog[]): (readonly [PartitionLog, PartitionLine])[] {

@@ -51,7 +51,11 @@ test('brokers connect while strangers with their address fill the authentication
 })
 
 test('brokers are served while waiting requests of clients have all memory', async t => {
-  const { cluster, target, ask } = await start(t, { '--queued-max-request-bytes': '20000', '--socket-request-max-bytes': '20000', '--message-max-bytes': '10000' })
+  const { cluster, target, ask } = await start(t, {
+    '--queued-max-request-bytes': '20000',
+    '--socket-request-max-bytes': '20000',
+    '--message-max-bytes': '10000',
+  })
   const topic = { name: 'empty', id: await cluster.createTopic('empty', target) }
   const request = { ...fetchRequest(topic, 0), minBytes: 1, maxWaitMs: 60_000, rackId: 'r'.repeat(9000) }
   for (let i = 0; i < 8; i++) (await target.connect()).post(Fetch, 12, request)
