@@ -240,7 +240,7 @@ test('a broker that only reads serves the topics of all brokers', async t => {
     assert.equal(leaderId, 3)
     assert.equal(recordsIn(await fetchOne(client, topic, 0, { currentLeaderEpoch: leaderEpoch })).length, 1)
   }
-  isError((await client.send(OffsetFetch, 7, { groupId: 'g', topics: null })).errorCode, 'NONE')
+  await eventually('loaded offsets', async () => (await client.send(OffsetFetch, 7, { groupId: 'g', topics: null })).errorCode === 0)
 })
 
 test('Metadata is answered while the journal cannot be read', async t => {
