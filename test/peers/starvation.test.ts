@@ -1,18 +1,22 @@
 /** Clients that use up a limit of a broker do not keep other brokers from it. */
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { connect } from 'node:net'
+import { Socket, connect } from 'node:net'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
 import { Fetch } from '../../protocol/messages/01-fetch.ts'
 import { Metadata } from '../../protocol/messages/03-metadata.ts'
 import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
-import { addresseeOf, peerProtocol } from '../../src/peers/identity.ts'
+import { PeerIdentity, addresseeOf } from '../../src/peers/identity.ts'
+import { PeerAcceptor } from '../../src/peers/peer-acceptor.ts'
 import { PeerError } from '../../src/peers/peer-connection.ts'
+import { Journal } from '../../storage/journal/journal.ts'
+import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import { fetchRequest, metadata } from '../api/support.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 import type { ClusterBroker } from '../support/cluster.ts'
+import { SimulatedEnv } from '../support/env.ts'
 
 /** The target starts last, so that nobody has connected to it. */
 async function start(t: TestContext, flags: Record<string, string>) {
@@ -63,20 +67,16 @@ test('brokers are served while waiting requests of clients have all memory', asy
   assert.equal((await ask()).brokers.length, 2)
 })
 
-test('failing handshakes are paced on a listener without TLS and SASL', async t => {
-  const { target, ask } = await start(t, {})
-  const { key } = target.journal.state.incarnations.get(target.incarnation)!
-  const overheard = `\x16\x03\x01\x00\x04oops${peerProtocol}${addresseeOf(key!)}`
-  const fail = (): Promise<unknown> => {
-    const socket = connect(target.addresses.endpoints[0]!.address)
-    socket.write(overheard)
-    return socket.toArray()
-  }
-  const startedMs = performance.now()
-  // 200 at once, then 20 a second.
-  await Promise.allSettled(Array.from({ length: 220 }, fail))
-  await ask()
-  assert.ok(performance.now() - startedMs >= 1000)
+test('handshakes with an overheard ClientHello are paced, whatever the listener does', async t => {
+  const env = new SimulatedEnv(1)
+  const identity = new PeerIdentity()
+  const handshakes = t.mock.getter(PeerIdentity.prototype, 'secureContext').mock
+  const acceptor = new PeerAcceptor({ identity, journal: await env.run(Journal.open(new MemoryStore(), env)), clock: env.clock })
+  t.after(() => acceptor.close())
+  for (let i = 0; i < 240; i++) acceptor.accept(new Socket(), Buffer.from(addresseeOf(identity.key)), () => {})
+  assert.equal(handshakes.callCount(), 200)
+  await env.run(env.clock.sleep(1010))
+  assert.equal(handshakes.callCount(), 220)
 })
 
 test('requests without a response are counted', async t => {

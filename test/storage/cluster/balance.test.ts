@@ -100,14 +100,17 @@ clusterTest('topics are led in their rack while it has a broker', async cluster 
 })
 
 clusterTest('a topic whose rack changes all the time has few hops, and follows the last change when it is settled', async cluster => {
+  cluster.flushedKeptMs = 60_000
   const [west, east] = [await cluster.add(0, { rack: 'west' }), await cluster.add(1, { rack: 'east' })]
   const id = await west.createTopic(1, { 'bayou.rack': 'west' })
   const { journal } = west.broker
+  let hopsMax = 0
   for (let i = 0; i < 15; i++) {
     await journal.append(() => [{ type: 'topic-configs-set', id, configs: { 'bayou.rack': i % 2 === 0 ? 'east' : 'west' } }])
-    await cluster.pass(2000)
-    assert.ok(journal.state.leaders.get(id)!.hops.length <= 8)
+    await cluster.pass(3000)
+    hopsMax = Math.max(hopsMax, journal.state.leaders.get(id)!.hops.length)
   }
+  assert.equal(hopsMax, 8)
   await cluster.until(() => cluster.leaderOf(id) === east, 180_000)
 })
 

@@ -64,6 +64,8 @@ export class Members {
   /** In the order of their starts. */
   readonly nodes: TestNode[] = []
   moves = 0
+  /** For the brokers that start from now on; see `EngineOptions`. */
+  flushedKeptMs = 0
 
   constructor(seed: number) {
     this.env = new SimulatedEnv(seed)
@@ -82,7 +84,7 @@ export class Members {
       ...(rack !== undefined && { rack }),
     }
     node.broker = await TestBroker.start({ clock: { ...clock, sleep }, random, uuid }, store, {
-      options: { nodeId, journalPollMs: 2000, checkpointIntervalMs: 3000 },
+      options: { nodeId, journalPollMs: 2000, checkpointIntervalMs: 3000, flushedKeptMs: this.flushedKeptMs },
       flushIntervalMs: 60_000,
       gate: async (operation, key) => {
         await sleep((operation.startsWith('put') ? 90 : 55) + 20 * random())
