@@ -26,6 +26,8 @@ export interface LoadResult {
   readonly latencyMs?: Quantiles
   readonly commitMs?: Quantiles
   readonly windows?: readonly (Quantiles & { readonly fromSeconds: number })[]
+  /** The longest time without an acknowledgement. */
+  readonly gapMsMax?: number
   readonly generatorLateMsMax?: number
 }
 
@@ -61,10 +63,16 @@ export async function buildLoad(log: (line: string) => void): Promise<string> {
   return target
 }
 
-/** Runs one mode to its end. Rejects when it fails or exceeds `timeoutSeconds`. */
-export async function runLoad(program: string, mode: LoadMode, flags: LoadFlags, timeoutSeconds = 120): Promise<LoadResult> {
+/** Runs one mode to its end. `program` is its path, or a command that ends in it. Rejects when it fails or exceeds `timeoutSeconds`. */
+export async function runLoad(
+  program: string | readonly string[],
+  mode: LoadMode,
+  flags: LoadFlags,
+  timeoutSeconds = 120,
+): Promise<LoadResult> {
   const args = [mode, ...Object.entries({ ...flags, timeout: timeoutSeconds }).flatMap(([name, value]) => [`-${name}=${value}`])]
-  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] })
+  const [command, ...words] = [program].flat()
+  const child = spawn(command!, [...words, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
   const stopWithUs = (): void => void child.kill('SIGKILL')
   process.once('exit', stopWithUs)
   let output = ''

@@ -2,6 +2,7 @@
 import { apacheCases } from './apache.ts'
 import { burstCases } from './bursts.ts'
 import type { Case } from './case.ts'
+import { clusterCases } from './cluster.ts'
 import { consumeCases } from './consume.ts'
 import { costCases } from './costs.ts'
 import { freshnessCases } from './freshness.ts'
@@ -22,6 +23,7 @@ export const cases: readonly Case[] = [
   ...otherWriterCases,
   ...jsonCases,
   ...scaleCases,
+  ...clusterCases,
   ...costCases,
   ...securityCases,
   ...apacheCases,

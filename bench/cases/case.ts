@@ -15,6 +15,7 @@ export type Theme =
   | 'Other writers'
   | 'JSON topics'
   | 'Scale'
+  | 'Several brokers'
   | 'Cost of the store'
   | 'Security'
   | "Apache Kafka's own tools"

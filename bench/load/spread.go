@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -50,6 +51,7 @@ func spread(o options) (map[string]any, error) {
 	var acked sync.WaitGroup
 	acked.Add(int(total))
 	var sent int64
+	ackedAt := make([]time.Duration, total)
 	pace.run(func(first, end int64, late time.Duration) bool {
 		behind = max(behind, late)
 		for n := first; n < end; n++ {
@@ -63,6 +65,7 @@ func spread(o options) (map[string]any, error) {
 					failure.CompareAndSwap(nil, &err)
 				}
 				ms[n] = float64(time.Since(due).Nanoseconds()) / 1e6
+				ackedAt[n] = time.Since(pace.start)
 				acked.Done()
 			})
 		}
@@ -80,7 +83,16 @@ func spread(o options) (map[string]any, error) {
 	return map[string]any{
 		"records": sent, "valueBytes": sent * int64(o.size), "seconds": took.Seconds(), "recordsPerSecond": float64(sent) / took.Seconds(),
 		"latencyMs": quantiles(ms[min(warm, total-1):]), "generatorLateMsMax": float64(behind.Nanoseconds()) / 1e6,
+		"gapMsMax": float64(longestGap(ackedAt[min(warm, total-1):]).Nanoseconds()) / 1e6,
 	}, nil
+}
+
+func longestGap(times []time.Duration) (longest time.Duration) {
+	slices.Sort(times)
+	for i := 1; i < len(times); i++ {
+		longest = max(longest, times[i]-times[i-1])
+	}
+	return longest
 }
 
 // greetTopics sends a record to every topic, so that no lookup of metadata falls into the time that is measured.

@@ -1,0 +1,149 @@
+/** Several brokers on one store: take-over, planned moves, and what a second broker adds. */
+import { execFileSync } from 'node:child_process'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { KafkaError } from '../../protocol/errors.ts'
+import { Produce } from '../../protocol/messages/00-produce.ts'
+import { Metadata } from '../../protocol/messages/03-metadata.ts'
+import { AlterPartitionReassignments } from '../../protocol/messages/45-alter-partition-reassignments.ts'
+import { batchOf } from '../../test/storage/partition/support.ts'
+import { eventually } from '../../test/support/broker.ts'
+import { RawClient } from '../../test/support/raw-client.ts'
+import { runLoad } from '../load.ts'
+import { quantiles } from '../stats.ts'
+import type { Target } from '../target.ts'
+import type { Case, CaseContext } from './case.ts'
+import { bayouAlone, p50, p99 } from './case.ts'
+import { flushed, load, secondsOf } from './parts.ts'
+
+const PROBE_MS = 100
+const MOVES = 10
+
+export const clusterCases: readonly Case[] = [takeOverCase(10, 10), takeOverCase(200, 100), moveCase(), scaleCase()]
+
+function takeOverCase(topics: number, partitions: number): Case {
+  return {
+    name: `cluster-take-over-${topics * partitions}`,
+    theme: 'Several brokers',
+    about: `kill -9 of a broker with unflushed records in ${topics} topics of ${partitions} partitions, until one of two others acknowledges a record of each topic; the session timeout is 9 s`,
+    subjects: bayouAlone,
+    stores: ['minio'],
+    columns: [p99, p50],
+    async run(context) {
+      const victim = await startNode(context, 0)
+      await load(context, victim, 'create', { topic: 't', topics, partitions })
+      const others = await Promise.all([1, 2].map(id => startNode(context, id, victim)))
+      // The duration varies, so that the kill comes at any time between two heartbeats.
+      await load(context, victim, 'spread', { topic: 't', topics, partitions, rate: 5000, seconds: 6 + 2 * Math.random() })
+      const waiting = new Set(Array.from({ length: topics }, (_, i) => `t-${i}`))
+      const killedAt = performance.now()
+      await victim.kill()
+      const ms: number[] = []
+      await Promise.all(others.map(other => probe(other, waiting, () => ms.push(performance.now() - killedAt))))
+      return { p50Ms: quantiles(ms).p50, p99Ms: quantiles(ms).p99 }
+    },
+  }
+}
+
+/** Sends a record to each waiting topic, as often as a client with Kafka's default back-off, until none waits. */
+async function probe({ address }: Target, waiting: Set<string>, acknowledged: () => void): Promise<void> {
+  const client = await RawClient.connect(address)
+  const signal = AbortSignal.timeout(120_000)
+  while (waiting.size > 0) {
+    const topicData = Array.from(waiting, name => ({ name, partitionData: [{ index: 0, records: batchOf(['probe']) }] }))
+    const { responses } = await client.send(Produce, 12, { transactionalId: null, acks: -1, timeoutMs: 30_000, topicData })
+    for (const { name, partitionResponses } of responses)
+      if (partitionResponses[0]!.errorCode === KafkaError.NONE && waiting.delete(name)) acknowledged()
+    await sleep(PROBE_MS, null, { signal })
+  }
+  client.close()
+}
+
+function moveCase(): Case {
+  return {
+    name: 'cluster-move',
+    theme: 'Several brokers',
+    about: `${MOVES} moves of a topic with 5,000 records/s of 1 KiB: the longest time of each in which the producer gets no acknowledgement`,
+    subjects: bayouAlone,
+    stores: ['minio', 's3-standard'],
+    columns: [p50, { ...p50, key: 'maxMs', title: 'worst' }, { ...p50, key: 'calmMs', title: 'without a move' }],
+    async run(context) {
+      const first = await startNode(context, 0)
+      const shape = { topic: 'm', partitions: 4 }
+      await load(context, first, 'create', shape)
+      await startNode(context, 1, first)
+      const produce = async (): Promise<number> =>
+        (await load(context, first, 'spread', { ...shape, size: 1024, rate: 5000, seconds: 6 })).gapMsMax!
+      const calmMs = await produce()
+      const gaps: number[] = []
+      for (let move = 1; move <= MOVES; move++) {
+        const moved = sleep(1500).then(() => assign(first, shape, move % 2))
+        const gap = produce()
+        if ((await Promise.race([moved, gap])) !== undefined) throw new Error('the load has ended before the move')
+        gaps.push(await gap)
+      }
+      return { p50Ms: quantiles(gaps).p50, maxMs: quantiles(gaps).max, calmMs }
+    },
+  }
+}
+
+function scaleCase(): Case {
+  return {
+    name: 'cluster-scale',
+    theme: 'Several brokers',
+    about: 'unthrottled produce of 1 KiB until all is in the tables; each broker shares one core with its producer (needs taskset)',
+    subjects: bayouAlone,
+    stores: ['dir'],
+    columns: [
+      { key: 'ratio', title: 'two over one', unit: '×', better: 'higher' },
+      { key: 'one', title: 'one broker', unit: 'MB/s', better: 'higher' },
+      { key: 'two', title: 'two brokers', unit: 'MB/s', better: 'higher' },
+    ],
+    async run(context) {
+      const rateOf = async (count: number): Promise<number> => {
+        const nodes: Target[] = []
+        for (let id = 0; id < count; id++) {
+          const node = await startNode(context, id, nodes[0])
+          nodes.push(node)
+          execFileSync('taskset', ['--all-tasks', '--pid', '--cpu-list', String(id), String(node.pid)])
+          await load(context, node, 'create', { topic: `s-${id}` })
+          await assign(node, { topic: `s-${id}`, partitions: 1 }, id)
+        }
+        const produce = (seconds: number): Promise<number[]> =>
+          Promise.all(nodes.map((node, id) => produceOnCore(context, node, id, seconds)))
+        await produce(3)
+        const rates = await produce(secondsOf(context, 8, 4))
+        for (const node of nodes) await node.kill()
+        return rates.reduce((sum, rate) => sum + rate)
+      }
+      const [one, two] = [await rateOf(1), await rateOf(2)]
+      return { ratio: two / one, one, two }
+    },
+  }
+}
+
+/** Returns MB/s. */
+async function produceOnCore({ program }: CaseContext, node: Target, core: number, seconds: number): Promise<number> {
+  const startedAt = performance.now()
+  const flags = { brokers: node.address, topic: `s-${core}`, size: 1024, seconds, warmup: 0 }
+  const { valueBytes } = await runLoad(['taskset', '--cpu-list', String(core), program], 'produce', flags)
+  await flushed(node)
+  return valueBytes! / 1000 / (performance.now() - startedAt)
+}
+
+/** Starts a broker, on the store of `peer` if there is one. Topics stay where the case puts them. */
+function startNode(context: CaseContext, id: number, peer?: Target): Promise<Target> {
+  return context.start({ args: ['--node-id', String(id), '--auto-leader-rebalance-enable', 'false'], ...(peer && { url: peer.store }) })
+}
+
+/** Resolves when the broker leads the topic. */
+async function assign({ address }: Target, shape: { readonly topic: string; readonly partitions: number }, id: number): Promise<void> {
+  const client = await RawClient.connect(address)
+  const partitions = Array.from({ length: shape.partitions }, (_, partitionIndex) => ({ partitionIndex, replicas: [id] }))
+  await client.send(AlterPartitionReassignments, 0, { topics: [{ name: shape.topic, partitions }] })
+  await eventually('the move', async () => {
+    await sleep(500)
+    const { topics } = await client.send(Metadata, 9, { topics: [{ name: shape.topic }] })
+    return topics[0]!.partitions[0]!.leaderId === id
+  })
+  client.close()
+}
