@@ -67,6 +67,33 @@ const targets: readonly Target[] = [
     target: '≥ 0.8 × the rate without it',
     measured: run => checks({ label: '', value: run.get('security-attack', 'ratioCalm'), unit: '×', least: 0.8 }),
   },
+  {
+    figure: 'from kill -9 of a broker to the first record that another one acknowledges, p99 of its topics',
+    target: '≤ session timeout (9 s) + 2 s',
+    measured: run =>
+      checks(
+        ...[100, 20_000].map(count => ({
+          label: `${count} partitions`,
+          value: run.get(`cluster-take-over-${count}`, 'p99Ms'),
+          unit: 'ms',
+          most: 11_000,
+        })),
+      ),
+  },
+  {
+    figure: 'time without an acknowledgement during a move of a busy topic',
+    target: '≤ 200 ms',
+    measured: run =>
+      checks(
+        { label: 'p50', value: run.get('cluster-move', 'p50Ms'), unit: 'ms', most: 200 },
+        { label: 'worst of ten', value: run.get('cluster-move', 'maxMs'), unit: 'ms', most: 200 },
+      ),
+  },
+  {
+    figure: 'unthrottled produce to two brokers, each on one core',
+    target: '≥ 1.8 × one',
+    measured: run => checks({ label: '', value: run.get('cluster-scale', 'ratio'), unit: '×', least: 1.8 }),
+  },
 ]
 
 export function renderKeyFigures(report: Report): string {

@@ -49,7 +49,7 @@ async function probe({ address }: Target, waiting: Set<string>, acknowledged: ()
   const client = await RawClient.connect(address)
   const signal = AbortSignal.timeout(120_000)
   while (waiting.size > 0) {
-    const topicData = Array.from(waiting, name => ({ name, partitionData: [{ index: 0, records: batchOf(['probe']) }] }))
+    const topicData = Array.from(waiting, name => ({ name, partitionData: [{ index: 0, records: [batchOf(['probe'])] }] }))
     const { responses } = await client.send(Produce, 12, { transactionalId: null, acks: -1, timeoutMs: 30_000, topicData })
     for (const { name, partitionResponses } of responses)
       if (partitionResponses[0]!.errorCode === KafkaError.NONE && waiting.delete(name)) acknowledged()

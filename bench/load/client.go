@@ -55,15 +55,14 @@ func producerOptions(o options, linger time.Duration) []kgo.Opt {
 	return opts
 }
 
-// topicsAtOnce is how many topics one CreateTopics request names.
-const topicsAtOnce = 500
-
 func create(o options) (map[string]any, error) {
 	client, err := newClient(o)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
+	// A request may create 10,000 partitions.
+	topicsAtOnce := max(1, min(500, 10_000/o.partitions))
 	started := time.Now()
 	for first := 0; first < o.topics; first += topicsAtOnce {
 		request := kmsg.NewPtrCreateTopicsRequest()

@@ -1,4 +1,4 @@
-/** Polls the journal: often in a cluster, less often alone, and hardly at all while a lone broker gets no requests. */
+/** Polls the journal: often in a cluster, less often alone, and not at all while a lone broker gets no requests. */
 import { Alarm, within } from './context.ts'
 import type { MemberContext } from './context.ts'
 
@@ -8,8 +8,6 @@ export interface JournalFollowerConfig extends MemberContext {
   /** The shortest heartbeat interval of the live brokers; null if this one is alone. */
   readonly clusterIntervalMs: () => number | null
 }
-
-const IDLE_POLL_MS = 600_000
 
 export class JournalFollower {
   readonly #deps: JournalFollowerConfig
@@ -55,7 +53,7 @@ export class JournalFollower {
       const isIdle = clusterMs === null && !this.#isWanted && nowMs - this.#requestMs > (options.idleAfterMs ?? Infinity)
       this.#isIdle ||= isIdle
       const usualMs = Math.min(pollMs, clusterMs === null ? options.session.intervalMs : clusterMs / 2)
-      const leftMs = this.#triedMs + (isIdle ? IDLE_POLL_MS : usualMs) - nowMs
+      const leftMs = this.#triedMs + (isIdle ? Infinity : usualMs) - nowMs
       await (leftMs > 0 ? this.#alarm.wait(leftMs) : this.#poll())
     }
   }

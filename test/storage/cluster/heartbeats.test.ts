@@ -151,12 +151,12 @@ clusterTest(
     await cluster.pass(60_000)
     a.requests = []
     await cluster.pass(1_200_000)
-    assert.deepEqual(a.requests, ['get', 'get'])
+    assert.deepEqual(a.requests, [])
     assert.equal(await a.member.admit(cluster.env.clock.monotonic()), true)
-    assert.equal(a.requests.length, 3)
+    assert.equal(a.requests.length, 1)
     assert.equal(a.member.admit(cluster.env.clock.monotonic()), null)
     await cluster.pass(11_000)
-    assert.equal(a.requests.length, 8)
+    assert.equal(a.requests.length, 6)
     assert.deepEqual(await keysOf(cluster.store, 'meta/brokers/'), [])
   },
 )
