@@ -21,7 +21,6 @@ import {
 import { DECOMPRESSED_BYTES_MAX_DEFAULT } from '../../protocol/records/compression.ts'
 import { isMessageSet, upConvert } from '../../protocol/records/message-set.ts'
 import type { UpConverted } from '../../protocol/records/message-set.ts'
-import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
 import { refusal } from '../../storage/partition/append-rules.ts'
@@ -30,7 +29,7 @@ import { Turns } from '../../storage/turns.ts'
 import { assertNever } from '../../storage/types.ts'
 import { isInternalTopic } from '../cluster/topic-names.ts'
 import type { RequestContext } from '../server/handler.ts'
-import { askCoordinator } from '../transactions/remote-admission.ts'
+import { askCoordinator, mustAsk } from '../transactions/remote-admission.ts'
 import type { Admissions, FirstBatches } from '../transactions/remote-admission.ts'
 import type { Producer } from '../transactions/transaction.ts'
 import { missingLogError } from './partition-leaders.ts'
@@ -99,7 +98,7 @@ interface Call {
   readonly request: ProduceRequest
   readonly broker: Broker
   readonly context: RequestContext
-  /** What the coordinator has said, if it is on another broker. */
+  /** What the coordinator has said, if the request had to wait for it. */
   readonly admissions?: Admissions
 }
 
@@ -121,7 +120,7 @@ interface Part {
 function appendAll(call: Call, timeoutMs: number): ProduceResponse | null | Promise<ProduceResponse | null> {
   const { request, broker, context } = call
   const first = call.admissions === undefined ? firstBatches(call) : null
-  if (first !== null && broker.engine.bundles.epochOf(internalBundle) === null) return appendWhenAdmitted(first, call, timeoutMs)
+  if (first !== null && mustAsk(broker, first)) return appendWhenAdmitted(first, call, timeoutMs)
   if (first?.adds === true) addTogether(first, broker)
   const parts: Part[] = []
   const response: ProduceResponse = { responses: request.topicData.map(topic => resultsOf(topic, parts, broker, context)) }
@@ -133,7 +132,7 @@ function appendAll(call: Call, timeoutMs: number): ProduceResponse | null | Prom
   return answer(response, parts, call, timeoutMs)
 }
 
-/** Asks the coordinator on another broker. Meanwhile the later requests of the connection wait, since their batches follow these. */
+/** Waits for the coordinator's answer. Meanwhile the later requests of the connection wait, since their batches follow these. */
 async function appendWhenAdmitted(first: FirstBatches, call: Call, timeoutMs: number): Promise<ProduceResponse | null> {
   const { broker, context } = call
   const untilMs = broker.env.clock.monotonic() + timeoutMs

@@ -9,7 +9,7 @@ import { Shards, unavailable } from '../internal-topics/shards.ts'
 import type { Lookup } from '../internal-topics/shards.ts'
 import { partitionOfId } from '../internal-topics/record-codec.ts'
 import { StateSize } from '../internal-topics/state-size.ts'
-import { durableMarker, writeMarker } from './markers.ts'
+import { durableMarker, isTransient, writeMarker } from './markers.ts'
 import type { TransactionCoordinatorOptions } from './ports.ts'
 import { TransactionShard } from './shard.ts'
 import type { ProducerReply } from './shard.ts'
@@ -117,6 +117,12 @@ export class TransactionCoordinator {
     const producer = { producerId, producerEpoch }
     if (!adds) return shard.verify(transactionalId, producer, topic, partition)
     return shard.admit(transactionalId, producer, new Map([[topic, new Set([partition])]]), EPOCH_BUMP_VERSION)
+  }
+
+  /** Whether `admit` can decide for this id: this broker coordinates, and has loaded its partition. */
+  canAdmit(transactionalId: string): boolean {
+    const found = this.#loaded(transactionalId)
+    return found.kind === 'ready' || !isTransient(found.errorCode)
   }
 
   /** Like `admit` with `adds`, for many partitions with one record. Callers that only batch their records may ignore the result. */

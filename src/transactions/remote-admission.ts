@@ -1,4 +1,4 @@
-/** The first batch of a transaction in a partition, on a broker that does not coordinate: both ends of AdmitWrites. */
+/** The first batch of a transaction in a partition, on a broker that does not coordinate, or not yet: both ends of AdmitWrites. */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema/api.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
@@ -17,7 +17,7 @@ type Response = ResponseOf<typeof AdmitWrites>
 
 export interface AdmissionAccess extends ClusterAccess {
   /** The present coordinator of this broker. */
-  readonly transactions: Pick<TransactionCoordinator, 'addPartitions' | 'verify'>
+  readonly transactions: Pick<TransactionCoordinator, 'addPartitions' | 'verify' | 'canAdmit'>
 }
 
 /** The batches of a request for partitions in which their producer has no transaction open. */
@@ -44,6 +44,11 @@ const PUT_OFF_MS = 1000
  */
 const putOff = new WeakMap<PartitionLog, Map<number, number>>()
 
+/** Whether the batches need `askCoordinator`. Refused at once, they could be overtaken by the next ones. */
+export function mustAsk({ transactions }: AdmissionAccess, first: FirstBatches): boolean {
+  return !transactions.canAdmit(first.transactionalId) || overtakes(first)
+}
+
 /** Asks the coordinator, wherever it is, for about `timeoutMs` at most. */
 export async function askCoordinator(
   cluster: AdmissionAccess,
@@ -55,8 +60,7 @@ export async function askCoordinator(
   const asked = new Map<PartitionLog, { readonly index: number; readonly endOffset: Offset }>(
     batches.map(([log], index) => [log, { index, endOffset: log.logEndOffset }]),
   )
-  const overtakes = batches.some(([log, sequence]) => sequence > (putOff.get(log)?.get(first.producerId) ?? Infinity))
-  const response = overtakes ? null : await untilDecided(cluster, first, Math.min(timeoutMs, ASK_MS_MAX), signal)
+  const response = overtakes(first) ? null : await untilDecided(cluster, first, Math.min(timeoutMs, ASK_MS_MAX), signal)
   if (response === null) notePutOff(cluster, first.producerId, batches)
   else for (const [log] of batches) putOff.get(log)?.delete(first.producerId)
   return (log, { producerId, producerEpoch }) => {
@@ -118,6 +122,10 @@ async function send(cluster: AdmissionAccess, request: Request): Promise<Respons
   if (to === undefined) return null
   if (to === cluster.engine.incarnation) return admitWrites(cluster, request)
   return cluster.peers.send(to, AdmitWrites, 0, request, ATTEMPT_MS).catch(unanswered)
+}
+
+function overtakes({ topics, producerId }: FirstBatches): boolean {
+  return topics.values().some(logs => logs.entries().some(([log, sequence]) => sequence > (putOff.get(log)?.get(producerId) ?? Infinity)))
 }
 
 function notePutOff({ env }: ClusterAccess, producerId: number, batches: readonly (readonly [PartitionLog, number])[]): void {

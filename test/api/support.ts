@@ -188,6 +188,7 @@ export function tamper(batch: Buffer, change: (batch: Buffer) => void): Buffer {
 // ---- requests -------------------------------------------------------------------------------------------------------------------
 
 export interface ProduceOptions {
+  readonly transactionalId?: string
   readonly version?: number
   readonly acks?: number
   readonly partition?: number
@@ -196,6 +197,7 @@ export interface ProduceOptions {
 
 export function produceRequest(topic: { name: string; id?: string }, records: Uint8Array | null, options: ProduceOptions = {}) {
   return {
+    transactionalId: options.transactionalId ?? null,
     acks: options.acks ?? -1,
     timeoutMs: options.timeoutMs ?? 10_000,
     topicData: [
