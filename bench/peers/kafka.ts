@@ -19,7 +19,7 @@ export function kafkaStarter(classPath: string, settings: Settings = {}): () => 
   return async () => {
     const folder = await scratchFolder('kafka')
     const address = `127.0.0.1:${await freePort()}`
-    const controller = `127.0.0.1:${await freePort()}`
+    const controller = settings['controller.quorum.voters']?.split('@')[1] ?? `127.0.0.1:${await freePort()}`
     const config = join(folder.path, 'server.properties')
     const data = join(folder.path, 'data')
     await mkdir(data)
@@ -56,7 +56,7 @@ function properties(address: string, controller: string, data: string, settings:
     'process.roles': 'broker,controller',
     'node.id': 1,
     'controller.quorum.voters': `1@${controller}`,
-    listeners: `PLAINTEXT://${address},CONTROLLER://${controller}`,
+    listeners: `PLAINTEXT://${address}${settings['process.roles'] === 'broker' ? '' : `,CONTROLLER://${controller}`}`,
     'advertised.listeners': `PLAINTEXT://${address}`,
     'controller.listener.names': 'CONTROLLER',
     'log.dirs': data,

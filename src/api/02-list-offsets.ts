@@ -96,7 +96,7 @@ function answer(
   switch (timestamp) {
     case EARLIEST:
     case EARLIEST_LOCAL:
-      return { partitionIndex, offset: log.logStartOffset, leaderEpoch }
+      return { partitionIndex, offset: log.logStartOffset, leaderEpoch: firstEpoch(log) }
     case LATEST_TIERED:
     case EARLIEST_PENDING_UPLOAD:
       return { partitionIndex, offset: -1, leaderEpoch: -1 }
@@ -109,6 +109,12 @@ function answer(
       return log.refresh?.()?.then(isCurrent => (isCurrent ? find() : { partitionIndex, errorCode })) ?? find()
     }
   }
+}
+
+/** The epoch of the first record, or the present one if there is none. */
+function firstEpoch(log: PartitionLog): number {
+  const epoch = log.logStartOffset < log.highWatermark ? log.epochOf(log.logStartOffset) : -1
+  return epoch < 0 ? log.leaderEpoch : epoch
 }
 
 /** Returns a result in the form of v0: descending offsets from which a consumer misses no record of the requested time. */

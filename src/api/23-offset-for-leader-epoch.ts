@@ -30,7 +30,7 @@ export const offsetForLeaderEpoch: ApiHandler<OffsetForLeaderEpochRequest, Offse
         if (errorCode !== 0) return { partition, errorCode }
         const answer = (isCurrent: boolean): PartitionResult => {
           if (!isCurrent) return { partition, errorCode: KafkaError.LEADER_NOT_AVAILABLE }
-          const end = log.endOffsetForEpoch(asked.leaderEpoch)
+          const end = asked.leaderEpoch === -1 ? null : log.endOffsetForEpoch(asked.leaderEpoch)
           return end === null ? { partition } : { partition, leaderEpoch: end.leaderEpoch, endOffset: end.endOffset }
         }
         // A replaced broker numbers rows of attached tables until it notices. An end below these would look like a truncation.

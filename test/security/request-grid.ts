@@ -111,7 +111,8 @@ function outcomeOf(request: unknown, response: unknown): string {
   return [...new Set(facts)].toSorted().join(', ') || 'passes'
 }
 
-function leaves(value: unknown, field = ''): (readonly [field: string, value: unknown])[] {
+/** The plain values of a message, each with the name of its field. */
+export function leaves(value: unknown, field = ''): (readonly [field: string, value: unknown])[] {
   if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return [[field, value]]
   return Object.entries(value).flatMap(([name, inner]) => leaves(inner, name))
 }
