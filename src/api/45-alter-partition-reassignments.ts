@@ -1,19 +1,21 @@
 // AlterPartitionReassignments (45), v0–1 (KIP-455, KIP-860).
-// Assigns a whole topic to the first of its replicas, and its leader moves it there. What would give its partitions different leaders is
-// refused; all internal topics move together. The number of replicas becomes the replication factor that clients are shown. A cancellation
-// removes the assignment, also after the move.
+// Assigns a whole topic to the broker that fits its plan best, and its leader moves it there; all internal topics move together. The number
+// of replicas becomes the replication factor that clients are shown. `src/cluster/reassignment.ts` has the rules.
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/45-alter-partition-reassignments.ts'
 import type {
   AlterPartitionReassignmentsRequest,
   AlterPartitionReassignmentsResponse,
 } from '../../protocol/messages/45-alter-partition-reassignments.ts'
-import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { bundleOf } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
-import { assign, assignableBrokers, assignmentOf } from '../cluster/assignments.ts'
+import type { JournalState } from '../../storage/journal/state.ts'
+import { assignableBrokers, assignmentOf } from '../cluster/assignments.ts'
+import { appendChange, givenUp } from '../cluster/change.ts'
 import { CHANGES_PER_REQUEST_MAX, EXCESSIVE_BATCH } from '../cluster/metadata-limits.ts'
-import { SPLIT_TOPIC, replicasProblem, replicationFactorOf } from '../cluster/replicas.ts'
+import { reassigned } from '../cluster/reassignment.ts'
+import { replicasProblem, replicationFactorOf } from '../cluster/replicas.ts'
+import type { Replicas } from '../cluster/replicas.ts'
 import { topicError } from '../cluster/topic-outcome.ts'
 import type { TopicError } from '../cluster/topic-outcome.ts'
 import { inTurns } from './in-turns.ts'
@@ -40,7 +42,7 @@ export const alterPartitionReassignments: ApiHandler<AlterPartitionReassignments
       return { allowReplicationFactorChange, errorCode: KafkaError.POLICY_VIOLATION, errorMessage: EXCESSIVE_BATCH, responses: [] }
     }
     const brokerIds = assignableBrokers(broker.journal.state, broker.node.id)
-    const call: Call = { broker, brokerIds, mayChangeFactor: allowReplicationFactorChange, targets: new Map() }
+    const call: Call = { broker, brokerIds, mayChangeFactor: allowReplicationFactorChange, named, before: broker.journal.state }
     const responses = await inTurns(named, broker.env.clock, async ([name, partitions]) => ({
       name,
       partitions: await reassign(name, [...partitions.values()], call),
@@ -56,8 +58,8 @@ interface Call {
   readonly broker: Broker
   readonly brokerIds: ReadonlySet<number>
   readonly mayChangeFactor: boolean
-  /** The brokers to which it has assigned bundles so far. */
-  readonly targets: Map<BundleId, number | null>
+  readonly before: JournalState
+  readonly named: ReadonlyMap<string, ReadonlyMap<number, AskedPartition>>
 }
 
 async function reassign(name: string, asked: readonly AskedPartition[], call: Call): Promise<PartitionResult[]> {
@@ -68,33 +70,39 @@ async function reassign(name: string, asked: readonly AskedPartition[], call: Ca
   }
   const refusals = asked.map(partition => refusalOf(partition, topic, call))
   const valid = asked.filter((_, i) => refusals[i] === null)
-  const error = valid.length === 0 ? null : ((await setLeader(topic, valid, call)) ?? (await setFactor(topic, valid, call)))
+  const error = valid.length === 0 ? null : await carryOut(topic, valid, call)
   return asked.map(
     ({ partitionIndex }, i) => refusals[i] ?? { partitionIndex, errorCode: error?.code ?? 0, errorMessage: error?.message ?? null },
   )
 }
 
-async function setLeader(topic: TopicRecord, asked: readonly AskedPartition[], { broker, targets }: Call): Promise<TopicError | null> {
-  const { journal, leaders, env } = broker
-  const [target = null, ...others] = new Set(asked.map(({ replicas }) => replicas?.[0] ?? null))
-  const present = assignmentOf(journal.state, topic)
-  const split = topicError(KafkaError.INVALID_REPLICA_ASSIGNMENT, SPLIT_TOPIC)
-  if (others.length > 0) return split
-  // Naming the only broker is no choice, and must not keep the topic from brokers that join later.
-  if (leaders.isAlone && present.status === 'unassigned') return null
-  if (target !== null && asked.length < topic.partitions) return target === present.target ? null : split
-  const bundle = bundleOf(topic)
-  if (targets.has(bundle) && targets.get(bundle) !== target)
-    return topicError(KafkaError.INVALID_REPLICA_ASSIGNMENT, 'All internal topics have one leader: assign them to the same broker.')
-  targets.set(bundle, target)
-  return await assign(journal, env.clock, topic, target)
+async function carryOut(topic: TopicRecord, asked: readonly AskedPartition[], call: Call): Promise<TopicError | null> {
+  const { journal, env, config } = call.broker
+  const plan = {
+    lists: new Map(asked.map(({ partitionIndex, replicas }) => [partitionIndex, replicas])),
+    ofBundle: topic.internal ? internalLists(call) : asked.map(({ replicas }) => replicas).filter(list => list !== null),
+    before: assignmentOf(call.before, topic),
+    balances: config['auto.leader.rebalance.enable'],
+  }
+  const outcome = await appendChange(journal, env.clock, state => {
+    const present = state.topics.get(topic.id)
+    const changes =
+      present === undefined
+        ? topicError(KafkaError.UNKNOWN_TOPIC_OR_PARTITION, 'The topic was deleted meanwhile.')
+        : reassigned(state, present, plan)
+    return Array.isArray(changes) ? changes : { kind: 'refused' as const, reason: changes }
+  })
+  if (outcome.kind === 'appended') return null
+  return outcome.kind === 'refused' ? outcome.reason : topicError(KafkaError.REQUEST_TIMED_OUT, givenUp(outcome))
 }
 
-async function setFactor(topic: TopicRecord, asked: readonly AskedPartition[], { broker }: Call): Promise<TopicError | null> {
-  const factor = asked.at(-1)?.replicas?.length
-  if (factor === undefined || factor === replicationFactorOf(topic)) return null
-  const outcome = await broker.topics.setReplicationFactor(topic.id, factor)
-  return outcome.kind === 'error' ? outcome : null
+/** The valid lists for all internal topics, which get one leader. */
+function internalLists(call: Call): Replicas[] {
+  return [...call.named].flatMap(([name, partitions]) => {
+    const topic = call.broker.topics.byName(name)
+    const valid = topic?.internal === true ? [...partitions.values()].filter(asked => refusalOf(asked, topic, call) === null) : []
+    return valid.map(({ replicas }) => replicas).filter(list => list !== null)
+  })
 }
 
 function refusalOf({ partitionIndex, replicas }: AskedPartition, topic: TopicRecord, call: Call): PartitionResult | null {

@@ -35,10 +35,14 @@ export const listPartitionReassignments: ApiHandler<ListPartitionReassignmentsRe
 function ongoing(topic: TopicRecord, { journal, leaders }: Broker): Reassignment[] {
   const { status, leader, target } = assignmentOf(journal.state, topic)
   if (status !== 'moving') return []
-  const before = replicasOf(topic, leader, leaders.brokers())
-  const after = replicasOf(topic, target, leaders.brokers())
-  const addingReplicas = after.filter(id => !before.includes(id))
-  const removingReplicas = before.filter(id => !after.includes(id))
-  const replicas = [...after, ...removingReplicas]
-  return Array.from({ length: topic.partitions }, (_, partitionIndex) => ({ partitionIndex, replicas, addingReplicas, removingReplicas }))
+  const present = replicasOf(topic, leader, leaders.brokers())
+  const planned = replicasOf(topic, target, leaders.brokers())
+  return Array.from({ length: topic.partitions }, (_, partitionIndex) => {
+    const after = planned(partitionIndex)
+    const before = present(partitionIndex)
+    // Kafka's tool cancels only a reassignment that adds or removes a replica.
+    const addingReplicas = after.filter(id => id === target || !before.includes(id))
+    const removingReplicas = before.filter(id => !after.includes(id))
+    return { partitionIndex, replicas: [...after, ...removingReplicas], addingReplicas, removingReplicas }
+  })
 }

@@ -6,18 +6,18 @@ import { nodeOf } from '../cluster/leaders.ts'
 import type { Leaders } from '../cluster/leaders.ts'
 import { replicasOf } from '../cluster/replicas.ts'
 
-/** The same for all partitions of a topic. */
+/** Only the replicas can differ between the partitions of a topic. */
 export interface ShownLeader {
   readonly errorCode: number
   readonly leaderId: number
   readonly leaderEpoch: number
-  readonly replicas: readonly number[]
+  readonly replicas: (partition: number) => readonly number[]
 }
 
 /** The leader of a topic for the clients of a listener. */
 export function shownLeader(topic: TopicRecord, leaders: Leaders, listener: string): ShownLeader {
   const leader = leaders.of(bundleOf(topic))
-  if (leader === null) return { errorCode: KafkaError.LEADER_NOT_AVAILABLE, leaderId: -1, leaderEpoch: -1, replicas: [] }
+  if (leader === null) return { errorCode: KafkaError.LEADER_NOT_AVAILABLE, leaderId: -1, leaderEpoch: -1, replicas: () => [] }
   const { broker, epoch: leaderEpoch } = leader
   const replicas = replicasOf(topic, broker.brokerId, leaders.brokers())
   if (nodeOf(broker, listener) === null) return { errorCode: KafkaError.LEADER_NOT_AVAILABLE, leaderId: -1, leaderEpoch, replicas }

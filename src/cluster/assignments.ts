@@ -1,13 +1,9 @@
 /** Assignments of topics to brokers by administrators. The journal keeps them, and the present leader carries out the move. */
-import { KafkaError } from '../../protocol/errors.ts'
-import type { Clock } from '../../storage/env.ts'
 import { bundleOf, liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import type { JournalChange, TopicRecord } from '../../storage/journal/entries.ts'
-import type { Journal } from '../../storage/journal/journal.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
-import { appendChange, givenUp } from './change.ts'
-import { topicError } from './topic-outcome.ts'
-import type { TopicError } from './topic-outcome.ts'
+import { bestLeader } from './replicas.ts'
+import type { Replicas } from './replicas.ts'
 
 /** Brokers by their ids. */
 export interface TopicAssignment {
@@ -35,25 +31,23 @@ export function assignableBrokers(state: JournalState, own: number): ReadonlySet
 }
 
 /** The changes that create a topic on a chosen broker. Null without a choice, and naming the only broker is none. */
-export function createdOn(state: JournalState, topic: TopicRecord, brokerId: number | undefined): JournalChange[] | null {
-  const live = brokerId === undefined || topic.internal ? [] : liveIncarnations(state)
+export function createdOn(
+  state: JournalState,
+  topic: TopicRecord,
+  named: ReadonlyMap<number, Replicas> | undefined,
+): JournalChange[] | null {
+  if (named === undefined || named.size === 0 || topic.internal) return null
+  const lists = Array.from({ length: topic.partitions }, (_, partition) => named.get(partition)!)
+  const brokerId = bestLeader(lists)
+  const live = liveIncarnations(state)
   const chosen = live.length > 1 ? live.find(broker => broker.brokerId === brokerId) : undefined
   if (chosen === undefined) return null
-  return [
-    { type: 'topic-created', topic, leader: chosen.incarnation },
-    { type: 'bundle-assigned', bundle: topic.id, brokerId: chosen.brokerId },
-  ]
+  const created = { type: 'topic-created', topic: { ...topic, replicas: lists.flat() }, leader: chosen.incarnation } as const
+  return spreadsOverAll(state, lists) ? [created] : [created, { type: 'bundle-assigned', bundle: topic.id, brokerId }]
 }
 
-/** Assigns the bundle of a topic to a broker; null leaves it to the balance again. Returns null on success. */
-export async function assign(journal: Journal, clock: Clock, topic: TopicRecord, brokerId: number | null): Promise<TopicError | null> {
-  const bundle = bundleOf(topic)
-  const outcome = await appendChange(journal, clock, state => {
-    if (!state.topics.has(topic.id)) return { kind: 'refused', reason: 'The topic was deleted meanwhile.' }
-    if ((state.assignments.get(bundle) ?? null) === brokerId) return []
-    return [{ type: 'bundle-assigned', bundle, ...(brokerId !== null && { brokerId }) }]
-  })
-  if (outcome.kind === 'appended') return null
-  if (outcome.kind === 'refused') return topicError(KafkaError.UNKNOWN_TOPIC_OR_PARTITION, outcome.reason)
-  return topicError(KafkaError.REQUEST_TIMED_OUT, givenUp(outcome))
+/** Whether the lists of a topic ask for no broker in particular: they have different leaders, and name all brokers. */
+export function spreadsOverAll(state: JournalState, lists: readonly Replicas[]): boolean {
+  const named = new Set(lists.flat())
+  return lists.some(([first]) => first !== lists[0]![0]) && liveIncarnations(state).every(({ brokerId }) => named.has(brokerId))
 }

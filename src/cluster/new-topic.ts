@@ -6,7 +6,7 @@ import { canonicalConfigs, topicConfigProblem } from './topic-configs.ts'
 import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, reservedNameProblem, topicNameProblem } from './topic-names.ts'
 import { topicError } from './topic-outcome.ts'
 import type { TopicError } from './topic-outcome.ts'
-import { SPLIT_TOPIC, replicasProblem, replicationFactorProblem } from './replicas.ts'
+import { replicasProblem, replicationFactorProblem } from './replicas.ts'
 
 export interface TopicSpec {
   readonly name: string
@@ -78,7 +78,6 @@ function assignmentsProblem(assignments: ReadonlyMap<number, readonly number[]>,
     if (brokers === undefined) return 'partitions should be a consecutive 0-based integer sequence'
     const problem = replicasProblem(brokers, brokerIds)
     if (problem !== null) return problem
-    if (brokers[0] !== assignments.get(0)![0]) return SPLIT_TOPIC
     if (brokers.length !== factor) {
       return `The manual partition assignment includes a partition with ${brokers.length} replica(s), but this is not consistent with previous partitions, which have ${factor} replica(s).`
     }

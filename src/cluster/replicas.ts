@@ -1,23 +1,51 @@
 /**
  * Replicas of partitions as clients see them (ADR 13). The object store replicates, so a replication factor changes nothing here. It is kept
  * all the same: tools compare it with what they have asked for. The replicas are the leader and the brokers that follow it by id, all in
- * sync, since each could take over: [1, 2, 0] among three brokers, [0, 0, 0] with one.
+ * sync, since each could take over: [1, 2, 0] among three brokers, [0, 0, 0] with one. A list that an administrator has named is shown
+ * instead while it can be true: it has the leader, and all of its brokers live.
  */
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 
 /** Every partition in an answer to Metadata names all of its replicas, so there is a limit. */
 export const REPLICATION_FACTOR_MAX = 16
 
-export const SPLIT_TOPIC = 'All partitions of a topic have one leader: assign all of them, with the same broker as their first replica.'
+export const SPLIT_TOPIC = 'All partitions of a topic have one leader: keep it among the replicas, or reassign all partitions at once.'
+
+/** Ids of brokers. */
+export type Replicas = readonly number[]
 
 export function replicationFactorOf({ replicationFactor = 1 }: TopicRecord): number {
   return replicationFactor
 }
 
-/** The replicas of each partition of a topic. `brokers` are in the order of their ids, and include the leader. */
-export function replicasOf(topic: TopicRecord, leaderId: number, brokers: readonly { readonly brokerId: number }[]): readonly number[] {
+/** The replicas of a topic by partition. `brokers` are in the order of their ids, and include the leader. */
+export function replicasOf(
+  topic: TopicRecord,
+  leaderId: number,
+  brokers: readonly { readonly brokerId: number }[],
+): (partition: number) => Replicas {
+  const factor = replicationFactorOf(topic)
   const first = brokers.findIndex(({ brokerId }) => brokerId === leaderId)
-  return Array.from({ length: replicationFactorOf(topic) }, (_, i) => brokers.at((first + i) % brokers.length)!.brokerId)
+  const usual = Array.from({ length: factor }, (_, i) => brokers.at((first + i) % brokers.length)!.brokerId)
+  const { replicas } = topic
+  if (replicas === undefined) return () => usual
+  const live = new Set(brokers.map(({ brokerId }) => brokerId))
+  return partition => {
+    const named = replicas.slice(partition * factor, (partition + 1) * factor)
+    return named.includes(leaderId) && named.every(id => live.has(id)) ? named : usual
+  }
+}
+
+/** The one leader that fits the lists of all partitions best: it is in most of them, then leads most, then is named first. */
+export function bestLeader(lists: Iterable<Replicas>): number {
+  const counts = new Map<number, { readonly named: number; readonly leads: number }>()
+  for (const list of lists) {
+    for (const id of new Set(list)) {
+      const { named = 0, leads = 0 } = counts.get(id) ?? {}
+      counts.set(id, { named: named + 1, leads: leads + Number(id === list[0]) })
+    }
+  }
+  return [...counts].sort(([, a], [, b]) => b.named - a.named || b.leads - a.leads)[0]![0]
 }
 
 /**

@@ -121,11 +121,7 @@ export class Topics {
       state => {
         const built = build(state)
         if ('kind' in built) return built
-        return (
-          createdOn(state, built, spec.assignments?.get(0)?.[0]) ?? [
-            { type: 'topic-created', topic: built, ...this.#deps.member?.place(built) },
-          ]
-        )
+        return createdOn(state, built, spec.assignments) ?? [{ type: 'topic-created', topic: built, ...this.#deps.member?.place(built) }]
       },
       options.timeoutMs,
     )
@@ -235,7 +231,7 @@ export class Topics {
       const known = assignableBrokers(state, this.#deps.config['node.id'])
       const { target } = assignmentOf(state, topic)
       for (const brokers of assignments) {
-        const bad = replicasProblem(brokers, known) ?? (known.size > 1 && brokers[0] !== target ? SPLIT_TOPIC : null)
+        const bad = replicasProblem(brokers, known) ?? (known.size > 1 && !brokers.includes(target) ? SPLIT_TOPIC : null)
         if (bad !== null) return error(KafkaError.INVALID_REPLICA_ASSIGNMENT, bad)
       }
       return null
@@ -255,17 +251,6 @@ export class Topics {
       options.timeoutMs,
     )
     return this.#settled(outcome, name)
-  }
-
-  /** Sets the replication factor that clients are shown. The caller has checked it. */
-  async setReplicationFactor(id: string, replicationFactor: number): Promise<TopicOutcome> {
-    const { journal, env } = this.#deps
-    const outcome = await appendChange(journal, env.clock, state =>
-      state.topics.has(id)
-        ? [{ type: 'replication-factor-set', id, replicationFactor }]
-        : { kind: 'refused' as const, reason: error(KafkaError.UNKNOWN_TOPIC_OR_PARTITION, 'The topic was deleted meanwhile.') },
-    )
-    return this.#settled(outcome, this.byId(id)?.name ?? '')
   }
 
   /** Replaces the configs of a topic by the result of `change`, which can be a refusal. */

@@ -39,7 +39,12 @@ export type JournalChange =
   /** `partitions` is the new total; it only grows. */
   | { readonly type: 'partitions-created'; readonly id: Uuid; readonly partitions: number }
   /** Only shown to clients: the object store replicates. */
-  | { readonly type: 'replication-factor-set'; readonly id: Uuid; readonly replicationFactor: number }
+  | {
+      readonly type: 'replication-factor-set'
+      readonly id: Uuid
+      readonly replicationFactor: number
+      readonly replicas?: readonly number[]
+    }
   /** Replaces all configs of a resource that is no topic. Without configs, the resource is removed. */
   | {
       readonly type: 'resource-configs-set'
@@ -63,6 +68,8 @@ export interface TopicRecord {
   readonly partitions: number
   /** The value that clients asked for, which is only shown to them, since the object store replicates; 1 if absent. */
   readonly replicationFactor?: number
+  /** The brokers that an administrator has named, `replicationFactor` for each partition in turn. Also only shown. */
+  readonly replicas?: readonly number[]
   /** Configs that differ from the defaults, by Kafka's names. */
   readonly configs: Readonly<Record<string, string>>
   /** Folder of the Delta table, e.g. `topics/orders`; never used by two topics. */
@@ -114,7 +121,7 @@ function changeOf(fields: JsonFields, where: string): JournalChange {
     case 'partitions-created':
       return { type, id: fields.string('id'), partitions: fields.count('partitions') }
     case 'replication-factor-set':
-      return { type, id: fields.string('id'), replicationFactor: fields.count('replicationFactor') }
+      return { type, id: fields.string('id'), replicationFactor: fields.count('replicationFactor'), ...replicasIn(fields) }
     case 'resource-configs-set': {
       const resource = resourceKindOf(fields, where)
       return { type, resource, name: fields.string('name'), configs: fields.strings('configs') }
@@ -137,12 +144,17 @@ export function resourceKindOf(fields: JsonFields, where: string): ResourceKind 
   throw new StoreError('unsupported', `${where} configures a resource of the unknown kind ${JSON.stringify(kind)}: use a newer release`)
 }
 
+function replicasIn(fields: JsonFields): Pick<TopicRecord, 'replicas'> {
+  return fields.has('replicas') ? { replicas: fields.countList('replicas') } : {}
+}
+
 export function decodeTopic(fields: JsonFields): TopicRecord {
   return {
     id: fields.string('id'),
     name: fields.string('name'),
     partitions: fields.count('partitions'),
     ...(fields.has('replicationFactor') ? { replicationFactor: fields.count('replicationFactor') } : {}),
+    ...replicasIn(fields),
     configs: fields.strings('configs'),
     location: fields.string('location'),
     createdMs: fields.count('createdMs'),

@@ -196,7 +196,9 @@ export class JournalFold {
       case 'replication-factor-set': {
         const topic = state.topics.get(change.id)
         if (topic === undefined || change.replicationFactor < 1) return false
-        this.#map('topics').set(change.id, { ...topic, replicationFactor: change.replicationFactor })
+        const { replicas: _replaced, ...kept } = topic
+        const { replicationFactor, replicas } = change
+        this.#map('topics').set(change.id, { ...kept, replicationFactor, ...(replicas && { replicas }) })
         return true
       }
       case 'resource-configs-set': {
