@@ -34,6 +34,12 @@ after(() => cluster.stop())
 
 const move = (): Promise<void> => cluster.move(internalBundle, cluster.brokers[1]!)
 
+async function moveAndLoad(): Promise<void> {
+  await move()
+  await eventually('the groups', async () => (await atNew.send(OffsetFetch, 7, { groupId: 'g', topics: null })).errorCode === 0)
+  await eventually('the transactions', () => cluster.brokers[1]!.services.transactions.canAdmit('any'))
+}
+
 async function init(transactionalId: string) {
   const { producerId, producerEpoch } = await atOld.send(InitProducerId, 4, { transactionalId, transactionTimeoutMs: 60_000 })
   return { transactionalId, producerId, producerEpoch }
@@ -48,7 +54,7 @@ test('groups of both protocols do not rebalance', async () => {
   const member = { groupId: 'consumer', memberId: 'member' }
   const first = { memberEpoch: 0, rebalanceTimeoutMs: 60_000, subscribedTopicNames: [name], topicPartitions: [] }
   const { memberEpoch } = await atOld.send(ConsumerGroupHeartbeat, 1, { ...member, ...first })
-  await move()
+  await moveAndLoad()
   isError((await atNew.send(Heartbeat, 2, classic)).errorCode, 'NONE')
   assert.partialDeepStrictEqual(await atNew.send(ConsumerGroupHeartbeat, 1, { ...member, memberEpoch }), { errorCode: 0, memberEpoch })
 })
@@ -58,7 +64,7 @@ test('the offsets of an open transaction stay pending, and count when it commits
   const topics = [{ name, partitionIndexes: [0], partitions: [{ partitionIndex: 0, committedOffset: 7, committedMetadata: '' }] }]
   const fetched = async () => (await atNew.send(OffsetFetch, 7, { groupId: 'g', topics, requireStable: true })).topics[0]!.partitions[0]!
   await atOld.send(TxnOffsetCommit, 5, { ...producer, groupId: 'g', topics })
-  await move()
+  await moveAndLoad()
   isError((await fetched()).errorCode, 'UNSTABLE_OFFSET_COMMIT')
   isError((await atNew.send(EndTxn, 5, { ...producer, committed: true })).errorCode, 'NONE')
   assert.equal((await fetched()).committedOffset, 7)
