@@ -61,6 +61,7 @@ import type { Metrics } from './metrics/metrics.ts'
 import { checkAddresses } from './peers/address-check.ts'
 import { Announcer } from './peers/announcer.ts'
 import { PeerIdentity } from './peers/identity.ts'
+import { sendOffer } from './peers/offer-move.ts'
 import { PeerAcceptor } from './peers/peer-acceptor.ts'
 import { Peers } from './peers/peers.ts'
 import { AddressQuotas } from './quotas/address-quotas.ts'
@@ -177,6 +178,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     const { folders, placeOf } = storage.attached
     void discoverTables({ folders, placeOf, topics: broker.topics, clock: env.clock, log }, stopping.signal)
     const warn = (message: string, fields: object): void => log.warn(fields, message)
+    engine.offers.send = (to, offer) => sendOffer(broker.peers, to, offer)
     checkAddresses({ journal, peers: broker.peers, clock: env.clock, incarnation: engine.incarnation, warn, signal: stopping.signal })
   }
   // If there are topics, tables will be written and read soon.

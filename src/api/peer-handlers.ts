@@ -1,5 +1,6 @@
 /** The handlers of requests that only brokers can send (ADR 26). For clients their keys are unknown, and ApiVersions does not list them. */
 import type { RequestOf, ResponseOf } from '../../protocol/schema/api.ts'
+import { OfferMove, offerOf } from '../peers/offer-move.ts'
 import type { RegisteredHandler } from '../server/dispatch.ts'
 import { claimState, storeState } from '../share/claims.ts'
 import { ClaimShareState, StoreShareState } from '../share/peer-requests.ts'
@@ -35,7 +36,16 @@ const store: HandlerOf<typeof StoreShareState> = {
   handle: async (request, broker) => ({ errorCode: await storeState(broker, request) }),
 }
 
-export const peerHandlers: readonly RegisteredHandler[] = [admit, markers, claim, store].map(handler => ({
+const offer: HandlerOf<typeof OfferMove> = {
+  api: OfferMove,
+  versions: [0, 0],
+  handle(request, { engine }) {
+    engine.offers.receive(offerOf(request))
+    return {}
+  },
+}
+
+export const peerHandlers: readonly RegisteredHandler[] = [admit, markers, claim, store, offer].map(handler => ({
   ...handler,
   isForBrokers: true,
 }))

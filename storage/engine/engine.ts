@@ -30,6 +30,7 @@ import { LaneCheckpoints } from './lane-checkpoints.ts'
 import { LaneRetention } from './lane-retention.ts'
 import { LedBundles } from './led-bundles.ts'
 import { announceServing, announceStop, reasonToEnd, register } from './membership.ts'
+import { MoveOffers } from './move-offers.ts'
 import { OpenTopics } from './open-topics.ts'
 import type { OtherWriters } from './other-writers.ts'
 import { Settlement } from './settlement.ts'
@@ -70,6 +71,7 @@ export class StorageEngine implements PartitionHost {
   readonly #loops: BackgroundLoops
   /** What this process leads. */
   readonly bundles: LedBundles
+  readonly offers: MoveOffers
   readonly #deadLanes: DeadLanes
   readonly #transfers: Transfers
   readonly #settlement: Settlement
@@ -165,7 +167,8 @@ export class StorageEngine implements PartitionHost {
       signal: this.#stop.signal,
     })
     this.tables = this.#work.otherWriters
-    const parts = { ...shared, topics: this.#topics, checkpoints: this.#checkpoints }
+    this.offers = new MoveOffers(deps.journal, incarnation)
+    const parts = { ...shared, offers: this.offers, topics: this.#topics, checkpoints: this.#checkpoints }
     this.#transfers = new Transfers({ ...parts, writer: this.#writer })
     this.#settlement = new Settlement({ ...parts, clock: deps.env.clock })
     this.bundles = new LedBundles({

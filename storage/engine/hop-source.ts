@@ -21,9 +21,9 @@ export interface HopSource {
   readonly lost: readonly LostObject[]
 }
 
-/** Throws StoreErrors. */
-export async function readTransferSource(store: ObjectStore, lane: LaneId, number: number): Promise<HopSource> {
-  const body = await readTransfer(store, lane, number)
+/** `offered` is the body if the old leader has sent it. Throws StoreErrors. */
+export async function readTransferSource(store: ObjectStore, lane: LaneId, number: number, offered: Uint8Array | null): Promise<HopSource> {
+  const body = offered ?? (await readTransfer(store, lane, number))
   const tail = new LaneTail()
   if (typeof body !== 'string') return { checkpoint: new CheckpointReader(body), tail, lost: [] }
   return { checkpoint: null, tail, lost: [{ lane, seq: null, reason: body, quarantine: null }] }

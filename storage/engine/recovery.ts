@@ -21,6 +21,7 @@ import type { ObjectStore } from '../objects/object-store.ts'
 import type { Incarnation, LogVersion, Uuid } from '../types.ts'
 import { followsLosses, quarantine, readLaneSource, readTransferSource } from './hop-source.ts'
 import type { HopSource } from './hop-source.ts'
+import type { MoveOffers } from './move-offers.ts'
 import type { LostObject, RecoveredState } from './recovered-state.ts'
 
 export interface RecoveryDependencies {
@@ -28,6 +29,7 @@ export interface RecoveryDependencies {
   readonly env: Env
   readonly journal: Journal
   readonly incarnation: Incarnation
+  readonly offers: MoveOffers
   /** Nothing is fenced or written, and the lanes of the present leaders are read, too. */
   readonly isReadOnly: boolean
   /** Fences a lane and returns its end. */
@@ -118,10 +120,10 @@ class Attempt {
   }
 
   async #readSource({ incarnation, transfer }: Hop): Promise<HopSource> {
-    const { store, isReadOnly, fence } = this.#deps
+    const { store, offers, isReadOnly, fence } = this.#deps
     const { brokerId, level } = this.#state.incarnations.get(incarnation)!
     const lane = { brokerId, incarnation }
-    if (transfer !== undefined) return await readTransferSource(store, lane, transfer.number)
+    if (transfer !== undefined) return await readTransferSource(store, lane, transfer.number, offers.take(incarnation, transfer.number))
     // At level 1 the journal did not say whether an incarnation had served.
     return await readLaneSource(store, { lane, fenceSeq: isReadOnly ? Infinity : await fence(lane) }, level > 1)
   }

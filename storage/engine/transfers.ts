@@ -18,6 +18,7 @@ import { StoreError } from '../objects/object-store.ts'
 import { laneTransferKey } from '../paths.ts'
 import type { Incarnation, LogVersion } from '../types.ts'
 import type { LaneCheckpoints } from './lane-checkpoints.ts'
+import type { MoveOffers } from './move-offers.ts'
 import type { TopicLogs } from './topic-logs.ts'
 
 export interface TransfersConfig {
@@ -26,6 +27,7 @@ export interface TransfersConfig {
   readonly journal: Journal
   readonly writer: LaneWriter
   readonly checkpoints: LaneCheckpoints
+  readonly offers: MoveOffers
   readonly warn: (message: string, fields: Readonly<Record<string, unknown>>) => void
   readonly signal: AbortSignal
 }
@@ -50,7 +52,7 @@ export class Transfers {
 
   /** Moves bundles, whose topics are `topics`. Resolves when the journal has the move, or when this process is fenced or stops. */
   async send(bundles: Epochs, topics: readonly TopicLogs[], to: Incarnation): Promise<void> {
-    const { store, journal, writer, checkpoints, signal } = this.#deps
+    const { store, journal, writer, checkpoints, offers, signal } = this.#deps
     for (const topic of topics) topic.seal()
     if (topics.some(topic => topic.hasPending)) await writer.flush()
     if (writer.state !== 'open') return
@@ -58,9 +60,12 @@ export class Transfers {
     const segments = unflushedSegments(topics, writer.lane.incarnation)
     checkpoints.hold(segments)
     const body = await checkpoints.encodeTransfer(topics)
+    offers.offerTransfer(to, transfer.number, body)
     await this.#insist(() => writeTransfer(store, writer.lane, transfer.number, body))
     await this.#insist(() => journal.append(state => this.#changes(state, bundles, to, transfer), { signal }))
-    if (!signal.aborted) this.#decided.set(transfer.number, segments)
+    if (signal.aborted) return
+    offers.offerEntries(to)
+    this.#decided.set(transfer.number, segments)
   }
 
   /** Deletes the transfers that no hop names any more, and releases their segments. Throws StoreErrors. */

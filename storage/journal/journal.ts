@@ -53,6 +53,13 @@ const changesMax = 1000
 const entryConfigsLengthMax = 1024 * 1024
 /** Snapshots that are kept. */
 const snapshotsKept = 2
+/** Entries that `newestEntries` returns. */
+const entriesKept = 4
+
+export interface NumberedEntry {
+  readonly version: LogVersion
+  readonly entry: JournalEntry
+}
 
 interface Pending {
   readonly build: (state: JournalState) => JournalProposal<unknown>
@@ -69,6 +76,7 @@ export class Journal {
   readonly #closing = new AbortController()
   readonly #listeners = new Set<() => void>()
   #state: JournalState
+  #newestEntries: readonly NumberedEntry[] = []
   #queue: Pending[] = []
   #pump: Promise<void> | null = null
   #polling: Promise<void> | null = null
@@ -109,6 +117,16 @@ export class Journal {
   /** Everything that has been read so far. Immutable. */
   get state(): JournalState {
     return this.#state
+  }
+
+  /** The last few entries that were read or written since `open`, the oldest first. */
+  get newestEntries(): readonly NumberedEntry[] {
+    return this.#newestEntries
+  }
+
+  /** Applies the `newestEntries` of another process of this cluster, as far as they follow on the state. */
+  adopt(entries: readonly NumberedEntry[]): void {
+    for (const { version, entry } of entries) if (version === this.#state.version + 1) this.#applied(version, entry)
   }
 
   /**
@@ -267,6 +285,7 @@ export class Journal {
   #applied(version: LogVersion, entry: JournalEntry): void {
     if (version <= this.#state.version) return
     this.#state = applyEntry(this.#state, version, entry)
+    this.#newestEntries = [...this.#newestEntries, { version, entry }].slice(-entriesKept)
     this.#changesSinceSnapshot += entry.changes.length
     for (const listener of this.#listeners) queueMicrotask(listener)
   }

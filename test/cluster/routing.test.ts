@@ -258,3 +258,15 @@ test('a lone broker does not read the journal for Metadata', async t => {
   await produceOk(client, await createTopic(client), batchOf(['x']))
   assert.equal(refresh.mock.callCount(), 0)
 })
+
+test('a new leader serves without a read of the journal or the transfer', async t => {
+  const topic = await topicOn(a)
+  await produceOk(atA, topic, batchOf(['before']))
+  await cluster.sync()
+  const get = b.store.get.bind(b.store)
+  t.mock.method(b.store, 'get', (key: string) =>
+    key.startsWith(journalPrefix) || key.includes('/transfers/') ? Promise.reject(new StoreError('unavailable', 'slow')) : get(key),
+  )
+  await a.engine.bundles.move([topic.id], b.incarnation)
+  assert.equal((await eventually('the log', () => b.engine.partition(topic.id, 0))).highWatermark, 1)
+})

@@ -1,0 +1,34 @@
+/** Carries the offers of `storage/engine/move-offers.ts` between brokers. */
+import { defineApi } from '../../protocol/schema/api.ts'
+import type { RequestOf } from '../../protocol/schema/api.ts'
+import { array, bytes, int16, int64, struct } from '../../protocol/schema/field.ts'
+import type { MoveOffer } from '../../storage/engine/move-offers.ts'
+import { decodeEntry } from '../../storage/journal/entries.ts'
+import type { Incarnation } from '../../storage/types.ts'
+import type { Peers } from './peers.ts'
+
+export const OfferMove = defineApi({
+  key: 1004,
+  name: 'OfferMove',
+  versions: [0, 0],
+  flexible: Infinity,
+  request: struct({
+    transfers: array(struct({ incarnation: int64, number: int64, body: bytes })),
+    entries: array(struct({ version: int64, json: bytes })),
+  }),
+  response: struct({ errorCode: int16.default(0) }),
+})
+
+/** `Peers` logs and counts a failure, after which the new leader reads the store. */
+export function sendOffer(peers: Peers, to: Incarnation, { transfers, entries }: MoveOffer): void {
+  const encoded = entries.map(({ version, entry }) => ({ version, json: Buffer.from(JSON.stringify(entry)) }))
+  peers.send(to, OfferMove, 0, { transfers, entries: encoded }).catch(() => undefined)
+}
+
+/** The result does not refer to the memory of the request. */
+export function offerOf({ transfers, entries }: RequestOf<typeof OfferMove>): MoveOffer {
+  return {
+    transfers: transfers.map(transfer => ({ ...transfer, body: new Uint8Array(transfer.body) })),
+    entries: entries.map(({ version, json }) => ({ version, entry: decodeEntry(JSON.parse(new TextDecoder().decode(json)), version) })),
+  }
+}
