@@ -59,13 +59,13 @@ export class AppendedRows<Topic extends AppendedTopic> {
 
   /** To be called after the recovery of topics. Settles what a predecessor has left, or goes on trying. Never rejects. */
   async start(topics: readonly Topic[]): Promise<void> {
-    const unsettled = topics.filter(topic => !topic.deleted && isUnsettled(topic))
+    const unsettled = topics.filter(topic => !topic.isClosed && isUnsettled(topic))
     await atOnce(SETTLED_AT_ONCE, unsettled, topic => this.#handOver.settle(topic).catch(() => undefined))
     this.#isStarted = true
     for (const topic of topics) {
       this.#held.get(topic)?.resolve()
       this.#held.delete(topic)
-      if (!topic.deleted) this.changed(topic)
+      if (!topic.isClosed) this.changed(topic)
     }
   }
 
@@ -122,7 +122,7 @@ export class AppendedRows<Topic extends AppendedTopic> {
   async #run(topic: Topic, work: Work): Promise<void> {
     const { env, signal, warn } = this.#deps
     let failures = 0
-    while (work.isDue && this.#hasWork(topic) && !signal.aborted && !topic.deleted) {
+    while (work.isDue && this.#hasWork(topic) && !signal.aborted && !topic.isClosed) {
       work.isDue = false
       try {
         await this.#handOver.settle(topic)
@@ -131,7 +131,7 @@ export class AppendedRows<Topic extends AppendedTopic> {
         if (topic.table.suspended === null && ((await this.#repair(topic)) || (await this.#handOverNext(topic)))) work.isDue = true
         failures = 0
       } catch (err) {
-        if (signal.aborted || topic.deleted) break
+        if (signal.aborted || topic.isClosed) break
         warn('rows that another program wrote could not be taken over and are tried again', { topic: topic.name, err })
         work.isDue = true
         // Consumers must not wait for the next try.
@@ -152,7 +152,7 @@ export class AppendedRows<Topic extends AppendedTopic> {
     this.#resting.add(topic)
     await env.clock.sleep(DENIED_PAUSE_MS, signal)
     this.#resting.delete(topic)
-    if (!signal.aborted && !topic.deleted) this.changed(topic)
+    if (!signal.aborted && !topic.isClosed) this.changed(topic)
   }
 
   /** Returns whether there may be more to repair. */
@@ -185,7 +185,7 @@ export class AppendedRows<Topic extends AppendedTopic> {
     } finally {
       this.#slots.leave()
     }
-    if (!topic.deleted) this.#committed(topic)
+    if (!topic.isClosed) this.#committed(topic)
     return true
   }
 }

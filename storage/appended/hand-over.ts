@@ -144,7 +144,7 @@ export class HandOver {
   #insist<T>(topic: AppendedTopic, task: () => Promise<T>): Promise<T> {
     const { env, signal } = this.#deps
     const onRetry = (error: StoreError): void => {
-      if (topic.deleted) throw error
+      if (topic.isClosed) throw error
     }
     return untilAnswered(env, task, { signal, onRetry })
   }

@@ -201,7 +201,7 @@ export class SourceFiles {
     const request = { ...source.placement, ...layout, file: source.input, timestampMs: source.timestampMs }
     let nextOffsets = from
     for (let rowGroup = 0; rowGroup < source.rowGroups; rowGroup++) {
-      if (signal.aborted || topic.deleted) throw new StoreError('unavailable', 'the topic is closed')
+      if (signal.aborted || topic.isClosed) throw new StoreError('unavailable', 'the topic is closed')
       const numbered = await parquet.numberRows({
         ...request,
         rowGroup,

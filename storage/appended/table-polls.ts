@@ -73,8 +73,8 @@ export class TablePolls {
     return this.#isPolled(topic) && this.#delayMs(topic) !== null
   }
 
-  #isPolled({ deleted, record, config }: AppendedTopic): boolean {
-    return !deleted && !record.internal && (config.pollIntervalMs ?? -1) >= 0 && !this.#signal.aborted
+  #isPolled({ isClosed, record, config }: AppendedTopic): boolean {
+    return !isClosed && !record.internal && (config.pollIntervalMs ?? -1) >= 0 && !this.#signal.aborted
   }
 
   #delayMs(topic: AppendedTopic): number | null {

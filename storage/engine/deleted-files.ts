@@ -145,7 +145,7 @@ export class DeletedFiles {
         )
       })
     } catch (err) {
-      if (!topic.deleted && !this.#signal.aborted)
+      if (!topic.isClosed && !this.#signal.aborted)
         this.#deps.observer.warn('the data files of recent commits could not be checked', { topic: topic.name, err })
       return []
     }
@@ -244,7 +244,7 @@ export class DeletedFiles {
       ...columnsOf(files),
     }
     let outcome = await this.#untilAnswered(() => topic.table.commit(change))
-    while (outcome.kind === 'suspended' && !topic.deleted && !signal.aborted) {
+    while (outcome.kind === 'suspended' && !topic.isClosed && !signal.aborted) {
       await env.clock.sleep(SUSPENDED_RETRY_MS, signal)
       outcome = await this.#untilAnswered(() => topic.table.commit(change))
     }

@@ -360,7 +360,7 @@ export class StorageEngine implements PartitionHost {
   /** The topic if this process may still write to its table. */
   #writable(topicId: Uuid): TopicLogs | null {
     const topic = this.#topics.get(topicId)
-    return topic?.deleted === false ? topic : null
+    return topic?.isClosed === false ? topic : null
   }
 
   /** Reads the journal. Returns false if the topic has another leader or is deleted. Throws StoreErrors. */

@@ -91,7 +91,7 @@ async function replay({ clock }: Env, topics: TopicsById, state: RecoveredState,
 /** Null if the topic was deleted during its recovery. */
 function logOf(topics: TopicsById, topicId: Uuid, partition: number): StoredPartitionLog | null {
   const topic = topics.get(topicId)!
-  return topic.deleted ? null : topic.partition(partition)
+  return topic.isClosed ? null : topic.partition(partition)
 }
 
 /**
@@ -103,7 +103,7 @@ export async function adoptTables(topics: readonly TopicLogs[], warn: Warn): Pro
   let isComplete = true
   await atOnce(TABLES_AT_ONCE, unflushed, async topic => {
     try {
-      if (topic.deleted || !(await topic.readTable()) || topic.deleted) return
+      if (topic.isClosed || !(await topic.readTable()) || topic.isClosed) return
     } catch (error) {
       warn('the table of a topic could not be read at start; its records are served from the lanes', { topic: topic.name, err: error })
       return

@@ -77,11 +77,11 @@ export class LostTables {
     })()
     await this.#searched
     await atOnce(REMADE_AT_ONCE, lost, async topic => {
-      if (topic.deleted || this.#signal.aborted) return
+      if (topic.isClosed || this.#signal.aborted) return
       try {
         await this.#untilAnswered(() => topic.ensureTable())
       } catch (err) {
-        if (!topic.deleted && !this.#signal.aborted) observer.warn('a lost table could not be made anew yet', { topic: topic.name, err })
+        if (!topic.isClosed && !this.#signal.aborted) observer.warn('a lost table could not be made anew yet', { topic: topic.name, err })
       }
     })
     for (const { id } of lost) this.#found.delete(id)
@@ -115,7 +115,7 @@ export class LostTables {
   async #search(topics: readonly TopicLogs[]): Promise<readonly TopicLogs[]> {
     const lost: TopicLogs[] = []
     await atOnce(LOOKS_AT_ONCE, topics, async topic => {
-      if (topic.table.isLoaded || topic.deleted) return
+      if (topic.table.isLoaded || topic.isClosed) return
       if (!(await this.#untilAnswered(() => hasBeginning(this.#deps.store, topic.table.location)))) lost.push(topic)
     })
     if (lost.length === 0) return lost

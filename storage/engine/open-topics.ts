@@ -248,7 +248,7 @@ export class OpenTopics {
   }
 
   #drop(topic: TopicLogs): void {
-    topic.deleted = true
+    topic.isClosed = true
     this.#topics.delete(topic.id)
     const ended = Promise.all([this.#deps.dropped(topic), this.#tables.settled(topic.id)]).finally(() => this.#leaving.delete(topic.id))
     this.#leaving.set(topic.id, ended)

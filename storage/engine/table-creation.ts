@@ -51,7 +51,7 @@ export class TableCreation {
     const look = async (): Promise<void> => {
       for (const topic of queue) {
         if (this.#deps.signal.aborted) return
-        if (!topic.deleted && !topic.table.isLoaded && !(await this.#hasLog(topic))) this.begin(topic)
+        if (!topic.isClosed && !topic.table.isLoaded && !(await this.#hasLog(topic))) this.begin(topic)
       }
     }
     await Promise.all(Array.from({ length: LOOKED_FOR_AT_ONCE }, look))
@@ -83,13 +83,13 @@ export class TableCreation {
   /** Never rejects. */
   async #create(topic: TopicLogs): Promise<void> {
     const { env, signal, warn } = this.#deps
-    for (let attempt = 1; !topic.deleted && !signal.aborted; attempt++) {
+    for (let attempt = 1; !topic.isClosed && !signal.aborted; attempt++) {
       await this.#slots.enter()
       try {
-        if (!topic.deleted && !signal.aborted) await topic.ensureTable()
+        if (!topic.isClosed && !signal.aborted) await topic.ensureTable()
         return
       } catch (error) {
-        if (topic.deleted || signal.aborted) return
+        if (topic.isClosed || signal.aborted) return
         warn('the table of a new topic could not be created yet and is tried again; its records are safe', {
           topic: topic.name,
           err: error,

@@ -51,7 +51,7 @@ export class TableResumption {
     const { appended, committedFiles, deletedFiles, lostTables, flushes, maintenance, warn } = this.#deps
     const unread = all.filter(topic => topic.isTransferred)
     if (unread.length > 0) await adoptTables(unread, warn)
-    const topics = all.filter(topic => !topic.deleted)
+    const topics = all.filter(topic => !topic.isClosed)
     void this.#track(Promise.all([deletedFiles.restore(topics), lostTables.restore(topics)]).then(checked))
     for (const topic of topics) {
       topic.phase = 'flushing'

@@ -90,7 +90,7 @@ export class TableWork {
       ownsTopic,
       heldBack: (topic, bytes) => backlog.setHeldBack(topic.id, bytes),
       committed: (topic, files) => {
-        if (topic.deleted) return
+        if (topic.isClosed) return
         copies.add(topic.table.unkeptCommits.map(copy => ({ topicId: topic.id, ...copy })))
         committedFiles.keep(topic, files)
         this.maintenance.committed(topics.get(topic.id)!)

@@ -38,7 +38,7 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
   /** It came by a planned move, and its table was not read for the recovery. */
   isTransferred = false
   /** It is deleted, or on its way to another leader: no work on its table begins any more. */
-  deleted = false
+  isClosed = false
   /** Bytes of batches that have become durable under this leader. */
   bytesIn = 0
   /** Bytes of batches that this leader has sent to consumers. */
@@ -100,7 +100,7 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
 
   /** Refuses appends, and ends the work on the table. */
   seal(): void {
-    this.deleted = true
+    this.isClosed = true
     for (const log of this.logs) log.seal()
   }
 
@@ -112,7 +112,7 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
     const log = new StoredPartitionLog(this.#deps.host, this.id, partition, this.leaderEpoch, this.config, this.transactions)
     this.#byNumber[partition] = log
     this.logs.push(log)
-    if (this.deleted) log.seal()
+    if (this.isClosed) log.seal()
     return log
   }
 
@@ -152,7 +152,7 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
   async #create(): Promise<void> {
     const { host, moveTable, warn } = this.#deps
     if (host.isReadOnly) return void (await this.#table.load())
-    while (!this.deleted) {
+    while (!this.isClosed) {
       const config = { topicId: this.id, name: this.name, sharesFiles: this.sharesNewFiles }
       const outcome = await this.#table.create(config, host.env.uuid())
       if (outcome.kind === 'created' && this.logs.some(({ flushedOffset }) => flushedOffset > 0))

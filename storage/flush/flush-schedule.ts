@@ -118,7 +118,7 @@ export class FlushSchedule {
 
   /** Flushes a topic now, unless nothing waits. Never rejects. */
   async flushNow(topic: FlushableTopic): Promise<void> {
-    if (!this.#isClosed && !topic.deleted && flushableBytes(topic) > 0) await this.#run(this.#stateOf(topic))
+    if (!this.#isClosed && !topic.isClosed && flushableBytes(topic) > 0) await this.#run(this.#stateOf(topic))
   }
 
   /** Flushes everything that is durable now, for an orderly stop. Resolves when that is done or the signal is aborted. */
@@ -134,7 +134,7 @@ export class FlushSchedule {
       const state = this.#stateOf(topic)
       // The flush that runs may have been planned before the last batches came.
       await state.running
-      while (!signal.aborted && !topic.deleted && flushableBytes(topic) > 0) {
+      while (!signal.aborted && !topic.isClosed && flushableBytes(topic) > 0) {
         const before = flushableBytes(topic)
         await this.#run(state)
         if (flushableBytes(topic) >= before) return
@@ -144,7 +144,7 @@ export class FlushSchedule {
     signal.removeEventListener('abort', onAbort)
   }
 
-  /** Ends the flushing of a topic whose `deleted` is set. Resolves when nothing is written to its table any more. */
+  /** Ends the flushing of a topic whose `isClosed` is set. Resolves when nothing is written to its table any more. */
   async forget(topicId: string): Promise<void> {
     const state = this.#states.get(topicId)
     state?.timer?.cancel()
@@ -236,7 +236,7 @@ export class FlushSchedule {
     state.running = this.#flushOnce(state).then(restMs => {
       state.running = null
       state.isResting = restMs > 0
-      if (state.topic.deleted || this.#isClosed || unflushedBytes(state.topic) === 0) return
+      if (state.topic.isClosed || this.#isClosed || unflushedBytes(state.topic) === 0) return
       this.#arm(state, Math.max(restMs, this.#untilNextMs(state)))
     })
     return state.running
@@ -254,11 +254,11 @@ export class FlushSchedule {
     state.bytesSinceStart = 0
     let restMs: number
     try {
-      restMs = topic.deleted || this.#stop.signal.aborted ? 0 : await this.#flusher.flush(topic)
+      restMs = topic.isClosed || this.#stop.signal.aborted ? 0 : await this.#flusher.flush(topic)
       if (restMs === 0 && isSmall) state.smallFlushes++
     } catch (error) {
       restMs = this.#deps.options.retryMs
-      if (!topic.deleted && !this.#stop.signal.aborted) {
+      if (!topic.isClosed && !this.#stop.signal.aborted) {
         const message = 'the table could not be flushed; its records stay in the lanes and the flush is tried again'
         this.#deps.observer.trouble(topic.name, message, error)
       }

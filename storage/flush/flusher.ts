@@ -141,8 +141,8 @@ export class Flusher {
       const prepared = ahead ?? (await this.#prepare(topic, plan))
       if (ahead !== null) this.#writeAhead(topic, plan)
       const fractions = prepared.files.flatMap(({ encoded }) => encoded.values?.fractions ?? [])
-      if (fractions.length > 0 && !topic.deleted) await this.#deps.widen?.(topic, fractions)
-      if (topic.deleted) {
+      if (fractions.length > 0 && !topic.isClosed) await this.#deps.widen?.(topic, fractions)
+      if (topic.isClosed) {
         await this.#files.discard(topic, prepared.files)
         return 0
       }
@@ -192,7 +192,7 @@ export class Flusher {
 
   /** While much is waiting, the next files are written during the commit, so that neither workers nor store wait for each other. */
   #writeAhead(topic: FlushableTopic, plan: FlushPlan): void {
-    if (this.#ahead.has(topic.id) || topic.deleted || this.#deps.signal.aborted) return
+    if (this.#ahead.has(topic.id) || topic.isClosed || this.#deps.signal.aborted) return
     const next = planFlush(topic.logs, commitBytesMax(topic), plan)
     if (next.bytes < commitBytesMax(topic) / 2) return
     const files = this.#files.write(topic, next.runs, { withoutGone: false })
@@ -251,7 +251,7 @@ export class Flusher {
   #insist<T>(topic: FlushableTopic, message: string, task: () => Promise<T>): Promise<T> {
     const { env, observer, signal } = this.#deps
     const onRetry = (error: StoreError): void => {
-      if (topic.deleted) throw error
+      if (topic.isClosed) throw error
       observer.trouble(topic.name, message, error)
     }
     return untilAnswered(env, task, { signal, onRetry, delayMs: 100, delayMaxMs: 10_000 })

@@ -16,7 +16,7 @@ export interface FlushableTopic {
   readonly table: DeltaTable
   /** Creates the table if it does not exist. Throws StoreError or DeltaError. */
   ensureTable(): Promise<void>
-  readonly deleted: boolean
+  readonly isClosed: boolean
 }
 
 /** Version of the table's transaction for each partition; null if the table has none. */

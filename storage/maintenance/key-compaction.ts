@@ -31,7 +31,7 @@ import { commitFiles, inputsOf, isApplied, newestModifiedMs, removalOf, writeDel
 import type { RewritingDependencies, RewrittenTopic } from './rewriting.ts'
 
 export interface CompactedTopic extends RewrittenTopic {
-  readonly deleted: boolean
+  readonly isClosed: boolean
   /** Undefined if the topic is not compacted. */
   readonly compaction: CompactionConfig | undefined
   readonly segment: SegmentConfig
@@ -150,7 +150,7 @@ function withoutShared(plan: CleaningPlan | null, tried: ReadonlySet<TableFile>)
 }
 
 function isOver(topic: CompactedTopic, deps: KeyCompactionDependencies): boolean {
-  return topic.deleted || deps.isClosed()
+  return topic.isClosed || deps.isClosed()
 }
 
 /** A file to rewrite: it holds superseded rows, or tombstones whose retention begins now or is over. */

@@ -19,7 +19,7 @@ import { commitFiles, rangesOf, removalOf, writeDeletedRows, writeFile } from '.
 import type { NewChangeFile, NewFile, RewritingDependencies, RewrittenTopic } from './rewriting.ts'
 
 export interface TrimmedTopic extends RewrittenTopic {
-  readonly deleted: boolean
+  readonly isClosed: boolean
   /** Absent if the cleanup policy lacks `delete`. */
   readonly retention: RetentionConfig | undefined
   readonly logs: readonly { readonly partition: number; readonly logStartOffset: Offset; readonly flushedOffset: Offset }[]
@@ -71,7 +71,7 @@ export async function deleteBelowLogStarts(
     await commit(topic, whole, [], deps)
     removed = []
   }
-  for (let at = 0; at < cut.length && !topic.deleted;) {
+  for (let at = 0; at < cut.length && !topic.isClosed;) {
     const portion: Successor[] = []
     for (let bytes = 0; at < cut.length && bytes < COMMIT_BYTES_MAX; at++) {
       bytes += cut[at]!.file.bytes

@@ -65,14 +65,14 @@ export class Retention<T extends RetainedTopic = RetainedTopic> {
   async #checkTopic(topic: T): Promise<void> {
     const { retention } = topic
     const limited = retention !== undefined && (retention.ms >= 0 || retention.bytes >= 0)
-    if (topic.deleted || !topic.logs.some(log => log.flushedOffset > 0 && (limited || log.logStartOffset > 0))) return
+    if (topic.isClosed || !topic.logs.some(log => log.flushedOffset > 0 && (limited || log.logStartOffset > 0))) return
     await topic.ensureTable()
     await this.#deps.locateRows(topic)
     let newlyWritten = 0
     if (limited) for (const log of topic.logs) newlyWritten += await this.#checkPartition(topic, log, retention)
     if (newlyWritten > 0) this.#warnOfOldTimestamps(topic, newlyWritten)
     // Also finishes deletions that an earlier process or check did not.
-    if (!topic.deleted) this.#deps.trim(topic)
+    if (!topic.isClosed) this.#deps.trim(topic)
   }
 
   /** Returns how many of the deleted records had been written more recently than `retention.ms` ago. */

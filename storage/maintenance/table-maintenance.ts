@@ -115,7 +115,7 @@ export class TableMaintenance {
 
   /** To be called when a log start has moved. Rows below it leave the table soon; those that are not flushed yet, after their flush. */
   trim(topic: MaintainedTopic): void {
-    if (this.#closed || topic.deleted) return
+    if (this.#closed || topic.isClosed) return
     const state = this.#stateOf(topic)
     state.trimDue = true
     this.#enqueue(state)
@@ -128,7 +128,7 @@ export class TableMaintenance {
     for (const topic of Array.from(topics)) {
       if (turns.isOver) await turns.next()
       if (this.#closed) return
-      if (topic.compaction === undefined || topic.deleted || !topic.logs.some(log => log.flushedOffset > 0)) continue
+      if (topic.compaction === undefined || topic.isClosed || !topic.logs.some(log => log.flushedOffset > 0)) continue
       try {
         await topic.ensureTable()
         await this.locateRows(topic)
@@ -146,7 +146,7 @@ export class TableMaintenance {
   checkAll(topics: Iterable<MaintainedTopic>): void {
     if (this.#closed) return
     for (const topic of this.#sweeps?.due(topics) ?? []) {
-      if (topic.deleted || !topic.logs.some(log => log.flushedOffset > 0)) continue
+      if (topic.isClosed || !topic.logs.some(log => log.flushedOffset > 0)) continue
       const state = this.#stateOf(topic)
       if (state.upkeep.mayHaveOrphans) state.sweep ??= { after: null }
     }
@@ -224,7 +224,7 @@ export class TableMaintenance {
     this.#running ??= this.#run()
   }
 
-  /** Resolves when no job writes to the topic's table any more. `deleted` of the topic must be set before. */
+  /** Resolves when no job writes to the topic's table any more. `isClosed` of the topic must be set before. */
   async forget(topicId: string): Promise<void> {
     this.#states.delete(topicId)
     if (this.#looking?.topicId === topicId) await this.#looking.done
@@ -339,12 +339,12 @@ export class TableMaintenance {
 
   /** Runs one job and reports the result. Never rejects: a job that failed runs again at the next look. */
   async #job(topic: MaintainedTopic, name: string, job: () => Promise<Readonly<Record<string, unknown>> | null>): Promise<void> {
-    if (this.#closed || topic.deleted) return
+    if (this.#closed || topic.isClosed) return
     try {
       const done = await job()
       if (done !== null) this.#deps.observer.done(topic.name, name, done)
     } catch (error) {
-      if (!topic.deleted && !this.#closed) this.#deps.observer.failed(topic.name, name, error)
+      if (!topic.isClosed && !this.#closed) this.#deps.observer.failed(topic.name, name, error)
     }
   }
 
@@ -357,7 +357,7 @@ export class TableMaintenance {
     }
     let files = 0
     let bytes = 0
-    for (let merges = 0; merges < MERGES_PER_LOOK && !this.#closed && !topic.deleted; merges++) {
+    for (let merges = 0; merges < MERGES_PER_LOOK && !this.#closed && !topic.isClosed; merges++) {
       const plan = planArrangement(topic.table.snapshot, limits)
       if (plan === null || !(await arrange(topic, plan, plan.blockPartitions, this.#deps))) break
       files += plan.files.length
@@ -366,7 +366,7 @@ export class TableMaintenance {
     const turns = new Turns(env.clock)
     for (const partition of topic.table.snapshot.partitions()) {
       if (turns.isOver) await turns.next()
-      for (let merges = 0; merges < MERGES_PER_LOOK && !this.#closed && !topic.deleted; merges++) {
+      for (let merges = 0; merges < MERGES_PER_LOOK && !this.#closed && !topic.isClosed; merges++) {
         const plan = planCompaction(topic.table.snapshot, partition, limits)
         if (plan === null) break
         const inputs = await recentInputsOf(topic, plan.files, this.#deps)

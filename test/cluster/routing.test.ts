@@ -220,6 +220,7 @@ test('HTTP names the leader of a topic, and finds versions on any broker', async
 })
 
 test('a topic that cannot be recovered does not hold up the others', async t => {
+  t.mock.method(b.engine.offers, 'take', () => null)
   const [stuck, other] = [await topicOn(a), await topicOn(b)]
   b.store.rules = [{ prefix: 'lanes/', operations: ['get', 'getRange'], failBefore: 1 }]
   t.after(() => (b.store.rules = []))

@@ -73,7 +73,7 @@ function unrest(world: ClusterWorld): string | null {
   }
   for (const topic of existing(world)) {
     const logs = world.leader(topic)?.engine!.topic(topic.record.id)
-    if (logs?.deleted !== false) return `${topic.record.name} is not served`
+    if (logs?.isClosed !== false) return `${topic.record.name} is not served`
     if (logs.logs.some(log => log.flushedOffset < log.logEndOffset)) return `${topic.record.name} is not flushed`
   }
   if (openHops(journal).length > 0) return `hops are left: ${JSON.stringify(openHops(journal))}`

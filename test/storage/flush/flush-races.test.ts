@@ -36,13 +36,13 @@ class World {
   /** As the journal says: no other broker has taken over. */
   isOwner = true
   readonly commits: { readonly rows: number; readonly atMs: number }[] = []
-  readonly topic: FlushableTopic & { deleted: boolean } = {
+  readonly topic: FlushableTopic & { isClosed: boolean } = {
     id: topicId,
     name: 'orders',
     config: { ...config, flushIntervalMs: 1000, flushBytes: 100_000 },
     logs: this.logs,
     table: this.table,
-    deleted: false,
+    isClosed: false,
     ensureTable: async () => {
       if (!this.table.isLoaded) await this.table.create({ topicId }, this.env.uuid())
     },
@@ -327,7 +327,7 @@ inWorld('a table that holds more than was ever written here is not touched', asy
 inWorld('a deleted topic is not flushed any more', async world => {
   await world.produce(['a'])
   world.duringEncode = async () => {
-    world.topic.deleted = true
+    world.topic.isClosed = true
   }
   await world.env.clock.sleep(5000)
   assert.deepEqual(world.commits, [])
