@@ -1,0 +1,103 @@
+"""The application of ../history.ts with librdkafka."""
+import itertools
+import os
+import select
+import sys
+import threading
+import time
+from contextlib import closing
+
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+brokers, name = sys.argv[1:]
+INPUT, OUTPUTS = f"{name}-in", [f"{name}-a", f"{name}-b"]
+PATIENCE_MS = 180_000
+COMMON = {"bootstrap.servers": brokers, "socket.timeout.ms": 10_000}
+CONSUMING = {**COMMON, "auto.offset.reset": "earliest"}
+transactions = itertools.count(1)
+
+
+def say(*words):
+    os.write(1, (" ".join(map(str, words)) + "\n").encode())
+
+
+def delivered(error, message):
+    if error is None:
+        say("acked", message.partition(), message.offset(), message.value().decode())
+    else:
+        say("error producer", error)
+
+
+def produce():
+    producer = Producer({**COMMON, "enable.idempotence": True})
+    number = 0
+    while not select.select([sys.stdin], [], [], 0.1)[0]:
+        producer.produce(INPUT, str(number), partition=number % 2, on_delivery=delivered)
+        producer.poll(0)
+        number += 1
+    producer.flush()
+    say("sent", number)
+
+
+def poll(consumer):
+    messages = consumer.consume(500, 0.1)
+    for message in messages:
+        if message.error() is not None:
+            raise KafkaException(message.error())
+    return messages
+
+
+def transact(producer, consumer, messages):
+    """Returns whether it has committed."""
+    transaction = next(transactions)
+    producer.begin_transaction()
+    say("begun", transaction, len(messages))
+    for topic, message in itertools.product(OUTPUTS, messages):
+        producer.produce(topic, f"{transaction}:{message.value().decode()}", partition=message.partition())
+    offsets = {message.partition(): message.offset() + 1 for message in messages}
+    producer.send_offsets_to_transaction([TopicPartition(INPUT, *place) for place in offsets.items()], consumer.consumer_group_metadata())
+    producer.flush()
+    time.sleep(0.2)
+    if transaction % 5 == 0:
+        producer.abort_transaction()
+        say("aborted", transaction)
+        return False
+    say("committing", transaction)
+    producer.commit_transaction()
+    say("committed", transaction)
+    return True
+
+
+def copy():
+    group = f"{name}-copier"
+    producer = Producer({**COMMON, "transactional.id": group, "transaction.timeout.ms": PATIENCE_MS})
+    producer.init_transactions()
+    with closing(Consumer({**CONSUMING, "group.id": group, "enable.auto.commit": False, "session.timeout.ms": PATIENCE_MS})) as consumer:
+        consumer.subscribe([INPUT])
+        while True:
+            messages = poll(consumer)
+            if messages and not transact(producer, consumer, messages):
+                transact(producer, consumer, messages)
+
+
+def read():
+    with closing(Consumer({**CONSUMING, "group.id": f"{name}-reader"})) as consumer:
+        consumer.subscribe([INPUT, *OUTPUTS])
+        while True:
+            for message in poll(consumer):
+                say("read", message.topic(), message.partition(), message.offset(), message.value().decode())
+
+
+def insist(role, run):
+    while True:
+        try:
+            run()
+        except KafkaException as error:
+            say("error", role, error)
+            time.sleep(0.5)
+
+
+threading.Thread(target=insist, args=("copier", copy), daemon=True).start()
+threading.Thread(target=insist, args=("reader", read), daemon=True).start()
+produce()
+threading.Event().wait()

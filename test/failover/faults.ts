@@ -1,0 +1,93 @@
+/** The faults. Each begins with a whole cluster, and undoes what it has done. */
+import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Cluster } from './cluster.ts'
+import type { LinkState } from './store-link.ts'
+import type { SupervisedBroker } from './supervised-broker.ts'
+import { until } from './until.ts'
+
+export interface Stage {
+  readonly cluster: Cluster
+  /** The least duration of a pause or an outage. */
+  readonly faultMs: number
+  /** Resolves when new records have gone through all roles of all applications. */
+  readonly progress: () => Promise<unknown>
+}
+
+export interface Fault {
+  readonly name: string
+  readonly run: (stage: Stage) => Promise<void>
+}
+
+/** A little more than `broker.session.timeout.ms`. */
+const VERDICT_MS = 10_000
+
+export const faults: readonly Fault[] = [
+  ...ofOne('kill -9 and restart', async (_, broker) => {
+    await broker.end('SIGKILL')
+    broker.start()
+  }),
+  ...ofOne('kill -9 without restart', (stage, broker) => absence(stage, broker, 'SIGKILL')),
+  ...ofOne('SIGTERM', (stage, broker) => absence(stage, broker, 'SIGTERM')),
+  { name: 'rolling restart', run: rollingRestart },
+  ...ofOne('SIGSTOP', async (stage, broker) => {
+    broker.signal('SIGSTOP')
+    await replacement(stage, broker, () => broker.signal('SIGCONT'))
+  }),
+  { name: 'the store resets: all', run: stage => outage(stage, 'resets') },
+  { name: 'the store hangs: all', run: stage => outage(stage, 'hangs') },
+  { name: 'the store hangs: coordinator', run: async stage => cutOff(stage, await stage.cluster.coordinator(), 'hangs') },
+  { name: 'the store resets: other', run: async stage => cutOff(stage, await stage.cluster.other(), 'resets') },
+  { name: 'kill -9 and restart: all', run: killAll },
+]
+
+function ofOne(name: string, run: (stage: Stage, broker: SupervisedBroker) => Promise<void>): Fault[] {
+  return (['coordinator', 'other'] as const).map(who => ({
+    name: `${name}: ${who}`,
+    run: async stage => run(stage, await stage.cluster[who]()),
+  }))
+}
+
+/** The broker comes back only after the applications have gone on without it. */
+async function absence({ progress }: Stage, broker: SupervisedBroker, signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
+  await broker.end(signal)
+  await progress()
+  broker.start()
+}
+
+/** As Kubernetes does it: the next one stops as soon as the last one is ready. */
+async function rollingRestart({ cluster }: Stage): Promise<void> {
+  for (const broker of cluster.brokers) {
+    await broker.end('SIGTERM')
+    broker.start()
+    await until(`broker ${broker.id} is ready`, () => broker.isReady)
+  }
+}
+
+/** The applications must go on while the broker is out of order, and it must exit after `heal`. */
+async function replacement({ faultMs, progress }: Stage, broker: SupervisedBroker, heal: () => void): Promise<void> {
+  const { fenced } = broker
+  await Promise.all([sleep(faultMs), progress()])
+  heal()
+  await until(`broker ${broker.id} notices that it was fenced`, () => broker.fenced > fenced)
+}
+
+async function cutOff(stage: Stage, broker: SupervisedBroker, state: LinkState): Promise<void> {
+  broker.link.set(state)
+  await replacement(stage, broker, () => broker.link.set('works'))
+}
+
+async function outage({ cluster, faultMs, progress }: Stage, state: LinkState): Promise<void> {
+  const { fenced } = cluster
+  for (const { link } of cluster.brokers) link.set(state)
+  await sleep(faultMs)
+  for (const { link } of cluster.brokers) link.set('works')
+  await Promise.all([sleep(VERDICT_MS), progress()])
+  await cluster.whole()
+  assert.equal(cluster.fenced, fenced, 'a broker was fenced although the store was away for all')
+}
+
+async function killAll({ cluster }: Stage): Promise<void> {
+  await Promise.all(cluster.brokers.map(broker => broker.end('SIGKILL')))
+  for (const broker of cluster.brokers) broker.start()
+}

@@ -1,0 +1,106 @@
+/**
+ * Applications with kafkajs, Java, librdkafka and franz-go run through the faults of faults.ts, against three broker processes on MinIO
+ * (docs/CLUSTER.md, "Real processes"). Needs Python, Go, a JDK and Maven, and brings the libraries itself.
+ *
+ *   node test/failover/main.ts [--fault-seconds 60] [--only 'SIGSTOP|rolling'] [--clients 'java|franz'] [--rounds 1] [--keep]
+ *
+ * After a failure, or with --keep, the folder with the store and all logs is kept.
+ */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { startMinio } from '../../scripts/minio.ts'
+import { Application } from './application.ts'
+import { violations } from './checkers.ts'
+import { Cluster } from './cluster.ts'
+import { faults } from './faults.ts'
+import type { Fault } from './faults.ts'
+import { History } from './history.ts'
+import { audit, clients } from './programs.ts'
+
+const SHOWN_MAX = 20
+
+const { values: options } = parseArgs({
+  options: {
+    'fault-seconds': { type: 'string', default: '60' },
+    only: { type: 'string', default: '' },
+    clients: { type: 'string', default: '' },
+    rounds: { type: 'string', default: '1' },
+    keep: { type: 'boolean', default: false },
+  },
+})
+const chosenFaults = matching(faults, options.only)
+const chosenClients = matching(clients, options.clients)
+
+// The handlers of `exit` end the child processes.
+process.setMaxListeners(20)
+for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => process.exit(1))
+const commands = await Promise.all(chosenClients.map(({ build }) => build()))
+const folder = mkdtempSync(join(tmpdir(), 'bayou-failover-'))
+console.log(`in ${folder}; each fault shows the longest time between two commits`)
+const minio = await startMinio({ dir: join(folder, 'minio') })
+const cluster = await Cluster.start(minio, folder)
+const histories = chosenClients.map(({ name }) => new History(name))
+const topics = histories.flatMap(history => history.topics)
+await cluster.create(topics)
+for (const topic of histories.flatMap(({ outputs }) => outputs)) await cluster.assign(topic)
+const applications = histories.map((one, i) => new Application(one, commands[i]!, cluster.bootstrap, join(folder, `${one.name}.log`)))
+const progress = (): Promise<unknown> => Promise.all(applications.map(application => application.progress()))
+let passed = 0
+let failed = 0
+
+try {
+  await inject({ name: 'start', run: () => Promise.resolve() })
+  for (let round = 0; round < Number(options.rounds); round++) for (const fault of chosenFaults) await inject(fault)
+  await check()
+} catch (error) {
+  report('the run has ended early', [String(error)])
+}
+console.log(`${cluster.fenced} fenced brokers have exited; ${passed} passed, ${failed} failed`)
+if (failed === 0 && !options.keep) process.once('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }))
+process.exit(failed === 0 ? 0 : 1)
+
+function matching<T extends { readonly name: string }>(all: readonly T[], pattern: string): T[] {
+  const found = all.filter(({ name }) => new RegExp(pattern).test(name))
+  if (found.length === 0) throw new Error(`${pattern} matches none of: ${all.map(({ name }) => name).join(', ')}`)
+  return found
+}
+
+async function inject({ name, run }: Fault): Promise<void> {
+  try {
+    await run({ cluster, faultMs: Number(options['fault-seconds']) * 1000, progress })
+    await cluster.whole()
+    await progress()
+  } catch (cause) {
+    throw new Error(`${name}: ${String(cause)}`, { cause })
+  }
+  const gaps = applications.map(one => `${one.history.name} ${(one.takeGapMs() / 1000).toFixed(1)} s`)
+  report(`${name.padEnd(38)}${gaps.join(', ')}`, [])
+}
+
+async function check(): Promise<void> {
+  await Promise.all(applications.map(application => application.finish()))
+  const audits = await audit(cluster.bootstrap, cluster.store, topics, minio.env)
+  for (const history of histories) {
+    const { name, sent, transactions } = history
+    const versions = history.topics.flatMap(topic => audits[topic]!.counts).length
+    report(`${name}: ${sent} records, ${transactions.size} transactions, ${versions} versions of tables`, violations(history, audits))
+  }
+}
+
+/** Prints the outcome of a step, with the errors that brokers and applications have had since the last one. */
+function report(title: string, found: readonly string[]): void {
+  const problems = [...found, ...cluster.brokers.flatMap(({ id, problems }) => problems.splice(0).map(text => `broker ${id}: ${text}`))]
+  const known: string[] = []
+  for (const [i, { name, unhandled }] of chosenClients.entries()) {
+    for (const error of new Set(histories[i]!.errors.splice(0))) {
+      if (unhandled?.test(error) === true) known.push(`known: ${name} ${error}`)
+      else problems.push(`${name} ${error}`)
+    }
+  }
+  if (problems.length === 0) passed++
+  else failed++
+  console.log(`${problems.length === 0 ? 'ok  ' : 'FAIL'} ${new Date().toISOString().slice(11, 19)} ${title}`)
+  for (const line of [...problems, ...known].slice(0, SHOWN_MAX)) console.log(`       ${line}`)
+}
