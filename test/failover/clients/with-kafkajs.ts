@@ -10,6 +10,7 @@ const PATIENCE_MS = 180_000
 const kafka = new Kafka({
   brokers: brokers.split(','),
   requestTimeout: 10_000,
+  connectionTimeout: 10_000,
   retry: { maxRetryTime: 1000 },
   logLevel: logLevel.WARN,
   logCreator: () => entry => console.error(entry.namespace, entry.log.message, entry.log['error'] ?? ''),
