@@ -19,11 +19,14 @@ export interface Client {
   readonly unhandled?: RegExp
 }
 
+/** All of them mean that a broker is away or has another task now. */
+const kafkajsErrors = /Connection error|Connection timeout|Closed connection|timed out|not the correct coordinator|coordinator is (?:not available|loading)/
+
 export const clients: readonly Client[] = [
-  { name: 'kafkajs', build: async () => [process.execPath, join(here, 'clients/with-kafkajs.ts')] },
+  { name: 'kafkajs', build: async () => [process.execPath, join(here, 'clients/with-kafkajs.ts')], unhandled: kafkajsErrors },
   { name: 'java', build: java },
   { name: 'librdkafka', build: () => python('clients/with_librdkafka.py') },
-  { name: 'franz-go', build: go },
+  { name: 'franz-go', build: go, unhandled: /^\w+ unable to join group session: unable to dial/ },
 ]
 
 /** Reads topics and their tables. `env` has the endpoint and the credentials of the store. */

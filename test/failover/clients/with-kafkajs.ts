@@ -105,7 +105,7 @@ class Copier {
 
 /** Runs a member of a group. Rejects if it crashes and kafkajs does not restart it. */
 async function consume(role: string, from: readonly string[], each: (batch: Batch) => Promise<void>): Promise<void> {
-  const consumer = kafka.consumer({ ...common, groupId: `${name}-${role}`, maxWaitTimeInMs: 500 })
+  const consumer = kafka.consumer({ ...common, groupId: `${name}-${role}`, maxWaitTimeInMs: 500, sessionTimeout: 10_000 })
   const crash = Promise.withResolvers<Error>()
   consumer.on('consumer.crash', ({ payload }) => payload.restart || crash.resolve(payload.error))
   await consumer.connect()

@@ -70,7 +70,8 @@ def transact(producer, consumer, messages):
 
 def copy():
     group = f"{name}-copier"
-    producer = Producer({**COMMON, "transactional.id": group, "transaction.timeout.ms": PATIENCE_MS})
+    # If the coordinator has left the cluster, send_offsets_to_transaction looks for the new one only when some connection changes its state.
+    producer = Producer({**COMMON, "transactional.id": group, "transaction.timeout.ms": PATIENCE_MS, "connections.max.idle.ms": 5000})
     producer.init_transactions()
     with closing(Consumer({**CONSUMING, "group.id": group, "enable.auto.commit": False, "session.timeout.ms": PATIENCE_MS})) as consumer:
         consumer.subscribe([INPUT])

@@ -38,6 +38,7 @@ func options(role string, own ...kgo.Opt) []kgo.Opt {
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.RetryTimeout(patience),
 		kgo.RequestRetries(1000),
+		kgo.AlwaysRetryEOF(),
 		kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, func() string { return role + " " })),
 	)
 }
