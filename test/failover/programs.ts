@@ -20,7 +20,8 @@ export interface Client {
 }
 
 /** All of them mean that a broker is away or has another task now. */
-const kafkajsErrors = /Connection error|Connection timeout|Closed connection|timed out|not the correct coordinator|coordinator is (?:not available|loading)/
+const kafkajsErrors =
+  /Connection error|Connection timeout|Closed connection|timed out|not the correct coordinator|coordinator is (?:not available|loading)/
 
 export const clients: readonly Client[] = [
   { name: 'kafkajs', build: async () => [process.execPath, join(here, 'clients/with-kafkajs.ts')], unhandled: kafkajsErrors },
