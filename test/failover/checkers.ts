@@ -82,7 +82,8 @@ function* table({ records, rows, counts }: Audit): Generator<string> {
 }
 
 function without(all: readonly Entry[], some: readonly Entry[]): Set<string> {
-  return new Set(all.map(show)).difference(new Set(some.map(show)))
+  const known = new Set(some.map(show))
+  return new Set(all.map(show).filter(entry => !known.has(entry)))
 }
 
 function show({ partition, offset, value }: Entry): string {
