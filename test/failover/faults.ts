@@ -10,8 +10,8 @@ export interface Stage {
   readonly cluster: Cluster
   /** The least duration of a pause or an outage. */
   readonly faultMs: number
-  /** Resolves when new records have gone through all roles of all applications. */
-  readonly progress: () => Promise<unknown>
+  /** Resolves when new records have gone through all roles of all applications whose clients can go on. */
+  readonly progress: (isCoordinatorMute?: boolean) => Promise<unknown>
 }
 
 export interface Fault {
@@ -30,10 +30,7 @@ export const faults: readonly Fault[] = [
   ...ofOne('kill -9 without restart', (stage, broker) => absence(stage, broker, 'SIGKILL')),
   ...ofOne('SIGTERM', (stage, broker) => absence(stage, broker, 'SIGTERM')),
   { name: 'rolling restart', run: rollingRestart },
-  ...ofOne('SIGSTOP', async (stage, broker) => {
-    broker.signal('SIGSTOP')
-    await replacement(stage, broker, () => broker.signal('SIGCONT'))
-  }),
+  ...ofOne('SIGSTOP', (stage, broker) => replacement(stage, broker, isMute => broker.signal(isMute ? 'SIGSTOP' : 'SIGCONT'))),
   { name: 'the store resets: all', run: stage => outage(stage, 'resets') },
   { name: 'the store hangs: all', run: stage => outage(stage, 'hangs') },
   { name: 'the store hangs: coordinator', run: async stage => cutOff(stage, await stage.cluster.coordinator(), 'hangs') },
@@ -64,17 +61,22 @@ async function rollingRestart({ cluster }: Stage): Promise<void> {
   }
 }
 
-/** The applications must go on while the broker is out of order, and it must exit after `heal`. */
-async function replacement({ faultMs, progress }: Stage, broker: SupervisedBroker, heal: () => void): Promise<void> {
+/** The applications must go on while the broker is mute, and it must exit afterwards. */
+async function replacement(
+  { cluster, faultMs, progress }: Stage,
+  broker: SupervisedBroker,
+  setMute: (isMute: boolean) => void,
+): Promise<void> {
   const { fenced } = broker
-  await Promise.all([sleep(faultMs), progress()])
-  heal()
+  const isCoordinator = broker === (await cluster.coordinator())
+  setMute(true)
+  await Promise.all([sleep(faultMs), progress(isCoordinator)])
+  setMute(false)
   await until(`broker ${broker.id} notices that it was fenced`, () => broker.fenced > fenced)
 }
 
 async function cutOff(stage: Stage, broker: SupervisedBroker, state: LinkState): Promise<void> {
-  broker.link.set(state)
-  await replacement(stage, broker, () => broker.link.set('works'))
+  await replacement(stage, broker, isMute => broker.link.set(isMute ? state : 'works'))
 }
 
 async function outage({ cluster, faultMs, progress }: Stage, state: LinkState): Promise<void> {

@@ -46,7 +46,8 @@ const topics = histories.flatMap(history => history.topics)
 await cluster.create(topics)
 for (const topic of histories.flatMap(({ outputs }) => outputs)) await cluster.assign(topic)
 const applications = histories.map((one, i) => new Application(one, commands[i]!, cluster.bootstrap, join(folder, `${one.name}.log`)))
-const progress = (): Promise<unknown> => Promise.all(applications.map(application => application.progress()))
+const progress = (isCoordinatorMute = false): Promise<unknown> =>
+  Promise.all(applications.filter((_, i) => !(isCoordinatorMute && chosenClients[i]!.keepsMuteCoordinator)).map(one => one.progress()))
 let passed = 0
 let failed = 0
 

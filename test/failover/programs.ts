@@ -17,17 +17,28 @@ export interface Client {
   readonly build: () => Promise<string[]>
   /** Errors that this client leaves to the application, whatever its settings (docs/CLUSTER.md, "Real processes"). */
   readonly unhandled?: RegExp
+  /** It does not look for another coordinator while the old one accepts connections and gives no response. */
+  readonly keepsMuteCoordinator?: true
 }
 
-/** All of them mean that a broker is away or has another task now. */
-const kafkajsErrors =
-  /Connection error|Connection timeout|Closed connection|timed out|not the correct coordinator|coordinator is (?:not available|loading)/
+/** All of them mean that a broker is away, or that the coordinator has moved or is not ready. */
+const kafkajsErrors = new RegExp(
+  [
+    'Connection error|Connection timeout|Closed connection|Not connected|timed out|Timeout while acquiring lock|not found in the cached metadata',
+    'not the correct coordinator|coordinator is not available|coordinator is loading|Failed to find group coordinator|concurrent operation',
+  ].join('|'),
+)
 
 export const clients: readonly Client[] = [
-  { name: 'kafkajs', build: async () => [process.execPath, join(here, 'clients/with-kafkajs.ts')], unhandled: kafkajsErrors },
+  {
+    name: 'kafkajs',
+    build: async () => [process.execPath, join(here, 'clients/with-kafkajs.ts')],
+    unhandled: kafkajsErrors,
+    keepsMuteCoordinator: true,
+  },
   { name: 'java', build: java },
   { name: 'librdkafka', build: () => python('clients/with_librdkafka.py') },
-  { name: 'franz-go', build: go, unhandled: /^\w+ unable to join group session: unable to dial/ },
+  { name: 'franz-go', build: go, unhandled: /^\w+ unable to join group session: unable to dial/, keepsMuteCoordinator: true },
 ]
 
 /** Reads topics and their tables. `env` has the endpoint and the credentials of the store. */
