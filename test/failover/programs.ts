@@ -29,6 +29,9 @@ const kafkajsErrors = new RegExp(
   ].join('|'),
 )
 
+/** It joins again by itself. The reader has the default session, which is shorter than an outage. */
+const franzErrors = /unable to join group session: unable to dial|^reader unable to join group session: UNKNOWN_MEMBER_ID/
+
 export const clients: readonly Client[] = [
   {
     name: 'kafkajs',
@@ -38,7 +41,7 @@ export const clients: readonly Client[] = [
   },
   { name: 'java', build: java },
   { name: 'librdkafka', build: () => python('clients/with_librdkafka.py') },
-  { name: 'franz-go', build: go, unhandled: /^\w+ unable to join group session: unable to dial/, keepsMuteCoordinator: true },
+  { name: 'franz-go', build: go, unhandled: franzErrors, keepsMuteCoordinator: true },
 ]
 
 /** Reads topics and their tables. `env` has the endpoint and the credentials of the store. */
