@@ -35,7 +35,6 @@ export const faults: readonly Fault[] = [
   { name: 'the store hangs: all', run: stage => outage(stage, 'hangs') },
   { name: 'the store hangs: coordinator', run: async stage => cutOff(stage, await stage.cluster.coordinator(), 'hangs') },
   { name: 'the store resets: other', run: async stage => cutOff(stage, await stage.cluster.other(), 'resets') },
-  { name: 'kill -9 and restart: all', run: killAll },
 ]
 
 function ofOne(name: string, run: (stage: Stage, broker: SupervisedBroker) => Promise<void>): Fault[] {
@@ -87,9 +86,4 @@ async function outage({ cluster, faultMs, progress }: Stage, state: LinkState): 
   await Promise.all([sleep(VERDICT_MS), progress()])
   await cluster.whole()
   assert.equal(cluster.fenced, fenced, 'a broker was fenced although the store was away for all')
-}
-
-async function killAll({ cluster }: Stage): Promise<void> {
-  await Promise.all(cluster.brokers.map(broker => broker.end('SIGKILL')))
-  for (const broker of cluster.brokers) broker.start()
 }

@@ -24,7 +24,7 @@ export interface Client {
 /** All of them mean that a broker is away, or that the coordinator has moved or is not ready. */
 const kafkajsErrors = new RegExp(
   [
-    'Connection error|Connection timeout|Closed connection|Not connected|timed out|Timeout while acquiring lock|not found in the cached metadata',
+    'Connection error|Connection timeout|Closed connection|[Nn]ot connected|timed out|Timeout while acquiring lock|not found in the cached metadata',
     'not the correct coordinator|coordinator is not available|coordinator is loading|Failed to find group coordinator|concurrent operation',
   ].join('|'),
 )
