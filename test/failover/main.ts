@@ -35,7 +35,7 @@ const chosenClients = matching(clients, options.clients)
 
 // The handlers of `exit` end the child processes.
 process.setMaxListeners(20)
-for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => process.exit(1))
+for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => process.exit(1))
 const commands = await Promise.all(chosenClients.map(({ build }) => build()))
 const folder = mkdtempSync(join(tmpdir(), 'bayou-failover-'))
 console.log(`in ${folder}; each fault shows the longest time between two commits`)
