@@ -29,7 +29,9 @@ export const findCoordinator: ApiHandler<FindCoordinatorRequest, FindCoordinator
   versions: [0, 6],
 
   handle(request, broker, context) {
-    return answer(request, context, key => find(request.keyType, key, broker, context))
+    const respond = (): FindCoordinatorResponse => answer(request, context, key => find(request.keyType, key, broker, context))
+    // kafkajs asks before each EndTxn, and does not repeat one that the old coordinator refuses.
+    return broker.leaders.isCoordinatorLeaving ? broker.leaders.whenCoordinatorHasLeft().then(respond) : respond()
   },
 
   onError(request, errorCode, context) {

@@ -1,4 +1,5 @@
 /** The brokers of the cluster and what they lead, as clients are told it (docs/CLUSTER.md, "Clients"). */
+import { hasSuccessor } from '../../storage/cluster/drain.ts'
 import type { BundleStatus, LedBundles } from '../../storage/engine/led-bundles.ts'
 import type { Clock } from '../../storage/env.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
@@ -44,6 +45,9 @@ const TRANSIT_WAIT_MS = 2000
 const JUST_LEFT_MS = 100
 /** A broker that knows of no other one reads the journal for clients at most this often. */
 const ALONE_READ_MS = 2000
+/** While the coordinator drains, clients that look for it wait at most so long, and the journal is read at this interval. */
+const DRAIN_WAIT_MS = 3000
+const DRAIN_READ_MS = 50
 
 interface View {
   readonly state: JournalState
@@ -64,6 +68,8 @@ export class Leaders {
   readonly #justLeft = new Set<BundleId>()
   #cached: View | null = null
   #readAloneMs = -Infinity
+  /** The wait for the coordinator of an epoch to leave. All requests share it, and later ones do not wait again. */
+  #departure: { readonly epoch: number; readonly over: Promise<void> } | null = null
 
   constructor(deps: LeadersConfig) {
     this.#deps = deps
@@ -99,6 +105,24 @@ export class Leaders {
   /** The broker that coordinates all groups and transactions. */
   get coordinator(): Leader | null {
     return this.of(internalBundle)
+  }
+
+  /** Whether the coordinator drains, so that another broker is about to take its place. */
+  get isCoordinatorLeaving(): boolean {
+    const { state } = this.#deps.journal
+    const incarnation = this.coordinator?.broker.incarnation
+    return incarnation !== undefined && state.incarnations.get(incarnation)?.status === 'draining' && hasSuccessor(state, incarnation)
+  }
+
+  /** Only while `isCoordinatorLeaving`. Resolves when that is over or takes too long. Never rejects. */
+  whenCoordinatorHasLeft(): Promise<void> {
+    const { clock } = this.#deps
+    const { epoch } = this.coordinator!
+    const wait = async (untilMs: number): Promise<void> => {
+      while (this.isCoordinatorLeaving && clock.monotonic() < untilMs) await Promise.all([clock.sleep(DRAIN_READ_MS), this.refresh()])
+    }
+    if (this.#departure?.epoch !== epoch) this.#departure = { epoch, over: wait(clock.monotonic() + DRAIN_WAIT_MS) }
+    return this.#departure.over
   }
 
   /** Whether the journal names another process as the leader of a bundle. */

@@ -1,6 +1,7 @@
 /** Gives bundles of this process to other brokers: at once if they must not stay, and from time to time for balance. Nobody pulls. */
 import { atOnce } from '../at-once.ts'
 import type { LedBundles } from '../engine/led-bundles.ts'
+import { internalBundle } from '../journal/cluster-changes.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { liveIncarnations } from '../journal/cluster-state.ts'
 import type { Incarnation } from '../types.ts'
@@ -24,6 +25,8 @@ const RESTING_CHECKS = 10
 const TURNS = 8
 const READS_AT_ONCE = 16
 const NAMED_MAX = 10
+/** Time for the requests of clients that were told of this coordinator just before it began to drain. */
+const COORDINATOR_GRACE_MS = 250
 
 const explanations: Readonly<Record<MoveReason, string>> = {
   drain: 'this broker drains',
@@ -123,11 +126,12 @@ export class Mover {
 
   /** All moves have the same target and reason. */
   async #move(moves: readonly Move[]): Promise<void> {
-    const { journal, bundles, observer } = this.#deps
+    const { env, journal, bundles, observer, signal } = this.#deps
     const { to, reason } = moves[0]!
     const ids = moves.map(({ bundle }) => bundle)
     const names = ids.slice(0, NAMED_MAX).map(id => journal.state.topics.get(id)?.name ?? '(internal topics)')
     observer.info(`moving topics to broker ${to.brokerId}, because ${explanations[reason]}`, { count: ids.length, topics: names })
+    if (reason === 'drain' && ids.includes(internalBundle)) await env.clock.sleep(COORDINATOR_GRACE_MS, signal)
     await bundles.move(ids, to.incarnation)
     observer.moved?.(reason, ids.filter(id => journal.state.leaders.get(id)?.leader === to.incarnation).length)
   }

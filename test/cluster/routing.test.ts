@@ -271,3 +271,12 @@ test('a new leader serves without a read of the journal or the transfer', async 
   await a.engine.bundles.move([topic.id], b.incarnation)
   assert.equal((await eventually('the log', () => b.engine.partition(topic.id, 0))).highWatermark, 1)
 })
+
+test('a coordinator that drains is not named any more', async t => {
+  const own = await TestCluster.start(2)
+  t.after(() => own.stop())
+  const { journal, incarnation } = own.brokers[0]!
+  const client = await own.brokers[1]!.connect()
+  await journal.append(() => [{ type: 'incarnation-draining', incarnation }])
+  assert.equal((await client.send(FindCoordinator, 2, { key: 'orders', keyType: 1 })).nodeId, 1)
+})
