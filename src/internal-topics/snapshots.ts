@@ -33,16 +33,18 @@ export interface SnapshotsOptions {
 }
 
 const LIMITS: SnapshotLimits = { recordsMin: 2_000, intervalMs: 15_000 }
+/** Records that come slowly lie in many files, each of which the next coordinator would have to read. So fewer suffice after a longer time. */
+const SLOW_LIMITS: SnapshotLimits = { recordsMin: 100, intervalMs: 60_000 }
 
 export class PartitionSnapshots {
   readonly #options: SnapshotsOptions
-  readonly #limits: SnapshotLimits
+  readonly #limits: readonly SnapshotLimits[]
   #running = false
   #takenAtMs = -Infinity
 
   constructor(options: SnapshotsOptions) {
     this.#options = options
-    this.#limits = options.limits ?? LIMITS
+    this.#limits = options.limits === undefined ? [LIMITS, SLOW_LIMITS] : [options.limits]
   }
 
   /** Visits the records of the snapshot and returns the offset from which the log has to be read. */
@@ -61,9 +63,9 @@ export class PartitionSnapshots {
 
   /** Whether it is time for a snapshot. `applied`: records since the last one. `live`: how many records it would have. */
   isDue(applied: number, live: () => number): boolean {
-    const { recordsMin, intervalMs } = this.#limits
-    if (this.#options.store === null || this.#running || applied < recordsMin) return false
-    return this.#options.env.clock.monotonic() - this.#takenAtMs >= intervalMs && applied >= live()
+    if (this.#options.store === null || this.#running) return false
+    const sinceMs = this.#options.env.clock.monotonic() - this.#takenAtMs
+    return this.#limits.some(({ recordsMin, intervalMs }) => applied >= recordsMin && sinceMs >= intervalMs) && applied >= live()
   }
 
   /**

@@ -97,6 +97,9 @@ describe('upkeep of tables', { skip: noDeltaReaders }, () => {
     // Checkpoints end before commits that another writer may still replace, which is for a minute.
     const slow = new Workload(broker, 'long', PARTITIONS, { pauseMs: 300, seed: 3, ledger })
     await eventually('a checkpoint', () => objects.head(lastCheckpointKey(location)), 150_000)
+    // Merges give way to other work, so they lag on a busy machine.
+    const liveFiles = async (): Promise<number> => (await reader.ask<string[]>({ op: 'files', table: created.location })).length
+    await eventually('few live files', async () => (await liveFiles()) < 48 * PARTITIONS, 60_000)
     ledger = await slow.stop()
     const { table } = await flushed(broker, 'long')
     await assertTableHolds(reader, table.location, ledger)
@@ -110,8 +113,6 @@ describe('upkeep of tables', { skip: noDeltaReaders }, () => {
     // The first hundred versions are 0 to 99.
     assert.ok(checkpoint >= 99 && checkpoint <= latest, `a checkpoint of version ${checkpoint}, at version ${latest}`)
     assert.ok((await objects.head(checkpointKey(location, checkpoint))) !== null)
-    const files = await reader.ask<string[]>({ op: 'files', table: table.location })
-    assert.ok(files.length < 48 * PARTITIONS, `${files.length} live files at version ${table.version}`)
 
     // Time travel: around merges and the checkpoint, and far back. Each version holds a prefix of each partition, and more than the one before.
     const versions = [

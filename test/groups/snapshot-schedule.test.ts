@@ -1,0 +1,29 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { PartitionSnapshots } from '../../src/internal-topics/snapshots.ts'
+import { MemoryStore } from '../../storage/objects/memory-store.ts'
+import { snapshotsIn } from '../../src/internal-topics/snapshot-store.ts'
+import { SimEnv } from '../simulation/sim-env.ts'
+import { TestBroker } from '../storage/engine/support.ts'
+
+test('many records lead to a snapshot after seconds, few after a minute, and never fewer than it would have', () => {
+  const env = new SimEnv(1)
+  const run = async (): Promise<void> => {
+    const store = new MemoryStore({ clock: env.clock })
+    const broker = await TestBroker.start(env, store)
+    const partitionLog = broker.log(await broker.createTopic('state'))
+    const snapshots = new PartitionSnapshots({
+      env,
+      log: { warn: (_, text) => assert.fail(text) },
+      partitionLog,
+      store: snapshotsIn(store),
+    })
+    const due = (live: number): number[] => [99, 100, 2000].filter(applied => snapshots.isDue(applied, () => live))
+    snapshots.take(0, [], () => true)
+    await env.clock.sleep(20_000)
+    assert.deepEqual(due(1), [2000])
+    await env.clock.sleep(45_000)
+    assert.deepEqual([due(1), due(101)], [[100, 2000], [2000]])
+  }
+  return env.run(run())
+})
