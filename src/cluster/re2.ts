@@ -58,8 +58,8 @@ export function programCost(pattern: string): number {
       i += repetition.length
       continue
     }
-    // Flags such as `(?i)` are not an element: a repetition behind them applies to the element before them.
-    const flags = /\(\?[a-zA-Z-]+\)/y
+    // Flags such as `(?i)` and empty quotes are no elements: a repetition behind them applies to the element before them.
+    const flags = /\(\?[a-zA-Z-]*\)|\\Q\\E/y
     flags.lastIndex = i
     if (flags.test(pattern)) {
       i = flags.lastIndex

@@ -53,6 +53,11 @@ test('the cost of a pattern is an upper bound for the size of its program', () =
   assert.ok(compiled > 1_000, `only ${compiled} patterns could be compiled`)
 })
 
+test('a repetition behind something empty counts for the element before that', () => {
+  for (const pattern of [String.raw`(abcdefgh)\Q\E{900}`, '(abcdefgh)(?){900}'])
+    assert.ok((sizeOf(pattern) ?? 0) <= programCost(pattern), pattern)
+})
+
 /** Null for what is no regular expression. */
 function sizeOf(pattern: string): number | null {
   try {
