@@ -19,10 +19,6 @@ test('a quiet topic has few objects at any time, and hardly any once it gets no 
   run.count()
   await run.pass(3600)
   const { requests } = await run.usage()
-  assert.deepEqual(
-    requests.map(({ cause }) => cause),
-    ['metadata'],
-    'a topic at rest costs nothing',
-  )
+  assert.deepEqual(requests, [], 'a topic at rest costs nothing')
   assert.deepEqual(run.troubles, [])
 })
