@@ -29,8 +29,8 @@ const kafkajsErrors = new RegExp(
   ].join('|'),
 )
 
-/** It joins again by itself. The reader has the default session, which is shorter than an outage. */
-const franzErrors = /unable to join group session: unable to dial|^reader unable to join group session: UNKNOWN_MEMBER_ID/
+/** It reports a coordinator that refuses connections. The reader has the default session, which is shorter than an outage. */
+const franzErrors = /unable to dial|^reader unable to join group session: UNKNOWN_MEMBER_ID/
 
 export const clients: readonly Client[] = [
   {
