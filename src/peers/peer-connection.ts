@@ -15,7 +15,7 @@ export class PeerError extends Error {
   override readonly name = 'PeerError'
 }
 
-/** For `catch`: a request without a response gives null. */
+/** For `catch`: a request without a response returns null. */
 export function unanswered(error: unknown): null {
   if (error instanceof PeerError) return null
   throw error
