@@ -59,7 +59,7 @@ const onShareSession = custom([need('READ', 'GROUP'), need('READ', 'TOPIC', 'eac
   request['groupId'] === null ? next(request) : onNamed('READ', 'GROUP', 'groupId').check(call, request, next),
 )
 
-/** Kafka does not check the dead-letter topic. There, whoever configures a group can write to those of all other groups. */
+/** Kafka does not check the dead-letter topic. There, a user who configures a group can write to those of all other groups. */
 const onAlteredConfigs = inOrder(
   onConfigs('ALTER_CONFIGS', 'responses'),
   custom([need('WRITE', 'TOPIC', 'that is named for dead letters')], (call, request, next) =>

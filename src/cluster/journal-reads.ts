@@ -14,7 +14,7 @@ const READ_WAIT_MS = 1000
 export class JournalReads {
   readonly #journal: Pick<Journal, 'poll'>
   readonly #clock: Clock
-  /** Resolved by the read that begins next; null if nobody has asked for one. */
+  /** Resolved by the read that begins next; null if no request waits for one. */
   #next: PromiseWithResolvers<void> | null = null
   #isRunning = false
   /** Whether the last read has failed or is late. */

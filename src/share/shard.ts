@@ -99,7 +99,7 @@ export class ShareShard {
     this.#writer.store(partition)
   }
 
-  /** Gives the claim to a copy, unless it has it. The group must have state for the topic. A reset or a deletion ends the claim. */
+  /** Assigns the claim to a copy, unless it has it. The group must have state for the topic. A reset or a deletion ends the claim. */
   claim(groupId: string, topicId: string, copyId: string): void {
     if (this.claimOn(groupId, topicId)?.copyId === copyId) return
     const claims = this.#claims.get(this.of(groupId)) ?? new Map<string, Claim>()

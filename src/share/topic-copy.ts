@@ -15,7 +15,7 @@ import { decodeStateRecord } from './records.ts'
 import { StateWriter, WRITE_TIMEOUT_MS } from './state-writer.ts'
 import type { ShareCluster } from './topic-leaders.ts'
 
-/** A copy that nothing has used for this time is closed. Nobody tells a leader that a group was deleted. */
+/** A copy that nothing has used for this time is closed. A leader is not told that a group was deleted. */
 const IDLE_MS = 60_000
 
 export interface TopicCopyOptions

@@ -67,7 +67,7 @@ export async function askCoordinator(
     if (producerId !== first.producerId) return KafkaError.INVALID_PRODUCER_ID_MAPPING
     const entry = asked.get(log)
     if (response === null || entry === undefined || producerEpoch !== first.producerEpoch) return KafkaError.COORDINATOR_NOT_AVAILABLE
-    // The transaction has ended while the response was on its way. The batch would open one that nobody ends.
+    // The transaction has ended while the response was on its way. The batch would open one that never ends.
     if (log.lastMarkerOffset(producerId) >= entry.endOffset) return KafkaError.CONCURRENT_TRANSACTIONS
     return response.partitions[entry.index]!.errorCode
   }

@@ -17,7 +17,7 @@ export function ledCount({ leaders, deletedTopics }: JournalState, incarnation: 
 }
 
 /**
- * Marks an incarnation as draining, unless no other broker serves. Returns true when it leads nothing or nobody is left to take the rest,
+ * Marks an incarnation as draining, unless no other broker serves. Returns true when it leads nothing or no broker can take the rest,
  * and false after the signal. `pause` must wait a moment, during which the journal may advance. Throws StoreErrors.
  */
 export async function drain(

@@ -15,7 +15,7 @@ export class JournalFollower {
   #readMs: number
   #triedMs: number
   #requestMs: number
-  /** The next poll is not left out: the last one has failed, or somebody has connected since it began. */
+  /** The next poll is not left out: the last one has failed, or a connection was accepted since it began. */
   #isWanted = false
   /** A poll was left out since the last request. */
   #isIdle = false

@@ -99,7 +99,7 @@ export class ClusterMember {
     return leader === undefined ? {} : { leader }
   }
 
-  /** Gives all bundles to other brokers, as far as there are any and time allows. Returns whether some have left. Never rejects. */
+  /** Moves all bundles to other brokers, as far as there are any and time allows. Returns whether some have left. Never rejects. */
   async drain(timeoutMs: number): Promise<boolean> {
     const { env, journal, observer } = this.#deps
     if (this.#peers.length === 0 || this.#stop.signal.aborted) return false

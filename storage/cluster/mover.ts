@@ -1,4 +1,4 @@
-/** Gives bundles of this process to other brokers: at once if they must not stay, and from time to time for balance. Nobody pulls. */
+/** Moves bundles of this process to other brokers: at once if they must not stay, and from time to time for balance. */
 import { atOnce } from '../at-once.ts'
 import type { LedBundles } from '../engine/led-bundles.ts'
 import { internalBundle } from '../journal/cluster-changes.ts'

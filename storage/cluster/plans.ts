@@ -23,7 +23,7 @@ const GAP_SHARE_MAX = 0.75
 const MOVES_MAX = 500
 /**
  * A bundle with so many hops stays until it is settled, unless its broker drains. Each hop keeps a transfer and segments, and each move puts
- * the settling off. Whoever may configure a topic can change its rack; assignments come from administrators.
+ * the settling off. A user who may configure a topic can change its rack; assignments come from administrators.
  */
 const HOPS_MAX = { rack: 8, assignment: 128 }
 
