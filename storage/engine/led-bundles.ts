@@ -6,6 +6,7 @@
  * A bundle without hops has nothing to recover, and is served at once.
  */
 import type { BundleId } from '../journal/cluster-changes.ts'
+import { leadsAt } from '../journal/cluster-state.ts'
 import type { JournalState } from '../journal/state.ts'
 import { withLeaders } from '../journal/state.ts'
 import { backoffMs } from '../log/create-once.ts'
@@ -139,8 +140,7 @@ export class LedBundles {
     if (leaders !== this.#seen) {
       this.#seen = leaders
       for (const led of this.#bundles.values()) {
-        const now = leaders.get(led.id)
-        if (isReadOnly || (now?.leader === incarnation && now.epoch === led.epoch)) continue
+        if (isReadOnly || leadsAt(leaders, led.id, incarnation, led.epoch)) continue
         this.#bundles.delete(led.id)
         settlement.forget(led.id)
         topics.release(led.id)

@@ -4,6 +4,7 @@
  */
 import type { Clock } from '../env.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
+import { leadsAt } from '../journal/cluster-state.ts'
 import type { Journal } from '../journal/journal.ts'
 import { checkpointsKept } from '../lane/checkpoint-store.ts'
 import type { StoredPartitionLog } from '../partition/log.ts'
@@ -60,9 +61,7 @@ export class Settlement {
     while (checkpoints.count < checkpointsMin && !signal.aborted) await checkpoints.force()
     await journal.append(
       ({ leaders }) => {
-        const bundles = [...due.keys()].filter(
-          id => leaders.get(id)?.leader === incarnation && leaders.get(id)!.epoch === due.get(id)!.epoch,
-        )
+        const bundles = [...due.keys()].filter(id => leadsAt(leaders, id, incarnation, due.get(id)!.epoch))
         return bundles.length === 0 ? [] : [{ type: 'bundles-settled', incarnation, bundles }]
       },
       { signal },

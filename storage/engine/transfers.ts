@@ -6,7 +6,7 @@
  */
 import type { Env } from '../env.ts'
 import type { BundleId, TransferRef } from '../journal/cluster-changes.ts'
-import { openHops } from '../journal/cluster-state.ts'
+import { leadsAt, openHops } from '../journal/cluster-state.ts'
 import type { JournalChange } from '../journal/entries.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { JournalState } from '../journal/state.ts'
@@ -82,7 +82,7 @@ export class Transfers {
 
   #changes({ leaders, incarnations }: JournalState, epochs: Epochs, to: Incarnation, transfer: TransferRef): JournalChange[] {
     const from = this.#deps.writer.lane.incarnation
-    const bundles = [...epochs.keys()].filter(id => leaders.get(id)?.leader === from && leaders.get(id)!.epoch === epochs.get(id))
+    const bundles = [...epochs.keys()].filter(id => leadsAt(leaders, id, from, epochs.get(id)!))
     if (bundles.length === 0) return []
     return [{ type: 'bundles-moved', from, to: incarnations.get(to)?.status === 'serving' ? to : from, bundles, transfer }]
   }

@@ -51,6 +51,12 @@ export function bundleOf({ id, internal }: Pick<TopicRecord, 'id' | 'internal'>)
   return internal ? internalBundle : id
 }
 
+/** Whether an incarnation still leads a bundle at this epoch. One that has left and returned has a later epoch. */
+export function leadsAt(leaders: ClusterState['leaders'], bundle: BundleId, incarnation: Incarnation, epoch: number): boolean {
+  const leadership = leaders.get(bundle)
+  return leadership?.leader === incarnation && leadership.epoch === epoch
+}
+
 /** Whether an incarnation has not been fenced. Its process may be dead all the same. */
 export function isLive({ incarnations }: ClusterState, incarnation: Incarnation): boolean {
   const status = incarnations.get(incarnation)?.status
