@@ -1,5 +1,5 @@
 /** The real clock, randomness and ids: the only place in `src/` and below that reads them. */
-import { randomBytes } from 'node:crypto'
+import { randomFillSync } from 'node:crypto'
 import { performance } from 'node:perf_hooks'
 import type { Clock, Env, Timer } from '../storage/env.ts'
 
@@ -32,13 +32,24 @@ const clock: Clock = {
   },
 }
 
+const idBytes = 16
+/** Random bytes for many ids: each segment needs one, and a call to OpenSSL for each would delay its PUT. */
+const pool = Buffer.alloc(256 * idBytes)
+let poolLeft = 0
+
+function randomId(): string {
+  if (poolLeft === 0) poolLeft = randomFillSync(pool).length
+  poolLeft -= idBytes
+  return pool.toString('base64url', poolLeft, poolLeft + idBytes)
+}
+
 export const realEnv: Env = {
   clock,
   random: Math.random,
   uuid(): string {
     // Like Kafka, discard ids that begin with a dash: a command line would take them for an option.
     for (;;) {
-      const id = randomBytes(16).toString('base64url')
+      const id = randomId()
       if (!id.startsWith('-')) return id
     }
   },

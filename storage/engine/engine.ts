@@ -243,6 +243,7 @@ export class StorageEngine implements PartitionHost {
   /** Calls back when `hasRoom` is true or the lane takes no more entries. Producers do not call it, but wait in `appends`. */
   whenRoom(callback: () => void): void {
     if (this.#writer.state !== 'open') return callback()
+    if (!this.hasRoom) this.#work.maintenance.giveWay()
     this.#backlog.whenRoom(() => {
       this.#writer.whenRoom(callback)
     })

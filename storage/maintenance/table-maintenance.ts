@@ -6,6 +6,7 @@
  */
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import { compactionChange, mergedBytesMax, planArrangement, planCompaction, quietTable } from '../delta/compaction.ts'
+import type { CompactionPlan } from '../delta/compaction.ts'
 import { locateFiles } from '../delta/locate-files.ts'
 import { TableUpkeep } from '../delta/upkeep.ts'
 import { partitionColumnOf } from '../delta/schema.ts'
@@ -67,6 +68,10 @@ const QUIET_CHECKPOINT_COMMITS = 8
 const LOCATE_ATTEMPTS_MAX = 3
 /** Merges per partition and look, so that other tables get their turn. */
 const MERGES_PER_LOOK = 8
+/** For this long after producers had to wait, large merges run only in the looks of `checkAll`. */
+const GIVE_WAY_MS = 10_000
+/** A merge is large from this share of the target size on. */
+const LARGE_MERGE_SHARE = 1 / 4
 /** Lower bound of `segment.ms` for merging: a shorter span would leave countless small files. */
 const MERGED_SPAN_MS_MIN = 60_000
 
@@ -78,6 +83,8 @@ interface TableState {
   committedAtMs: number | null
   /** The table is quiet and merged, and its log has not been given a last checkpoint. */
   awaitsCheckpoint: boolean
+  /** `left`: a merge has given way to producers. `due`: the next look merges, even if producers wait. */
+  merges: 'done' | 'left' | 'due'
   queued: boolean
   cleanedAtMs: number
   /** Rows below a log start may be in the table. */
@@ -95,6 +102,7 @@ export class TableMaintenance {
   readonly #sweeps: SweepSchedule | null
   #running: Promise<void> | null = null
   #looking: { readonly topicId: string; readonly done: Promise<void> } | null = null
+  #givesWayUntilMs = -Infinity
   #closed = false
 
   constructor(deps: TableMaintenanceDependencies) {
@@ -111,6 +119,11 @@ export class TableMaintenance {
     state.awaitsCheckpoint = false
     state.committedAtMs = this.#deps.env.clock.monotonic()
     if (state.trimDue || state.commits >= LOOK_EVERY_COMMITS || state.upkeep.checkpointDue || repeatsSince(state)) this.#enqueue(state)
+  }
+
+  /** To be called when a producer has to wait. Large merges would take processor and store from the lane and the flushes. */
+  giveWay(): void {
+    this.#givesWayUntilMs = this.#deps.env.clock.monotonic() + GIVE_WAY_MS
   }
 
   /** To be called when a log start has moved. Rows below it leave the table soon; those that are not flushed yet, after their flush. */
@@ -140,7 +153,7 @@ export class TableMaintenance {
   }
 
   /**
-   * To be called every minute. Merges and cleans up tables to which nothing is committed any more, and searches
+   * To be called every minute. Continues unfinished merges, merges and cleans up tables to which nothing is committed any more, and searches
    * those whose turn it is for data files that nothing refers to. Each call searches a part of a large table.
    */
   checkAll(topics: Iterable<MaintainedTopic>): void {
@@ -151,7 +164,9 @@ export class TableMaintenance {
       if (state.upkeep.mayHaveOrphans) state.sweep ??= { after: null }
     }
     for (const state of this.#states.values()) {
+      if (state.merges === 'left') state.merges = 'due'
       if (
+        state.merges === 'due' ||
         state.sweep !== null ||
         this.#hasGoneQuiet(state) ||
         isLastCheckpointDue(state) ||
@@ -206,6 +221,7 @@ export class TableMaintenance {
         commits: 0,
         committedAtMs: null,
         awaitsCheckpoint: false,
+        merges: 'done',
         queued: false,
         cleanedAtMs: env.clock.monotonic(),
         trimDue: false,
@@ -302,7 +318,7 @@ export class TableMaintenance {
       state.committedAtMs = null
       state.awaitsCheckpoint = true
     }
-    if (options.compaction) await this.#job(topic, 'compaction', () => this.#compact(topic, isQuiet))
+    if (options.compaction) await this.#job(topic, 'compaction', () => this.#compact(state, isQuiet))
     const isLast = isLastCheckpointDue(state)
     if (isLast) state.awaitsCheckpoint = false
     if (upkeep.checkpointDue || isLast) {
@@ -348,27 +364,37 @@ export class TableMaintenance {
     }
   }
 
-  async #compact(topic: MaintainedTopic, isQuiet: boolean): Promise<Readonly<Record<string, unknown>> | null> {
+  async #compact(state: TableState, isQuiet: boolean): Promise<Readonly<Record<string, unknown>> | null> {
+    const { topic } = state
     const { env, parquet, options } = this.#deps
     const limits = {
       ...(isQuiet && quietTable),
       targetBytes: Math.min(topic.segment.bytes, mergedBytesMax),
       spanMs: Math.max(topic.segment.ms, MERGED_SPAN_MS_MIN),
     }
+    const isDue = isQuiet || state.merges === 'due'
+    state.merges = 'done'
+    const mayRun = (plan: CompactionPlan, merges: number): boolean => {
+      const givesWay = !isDue && plan.bytes >= limits.targetBytes * LARGE_MERGE_SHARE && env.clock.monotonic() < this.#givesWayUntilMs
+      if (merges < MERGES_PER_LOOK && !givesWay) return true
+      if (givesWay) state.merges = 'left'
+      else this.#enqueue(state)
+      return false
+    }
     let files = 0
     let bytes = 0
-    for (let merges = 0; merges < MERGES_PER_LOOK && !this.#closed && !topic.isClosed; merges++) {
+    for (let merges = 0; !this.#closed && !topic.isClosed; merges++) {
       const plan = planArrangement(topic.table.snapshot, limits)
-      if (plan === null || !(await arrange(topic, plan, plan.blockPartitions, this.#deps))) break
+      if (plan === null || !mayRun(plan, merges) || !(await arrange(topic, plan, plan.blockPartitions, this.#deps))) break
       files += plan.files.length
       bytes += plan.bytes
     }
     const turns = new Turns(env.clock)
     for (const partition of topic.table.snapshot.partitions()) {
       if (turns.isOver) await turns.next()
-      for (let merges = 0; merges < MERGES_PER_LOOK && !this.#closed && !topic.isClosed; merges++) {
+      for (let merges = 0; !this.#closed && !topic.isClosed; merges++) {
         const plan = planCompaction(topic.table.snapshot, partition, limits)
-        if (plan === null) break
+        if (plan === null || !mayRun(plan, merges)) break
         const inputs = await recentInputsOf(topic, plan.files, this.#deps)
         const merged = await parquet.mergeByOffset({
           files: inputs,

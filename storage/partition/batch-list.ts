@@ -40,6 +40,7 @@ const AT = 20
 const LOG_APPEND_TIME_BIT = 1 << 3
 const NO_LANE = -1
 const ROWS_MIN = 4
+const NEWEST_ROWS = 3
 /** Most rows at the front that are no longer needed. If there are more, the other rows may move to a new buffer. */
 const IDLE_ROWS_MAX = 64
 
@@ -155,6 +156,8 @@ export class BatchList {
   firstAtOrAfter(offset: Offset): number {
     let low = this.#first
     let high = this.#end
+    // Fetches and flushes mostly ask for the newest batches. A search from the middle would miss the processor's cache at every step.
+    if (high - low > NEWEST_ROWS && this.lastOffset(high - NEWEST_ROWS - 1) < offset) low = high - NEWEST_ROWS
     while (low < high) {
       const middle = Math.floor((low + high) / 2)
       if (this.lastOffset(middle) < offset) low = middle + 1

@@ -7,7 +7,7 @@ import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import type { StoredPartitionLog } from '../../../storage/partition/log.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
 import { TestBroker, engineOptions } from '../engine/support.ts'
-import { batchOf } from '../partition/support.ts'
+import { batchOf, config } from '../partition/support.ts'
 
 /** Values of committed records by offset, read from the table alone. */
 async function consume(log: StoredPartitionLog): Promise<Map<number, string>> {
@@ -92,3 +92,23 @@ for (const partitions of [1, 3]) {
     return env.run(run())
   })
 }
+
+test('large merges give way while producers wait, and are made up for without further commits', () => {
+  const env = new SimEnv(1)
+  const run = async (): Promise<void> => {
+    const options = { backlogBytesMax: 5000, maintenance: { ...engineOptions.maintenance, compaction: true } }
+    const segment = { ...config.segment, bytes: 40_000 }
+    const broker = await TestBroker.start(env, new MemoryStore({ clock: env.clock }), { options, segment })
+    const topic = await broker.createTopic('orders', 2)
+    const { table } = broker.engine.topic(topic)!
+    const sharedFiles = (): number => Array.from(table.snapshot.sharedFiles()).length
+    for (let n = 0; n < 150; n++) {
+      await Promise.all([0, 1].map(partition => broker.produce(topic, ['x'.repeat(4000)], partition)))
+      await new Promise<void>(resolve => broker.engine.whenRoom(resolve))
+    }
+    assert.equal(sharedFiles(), 150)
+    await env.clock.sleep(90_000)
+    assert.ok(sharedFiles() <= 2, `${sharedFiles()} files are not arranged`)
+  }
+  return env.run(run())
+})
