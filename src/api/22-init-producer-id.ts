@@ -6,6 +6,7 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { InitProducerId } from '../../protocol/messages/22-init-producer-id.ts'
 import type { InitProducerIdRequest, InitProducerIdResponse } from '../../protocol/messages/22-init-producer-id.ts'
+import { withTimeout } from '../../storage/timeout.ts'
 import type { RequestContext } from '../server/handler.ts'
 import type { ApiHandler, Broker } from './services.ts'
 import { knownSince } from './producer-fenced.ts'
@@ -47,11 +48,7 @@ async function transactional(
 }
 
 async function freshId({ producerIds, env }: Broker): Promise<number | null> {
-  const giveUp = new AbortController()
-  const late = env.clock.sleep(WAIT_MS, giveUp.signal).then(() => null)
-  const producerId = await Promise.race([producerIds.next(), late])
-  giveUp.abort()
-  return producerId
+  return (await withTimeout(env.clock, WAIT_MS, producerIds.next())) ?? null
 }
 
 function failed(errorCode: number): InitProducerIdResponse {

@@ -9,6 +9,7 @@ import { openStore } from '../../storage/objects/open-store.ts'
 import { probeStore } from '../../storage/objects/probe.ts'
 import { isRefusal } from '../../storage/objects/watched-store.ts'
 import { journalPrefix } from '../../storage/paths.ts'
+import { withTimeout } from '../../storage/timeout.ts'
 import type { BrokerParts, RunningBroker } from '../broker.ts'
 import type { LoadedConfig } from '../config/load.ts'
 import { formatAddress } from '../config/setting.ts'
@@ -162,11 +163,8 @@ async function hasJournal(store: ObjectStore): Promise<boolean> {
 
 /** Returns false if the broker has not stopped after `ms`. */
 async function stopWithin(broker: RunningBroker, ms: number): Promise<boolean> {
-  const late = new AbortController()
   const done = broker.stop().then(() => true)
-  const result = await Promise.race([done, realEnv.clock.sleep(ms, late.signal).then(() => false)])
-  late.abort()
-  return result
+  return (await withTimeout(realEnv.clock, ms, done)) ?? false
 }
 
 /** Under `npm start`, Ctrl-C sends the signal twice, from the terminal and from npm. Within this time, the second one is ignored. */

@@ -7,6 +7,7 @@ import { DeltaError } from '../delta/errors.ts'
 import { isLasting } from '../delta/locate-files.ts'
 import { commitTime, oldestCommit } from '../delta/version-search.ts'
 import type { TableVersions } from '../delta/version-search.ts'
+import { withTimeout } from '../timeout.ts'
 import { Turns } from '../turns.ts'
 import type { Offset, Uuid } from '../types.ts'
 import { OffsetLog } from './offset-log.ts'
@@ -150,7 +151,7 @@ export class AttachedTable {
 
   /** As `look`, but a failure is logged. Resolves after `timeoutMs` at the latest. */
   async tryLook(timeoutMs: number): Promise<void> {
-    await this.#within(timeoutMs, this.#lookOrWarn())
+    await withTimeout(this.#deps.env.clock, timeoutMs, this.#lookOrWarn())
   }
 
   /** Whether no other broker has given offsets beyond `end`; false also if the store does not tell within `timeoutMs`. */
@@ -161,7 +162,7 @@ export class AttachedTable {
       .then(isCurrent => isCurrent || this.#lookOrWarn().then(() => this.#offsets.isCurrent()))
       .catch(() => false)
       .finally(() => (this.#confirming = null))
-    return (await this.#within(timeoutMs, this.#confirming)) === true
+    return (await withTimeout(this.#deps.env.clock, timeoutMs, this.#confirming)) === true
   }
 
   /** A consumer is at the end, so the table is looked at for a while, even if its fetch does not wait. `intervalMs`: as in `onAdvance`. */
@@ -180,11 +181,6 @@ export class AttachedTable {
   offAdvance(listener: () => void): void {
     if (!this.#listeners.delete(listener)) return
     this.#waitedAt = this.#deps.env.clock.monotonic()
-  }
-
-  #within<T>(timeoutMs: number, work: Promise<T>): Promise<T | void> {
-    const over = new AbortController()
-    return Promise.race([work, this.#deps.env.clock.sleep(timeoutMs, over.signal)]).finally(() => over.abort())
   }
 
   /** Never rejects. */

@@ -6,6 +6,7 @@ import { liveIncarnations } from '../journal/cluster-state.ts'
 import type { ClusterState, IncarnationRecord } from '../journal/cluster-state.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
+import { withTimeout } from '../timeout.ts'
 import type { Incarnation } from '../types.ts'
 
 export interface MemberOptions {
@@ -48,15 +49,13 @@ export function peersOf(state: ClusterState, own: Incarnation): IncarnationRecor
 }
 
 /** Resolves to the result of `work`, or to undefined if it fails, takes longer than `ms`, or the signal aborts. */
-export async function within<T>(clock: Clock, ms: number, work: Promise<T>, signal?: AbortSignal): Promise<T | undefined> {
-  const over = new AbortController()
-  const end = (): void => over.abort()
-  if (signal?.aborted === true) end()
-  signal?.addEventListener('abort', end)
-  const result = await Promise.race([work.catch(() => undefined), clock.sleep(ms, over.signal).then(() => undefined)])
-  signal?.removeEventListener('abort', end)
-  end()
-  return result
+export function within<T>(clock: Clock, ms: number, work: Promise<T>, signal?: AbortSignal): Promise<T | undefined> {
+  return withTimeout(
+    clock,
+    ms,
+    work.catch(() => undefined),
+    signal,
+  )
 }
 
 /** The pause of one loop, which others can end early. */

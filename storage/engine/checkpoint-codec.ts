@@ -75,12 +75,6 @@ interface CommitLine {
   readonly body: string
 }
 
-/** The content of a lane checkpoint. */
-export interface LaneState {
-  readonly partitions: readonly PartitionCheckpoint[]
-  readonly commits: readonly TopicCommit[]
-}
-
 export class CheckpointFormatError extends Error {}
 
 /**
@@ -218,12 +212,6 @@ export class CheckpointReader {
   commits(topicIds: Iterable<Uuid> = this.#commits.keys()): TopicCommit[] {
     return [...topicIds].flatMap(id => (this.#commits.get(id) ?? []).map(decodeCommitLine))
   }
-}
-
-/** Decodes all lines. Throws CheckpointFormatError. */
-export function decodeCheckpoint(body: Uint8Array): LaneState {
-  const reader = new CheckpointReader(body)
-  return { partitions: [...reader.partitions()], commits: reader.commits() }
 }
 
 function topicOfLine(line: string): Uuid {

@@ -11,6 +11,7 @@ import type { JournalState } from '../journal/state.ts'
 import { withLeaders } from '../journal/state.ts'
 import { backoffMs } from '../log/create-once.ts'
 import { untilAnswered } from '../log/until-answered.ts'
+import { withTimeout } from '../timeout.ts'
 import type { Incarnation } from '../types.ts'
 import type { EngineObserver } from './engine-dependencies.ts'
 import type { LaneCheckpoints } from './lane-checkpoints.ts'
@@ -107,10 +108,8 @@ export class LedBundles {
   async move(bundles: readonly BundleId[], to: Incarnation): Promise<void> {
     const { env, topics, transfers, settlement, flush, observer, signal } = this.#deps
     const served = (): LedBundle[] => [...new Set(bundles)].flatMap(id => (this.statusOf(id) === 'serving' ? [this.#bundles.get(id)!] : []))
-    const over = new AbortController()
     const flushes = served().flatMap(({ id }) => topics.of(id).map(flush))
-    await Promise.race([Promise.all(flushes), env.clock.sleep(FLUSH_WAIT_MS, over.signal)])
-    over.abort()
+    await withTimeout(env.clock, FLUSH_WAIT_MS, Promise.all(flushes))
     const leaving = served()
     if (leaving.length === 0 || signal.aborted || this.#deps.isReadOnly) return
     const startedMs = env.clock.monotonic()

@@ -20,6 +20,7 @@ import type { ObjectStore } from '../objects/object-store.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { PartitionHost } from '../partition/log.ts'
 import type { TopicLogConfig } from '../partition/types.ts'
+import { withTimeout } from '../timeout.ts'
 import type { LogVersion, Uuid } from '../types.ts'
 import type { LostTables } from './lost-tables.ts'
 import { purgeTopic } from './purge.ts'
@@ -176,9 +177,7 @@ export class OpenTopics {
 
   /** Resolves when the table of a new topic exists, at the latest after `timeoutMs`. */
   async tableCreated(id: Uuid, timeoutMs: number): Promise<void> {
-    const over = new AbortController()
-    await Promise.race([this.#tables.settled(id), this.#deps.env.clock.sleep(timeoutMs, over.signal)])
-    over.abort()
+    await withTimeout(this.#deps.env.clock, timeoutMs, this.#tables.settled(id))
   }
 
   /**

@@ -6,6 +6,7 @@ import type { CommittedFiles } from '../flush/committed-files.ts'
 import { TableWatcher } from '../maintenance/table-watcher.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { TableLooks } from '../partition/log-reads.ts'
+import { withTimeout } from '../timeout.ts'
 import type { Uuid } from '../types.ts'
 import type { EngineDependencies } from './engine-dependencies.ts'
 import type { TopicLogs } from './topic-logs.ts'
@@ -91,9 +92,11 @@ export class OtherWriters extends TableWatcher implements TableLooks {
 
   /** Returns whether the work has succeeded in time. */
   async #within(timeoutMs: number, work: Promise<void>): Promise<boolean> {
-    const over = new AbortController()
-    const isDone = await Promise.race([work.then(() => true).catch(() => false), this.#clock.sleep(timeoutMs, over.signal)])
-    over.abort()
+    const isDone = await withTimeout(
+      this.#clock,
+      timeoutMs,
+      work.then(() => true).catch(() => false),
+    )
     return isDone === true
   }
 }

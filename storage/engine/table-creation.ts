@@ -7,6 +7,7 @@ import { Slots } from '../flush/slots.ts'
 import { backoffMs } from '../log/create-once.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaLogPrefix } from '../paths.ts'
+import { withTimeout } from '../timeout.ts'
 import type { Uuid } from '../types.ts'
 import type { TopicLogs } from './topic-logs.ts'
 
@@ -62,10 +63,8 @@ export class TableCreation {
    * finds out whether another one is there.
    */
   async isVacant(location: string): Promise<boolean> {
-    const over = new AbortController()
     const look = this.#deps.store.list(`${location}/`, { limit: 10 }).catch(() => [])
-    const found = await Promise.race([look, this.#deps.env.clock.sleep(LOOK_MS, over.signal)])
-    over.abort()
+    const found = await withTimeout(this.#deps.env.clock, LOOK_MS, look)
     // Consoles of object stores create an empty object for a folder. Its name ends with a slash.
     return found === undefined || found.every(({ key }) => key.endsWith('/'))
   }

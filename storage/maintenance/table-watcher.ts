@@ -7,6 +7,7 @@ import type { DeltaTable } from '../delta/table.ts'
 import type { Clock } from '../env.ts'
 import type { TableLooks } from '../partition/log-reads.ts'
 import { TABLE_AGE_MAX_MS } from '../partition/table-files.ts'
+import { withTimeout } from '../timeout.ts'
 import type { Uuid } from '../types.ts'
 
 /** Readers wait for a look at most this long. If the store is slower, they get what memory has. */
@@ -41,10 +42,8 @@ export class TableWatcher implements Pick<TableLooks, 'isDue' | 'look' | 'served
   async look(topicId: Uuid): Promise<void> {
     const table = this.#tableOf(topicId)
     if (table === null || this.#due(table) === 'serve') return
-    const over = new AbortController()
     const looked = this.#catchUp(table).then(() => true)
-    const isDone = await Promise.race([looked, this.#clock.sleep(LOOK_WAIT_MAX_MS, over.signal)])
-    over.abort()
+    const isDone = await withTimeout(this.#clock, LOOK_WAIT_MAX_MS, looked)
     if (isDone !== true) this.#gaveUpAt.set(table, this.#clock.monotonic())
   }
 

@@ -4,13 +4,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { recordsOf } from '../../../protocol/records/record.ts'
-import { decodeCheckpoint, encodeCheckpoint, encodePartition } from '../../../storage/engine/checkpoint-codec.ts'
+import { encodeCheckpoint, encodePartition } from '../../../storage/engine/checkpoint-codec.ts'
 import { completeBelow, logsByPartition, planFlush } from '../../../storage/flush/flush-plan.ts'
 import type { FlushPlan } from '../../../storage/flush/flush-plan.ts'
 import { endOffsetsOf } from '../../../storage/flush/table-position.ts'
 import { StoredPartitionLog } from '../../../storage/partition/log.ts'
 import { TopicTransactions } from '../../../storage/partition/transactions.ts'
-import { TestHost, batchOf, config, topicId } from '../partition/support.ts'
+import { TestHost, batchOf, config, topicId, decodeCheckpoint } from '../partition/support.ts'
 
 const ALL = 1_000_000
 

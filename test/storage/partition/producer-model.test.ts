@@ -5,11 +5,11 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { encodePartition, encodeCheckpoint, decodeCheckpoint } from '../../../storage/engine/checkpoint-codec.ts'
+import { encodePartition, encodeCheckpoint } from '../../../storage/engine/checkpoint-codec.ts'
 import type { LaneRow } from '../../../storage/lane/types.ts'
 import type { StoredPartitionLog } from '../../../storage/partition/log.ts'
 import { seededRandom } from '../../support/env.ts'
-import { TestHost, batchOf, lane, openLog } from './support.ts'
+import { TestHost, batchOf, lane, openLog, decodeCheckpoint } from './support.ts'
 
 const producerId = 7
 

@@ -3,6 +3,7 @@ import { CREATE_TIME, iterateBatches } from '../../../protocol/records/batch.ts'
 import type { BatchToEncode, RecordToEncode } from '../../../protocol/records/encoder.ts'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { recordsOf } from '../../../protocol/records/record.ts'
+import { CheckpointReader } from '../../../storage/engine/checkpoint-codec.ts'
 import { LaneObjectMissingError } from '../../../storage/lane/read-batches.ts'
 import type { LaneId, LaneRef } from '../../../storage/lane/types.ts'
 import { HotCache } from '../../../storage/partition/hot-cache.ts'
@@ -214,4 +215,10 @@ export class Durability {
   wait(log: StoredPartitionLog, lastOffset: number): void {
     log.whenDurable(lastOffset, outcome => this.said.push([lastOffset, outcome]))
   }
+}
+
+/** Decodes all lines of a checkpoint. Throws CheckpointFormatError. */
+export function decodeCheckpoint(body: Uint8Array) {
+  const reader = new CheckpointReader(body)
+  return { partitions: [...reader.partitions()], commits: reader.commits() }
 }
