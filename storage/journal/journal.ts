@@ -182,17 +182,17 @@ export class Journal {
   }
 
   /** Like `poll`, but tries again until the store answers, the journal is closed, or no caller of the batch waits any more. */
-  async #pollFor(batch: readonly Pending[]): Promise<number> {
+  async #pollFor(batch: readonly Pending[]): Promise<void> {
     const { delayMs = 10, delayMaxMs = 2000 } = this.#options.createOnce ?? {}
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.poll()
+        return void (await this.poll())
       } catch (error) {
         if (!(error instanceof StoreError) || !error.retriable) throw error
         await this.#env.clock.sleep(backoffMs(this.#env, attempt, delayMs, delayMaxMs), this.#closing.signal)
       }
       if (this.#closing.signal.aborted) for (const pending of batch) abandon(pending)
-      if (batch.every(({ stage }) => stage === 'done')) return 0
+      if (batch.every(({ stage }) => stage === 'done')) return
     }
   }
 
@@ -211,14 +211,15 @@ export class Journal {
   async #commit(batch: Pending[]): Promise<void> {
     try {
       for (let losses = 0; ;) {
+        const version = this.#state.version + 1
         const proposed = this.#propose(batch)
         if (proposed.changes.length === 0) {
           // A refusal may be based on an old state: if there are newer entries, the batch is built again.
-          if (proposed.answers.size > 0 && (await this.#pollFor(batch)) > 0) continue
+          if (proposed.answers.size > 0) await this.#pollFor(batch)
+          if (this.#state.version >= version) continue
           return settle(proposed.answers)
         }
         for (const pending of proposed.answers.keys()) pending.stage = 'sent'
-        const version = this.#state.version + 1
         const entry: JournalEntry = { v: journalFormat, commitId: this.#env.uuid(), atMs: this.#wallMs(), changes: proposed.changes }
         const outcome = await this.#log.append(version, entry, { ...this.#options.createOnce, signal: this.#closing.signal })
         switch (outcome.kind) {

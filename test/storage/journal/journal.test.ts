@@ -389,3 +389,29 @@ describe('journal', () => {
     assert.equal(opened.state.topics.size, 10_000)
   })
 })
+
+describe('offered entries', () => {
+  it('count only if they follow on the state, and only once', async () => {
+    const [store, env] = [new MemoryStore(), testEnv()]
+    const [writer, reader] = [await Journal.open(store, env), await Journal.open(store, env)]
+    for (const name of ['a', 'b', 'c']) await writer.append(createTopic(name))
+    reader.adopt(writer.newestEntries.slice(1))
+    assert.equal(reader.state.version, 0)
+    reader.adopt([...writer.newestEntries, ...writer.newestEntries])
+    assert.deepEqual(reader.state, writer.state)
+  })
+
+  it('overturn a refusal, also if they arrive while the read that checks it fails', async t => {
+    const [store, env] = [new MemoryStore(), testEnv()]
+    const [writer, reader] = [await Journal.open(store, env), await Journal.open(store, env)]
+    await writer.append(createTopic('a'))
+    t.mock.method(store, 'get').mock.mockImplementationOnce(async () => {
+      reader.adopt(writer.newestEntries)
+      throw new StoreError('unavailable', 'the store is away')
+    })
+    const outcome = await reader.append(({ topics }) =>
+      topics.has('id-a') ? [{ type: 'topic-deleted', id: 'id-a' }] : { kind: 'refused', reason: 'unknown topic' },
+    )
+    assert.equal(outcome.kind, 'appended')
+  })
+})
