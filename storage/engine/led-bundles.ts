@@ -12,6 +12,7 @@ import { withLeaders } from '../journal/state.ts'
 import { backoffMs } from '../log/create-once.ts'
 import { untilAnswered } from '../log/until-answered.ts'
 import { withTimeout } from '../timeout.ts'
+import { Turns } from '../turns.ts'
 import type { Incarnation } from '../types.ts'
 import type { EngineObserver } from './engine-dependencies.ts'
 import type { LaneCheckpoints } from './lane-checkpoints.ts'
@@ -193,9 +194,8 @@ export class LedBundles {
     const { version } = journal.state
     const arriving = this.#arriving()
     await topics.released(arriving.map(({ id }) => id))
-    const received = new Map(arriving.map(led => [led, topics.receive(led.id, led.epoch)]))
+    const received = await this.#receive(arriving)
     const all = [...received.values()].flat()
-    if (!isReadOnly) resumption.hold(all)
     const { batches, hasSkipped } = await this.#restore(all).catch((error: unknown) => {
       for (const { id } of arriving) topics.release(id)
       throw error
@@ -218,6 +218,20 @@ export class LedBundles {
     const millis = Math.round(env.clock.monotonic() - startedMs)
     observer.info(isReadOnly ? 'read without taking over' : 'recovered', { incarnation, topics: all.length, batches, millis })
     return { resumed }
+  }
+
+  /** Opens the topics of the bundles, in slices, because this process may be serving other topics. */
+  async #receive(arriving: readonly LedBundle[]): Promise<ReadonlyMap<LedBundle, readonly TopicLogs[]>> {
+    const { env, topics, resumption, isReadOnly } = this.#deps
+    const turns = new Turns(env.clock)
+    const received = new Map<LedBundle, readonly TopicLogs[]>()
+    for (const led of arriving) {
+      if (turns.isOver) await turns.next()
+      const opened = topics.receive(led.id, led.epoch)
+      if (!isReadOnly) resumption.hold(opened)
+      received.set(led, opened)
+    }
+    return received
   }
 
   async #restore(topics: readonly TopicLogs[]): Promise<{ readonly batches: number; readonly hasSkipped: boolean }> {

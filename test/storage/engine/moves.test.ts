@@ -1,11 +1,13 @@
 /** Topics that change their leader: by a planned move, by a take-over, and in a store of an earlier release. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 import { LOST_OFFSETS_MAX } from '../../../storage/engine/lost-offsets.ts'
+import { OpenTopics } from '../../../storage/engine/open-topics.ts'
 import { Journal } from '../../../storage/journal/journal.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../storage/journal/state.ts'
 import { newestCheckpoint, writeCheckpoint } from '../../../storage/lane/checkpoint-store.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
+import { Turns } from '../../../storage/turns.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
 import { offsetsOf, read } from '../partition/support.ts'
 import { Door, TestBroker, keysOf } from './support.ts'
@@ -175,4 +177,24 @@ simulated('a store of level 1 opens, also if its last start has crashed', async 
   assert.deepEqual(await offsets(await TestBroker.start(env, store, { isReadOnly: true }), topic), [0, 1])
   const next = await start(7)
   assert.deepEqual([await offsets(next, topic), next.warnings, next.journal.state.level], [[0, 1], [], 2])
+})
+
+simulated('a take-over opens its topics in slices, between which some may be deleted', async start => {
+  const [a, b] = [await start(1), await start(2)]
+  const topics = [await a.createTopic('a'), await a.createTopic('b'), await a.createTopic('c')] as const
+  for (const topic of topics) await a.produce(topic, ['x'])
+  const { mock: receive } = mock.method(OpenTopics.prototype, 'receive')
+  mock.getter(Turns.prototype, 'isOver', () => receive.calls.at(-1)?.arguments[0] === topics[0])
+  mock.method(Turns.prototype, 'next', async () => {
+    mock.reset()
+    await Promise.all([b.deleteTopic(topics[0]), b.deleteTopic(topics[1])])
+  })
+  await fence(a, b)
+  await served(b, topics[2])
+  mock.reset()
+  assert.deepEqual(
+    Array.from(b.engine.topics(), ({ name }) => name),
+    ['c'],
+  )
+  assert.deepEqual(await offsets(b, topics[2]), [0])
 })
