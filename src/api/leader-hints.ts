@@ -4,6 +4,7 @@ import type { ProduceResponse } from '../../protocol/messages/00-produce.ts'
 import type { FetchResponse } from '../../protocol/messages/01-fetch.ts'
 import type { ShareAcknowledgeResponse } from '../../protocol/messages/79-share-acknowledge.ts'
 import { bundleOf } from '../../storage/journal/cluster-state.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { nodeOf } from '../cluster/leaders.ts'
 import type { BrokerNode } from '../cluster/leaders.ts'
 import type { RequestContext } from '../server/handler.ts'
@@ -15,8 +16,22 @@ const FETCH_SINCE = 16
 
 type HintedPartition = Pick<FetchResponse['responses'][number]['partitions'][number], 'errorCode' | 'currentLeader'>
 
-/** Changes the partitions of the response in place. */
-export function withProduceHints(response: ProduceResponse, broker: Broker, context: RequestContext): ProduceResponse {
+/**
+ * Changes the partitions of the response in place. If a move began while the request was handled, waits for its end: until then the hint
+ * would name this broker, and the client would back off.
+ */
+export function withProduceHints(
+  response: ProduceResponse,
+  broker: Broker,
+  context: RequestContext,
+): ProduceResponse | Promise<ProduceResponse> {
+  const refused = response.responses.filter(({ partitionResponses }) => partitionResponses.some(isMisdirected))
+  if (refused.length === 0) return response
+  const bundles = refused.flatMap(({ name, topicId }) => topicOf(name, topicId, broker) ?? []).map(bundleOf)
+  return broker.leaders.whenSteady(bundles).then(() => withPresentLeaders(response, broker, context))
+}
+
+function withPresentLeaders(response: ProduceResponse, broker: Broker, context: RequestContext): ProduceResponse {
   if (context.apiVersion < PRODUCE_SINCE) return response
   const nodes = response.responses.map(({ name, topicId, partitionResponses }) => hint(name, topicId, partitionResponses, broker, context))
   return withEndpoints(response, nodes)
@@ -40,17 +55,21 @@ function hint(
   name: string | undefined,
   id: string | undefined,
   partitions: readonly HintedPartition[],
-  { topics, leaders }: Broker,
+  broker: Broker,
   { endpoint }: RequestContext,
 ): BrokerNode | null {
   if (!partitions.some(isMisdirected)) return null
-  const topic = topics.byId(id ?? '') ?? topics.byName(name ?? '')
-  const leader = topic === null ? null : leaders.of(bundleOf(topic))
+  const topic = topicOf(name, id, broker)
+  const leader = topic === null ? null : broker.leaders.of(bundleOf(topic))
   const node = leader === null ? null : nodeOf(leader.broker, endpoint.name)
   if (leader === null || node === null) return null
   const currentLeader = { leaderId: node.nodeId, leaderEpoch: leader.epoch }
   for (const partition of partitions) if (isMisdirected(partition)) partition.currentLeader = currentLeader
   return node
+}
+
+function topicOf(name: string | undefined, id: string | undefined, { topics }: Broker): TopicRecord | null {
+  return topics.byId(id ?? '') ?? topics.byName(name ?? '')
 }
 
 function isMisdirected({ errorCode }: HintedPartition): boolean {

@@ -129,6 +129,18 @@ test('a producer waits for the end of a move, and the new leader takes its reque
   )
 })
 
+test('a request that was waiting for room when the move began is sent to the new leader, too', async t => {
+  const topic = await topicOn(a)
+  a.store.rules = [{ prefix: 'lanes/', delayMs: [50, 50] }]
+  t.after(() => (a.store.rules = []))
+  t.mock.getter(a.engine.appends, 'isOpen', () => false)
+  t.mock.method(a.engine.appends, 'wait', (_ms: number, _signal: AbortSignal, go: (hasRoom: boolean) => void) => {
+    t.after(a.engine.bundles.watch((_, status) => status === 'leaving' && queueMicrotask(() => go(true))))
+    void a.engine.bundles.move([topic.id], b.incarnation)
+  })
+  assert.equal((await produce(atA, topic, batchOf(['refused']))).currentLeader.leaderId, 1)
+})
+
 test('a fetch session is woken when its topic leaves, and goes on when it returns', async () => {
   const topic = await topicOn(a)
   const { sessionId } = await atA.send(Fetch, 16, fetchRequest(topic, 0, { sessionEpoch: 0 }))
