@@ -26,8 +26,9 @@ export interface LoadResult {
   readonly latencyMs?: Quantiles
   readonly commitMs?: Quantiles
   readonly windows?: readonly (Quantiles & { readonly fromSeconds: number })[]
-  /** The longest time without an acknowledgement. */
-  readonly gapMsMax?: number
+  /** The longest time without an acknowledgement around a change of the leader, and the longest other one. */
+  readonly moveGapMs?: number
+  readonly otherGapMs?: number
   readonly generatorLateMsMax?: number
 }
 

@@ -9,6 +9,7 @@ import { batchOf } from '../../test/storage/partition/support.ts'
 import { eventually } from '../../test/support/broker.ts'
 import { RawClient } from '../../test/support/raw-client.ts'
 import { runLoad } from '../load.ts'
+import type { LoadResult } from '../load.ts'
 import { quantiles } from '../stats.ts'
 import type { Target } from '../target.ts'
 import type { Case, CaseContext } from './case.ts'
@@ -65,21 +66,23 @@ function moveCase(): Case {
     about: `${MOVES} moves of a topic with 5,000 records/s of 1 KiB: the longest time of each in which the producer gets no acknowledgement`,
     subjects: bayouAlone,
     stores: ['minio', 's3-standard'],
-    columns: [p50, { ...p50, key: 'maxMs', title: 'worst' }, { ...p50, key: 'calmMs', title: 'without a move' }],
+    columns: [p50, { ...p50, key: 'maxMs', title: 'worst' }, { ...p50, key: 'calmMs', title: 'worst between the moves' }],
     async run(context) {
       const first = await startNode(context, 0)
       const shape = { topic: 'm', partitions: 4 }
       await load(context, first, 'create', shape)
       await startNode(context, 1, first)
-      const produce = async (): Promise<number> =>
-        (await load(context, first, 'spread', { ...shape, size: 1024, rate: 5000, seconds: 6 })).gapMsMax!
-      const calmMs = await produce()
+      const produce = (): Promise<LoadResult> => load(context, first, 'spread', { ...shape, size: 1024, rate: 5000, seconds: 6 })
+      let calmMs = (await produce()).otherGapMs!
       const gaps: number[] = []
       for (let move = 1; move <= MOVES; move++) {
         const moved = sleep(1500).then(() => assign(first, shape, move % 2))
         const gap = produce()
         if ((await Promise.race([moved, gap])) !== undefined) throw new Error('the load has ended before the move')
-        gaps.push(await gap)
+        const { moveGapMs = 0, otherGapMs = 0 } = await gap
+        if (moveGapMs === 0) throw new Error('the producer has not seen the move')
+        gaps.push(moveGapMs)
+        calmMs = Math.max(calmMs, otherGapMs)
       }
       return { p50Ms: quantiles(gaps).p50, maxMs: quantiles(gaps).max, calmMs }
     },

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,8 +15,9 @@ func spread(o options) (map[string]any, error) {
 	clients := make([]*kgo.Client, o.connections)
 	var connected sync.WaitGroup
 	errors := make([]error, len(clients))
+	var change leaderChange
 	for c := range clients {
-		client, err := newClient(o, append(producerOptions(o, time.Duration(o.lingerMs)*time.Millisecond), kgo.MaxBufferedRecords(10_000))...)
+		client, err := newClient(o, append(producerOptions(o, time.Duration(o.lingerMs)*time.Millisecond), kgo.MaxBufferedRecords(10_000), kgo.WithHooks(&change))...)
 		if err != nil {
 			return nil, err
 		}
@@ -80,19 +80,12 @@ func spread(o options) (map[string]any, error) {
 		return nil, *err
 	}
 	took := time.Since(pace.start)
+	atMove, elsewhere := longestGaps(ackedAt[min(warm, total-1):], change.since(pace.start))
 	return map[string]any{
 		"records": sent, "valueBytes": sent * int64(o.size), "seconds": took.Seconds(), "recordsPerSecond": float64(sent) / took.Seconds(),
 		"latencyMs": quantiles(ms[min(warm, total-1):]), "generatorLateMsMax": float64(behind.Nanoseconds()) / 1e6,
-		"gapMsMax": float64(longestGap(ackedAt[min(warm, total-1):]).Nanoseconds()) / 1e6,
+		"moveGapMs": float64(atMove.Nanoseconds()) / 1e6, "otherGapMs": float64(elsewhere.Nanoseconds()) / 1e6,
 	}, nil
-}
-
-func longestGap(times []time.Duration) (longest time.Duration) {
-	slices.Sort(times)
-	for i := 1; i < len(times); i++ {
-		longest = max(longest, times[i]-times[i-1])
-	}
-	return longest
 }
 
 // greetTopics sends a record to every topic, so that no lookup of metadata falls into the time that is measured.
