@@ -378,7 +378,7 @@ function startCoordinators(
   const acls = new AclStore(journal, env.clock, configured.acls)
   const quotaStore = new QuotaStore(journal, env.clock)
   const producerIds = new ProducerIds(journal, engine.incarnation)
-  const self = { brokerId: config['node.id'], incarnation: engine.incarnation, ...registrationOf(config, endpoints) }
+  const self = { ...engine.lane, ...registrationOf(config, endpoints) }
   const leaders = new Leaders({ journal, bundles: engine.bundles, clock: env.clock, self, isReadOnly: engine.isReadOnly })
   const coordinators = new Coordinators({
     config,
@@ -395,7 +395,7 @@ function startCoordinators(
     peers,
   })
   return {
-    config,
+    config: { ...config, 'node.id': engine.lane.brokerId },
     configOrigins: origins,
     env,
     log,
@@ -439,7 +439,7 @@ function startCoordinators(
     handlers: registry,
     clusterId: engine.clusterId,
     storeLocation: storeLocation(store.description),
-    node: { id: config['node.id'] },
+    node: { id: engine.lane.brokerId },
     endpoints,
   }
 }

@@ -13,8 +13,13 @@ const POLL_MS = 200
 
 /** Returns the exit code, within `shutdown.timeout.ms`. Requests to the store may still run then, so the caller must end the process. */
 export async function drainBrokers(config: Config): Promise<number> {
+  const nodeId = config['node.id']
+  if (nodeId === 'auto') {
+    process.stderr.write('bayou: node.id is auto: name the broker with --node-id and --processes 1, or send it SIGTERM\n')
+    return exitCodes.badSettings
+  }
   const over = new AbortController()
-  const draining = run(config, over.signal).then(
+  const draining = run(config, nodeId, over.signal).then(
     () => null,
     (error: unknown) => (error instanceof StoreError ? `the store cannot be used: ${error.message}` : String(error)),
   )
@@ -25,11 +30,11 @@ export async function drainBrokers(config: Config): Promise<number> {
   return exitCodes.failed
 }
 
-async function run(config: Config, signal: AbortSignal): Promise<void> {
+async function run(config: Config, nodeId: number, signal: AbortSignal): Promise<void> {
   const journal = await Journal.open(await openStore(config.store, realEnv), realEnv)
   const live = liveIncarnations(journal.state)
-  const own = live.filter(({ brokerId }) => brokerId >= config['node.id'] && brokerId < config['node.id'] + config.processes)
-  if (own.length === 0) return say(`no broker with node id ${config['node.id']} runs on this store`)
+  const own = live.filter(({ brokerId }) => brokerId >= nodeId && brokerId < nodeId + config.processes)
+  if (own.length === 0) return say(`no broker with node id ${nodeId} runs on this store`)
   if (own.length === live.length) return say('there is no other broker to take the topics')
   const pause = async (): Promise<void> => {
     await realEnv.clock.sleep(POLL_MS, signal)

@@ -34,7 +34,8 @@ export type StartBroker = (parts: BrokerParts) => Promise<RunningBroker>
 export async function serve(loaded: LoadedConfig, startBroker: StartBroker): Promise<number> {
   const { config, origins, ignored } = loaded
   // The brokers of `--processes` write to one log.
-  const log = createLogger(config).child(origins.processes === 'default' ? {} : { broker: config['node.id'] })
+  const label = config['node.id'] === 'auto' ? `pid ${process.pid}` : config['node.id']
+  const log = createLogger(config).child(origins.processes === 'default' ? {} : { broker: label })
   watchForBugs(log)
   const given = Object.entries(origins).flatMap(([name, origin]) => (origin === 'default' ? [] : [name]))
   log.info({ version: packageVersion(), node: process.version, pid: process.pid, given }, 'starting')

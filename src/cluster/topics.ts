@@ -79,7 +79,7 @@ export class Topics {
   async create(spec: TopicSpec, options: { readonly validateOnly?: boolean; readonly timeoutMs?: number } = {}): Promise<TopicOutcome> {
     const { journal, config, env, log } = this.#deps
     const { clock } = env
-    const checked = newTopic(spec, config, assignableBrokers(journal.state, config['node.id']))
+    const checked = newTopic(spec, config, assignableBrokers(journal.state, this.#deps.engine.lane.brokerId))
     if (checked.kind === 'error') return checked
     const { name, partitions, replicationFactor } = checked
     const isAttaching = attaches(checked.configs)
@@ -228,7 +228,7 @@ export class Topics {
           `Attempted to add ${count - topic.partitions} additional partition(s), but only ${assignments.length} assignment(s) were specified.`,
         )
       }
-      const known = assignableBrokers(state, this.#deps.config['node.id'])
+      const known = assignableBrokers(state, this.#deps.engine.lane.brokerId)
       const { target } = assignmentOf(state, topic)
       for (const brokers of assignments) {
         const bad = replicasProblem(brokers, known) ?? (known.size > 1 && !brokers.includes(target) ? SPLIT_TOPIC : null)

@@ -60,14 +60,16 @@ const processSettings = {
     ['low-latency', 'low-cost'],
     'Preset for some of the settings below: low-latency for MinIO and disks, low-cost for fewer requests to cloud stores.',
   ),
-  'node.id': kafka(
-    integer(
-      0,
+  'node.id': kafka<number | 'auto'>({
+    ...integerOrAuto(
       0,
       int32Max,
-      'Id of this broker. Brokers with different ids share the store; one that starts with the id of another replaces it.',
+      'Id of this broker. Brokers with different ids share the store; one that starts with the id of another replaces it. `auto` takes a new id above 1000 at each start.',
     ),
-  ),
+    default: 0,
+    // Clients are told the id that was chosen.
+    type: 'int',
+  }),
   processes: integer(
     1,
     1,

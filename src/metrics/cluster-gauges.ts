@@ -1,6 +1,7 @@
 /** Gauges that show the place of this broker in its cluster. */
 import { ledCount } from '../../storage/cluster/drain.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
+import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import type { Leadership } from '../../storage/journal/cluster-state.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
@@ -19,6 +20,7 @@ export function watchClusterGauges(metrics: Metrics, engine: StorageEngine, jour
     [...journal.state.leaders].filter(([, { leader, hops }]) => leader === engine.incarnation && hops.length > 0)
   metrics.watch({
     liveBrokers: () => liveIncarnations(journal.state).length,
+    isCoordinator: () => Number(!engine.isReadOnly && engine.bundles.epochOf(internalBundle) !== null),
     bundlesLed: () => ledCount(journal.state, engine.incarnation),
     bundlesUnsettled: () => unsettled().length,
     unsettledSeconds: () => unsettled().reduce((ms, [id]) => Math.max(ms, clock.monotonic() - (arrivedMs.get(id) ?? startedMs)), 0) / 1000,

@@ -14,6 +14,7 @@ import type { PushedPoint } from '../cluster/otlp.ts'
 /** Values that are sampled at each scrape. Missing ones are not shown. */
 export interface GaugeSource {
   readonly liveBrokers: () => number
+  readonly isCoordinator: () => number
   readonly bundlesLed: () => number
   readonly bundlesUnsettled: () => number
   readonly unsettledSeconds: () => number
@@ -44,6 +45,7 @@ export interface GaugeSource {
 
 const gauges: Readonly<Record<keyof GaugeSource, readonly [name: string, help: string]>> = {
   liveBrokers: ['bayou_cluster_brokers', 'Brokers that are not fenced, as this one knows them'],
+  isCoordinator: ['bayou_cluster_coordinator', '1 if this broker coordinates the groups and transactions, else 0'],
   bundlesLed: ['bayou_cluster_bundles_led', 'Topics that this broker leads; the internal topics count as one'],
   bundlesUnsettled: ['bayou_cluster_bundles_unsettled', 'Those of them that still need the write-ahead log of an earlier leader'],
   unsettledSeconds: ['bayou_cluster_unsettled_seconds', 'Time since the oldest unsettled one came to this broker'],

@@ -53,7 +53,7 @@ export class ClusterMember {
       ...deps,
       options,
       registration: { endpoints: [], ...deps.registration, session: this.#deps.options.session },
-      onRegistered: incarnation => this.#begin(incarnation, options.nodeId, journalPollMs),
+      onRegistered: ({ incarnation, brokerId }) => this.#begin(incarnation, brokerId, journalPollMs),
       onFenced: reason => {
         this.close()
         deps.onFenced(reason)

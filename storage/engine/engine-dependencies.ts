@@ -8,18 +8,19 @@ import type { FlushOptions } from '../flush/flush-schedule.ts'
 import type { Registration } from '../journal/cluster-changes.ts'
 import type { TopicRecord } from '../journal/entries.ts'
 import type { Journal } from '../journal/journal.ts'
-import type { LaneObserver, LaneOptions } from '../lane/types.ts'
+import type { LaneId, LaneObserver, LaneOptions } from '../lane/types.ts'
 import type { MaintenanceObserver, TableMaintenanceOptions } from '../maintenance/table-maintenance.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { ColdReads } from '../partition/log-reads.ts'
 import type { RecordJobs } from '../partition/record-jobs.ts'
 import type { TopicLogConfig } from '../partition/types.ts'
-import type { Incarnation, Uuid } from '../types.ts'
+import type { Uuid } from '../types.ts'
 import type { LaneRetentionOptions } from './lane-retention.ts'
 
 export interface EngineOptions {
-  readonly nodeId: number
+  /** For `auto`, see `nodeIdOf`. */
+  readonly nodeId: number | 'auto'
   readonly lane: LaneOptions
   /** Flushed segments that are kept for consumers; none if it is absent. */
   readonly laneRetention?: LaneRetentionOptions
@@ -90,7 +91,7 @@ export interface EngineDependencies {
   readonly registration?: Registration
   readonly observer: EngineObserver
   /** Called when the process has its incarnation, before the recovery. */
-  readonly onRegistered?: (incarnation: Incarnation) => void
+  readonly onRegistered?: (lane: LaneId) => void
   /** Called once when another process has taken over: nothing is acknowledged any more. */
   readonly onFenced: (reason: string) => void
 }

@@ -29,7 +29,7 @@ import { FlushBacklog } from './flush-backlog.ts'
 import { LaneCheckpoints } from './lane-checkpoints.ts'
 import { LaneRetention } from './lane-retention.ts'
 import { LedBundles } from './led-bundles.ts'
-import { announceServing, announceStop, reasonToEnd, register } from './membership.ts'
+import { announceServing, announceStop, nodeIdOf, reasonToEnd, register } from './membership.ts'
 import { MoveOffers } from './move-offers.ts'
 import { OpenTopics } from './open-topics.ts'
 import type { OtherWriters } from './other-writers.ts'
@@ -77,11 +77,12 @@ export class StorageEngine implements PartitionHost {
   readonly #settlement: Settlement
   #upkeep: Promise<void> = Promise.resolve()
 
-  private constructor(deps: EngineDependencies, incarnation: Incarnation, isReadOnly: boolean) {
+  private constructor(deps: EngineDependencies, lane: LaneId, isReadOnly: boolean) {
     this.#deps = deps
     this.isReadOnly = isReadOnly
     this.env = deps.env
-    this.lane = { brokerId: deps.options.nodeId, incarnation }
+    this.lane = lane
+    const { incarnation } = lane
     const { observer } = deps
     const shared = { ...deps, incarnation, isReadOnly, signal: this.#stop.signal, warn: observer.warn.bind(observer) }
     this.#loops = new BackgroundLoops(deps.env.clock, this.#stop.signal, err =>
@@ -176,7 +177,7 @@ export class StorageEngine implements PartitionHost {
       transfers: this.#transfers,
       settlement: this.#settlement,
       resumption: this.#work.resumption,
-      fence: lane => this.#deadLanes.fence(lane),
+      fence: dead => this.#deadLanes.fence(dead),
       flush: async topic => (topic.phase === 'flushing' ? this.#work.flushes.flushNow(topic) : undefined),
       checkpoint: () => this.#inTurn(() => this.#checkpoints.force()),
     })
@@ -211,7 +212,9 @@ export class StorageEngine implements PartitionHost {
    * `onFenced` is called. Throws StoreError.
    */
   static async startReadOnly(deps: EngineDependencies): Promise<StorageEngine> {
-    const engine = new StorageEngine(deps, Math.max(0, ...deps.journal.state.incarnations.keys()), true)
+    const { state } = deps.journal
+    const lane = { brokerId: nodeIdOf(deps.options.nodeId, state), incarnation: Math.max(0, ...state.incarnations.keys()) }
+    const engine = new StorageEngine(deps, lane, true)
     engine.#writer.abandon()
     await engine.bundles.start(async () => undefined)
     engine.#followJournal()

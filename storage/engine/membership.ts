@@ -4,25 +4,42 @@ import { isLive } from '../journal/cluster-state.ts'
 import type { JournalChange } from '../journal/entries.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { JournalState } from '../journal/state.ts'
+import type { LaneId } from '../lane/types.ts'
 import type { Incarnation } from '../types.ts'
 import type { EngineDependencies } from './engine-dependencies.ts'
 import { SupersededError } from './recovery.ts'
 
-/** Returns the new incarnation. Creates the cluster, or raises its level, if necessary. Throws StoreErrors, and an Error after the signal. */
+const AUTO_IDS_FROM = 1000
+
+/** The id of a process that starts with the next entry. That for `auto` follows from its incarnation, and replaces no broker. */
+export function nodeIdOf(wanted: number | 'auto', { version, incarnations }: JournalState): number {
+  if (wanted !== 'auto') return wanted
+  const taken = new Set(incarnations.values().map(({ brokerId }) => brokerId))
+  let id = AUTO_IDS_FROM + version + 1
+  while (taken.has(id)) id++
+  return id
+}
+
+/**
+ * Returns the id and the new incarnation. Creates the cluster, or raises its level, if necessary.
+ * Throws StoreErrors, and an Error after the signal.
+ */
 export async function register(
   { env, journal, options, registration, onRegistered }: EngineDependencies,
   host: Readonly<Record<string, string>>,
   signal?: AbortSignal,
-): Promise<Incarnation> {
+): Promise<LaneId> {
   const changes = (state: JournalState): JournalChange[] => [
     ...(state.clusterId === null ? [{ type: 'cluster-created' as const, clusterId: env.uuid() }] : []),
     ...(state.level < clusterLevel ? [{ type: 'level-raised' as const, level: clusterLevel }] : []),
-    { type: 'incarnation-started', brokerId: options.nodeId, host, level: clusterLevel, ...registration },
+    { type: 'incarnation-started', brokerId: nodeIdOf(options.nodeId, state), host, level: clusterLevel, ...registration },
   ]
   const outcome = await journal.append(changes, signal === undefined ? {} : { signal })
   if (outcome.kind !== 'appended') throw new Error(`the broker could not register in the journal: ${outcome.kind}`)
-  onRegistered?.(outcome.version)
-  return outcome.version
+  const { brokerId } = outcome.changes.find(change => change.type === 'incarnation-started')!
+  const lane = { brokerId, incarnation: outcome.version }
+  onRegistered?.(lane)
+  return lane
 }
 
 /** Must succeed before the process acknowledges anything. Throws like `register`, and SupersededError. */

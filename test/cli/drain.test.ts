@@ -19,15 +19,15 @@ test('topics leave a broker that is drained, stopped or paused, and keep their r
   const store = await freshStore()
   const brokers: TestBroker[] = []
   t.after(() => Promise.all(brokers.map(broker => broker.kill())).then(() => removeStore(store)))
-  const start = async (id: number, sessionMs = 60_000): Promise<TestBroker> => {
+  const start = async (id: number | 'auto', sessionMs = 60_000): Promise<TestBroker> => {
     const args = ['--node-id', `${id}`, '--broker-heartbeat-interval-ms', '300', '--broker-session-timeout-ms', `${sessionMs}`]
     brokers.push(await startTestBroker({ store, args }))
     return brokers.at(-1)!
   }
-  const drain = async (id: number): Promise<string> =>
+  const drain = async (id: number | 'auto'): Promise<string> =>
     (await promisify(execFile)(process.execPath, [main, 'drain', '--store', store, '--node-id', `${id}`])).stdout
   const stays = await start(0)
-  const [drained, stopped] = await Promise.all([start(1), start(2)])
+  const [drained, stopped] = await Promise.all([start(1), start('auto')])
   const kafka = new Kafka({ brokers: [stays.address], logLevel: logLevel.NOTHING, connectionTimeout: 10_000 })
   const topics = ['a', 'b', 'c']
   const produce = async (): Promise<string> => {
@@ -40,6 +40,9 @@ test('topics leave a broker that is drained, stopped or paused, and keep their r
   }
   assert.equal(await produce(), '0,0,0')
   assert.equal(await metric(stays, 'brokers'), 3)
+  assert.deepEqual([await metric(stays, 'coordinator'), await metric(drained, 'coordinator')], [1, 0])
+  assert.ok(Number(stopped.log.find(({ msg }) => msg === 'ready')!['nodeId']) > 1000)
+  await assert.rejects(drain('auto'), { code: 2 })
 
   assert.equal(await drain(1), 'broker 1 leads no topics\n')
   await eventually('the move', async () => (await metric(drained, 'moves_total{reason="drain"}')) > 0)

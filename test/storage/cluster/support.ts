@@ -72,7 +72,7 @@ export class Members {
   }
 
   async add(
-    nodeId: number,
+    nodeId: number | 'auto',
     { rack, ...options }: Partial<MemberOptions> & { rack?: string } = {},
     node = new TestNode(),
   ): Promise<TestNode> {
