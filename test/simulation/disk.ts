@@ -53,6 +53,8 @@ export class Disk implements ObjectStore {
   readonly topics = new Map<string, TopicBook>()
   /** As of the newest entry, of which no broker may know yet. */
   journal = emptyJournalState
+  /** All its states so far, by version. */
+  readonly journalStates = new Map([[0, emptyJournalState]])
   /** Data files that another program has deleted. */
   readonly wiped = new Map<string, Uint8Array>()
   /** Objects of lanes that a broker has deleted. If one is there, a write that was delayed has brought it back. */
@@ -175,6 +177,7 @@ export class Disk implements ObjectStore {
       else if (change.type === 'bundles-settled') for (const bundle of change.bundles) this.#settling(change.incarnation, bundle)
     }
     this.journal = applyEntry(this.journal, version, entry)
+    this.journalStates.set(version, this.journal)
     this.#note(`journal ${version} ${JSON.stringify(entry.changes)}`)
   }
 

@@ -42,7 +42,7 @@ export const accidents = {
     const { process } = world.join(broker.settings.engine.nodeId)
     if (world.env.oneIn(4)) process.killAfter(world.env.below(150))
   },
-  join: world => world.serving().length < 7 && world.join(),
+  join: world => world.serving().length < 7 && world.join(world.env.oneIn(2) ? 'auto' : undefined),
 } satisfies Record<string, Accident>
 
 /** Lets any accident happen, mostly to a broker that leads something. */

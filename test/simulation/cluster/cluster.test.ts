@@ -7,7 +7,16 @@ import { handOverModes } from './systematic-run.ts'
 Error.stackTraceLimit = 0
 
 test('brokers that move topics, die, sleep and fence each other keep every promise', async () => {
-  const missed = new Set(['batches acknowledged', 'transactions', 'moveBack', 'damage', 'silent brokers fenced', 'moves for drain'])
+  const offers = ['transfers read', 'transfers taken from offers', 'entries taken from offers']
+  const missed = new Set([
+    ...offers,
+    'batches acknowledged',
+    'transactions',
+    'moveBack',
+    'damage',
+    'silent brokers fenced',
+    'moves for drain',
+  ])
   for (let seed = 1; missed.size > 0; seed++) {
     assert(seed < 200, `no run had ${[...missed].join()}`)
     const { violations, counts } = await runOne('clusterShort', seed)

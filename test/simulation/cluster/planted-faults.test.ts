@@ -3,11 +3,11 @@ import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { DeadLanes } from '../../../storage/engine/dead-lanes.ts'
 import { LaneCheckpoints } from '../../../storage/engine/lane-checkpoints.ts'
+import { MoveOffers } from '../../../storage/engine/move-offers.ts'
 import { Settlement } from '../../../storage/engine/settlement.ts'
 import { TopicLogs } from '../../../storage/engine/topic-logs.ts'
 import { Transfers } from '../../../storage/engine/transfers.ts'
 import { Journal } from '../../../storage/journal/journal.ts'
-import { plantedFaults } from '../../model/faults.ts'
 import type { PlantedFault } from '../../model/faults.ts'
 import { play } from '../runs.ts'
 import { shortScript } from './random-run.ts'
@@ -41,11 +41,25 @@ const plants: Record<PlantedFault, (world: ClusterWorld) => unknown> = {
   'a checkpoint claims bundles that have not arrived': () => around(LaneCheckpoints.prototype, 'recovered', real => real(1_000_000)),
 }
 
-for (const fault of plantedFaults) {
+/** The model has no offers. */
+const offerPlants: Record<string, () => unknown> = {
+  'an offered transfer is taken for the next one of its lane': () =>
+    around(MoveOffers.prototype, 'take', (real, from, number) => real(from, Number(number) - 1) ?? real(from, number)),
+  'an entry that is offered twice is applied twice': () => {
+    const { value: adopt } = Object.getOwnPropertyDescriptor(Journal.prototype, 'adopt') as { value: Method }
+    mock.method(Journal.prototype, 'adopt', function (this: Journal, entries: Journal['newestEntries']) {
+      adopt.call(this, entries)
+      if (this.newestEntries.at(-1)?.entry === entries.at(-1)?.entry || entries.at(-1)?.version !== this.state.version) return
+      adopt.call(this, [{ ...entries.at(-1), version: this.state.version + 1 }])
+    })
+  },
+}
+
+for (const [fault, plant] of Object.entries({ ...plants, ...offerPlants })) {
   test(`the simulation finds a planted fault: ${fault}`, async t => {
     for (let seed = 1; seed <= SEEDS_MAX; seed++) {
       const world = new ClusterWorld(seed, undefined, true)
-      plants[fault](world)
+      plant(world)
       await play(world, shortScript).finally(() => mock.reset())
       const [broken] = world.violations
       if (broken === undefined) continue

@@ -4,6 +4,7 @@ import type { FaultRule } from '../../../storage/objects/faulty-store.ts'
 import type { TopicLedger } from '../ledger.ts'
 import type { BrokerSettings, SimBroker } from '../sim-broker.ts'
 import { World } from '../world.ts'
+import { connectOffers } from './offers.ts'
 import type { Transaction } from './transactions.ts'
 
 export class ClusterWorld extends World {
@@ -19,8 +20,10 @@ export class ClusterWorld extends World {
   #nodeIdMax = 0
 
   /** Starts a broker, by default with a node id that none had before. */
-  join(nodeId = ++this.#nodeIdMax): SimBroker {
-    return this.startBroker({ ...this.settings, engine: { ...this.settings.engine, nodeId } }, this.rules)
+  join(nodeId: number | 'auto' = ++this.#nodeIdMax): SimBroker {
+    const broker = this.startBroker({ ...this.settings, engine: { ...this.settings.engine, nodeId } }, this.rules)
+    void broker.started.then(() => connectOffers(this, broker))
+    return broker
   }
 
   /** Also those that are paused, or do not know yet that they are fenced. */
