@@ -1,6 +1,7 @@
 /** The program: `node bin/bayou.js serve …` runs it on the Node that it needs. */
 import { runCli } from './cli/program.ts'
 import { tuneHeap } from './heap-flags.ts'
+import { withOwnImportsResolved } from './own-imports.ts'
 
 process.exitCode = await runCli(process.argv.slice(2), {
   environment: process.env,
@@ -13,7 +14,7 @@ process.exitCode = await runCli(process.argv.slice(2), {
     }
     tuneHeap()
     // Loaded on demand: `bayou config` and `--help` need none of it.
-    const [{ serve }, { startBroker }] = await Promise.all([import('./cli/serve.ts'), import('./broker.ts')])
+    const [{ serve }, { startBroker }] = await withOwnImportsResolved(() => Promise.all([import('./cli/serve.ts'), import('./broker.ts')]))
     const code = await serve(loaded, startBroker)
     // A socket or a worker that was not closed must not keep a stopped broker alive.
     process.exit(code)

@@ -39,7 +39,7 @@ const storageStages: readonly (readonly string[])[] = [
 
 /** The stages of src/, first to last, with the files that lie directly in it. */
 const srcStages: readonly (readonly string[])[] = [
-  ['config', 'heap-flags.ts', 'real-env.ts'],
+  ['config', 'heap-flags.ts', 'own-imports.ts', 'real-env.ts'],
   ['logging.ts', 'cost'],
   ['loggers.ts', 'contained-env.ts', 'security', 'quotas'],
   ['internal-topics', 'cluster', 'server', 'http'],
