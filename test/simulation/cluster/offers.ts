@@ -15,6 +15,7 @@ export function connectOffers(world: ClusterWorld, { engine, process }: SimBroke
     if (!process.alive) return
     if (offer.entries.some(({ version }) => version > world.disk.journal.version)) world.fail('an entry was offered before it was durable')
     const target = world.brokers.find(broker => broker.engine?.incarnation === to)
+    if (target !== undefined && world.areOffersReliable) return carry(world, target, offer)
     if (target !== undefined && !env.oneIn(4)) carry(world, target, offer)
     // For any broker but the target, this is the offer of a move that does not happen.
     while (env.oneIn(3)) carry(world, (env.oneIn(2) ? target : null) ?? world.pick(world.brokers)!, offer)
@@ -33,7 +34,7 @@ function carry(world: ClusterWorld, to: SimBroker, { transfers, entries }: MoveO
     transfers: transfers.map(transfer => ({ ...transfer, body: new Uint8Array(transfer.body) })),
     entries: entries.map(({ version, entry }) => ({ version, entry: decodeEntry(JSON.parse(JSON.stringify(entry)), version) })),
   }
-  const delayMaxMs = world.pick([1, 1, 1, 30, 3 * settings.sessionTimeoutMs!])!
+  const delayMaxMs = world.areOffersReliable ? 1 : world.pick([1, 1, 1, 30, 3 * settings.sessionTimeoutMs!])!
   env.setTimer(env.random() * delayMaxMs, () => to.process.step(() => receive(world, to, copy)))
 }
 

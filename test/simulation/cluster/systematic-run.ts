@@ -21,6 +21,8 @@ export async function handOverScript(world: ClusterWorld, mode: HandOverMode, ru
   const { env, disk } = world
   world.counts['accidents'] = 0
   world.rules = [calm]
+  // A source that fails then leaves an offer behind.
+  world.areOffersReliable = mode === 'moveSource'
   world.settings = { ...calmly, engine: { ...calmly.engine, journalPollMs: 40 }, skew: null, tableCheckpointEvery: 0, sessionTimeoutMs }
   await startBrokers(world, 1)
   const load = { partitions: 1, batchesMax: 15, pauseMs: 30 }

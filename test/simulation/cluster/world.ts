@@ -16,6 +16,8 @@ export class ClusterWorld extends World {
   /** For the brokers that start from now on. Must be set before the first one. */
   settings!: BrokerSettings
   rules: readonly FaultRule[] = []
+  /** Each move offer arrives once, and soon. */
+  areOffersReliable = false
   readonly #pausing: (() => void)[] = []
   #nodeIdMax = 0
 
