@@ -23,6 +23,7 @@ import { TableReads } from '../storage/partition/table-reads.ts'
 import { guarded } from './api/guard.ts'
 import { peerHandlers } from './api/peer-handlers.ts'
 import { registry } from './api/registry.ts'
+import { retried } from './api/retried.ts'
 import { routed } from './api/routing.ts'
 import type { BoundEndpoint, Broker } from './api/services.ts'
 import { verdictsOf } from './api/verdicts.ts'
@@ -60,6 +61,7 @@ import { watchGauges } from './metrics/gauges.ts'
 import type { Metrics } from './metrics/metrics.ts'
 import { checkAddresses } from './peers/address-check.ts'
 import { Announcer } from './peers/announcer.ts'
+import { CutOffGate } from './peers/cut-off-gate.ts'
 import { PeerIdentity } from './peers/identity.ts'
 import { sendOffer } from './peers/offer-move.ts'
 import { PeerAcceptor } from './peers/peer-acceptor.ts'
@@ -217,6 +219,8 @@ interface Storage {
   readonly member: ClusterMember
   readonly journal: Journal
   readonly identity: PeerIdentity
+  readonly peers: Peers
+  readonly watched: WatchedStore
   readonly workers: ParquetWorkers
   readonly checkpoints: ThreadedCheckpointEngine
   readonly attached: Attachments
@@ -240,6 +244,14 @@ async function openStorage(
   const checkpoints = new ThreadedCheckpointEngine(env.clock)
   const recordJobs = new ThreadedRecordJobs(env.clock)
   const identity = new PeerIdentity()
+  const peers = new Peers({
+    identity,
+    journal,
+    listenerName: config['inter.broker.listener.name'],
+    clock: containedEnv(env, log).clock,
+    log,
+    metrics,
+  })
   let attached: Attachments | null = null
   const close = async (): Promise<void> => {
     await Promise.allSettled([attached?.close(), journal.close(), workers.close(), checkpoints.close(), recordJobs.close()])
@@ -267,7 +279,7 @@ async function openStorage(
       onFenced,
     }
     const host = { host: hostname(), pid: String(process.pid) }
-    member = openMember(deps, config, metrics)
+    member = openMember(deps, config, metrics, peers)
     const engine =
       refusal === undefined
         ? await unlessRefused(watched, env, signal => member!.join(deps, host, signal))
@@ -287,7 +299,7 @@ async function openStorage(
       warn: (message, fields) => log.warn(fields, message),
     })
     await attached.start()
-    return { store, engine, member, journal, identity, workers, checkpoints, attached, tableReads: () => tableReads, close }
+    return { store, engine, member, journal, identity, peers, watched, workers, checkpoints, attached, tableReads: () => tableReads, close }
   } catch (error) {
     member?.close()
     await close()
@@ -367,14 +379,13 @@ export function engineOptions(config: Config): EngineOptions {
 /** Makes the services that handlers use, and starts the coordinators of groups and transactions. */
 function startCoordinators(
   { config, origins, env, log, metrics }: BrokerParts,
-  { store, engine, journal, identity, attached, member }: Storage,
+  { store, engine, journal, peers, watched, attached, member }: Storage,
   loggers: Loggers,
   endpoints: readonly BoundEndpoint[],
   configured: { readonly users: ConfiguredUsers; readonly acls: readonly Acl[] },
 ): Broker & { readonly coordinators: Coordinators } {
   const topics = new Topics({ journal, engine, member, attached, config, env, log })
   const resourceConfigs = new ResourceConfigs({ journal, clock: env.clock, config, origins })
-  const peers = new Peers({ identity, journal, listenerName: config['inter.broker.listener.name'], clock: env.clock, log, metrics })
   const acls = new AclStore(journal, env.clock, configured.acls)
   const quotaStore = new QuotaStore(journal, env.clock)
   const producerIds = new ProducerIds(journal, engine.incarnation)
@@ -393,6 +404,8 @@ function startCoordinators(
     producerIds,
     leaders,
     peers,
+    member,
+    watched,
   })
   return {
     config: { ...config, 'node.id': engine.lane.brokerId },
@@ -460,14 +473,17 @@ function startServer(broker: Broker, listeners: readonly OpenListener[], identit
   const logLimiter = new RateLimiter(clock)
   const verdicts = verdictsOf(broker.engine)
   const largeRequests = new LargeRequests(clock, getHeapStatistics().heap_size_limit / LARGE_REQUESTS_SHARE)
-  const handlers = (broker.authorizer === null ? registry : registry.map(guarded)).map(routed)
+  const handlers = registry.map(retried).map(handler => routed(broker.authorizer === null ? handler : guarded(handler)))
+  const { journal, engine } = broker
+  const validMs = config['broker.heartbeat.interval.ms']
+  const gate = new CutOffGate({ member, journal, peers: broker.peers, incarnation: engine.incarnation, validMs })
   const { quotas } = broker
   const dispatcher = new Dispatcher({
     handlers: [...handlers, ...peerHandlers],
     services: broker,
     largeRequests,
     verdicts,
-    admit: nowMs => member.admit(nowMs),
+    admit: (nowMs, isOfBroker) => gate.admit(nowMs, isOfBroker),
     quotas,
     clock,
     log,
@@ -477,7 +493,7 @@ function startServer(broker: Broker, listeners: readonly OpenListener[], identit
   const rateWindows = quotaWindows(config)
   const addressQuotas = new AddressQuotas({ clock, table: () => broker.quotaStore.all(), windows: rateWindows })
   const limits = serverLimits(config)
-  const peers = new PeerAcceptor({ identity, journal: broker.journal, clock })
+  const peers = new PeerAcceptor({ identity, journal, clock })
   const server = new KafkaServer({
     onAccept: () => member.connected(),
     peers,

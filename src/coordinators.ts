@@ -2,13 +2,16 @@
  * The coordinators of groups, share state and transactions. They run while this broker serves the internal topics. Each leader epoch of
  * these gets new ones, so that nothing in memory outlives a time in which another broker has coordinated.
  */
+import type { ClusterMember } from '../storage/cluster/member.ts'
 import { internalBundle } from '../storage/journal/cluster-changes.ts'
 import type { ObjectStore } from '../storage/objects/object-store.ts'
+import type { WatchedStore } from '../storage/objects/watched-store.ts'
 import type { PartitionLog } from '../storage/partition/types.ts'
 import type { Broker } from './api/services.ts'
 import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from './cluster/topic-names.ts'
 import type { Topics } from './cluster/topics.ts'
 import { GroupCoordinator } from './groups/coordinator.ts'
+import { SessionClock } from './internal-topics/session-clock.ts'
 import { snapshotsIn } from './internal-topics/snapshot-store.ts'
 import { ShareCoordinator } from './share/coordinator.ts'
 import { leaderWrite, openDeadLetterTopic } from './share/dead-letter-topics.ts'
@@ -33,10 +36,16 @@ type Services =
 
 export interface CoordinatorsConfig extends Pick<Broker, Services> {
   readonly store: ObjectStore
+  readonly watched: Pick<WatchedStore, 'silentMs'>
+  readonly member: Pick<ClusterMember, 'isCutOff'>
 }
 
+/** The coordinators count as stalled if the store has answered nothing for so long, or if a write to the lane takes so long. */
+const SILENT_MS = 1000
+const STUCK_WRITE_MS = 5000
+
 /** The coordinators of one epoch. */
-type Term = Pick<Broker, 'groups' | 'shares' | 'transactions'>
+type Term = Pick<Broker, 'groups' | 'shares' | 'transactions'> & { readonly sessionClock: SessionClock }
 
 export class Coordinators {
   /** Runs on every broker, and works with the share coordinator wherever that is. */
@@ -80,6 +89,7 @@ export class Coordinators {
     if (epoch === null) return
     this.#epoch = epoch
     this.#current = newTerm(this.#deps, epoch)
+    this.#current.sessionClock.start()
     this.#current.groups.start()
     this.#current.shares.start()
     this.#current.transactions.start()
@@ -90,14 +100,17 @@ export class Coordinators {
     this.#current.transactions.stop()
     this.#current.groups.stop()
     this.#current.shares.stop()
+    this.#current.sessionClock.stop()
   }
 }
 
 function newTerm(deps: CoordinatorsConfig, coordinatorEpoch: number): Term {
   const { config, env, loggers, metrics, store, journal, topics, resourceConfigs, producerIds } = deps
   const groupConfig = (groupId: string, name: string): string => resourceConfigs.ofGroup(groupId, name)
+  const sessionClock = new SessionClock(env.clock, () => isStalled(deps))
   const groups: GroupCoordinator = new GroupCoordinator({
     env,
+    sessionClock,
     log: loggers.of('groups'),
     config,
     offsetsPartitions: partitionsOf(OFFSETS_TOPIC, topics, coordinatorEpoch, config['offsets.topic.num.partitions']),
@@ -121,6 +134,7 @@ function newTerm(deps: CoordinatorsConfig, coordinatorEpoch: number): Term {
   })
   const transactions = new TransactionCoordinator({
     env,
+    stalledMs: () => sessionClock.stalledMs,
     log: loggers.of('transactions'),
     config,
     metrics: metrics.transactions,
@@ -133,7 +147,11 @@ function newTerm(deps: CoordinatorsConfig, coordinatorEpoch: number): Term {
     nextProducerId: async () => producerIds.next(),
     coordinatorEpoch,
   })
-  return { groups, shares, transactions }
+  return { groups, shares, transactions, sessionClock }
+}
+
+function isStalled({ watched, engine, member }: CoordinatorsConfig): boolean {
+  return watched.silentMs > SILENT_MS || engine.oldestInflightMs > STUCK_WRITE_MS || member.isCutOff
 }
 
 function deliveryOptions(deps: CoordinatorsConfig): DeliveryOptions {

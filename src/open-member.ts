@@ -7,6 +7,8 @@ import type { BrokerEndpoint } from '../storage/journal/cluster-changes.ts'
 import { wake } from './cluster/wake.ts'
 import type { Config } from './config/settings.ts'
 import type { Metrics } from './metrics/metrics.ts'
+import { notifyFenced } from './peers/fence-notice.ts'
+import type { Peers } from './peers/peers.ts'
 
 const IDLE_AFTER_MS = 30_000
 /** After a drain the server goes on for this time, in which busy clients are told the new leaders. */
@@ -34,6 +36,7 @@ export function openMember(
   { env, store, journal, observer, registration }: EngineDependencies,
   config: Config,
   metrics: Metrics,
+  peers: Peers,
 ): ClusterMember {
   const isForeign = ({ host, port }: BrokerEndpoint): boolean =>
     registration?.endpoints.some(own => own.host === host && own.port === port) !== true
@@ -45,7 +48,10 @@ export function openMember(
     observer: {
       ...observer,
       moved: (reason, bundles) => metrics.bundlesMoved(reason, bundles),
-      fencedSilent: () => metrics.brokerFenced(),
+      fencedSilent: broker => {
+        metrics.brokerFenced()
+        void notifyFenced(peers, env.clock, broker, journal.newestEntries)
+      },
     },
     wake: ({ endpoints }) => void wake(endpoints.filter(isForeign)),
   })

@@ -1,6 +1,7 @@
 /** The handlers of requests that only brokers can send (ADR 26). For clients their keys are unknown, and ApiVersions does not list them. */
 import type { RequestOf, ResponseOf } from '../../protocol/schema/api.ts'
-import { OfferMove, offerOf } from '../peers/offer-move.ts'
+import { NotifyFenced } from '../peers/fence-notice.ts'
+import { OfferMove, decodeEntries, offerOf } from '../peers/offer-move.ts'
 import type { RegisteredHandler } from '../server/dispatch.ts'
 import { claimState, storeState } from '../share/claims.ts'
 import { ClaimShareState, StoreShareState } from '../share/peer-requests.ts'
@@ -45,7 +46,18 @@ const offer: HandlerOf<typeof OfferMove> = {
   },
 }
 
-export const peerHandlers: readonly RegisteredHandler[] = [admit, markers, claim, store, offer].map(handler => ({
+const fenced: HandlerOf<typeof NotifyFenced> = {
+  api: NotifyFenced,
+  versions: [0, 0],
+  handle({ entries }, { engine, journal }) {
+    // The entries name the new leaders for the last responses, unless this broker has missed earlier ones.
+    journal.adopt(decodeEntries(entries))
+    engine.reportFenced()
+    return {}
+  },
+}
+
+export const peerHandlers: readonly RegisteredHandler[] = [admit, markers, claim, store, offer, fenced].map(handler => ({
   ...handler,
   isForBrokers: true,
 }))

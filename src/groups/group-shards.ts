@@ -102,6 +102,7 @@ export class GroupShards {
       const partitionLog = await offsetsPartitions.open(partition)
       const shard = new GroupShard({
         env,
+        sessionClock: this.#options.sessionClock ?? env.clock,
         log,
         limits: this.#limits.classic,
         consumerLimitsOf: this.#limits.consumerOf,

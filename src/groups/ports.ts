@@ -1,5 +1,5 @@
 /** What the group coordinator needs from the rest of the broker; the composition root provides it. */
-import type { Env } from '../../storage/env.ts'
+import type { Clock, Env } from '../../storage/env.ts'
 import type { PartitionLog } from '../../storage/partition/types.ts'
 import type { Uuid } from '../../storage/types.ts'
 import type { SnapshotLimits, SnapshotStore } from '../internal-topics/snapshots.ts'
@@ -60,6 +60,8 @@ export interface GroupMetrics {
 
 export interface GroupCoordinatorOptions {
   readonly env: Env
+  /** For the timeouts of sessions and rebalances; `env.clock` without it. */
+  readonly sessionClock?: Pick<Clock, 'monotonic' | 'schedule'>
   readonly log: GroupLogger
   readonly config: GroupConfig
   readonly offsetsPartitions: OffsetsPartitions

@@ -5,7 +5,7 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import { assertNever } from '../../storage/types.ts'
-import type { Env } from '../../storage/env.ts'
+import type { Clock, Env } from '../../storage/env.ts'
 import type { PartitionLog, TransactionMarker } from '../../storage/partition/types.ts'
 import { admitConsumerCommit, refused } from './consumer/consumer-group.ts'
 import { consumerTombstones } from './consumer/records.ts'
@@ -57,6 +57,7 @@ const GROUP_BYTES_MAX = 16 * 1024 * 1024
 
 export interface GroupShardOptions {
   readonly env: Env
+  readonly sessionClock: Pick<Clock, 'monotonic' | 'schedule'>
   readonly log: GroupLogger
   readonly limits: GroupLimits
   /** They differ from group to group: some are configs of the group. */
@@ -126,8 +127,8 @@ export class GroupShard {
   }
 
   now(): Now {
-    const { clock } = this.#options.env
-    return { monotonicMs: clock.monotonic(), wallMs: clock.now() }
+    const { env, sessionClock } = this.#options
+    return { monotonicMs: sessionClock.monotonic(), wallMs: env.clock.now() }
   }
 
   get(groupId: string): GroupEntry | undefined {
@@ -562,7 +563,7 @@ export class GroupShard {
     const wakeAtMs = Math.min(entry.group.wakeAtMs, (entry.consumer ?? entry.managed)?.wakeAtMs ?? Infinity)
     if (wakeAtMs >= entry.timerAtMs || this.#closed || entry.group.phase === 'Dead') return
     entry.timer?.cancel()
-    const { clock } = this.#options.env
+    const clock = this.#options.sessionClock
     const nowMs = clock.monotonic()
     const delayMs = Math.min(Math.max(Math.ceil(wakeAtMs - nowMs), 0), TIMER_MAX_MS)
     entry.timerAtMs = nowMs + delayMs

@@ -4,8 +4,11 @@ import type { RequestOf } from '../../protocol/schema/api.ts'
 import { array, bytes, int16, int64, struct } from '../../protocol/schema/field.ts'
 import type { MoveOffer } from '../../storage/engine/move-offers.ts'
 import { decodeEntry } from '../../storage/journal/entries.ts'
+import type { NumberedEntry } from '../../storage/journal/journal.ts'
 import type { Incarnation } from '../../storage/types.ts'
 import type { Peers } from './peers.ts'
+
+export const journalEntries = array(struct({ version: int64, json: bytes }))
 
 export const OfferMove = defineApi({
   key: 1004,
@@ -14,21 +17,32 @@ export const OfferMove = defineApi({
   flexible: Infinity,
   request: struct({
     transfers: array(struct({ incarnation: int64, number: int64, body: bytes })),
-    entries: array(struct({ version: int64, json: bytes })),
+    entries: journalEntries,
   }),
   response: struct({ errorCode: int16.default(0) }),
 })
 
 /** `Peers` logs and counts a failure, after which the new leader reads the store. */
 export function sendOffer(peers: Peers, to: Incarnation, { transfers, entries }: MoveOffer): void {
-  const encoded = entries.map(({ version, entry }) => ({ version, json: Buffer.from(JSON.stringify(entry)) }))
-  peers.send(to, OfferMove, 0, { transfers, entries: encoded }).catch(() => undefined)
+  peers.send(to, OfferMove, 0, { transfers, entries: encodeEntries(entries) }).catch(() => undefined)
 }
 
 /** The result does not refer to the memory of the request. */
 export function offerOf({ transfers, entries }: RequestOf<typeof OfferMove>): MoveOffer {
   return {
     transfers: transfers.map(transfer => ({ ...transfer, body: new Uint8Array(transfer.body) })),
-    entries: entries.map(({ version, json }) => ({ version, entry: decodeEntry(JSON.parse(new TextDecoder().decode(json)), version) })),
+    entries: decodeEntries(entries),
   }
+}
+
+type EncodedEntries = RequestOf<typeof OfferMove>['entries']
+
+/** Returns the value of a field of the type `journalEntries`. */
+export function encodeEntries(entries: readonly NumberedEntry[]): EncodedEntries {
+  return entries.map(({ version, entry }) => ({ version, json: Buffer.from(JSON.stringify(entry)) }))
+}
+
+/** Throws if an entry is malformed. */
+export function decodeEntries(entries: EncodedEntries): NumberedEntry[] {
+  return entries.map(({ version, json }) => ({ version, entry: decodeEntry(JSON.parse(new TextDecoder().decode(json)), version) }))
 }

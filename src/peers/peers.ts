@@ -2,6 +2,7 @@
 import type { Api } from '../../protocol/schema/api.ts'
 import type { Clock } from '../../storage/env.ts'
 import { isLive } from '../../storage/journal/cluster-state.ts'
+import type { IncarnationRecord } from '../../storage/journal/cluster-state.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import type { Incarnation } from '../../storage/types.ts'
 import { RateLimiter } from '../logging.ts'
@@ -60,6 +61,17 @@ export class Peers {
     }
   }
 
+  /** Sends a request to a process that is dead in the journal, on a connection of its own. Rejects with PeerError. */
+  async sendToFenced<In, Out>(
+    to: IncarnationRecord,
+    api: Api<unknown, In, Out, never>,
+    version: number,
+    request: NoInfer<In>,
+  ): Promise<Out> {
+    const connection = this.#open(to)
+    return await connection.send(api, version, request, defaultTimeoutMs).finally(() => connection.close('the broker is gone'))
+  }
+
   /** Fails all requests, also later ones. */
   close(): void {
     this.#isClosed = true
@@ -70,15 +82,19 @@ export class Peers {
   #connection(to: Incarnation, apiKey: number): PeerConnection {
     const known = this.#connections.get(to)?.get(apiKey)
     if (known?.isClosed === false) return known
-    const { identity, journal, listenerName, clock } = this.#options
-    if (this.#isClosed) throw new PeerError('this broker stops')
-    if (!isLive(journal.state, to)) throw new PeerError('the broker is gone')
-    const { endpoints, key } = journal.state.incarnations.get(to)!
-    if (key === undefined || endpoints.length === 0) throw new PeerError('the broker has registered no key or no address')
-    const named = endpoints.filter(({ name }) => name === listenerName.toUpperCase())
-    const connection = new PeerConnection({ addresses: named.length > 0 ? named : endpoints, key, identity, clock })
+    const { state } = this.#options.journal
+    if (!isLive(state, to)) throw new PeerError('the broker is gone')
+    const connection = this.#open(state.incarnations.get(to)!)
     this.#connections.set(to, (this.#connections.get(to) ?? new Map<number, PeerConnection>()).set(apiKey, connection))
     return connection
+  }
+
+  #open({ endpoints, key }: IncarnationRecord): PeerConnection {
+    const { identity, listenerName, clock } = this.#options
+    if (this.#isClosed) throw new PeerError('this broker stops')
+    if (key === undefined || endpoints.length === 0) throw new PeerError('the broker has registered no key or no address')
+    const named = endpoints.filter(({ name }) => name === listenerName.toUpperCase())
+    return new PeerConnection({ addresses: named.length > 0 ? named : endpoints, key, identity, clock })
   }
 
   #disconnect(from: Incarnation, reason: string): void {

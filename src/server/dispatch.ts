@@ -63,8 +63,8 @@ export interface DispatcherOptions {
   readonly largeRequests: LargeRequests
   /** Without it, all errors are sent as they are. */
   readonly verdicts?: Verdicts
-  /** See `ClusterMember.admit`. Without it, all requests are handled at once. */
-  readonly admit?: (nowMs: number) => Promise<boolean> | null
+  /** See `CutOffGate.admit`. Without it, all requests are handled at once. */
+  readonly admit?: (nowMs: number, isOfBroker: boolean) => Promise<boolean> | null
   /** Without it, no client has to pause. */
   readonly quotas?: Pick<ClientQuotas, 'isActive' | 'charge'>
   readonly clock: Clock
@@ -197,7 +197,7 @@ export class Dispatcher {
 
   /** Later requests of the connection wait with this one. A client whose connection is closed turns to another broker. */
   #admit(call: Call): void {
-    const admission = this.#options.admit?.(call.startedMs) ?? null
+    const admission = this.#options.admit?.(call.startedMs, call.exchange.principal.type === 'Broker') ?? null
     if (admission === null) return this.#call(call)
     const release = call.exchange.holdLater()
     admission

@@ -195,6 +195,7 @@ export class TransactionCoordinator {
       const partitionLog = await statePartitions.open(partition)
       const shard = new TransactionShard({
         env,
+        stalledMs: this.#options.stalledMs ?? (() => 0),
         log,
         partitionLog,
         targets,

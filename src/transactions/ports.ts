@@ -65,6 +65,8 @@ export interface TransactionMetrics {
 
 export interface TransactionCoordinatorOptions {
   readonly env: Env
+  /** For how long this coordinator could not work, in all. That time does not count against the timeouts of transactions. */
+  readonly stalledMs?: () => number
   readonly log: TransactionLogger
   readonly config: TransactionConfig
   readonly statePartitions: StatePartitions

@@ -37,6 +37,7 @@ const PARTITION_BYTES = 50
 
 export interface ShardOptions {
   readonly env: Env
+  readonly stalledMs: () => number
   readonly log: TransactionLogger
   readonly partitionLog: PartitionLog
   readonly targets: MarkerTargets
@@ -64,6 +65,8 @@ interface Entry {
   busy: boolean
   /** The last result of `entrySize`. */
   size: number
+  /** `stalledMs` when its transaction began. */
+  stalledBeforeMs: number
 }
 
 export class TransactionShard {
@@ -197,12 +200,13 @@ export class TransactionShard {
     return verify(this.get(transactionalId), producer, topic, partition)
   }
 
-  /** Aborts transactions that have been open for longer than their producers asked for. */
+  /** Aborts transactions that have been open for longer than their producers asked for, not counting stalls of this broker. */
   abortTimedOut(): void {
+    const stalledMs = this.#options.stalledMs()
     const nowMs = this.#nowMs()
     for (const entry of this.#entries.values()) {
       const { transactionalId, state, startMs, timeoutMs, producerId, producerEpoch } = entry.transaction
-      if (this.#closed || entry.busy || state !== 'Ongoing' || startMs + timeoutMs >= nowMs) continue
+      if (this.#closed || entry.busy || state !== 'Ongoing' || startMs + timeoutMs + stalledMs - entry.stalledBeforeMs >= nowMs) continue
       const decision = fence(entry.transaction, nowMs)
       if (decision.kind !== 'become' || this.#write(entry, decision.next) !== KafkaError.NONE) continue
       this.#options.log.info(
@@ -303,7 +307,7 @@ export class TransactionShard {
     resolve: (reply: ProducerReply) => void,
   ): void {
     if (known === undefined && this.#options.size.isExceeded) this.#makeRoom()
-    const entry = known ?? { transaction: next, lastOffset: -1, busy: false, size: 0 }
+    const entry = known ?? { transaction: next, lastOffset: -1, busy: false, size: 0, stalledBeforeMs: 0 }
     const errorCode = this.#write(entry, next)
     if (errorCode !== KafkaError.NONE) return resolve(failed(errorCode))
     if (known === undefined) this.#entries.set(next.transactionalId, entry)
@@ -448,6 +452,7 @@ export class TransactionShard {
     if (this.#closed) return KafkaError.NOT_COORDINATOR
     const lastOffset = this.#append([transactionRecord(next)])
     if (lastOffset === null) return this.#closed ? KafkaError.NOT_COORDINATOR : KafkaError.UNKNOWN_SERVER_ERROR
+    if (entry.transaction.state !== 'Ongoing') entry.stalledBeforeMs = this.#options.stalledMs()
     entry.transaction = next
     entry.lastOffset = lastOffset
     this.#count(entry)
@@ -503,7 +508,7 @@ export class TransactionShard {
     if (record === null) return
     const { transactionalId, transaction } = record
     if (transaction === null) this.#entries.delete(transactionalId)
-    else this.#entries.set(transactionalId, { transaction, lastOffset: cursor.offset, busy: false, size: 0 })
+    else this.#entries.set(transactionalId, { transaction, lastOffset: cursor.offset, busy: false, size: 0, stalledBeforeMs: 0 })
   }
 
   #nowMs(): number {

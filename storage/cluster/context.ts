@@ -23,7 +23,7 @@ export interface MemberObserver extends Pick<EngineObserver, 'info' | 'warn'> {
   /** This broker has given bundles to another one. */
   moved?(reason: MoveReason, bundles: number): void
   /** This broker has fenced a silent one. */
-  fencedSilent?(): void
+  fencedSilent?(broker: IncarnationRecord): void
 }
 
 export interface MemberDependencies {

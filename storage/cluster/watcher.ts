@@ -136,7 +136,8 @@ export class Watcher {
     if (!signal.aborted) await Promise.all(watches.map(look))
   }
 
-  async #fence({ broker: { incarnation, brokerId }, silentMs }: Watch): Promise<void> {
+  async #fence({ broker, silentMs }: Watch): Promise<void> {
+    const { incarnation, brokerId } = broker
     const { journal, incarnation: by, traffic, observer, signal } = this.#deps
     const reports = new Map(Array.from(this.#watches, ([peer, { heartbeat }]) => [peer, trafficOf(heartbeat)])).set(by, traffic())
     const changes = (state: JournalState): JournalChange[] => {
@@ -147,7 +148,7 @@ export class Watcher {
     try {
       const outcome = await journal.append(changes, { signal })
       if (outcome.kind !== 'appended' || outcome.changes.length === 0) return
-      observer.fencedSilent?.()
+      observer.fencedSilent?.(broker)
       observer.warn(`broker ${brokerId} has no heartbeat; the other brokers take over its topics`, {
         incarnation,
         silentMs: Math.round(silentMs),

@@ -408,6 +408,11 @@ export class StorageEngine implements PartitionHost {
     return !this.#fenced
   }
 
+  /** To be called when another broker says that it has fenced this process. */
+  reportFenced(): void {
+    this.#onFenced('another broker reports that it saw no heartbeat of this one')
+  }
+
   #followJournal(): void {
     const { journal, options } = this.#deps
     journal.watch(() => this.syncTopics())

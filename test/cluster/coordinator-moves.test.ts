@@ -1,12 +1,15 @@
 /** What clients notice when the coordinator moves. */
 import assert from 'node:assert/strict'
 import { after, before, beforeEach, test } from 'node:test'
+import { KafkaError } from '../../protocol/errors.ts'
 import { OffsetFetch } from '../../protocol/messages/09-offset-fetch.ts'
 import { JoinGroup } from '../../protocol/messages/11-join-group.ts'
 import { Heartbeat } from '../../protocol/messages/12-heartbeat.ts'
 import { SyncGroup } from '../../protocol/messages/14-sync-group.ts'
+import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
 import { InitProducerId } from '../../protocol/messages/22-init-producer-id.ts'
 import { AddPartitionsToTxn } from '../../protocol/messages/24-add-partitions-to-txn.ts'
+import { AddOffsetsToTxn } from '../../protocol/messages/25-add-offsets-to-txn.ts'
 import { EndTxn } from '../../protocol/messages/26-end-txn.ts'
 import { TxnOffsetCommit } from '../../protocol/messages/28-txn-offset-commit.ts'
 import { ConsumerGroupHeartbeat } from '../../protocol/messages/68-consumer-group-heartbeat.ts'
@@ -68,6 +71,24 @@ test('the offsets of an open transaction stay pending, and count when it commits
   isError((await fetched()).errorCode, 'UNSTABLE_OFFSET_COMMIT')
   isError((await atNew.send(EndTxn, 5, { ...producer, committed: true })).errorCode, 'NONE')
   assert.equal((await fetched()).committedOffset, 7)
+})
+
+test('requests that kafkajs does not repeat follow the coordinator, and wait until it has loaded', async t => {
+  const request = { ...(await init('kafkajs')), groupId: 'kafkajs', committed: true }
+  const topics = [{ name, partitionIndexes: [0], partitions: [{ partitionIndex: 0, committedOffset: 9, committedMetadata: '' }] }]
+  await move()
+  const { transactions } = cluster.brokers[1]!.services
+  t.mock.method(transactions, 'addPartitions', async () => KafkaError.COORDINATOR_LOAD_IN_PROGRESS, { times: 2 })
+  t.mock.method(transactions, 'admit', () => KafkaError.COORDINATOR_LOAD_IN_PROGRESS, { times: 2 })
+  isError((await atOld.send(AddOffsetsToTxn, 1, request)).errorCode, 'NONE')
+  isError((await atNew.send(TxnOffsetCommit, 1, { ...request, topics })).topics[0]!.partitions[0]!.errorCode, 'NONE')
+
+  const named = await cluster.brokers[0]!.connect()
+  await named.send(ApiVersions, 3, { clientSoftwareName: 'librdkafka', clientSoftwareVersion: '2' })
+  isError((await named.send(EndTxn, 1, request)).errorCode, 'NOT_COORDINATOR')
+  isError((await atOld.send(EndTxn, 2, request)).errorCode, 'NOT_COORDINATOR')
+  isError((await atOld.send(EndTxn, 1, request)).errorCode, 'NONE')
+  assert.equal((await atNew.send(OffsetFetch, 7, { ...request, topics })).topics[0]!.partitions[0]!.committedOffset, 9)
 })
 
 test('the second batch of a producer does not overtake one that came while the coordinator was loading', async t => {

@@ -2,28 +2,52 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
+import { FoundSilentError } from '../../src/open-member.ts'
+import { batchOf, isError, produce } from '../api/support.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 
-test('a broker that is cut off is not ready and answers nothing, until the store is back', async t => {
+const flags = { '--http': '127.0.0.1:0', '--broker-heartbeat-interval-ms': '100', '--broker-session-timeout-ms': '1000' }
+
+async function start() {
   const cluster = await TestCluster.start(1)
-  t.after(() => cluster.stop())
   const peer = cluster.brokers[0]!
   // The peer sees no heartbeats, so it fences nobody, however slow the machine is.
   peer.store.rules = [{ operations: ['get'], prefix: 'meta/brokers/', failBefore: 1 }]
-  const broker = await cluster.add(1, {
-    '--http': '127.0.0.1:0',
-    '--broker-heartbeat-interval-ms': '100',
-    '--broker-session-timeout-ms': '1000',
-  })
+  return { cluster, peer, broker: await cluster.add(1, flags) }
+}
+
+test('a broker that is cut off is not ready, and answers only while the others confirm that it is live', async t => {
+  const { cluster, broker } = await start()
+  t.after(() => cluster.stop())
   const ready = (): Promise<Response> => fetch(`http://127.0.0.1:${broker.addresses.http!.port}/health/ready`)
   const ask = async (): Promise<number> => (await (await broker.connect()).send(ApiVersions, 0, {})).errorCode
 
   broker.store.rules = [{ prefix: 'meta/brokers/', failBefore: 1 }]
   await eventually('the reason', async () => (await (await ready()).text()).includes('cut off'))
-  await assert.rejects(ask(), /closed/)
+  assert.equal(await ask(), 0)
+
+  broker.services.peers.close()
+  await eventually('a closed connection', async () => /closed/.test(await ask().then(String, String)))
 
   broker.store.rules = []
   await eventually('readiness', async () => (await ready()).ok)
   assert.equal(await ask(), 0)
 })
+
+for (const missed of [0, 5]) {
+  test(`a broker without the store is told that it was fenced, and sends its producers away (${missed} entries missed)`, async t => {
+    const { cluster, peer, broker } = await start()
+    t.after(() => cluster.stop())
+    await cluster.createTopic('events', broker)
+    broker.store.rules = [{ failBefore: 1 }]
+    const waiting = produce(await broker.connect(), { name: 'events' }, batchOf(['x']), { version: 9 })
+    for (let i = 0; i < missed; i++) {
+      const { version } = peer.journal.state
+      while (peer.journal.state.version === version) await peer.services.producerIds.next()
+    }
+    peer.store.rules = []
+    assert.ok((await broker.fatal) instanceof FoundSilentError)
+    isError((await waiting).errorCode, 'NOT_LEADER_OR_FOLLOWER')
+  })
+}

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { pbkdf2Sync } from 'node:crypto'
 import { test } from 'node:test'
 import { Produce } from '../../protocol/messages/00-produce.ts'
+import { EndTxn } from '../../protocol/messages/26-end-txn.ts'
 import { DeleteAcls } from '../../protocol/messages/31-delete-acls.ts'
 import { AlterClientQuotas } from '../../protocol/messages/49-alter-client-quotas.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/51-alter-user-scram-credentials.ts'
@@ -32,6 +33,12 @@ test('a user is created, allowed, refused, throttled and deleted through another
     for (const client of [admin, alice]) client.close()
     await cluster.stop()
   })
+
+  // A request that would be passed on to the coordinator is checked first.
+  const passedOn = t.mock.method(leader.services.peers, 'send')
+  const end = { transactionalId: 'of-bob', producerId: 0, producerEpoch: 0, committed: true }
+  isError((await alice.send(EndTxn, 1, end)).errorCode, 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
+  assert.equal(passedOn.mock.calls.filter(call => call.arguments[1] === EndTxn).length, 0)
 
   const allow = (): Promise<void> => createAcls(admin, ['TOPIC:LITERAL:events ALLOW WRITE * User:alice'])
   await allow()

@@ -14,6 +14,8 @@ const differences: readonly (readonly [title: RegExp, outcome: string])[] = [
   [/^Share(Fetch|Acknowledge) /, 'NONE, NOT_LEADER_OR_FOLLOWER, leaderId 1, nodeId 1'],
   [/^DescribeShareGroupOffsets v\d$/, 'NOT_COORDINATOR'],
   [/^WriteTxnMarkers, existing$/, 'NOT_LEADER_OR_FOLLOWER'],
+  // These are passed on for kafkajs, and the coordinator does not know the producer.
+  [/^(AddOffsetsToTxn|EndTxn|TxnOffsetCommit) v0$/, 'INVALID_PRODUCER_ID_MAPPING'],
   // Settings are fixed, and there is no quorum.
   [/AlterConfigs (v\d broker|of type 4 and node 2)$/, 'INVALID_REQUEST'],
   [/^DescribeQuorum /, 'UNSUPPORTED_VERSION'],

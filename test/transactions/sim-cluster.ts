@@ -155,7 +155,12 @@ export class SimCluster {
       producerIds: new ProducerIds(journal, engine.incarnation),
       peers: this.#peers(env),
     } as unknown as Broker
-    const coordinators = new Coordinators({ ...services, store: env.store(this.store) })
+    const coordinators = new Coordinators({
+      watched: { silentMs: 0 },
+      member: { isCutOff: false },
+      ...services,
+      store: env.store(this.store),
+    })
     return Object.defineProperty(services, 'transactions', { get: () => coordinators.current.transactions })
   }
 

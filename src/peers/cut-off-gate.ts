@@ -1,0 +1,50 @@
+/**
+ * Lets a broker that is cut off from the store serve while no other broker has replaced it, as when the store is away for all. Brokers answer
+ * only those that are live in their journal, so any response confirms that.
+ */
+import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
+import { peersOf } from '../../storage/cluster/context.ts'
+import type { ClusterMember } from '../../storage/cluster/member.ts'
+import type { Journal } from '../../storage/journal/journal.ts'
+import type { Incarnation } from '../../storage/types.ts'
+import type { Peers } from './peers.ts'
+
+export interface CutOffGateConfig {
+  readonly member: Pick<ClusterMember, 'isCutOff' | 'admit'>
+  readonly journal: Pick<Journal, 'state'>
+  readonly peers: Pick<Peers, 'send'>
+  readonly incarnation: Incarnation
+  /** For how long the responses count, from when they were asked for. */
+  readonly validMs: number
+}
+
+const RESPONSE_MS = 3000
+
+export class CutOffGate {
+  readonly #deps: CutOffGateConfig
+  #confirmedMs = -Infinity
+  #asking: Promise<boolean> | null = null
+
+  constructor(deps: CutOffGateConfig) {
+    this.#deps = deps
+  }
+
+  /** As `ClusterMember.admit`. Requests of brokers do not wait for a confirmation, which may depend on them. */
+  admit(nowMs: number, isOfBroker: boolean): Promise<boolean> | null {
+    const { member, validMs } = this.#deps
+    if (!member.isCutOff) return member.admit(nowMs)
+    if (isOfBroker || nowMs - this.#confirmedMs < validMs) return null
+    return (this.#asking ??= this.#ask(nowMs).finally(() => (this.#asking = null)))
+  }
+
+  async #ask(nowMs: number): Promise<boolean> {
+    const { member, journal, peers, incarnation } = this.#deps
+    try {
+      await Promise.all(peersOf(journal.state, incarnation).map(peer => peers.send(peer.incarnation, ApiVersions, 0, {}, RESPONSE_MS)))
+    } catch {
+      return (await member.admit(nowMs)) ?? true
+    }
+    this.#confirmedMs = nowMs
+    return true
+  }
+}
