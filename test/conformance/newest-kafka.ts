@@ -4,10 +4,14 @@ import { kafkaStarter } from '../../bench/peers/kafka.ts'
 import { mavenClassPath } from '../../bench/peers/maven-jars.ts'
 import type { Target } from '../../bench/target.ts'
 
+/** Installs the jars if they are missing. */
+export function newestKafkaClassPath(): Promise<string> {
+  return mavenClassPath(join(import.meta.dirname, 'kafka-4.4/pom.xml'), 'kafka-4.4', console.log)
+}
+
 /** Starts a broker with these settings. Its internal topics have one partition each. */
 export async function startNewestKafka(settings: Readonly<Record<string, string>>): Promise<Target> {
-  const classPath = await mavenClassPath(join(import.meta.dirname, 'kafka-4.4/pom.xml'), 'kafka-4.4', console.log)
-  return await kafkaStarter(classPath, {
+  return await kafkaStarter(await newestKafkaClassPath(), {
     'offsets.topic.num.partitions': '1',
     'transaction.state.log.num.partitions': '1',
     'share.coordinator.state.topic.num.partitions': '1',

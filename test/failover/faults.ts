@@ -14,32 +14,43 @@ export interface Stage {
   readonly progress: (isCoordinatorMute?: boolean) => Promise<unknown>
 }
 
+/** What clients meet: brokers that hand their work over, connections that break, or requests without a response. */
+export type Symptom = 'hand-over' | 'crash' | 'silence'
+
 export interface Fault {
   readonly name: string
+  readonly symptoms: readonly Symptom[]
   readonly run: (stage: Stage) => Promise<void>
 }
 
 /** A little more than `broker.session.timeout.ms`. */
 const VERDICT_MS = 10_000
 
-export const faults: readonly Fault[] = [
-  ...ofOne('kill -9 and restart', async (_, broker) => {
+export const processFaults: readonly Fault[] = [
+  // Requests wait while a broker recovers.
+  ...ofOne('kill -9 and restart', ['crash', 'silence'], async (_, broker) => {
     await broker.end('SIGKILL')
     broker.start()
   }),
-  ...ofOne('kill -9 without restart', (stage, broker) => absence(stage, broker, 'SIGKILL')),
-  ...ofOne('SIGTERM', (stage, broker) => absence(stage, broker, 'SIGTERM')),
-  { name: 'rolling restart', run: rollingRestart },
-  ...ofOne('SIGSTOP', (stage, broker) => replacement(stage, broker, isMute => broker.signal(isMute ? 'SIGSTOP' : 'SIGCONT'))),
-  { name: 'the store resets: all', run: stage => outage(stage, 'resets') },
-  { name: 'the store hangs: all', run: stage => outage(stage, 'hangs') },
-  { name: 'the store hangs: coordinator', run: async stage => cutOff(stage, await stage.cluster.coordinator(), 'hangs') },
-  { name: 'the store resets: other', run: async stage => cutOff(stage, await stage.cluster.other(), 'resets') },
+  ...ofOne('kill -9 without restart', ['crash'], (stage, broker) => absence(stage, broker, 'SIGKILL')),
+  ...ofOne('SIGTERM', ['hand-over'], (stage, broker) => absence(stage, broker, 'SIGTERM')),
+  { name: 'rolling restart', symptoms: ['hand-over'], run: rollingRestart },
+  // A broker that was replaced exits.
+  ...ofOne('SIGSTOP', ['silence', 'crash'], pause),
 ]
 
-function ofOne(name: string, run: (stage: Stage, broker: SupervisedBroker) => Promise<void>): Fault[] {
+/** Apache Kafka has no such faults. */
+export const storeFaults: readonly Fault[] = [
+  { name: 'the store resets: all', symptoms: ['silence'], run: stage => outage(stage, 'resets') },
+  { name: 'the store hangs: all', symptoms: ['silence'], run: stage => outage(stage, 'hangs') },
+  { name: 'the store hangs: coordinator', symptoms: ['silence', 'crash'], run: stage => cutOff(stage, 'coordinator', 'hangs') },
+  { name: 'the store resets: other', symptoms: ['silence', 'crash'], run: stage => cutOff(stage, 'other', 'resets') },
+]
+
+function ofOne(name: string, symptoms: readonly Symptom[], run: (stage: Stage, broker: SupervisedBroker) => Promise<void>): Fault[] {
   return (['coordinator', 'other'] as const).map(who => ({
     name: `${name}: ${who}`,
+    symptoms,
     run: async stage => run(stage, await stage.cluster[who]()),
   }))
 }
@@ -57,32 +68,36 @@ async function rollingRestart({ cluster }: Stage): Promise<void> {
     await broker.end('SIGTERM')
     broker.start()
     await until(`broker ${broker.id} is ready`, () => broker.isReady)
+    // Its replicas must catch up first.
+    if (cluster.isKafka) await cluster.whole()
   }
 }
 
 /** The applications must go on while the broker is mute, and it must exit afterwards. */
-async function replacement(
-  { cluster, faultMs, progress }: Stage,
-  broker: SupervisedBroker,
-  setMute: (isMute: boolean) => void,
-): Promise<void> {
+async function pause({ cluster, faultMs, progress }: Stage, broker: SupervisedBroker): Promise<void> {
   const { fenced } = broker
   const isCoordinator = broker === (await cluster.coordinator())
-  setMute(true)
+  broker.signal('SIGSTOP')
   await Promise.all([sleep(faultMs), progress(isCoordinator)])
-  setMute(false)
-  await until(`broker ${broker.id} notices that it was fenced`, () => broker.fenced > fenced)
+  broker.signal('SIGCONT')
+  if (!cluster.isKafka) await until(`broker ${broker.id} notices that it was fenced`, () => broker.fenced > fenced)
 }
 
-async function cutOff(stage: Stage, broker: SupervisedBroker, state: LinkState): Promise<void> {
-  await replacement(stage, broker, isMute => broker.link.set(isMute ? state : 'works'))
+/** All applications must go on before the broker has the store again. */
+async function cutOff({ cluster, progress }: Stage, who: 'coordinator' | 'other', state: LinkState): Promise<void> {
+  const broker = await cluster[who]()
+  const { fenced } = broker
+  broker.link!.set(state)
+  await progress()
+  broker.link!.set('works')
+  await until(`broker ${broker.id} exits`, () => broker.fenced > fenced)
 }
 
 async function outage({ cluster, faultMs, progress }: Stage, state: LinkState): Promise<void> {
   const { fenced } = cluster
-  for (const { link } of cluster.brokers) link.set(state)
+  for (const { link } of cluster.brokers) link!.set(state)
   await sleep(faultMs)
-  for (const { link } of cluster.brokers) link.set('works')
+  for (const { link } of cluster.brokers) link!.set('works')
   await Promise.all([sleep(VERDICT_MS), progress()])
   await cluster.whole()
   assert.equal(cluster.fenced, fenced, 'a broker was fenced although the store was away for all')

@@ -2,8 +2,9 @@
  * Applications with kafkajs, Java, librdkafka and franz-go run through the faults of faults.ts, against three broker processes on MinIO
  * (docs/CLUSTER.md, "Real processes"). Needs Python, Go, a JDK and Maven, and brings the libraries itself.
  *
- *   node test/failover/main.ts [--fault-seconds 60] [--only 'SIGSTOP|rolling'] [--clients 'java|franz'] [--rounds 1] [--keep]
+ *   node test/failover/main.ts [--fault-seconds 60] [--only 'SIGSTOP|rolling'] [--clients 'java|franz'] [--rounds 1] [--keep] [--kafka]
  *
+ * With --kafka, they run against Apache Kafka, and their errors are only printed.
  * After a failure, or with --keep, the folder with the store and all logs is kept.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -11,11 +12,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { startMinio } from '../../scripts/minio.ts'
+import type { RunningMinio } from '../../scripts/minio.ts'
 import { Application } from './application.ts'
+import { bayouBrokers, kafkaBrokers, storeIn } from './brokers.ts'
 import { violations } from './checkers.ts'
 import { Cluster } from './cluster.ts'
-import { faults } from './faults.ts'
-import type { Fault } from './faults.ts'
+import { processFaults, storeFaults } from './faults.ts'
+import type { Fault, Symptom } from './faults.ts'
 import { History } from './history.ts'
 import { audit, clients } from './programs.ts'
 
@@ -27,10 +30,11 @@ const { values: options } = parseArgs({
     only: { type: 'string', default: '' },
     clients: { type: 'string', default: '' },
     rounds: { type: 'string', default: '1' },
+    kafka: { type: 'boolean', default: false },
     keep: { type: 'boolean', default: false },
   },
 })
-const chosenFaults = matching(faults, options.only)
+const chosenFaults = matching(options.kafka ? processFaults : [...processFaults, ...storeFaults], options.only)
 const chosenClients = matching(clients, options.clients)
 
 // The handlers of `exit` end the child processes.
@@ -39,8 +43,8 @@ for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => process.exi
 const commands = await Promise.all(chosenClients.map(({ build }) => build()))
 const folder = mkdtempSync(join(tmpdir(), 'bayou-failover-'))
 console.log(`in ${folder}; each fault shows the longest time between two commits`)
-const minio = await startMinio({ dir: join(folder, 'minio') })
-const cluster = await Cluster.start(minio, folder)
+const minio = options.kafka ? null : await startMinio({ dir: join(folder, 'minio') })
+const cluster = await Cluster.start(await (minio === null ? kafkaBrokers(folder) : bayouBrokers(minio, folder)))
 const histories = chosenClients.map(({ name }) => new History(name))
 const topics = histories.flatMap(history => history.topics)
 await cluster.create(topics)
@@ -52,9 +56,9 @@ let passed = 0
 let failed = 0
 
 try {
-  await inject({ name: 'start', run: () => Promise.resolve() })
+  await inject({ name: 'start', symptoms: [], run: () => Promise.resolve() })
   for (let round = 0; round < Number(options.rounds); round++) for (const fault of chosenFaults) await inject(fault)
-  await check()
+  if (minio !== null) await check(minio)
 } catch (error) {
   report('the run has ended early', [String(error)])
 }
@@ -68,7 +72,7 @@ function matching<T extends { readonly name: string }>(all: readonly T[], patter
   return found
 }
 
-async function inject({ name, run }: Fault): Promise<void> {
+async function inject({ name, symptoms, run }: Fault): Promise<void> {
   try {
     await run({ cluster, faultMs: Number(options['fault-seconds']) * 1000, progress })
     await cluster.whole()
@@ -77,12 +81,12 @@ async function inject({ name, run }: Fault): Promise<void> {
     throw new Error(`${name}: ${String(cause)}`, { cause })
   }
   const gaps = applications.map(one => `${one.history.name} ${(one.takeGapMs() / 1000).toFixed(1)} s`)
-  report(`${name.padEnd(38)}${gaps.join(', ')}`, [])
+  report(`${name.padEnd(38)}${gaps.join(', ')}`, [], symptoms)
 }
 
-async function check(): Promise<void> {
+async function check(store: RunningMinio): Promise<void> {
   await Promise.all(applications.map(application => application.finish()))
-  const audits = await audit(cluster.bootstrap, cluster.store, topics, minio.env)
+  const audits = await audit(cluster.bootstrap, storeIn(store), topics, store.env)
   for (const history of histories) {
     const { name, sent, transactions } = history
     const versions = history.topics.flatMap(topic => audits[topic]!.counts).length
@@ -91,12 +95,12 @@ async function check(): Promise<void> {
 }
 
 /** Prints the outcome of a step, with the errors that brokers and applications have had since the last one. */
-function report(title: string, found: readonly string[]): void {
+function report(title: string, found: readonly string[], symptoms: readonly Symptom[] = []): void {
   const problems = [...found, ...cluster.brokers.flatMap(({ id, problems }) => problems.splice(0).map(text => `broker ${id}: ${text}`))]
   const known: string[] = []
   for (const [i, { name, unhandled }] of chosenClients.entries()) {
     for (const error of new Set(histories[i]!.errors.splice(0))) {
-      if (unhandled?.test(error) === true) known.push(`known: ${name} ${error}`)
+      if (options.kafka || symptoms.some(symptom => unhandled?.[symptom]?.test(error) === true)) known.push(`known: ${name} ${error}`)
       else problems.push(`${name} ${error}`)
     }
   }

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { classPath } from '../conformance/java-client.ts'
 import type { Audit } from './checkers.ts'
+import type { Symptom } from './faults.ts'
 
 const here = import.meta.dirname
 const cache = join(process.env['BAYOU_CACHE'] ?? join(homedir(), '.cache/bayou'), 'failover')
@@ -16,21 +17,16 @@ export interface Client {
   /** Returns the command of its application (history.ts), which takes the brokers and the name as further arguments. */
   readonly build: () => Promise<string[]>
   /** Errors that this client leaves to the application, whatever its settings (docs/CLUSTER.md, "Real processes"). */
-  readonly unhandled?: RegExp
+  readonly unhandled?: Partial<Record<Symptom, RegExp>>
   /** It does not look for another coordinator while the old one accepts connections and gives no response. */
   readonly keepsMuteCoordinator?: true
 }
 
-/** All of them mean that a broker is away, or that the coordinator has moved or is not ready. */
-const kafkajsErrors = new RegExp(
-  [
-    'Connection error|Connection timeout|Closed connection|[Nn]ot connected|timed out|Timeout while acquiring lock|not found in the cached metadata',
-    'not the correct coordinator|coordinator is not available|coordinator is loading|Failed to find group coordinator|concurrent operation',
-  ].join('|'),
-)
-
-/** It reports a coordinator that refuses connections. The reader has the default session, which is shorter than an outage. */
-const franzErrors = /unable to dial|^reader unable to join group session: UNKNOWN_MEMBER_ID/
+/** Only its transactions fail, as they do with Apache Kafka. */
+const kafkajsErrors = {
+  crash: /^copier .*(Connection error|Closed connection|[Nn]ot connected|not the correct coordinator|concurrent operation)/,
+  silence: /^copier .*(timed out|Timeout while acquiring lock|[Nn]ot connected|not the correct coordinator|concurrent operation)/,
+}
 
 export const clients: readonly Client[] = [
   {
@@ -41,7 +37,7 @@ export const clients: readonly Client[] = [
   },
   { name: 'java', build: java },
   { name: 'librdkafka', build: () => python('clients/with_librdkafka.py') },
-  { name: 'franz-go', build: go, unhandled: franzErrors, keepsMuteCoordinator: true },
+  { name: 'franz-go', build: go, keepsMuteCoordinator: true },
 ]
 
 /** Reads topics and their tables. `env` has the endpoint and the credentials of the store. */

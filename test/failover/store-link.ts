@@ -29,6 +29,10 @@ export class StoreLink {
     if (state === 'works') for (const deliver of this.#held.splice(0)) deliver()
   }
 
+  async whenWorking(): Promise<void> {
+    if (this.#state !== 'works') await new Promise<void>(resolve => this.#held.push(resolve))
+  }
+
   #forward(from: Socket, to: Socket): void {
     const pass = (deliver: () => void): void => (this.#state === 'hangs' ? void this.#held.push(deliver) : deliver())
     this.#sockets.add(from)

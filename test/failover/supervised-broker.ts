@@ -1,4 +1,4 @@
-/** A broker with a fixed node id and port. If its process ends by itself, another one is started, as a supervisor would do. */
+/** A broker with a fixed node id and port. If its process ends by itself, another one is started as soon as it can reach the store. */
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -8,21 +8,25 @@ import { createInterface } from 'node:readline'
 import { exitCodes } from '../../src/cli/exit-codes.ts'
 import type { StoreLink } from './store-link.ts'
 
-const program = join(import.meta.dirname, '../../bin/bayou.js')
-
 export interface SupervisedBrokerConfig {
   readonly id: number
   readonly address: string
-  readonly link: StoreLink
-  readonly args: readonly string[]
+  /** Null for Apache Kafka. */
+  readonly link: StoreLink | null
+  readonly command: readonly string[]
   readonly env: Readonly<Record<string, string>>
-  readonly logFile: string
+  /** For its log. */
+  readonly folder: string
+  /** Part of the log line which says that it serves. */
+  readonly readyText: string
+  /** The exit code after SIGTERM. */
+  readonly stopCode: number
 }
 
 export class SupervisedBroker {
   readonly id: number
   readonly address: string
-  readonly link: StoreLink
+  readonly link: StoreLink | null
   /** Exit codes and log lines that no fault excuses. */
   readonly problems: string[] = []
   /** How many of its processes have ended because the others had fenced them. */
@@ -39,26 +43,24 @@ export class SupervisedBroker {
   }
 
   start(): void {
-    const { args, env, logFile } = this.#config
-    const own = ['--node-id', String(this.id), '--listen', this.address, '--http', '127.0.0.1:0', '--log-format', 'json']
-    const child = (this.#process = spawn(process.execPath, [program, 'serve', ...own, ...args], {
+    const { command, env, folder, readyText, stopCode } = this.#config
+    const child = (this.#process = spawn(command[0]!, command.slice(1), {
       env: { ...process.env, ...env },
       stdio: ['ignore', 'pipe', 'inherit'],
     }))
     const endWithUs = (): void => void child.kill('SIGKILL')
     process.once('exit', endWithUs)
     createInterface({ input: child.stdout }).on('line', line => {
-      appendFileSync(logFile, `${line}\n`)
-      const { msg } = JSON.parse(line) as { msg: string }
-      if (msg === 'ready') this.isReady = true
-      if (msg.startsWith('a bug')) this.problems.push(line)
+      appendFileSync(join(folder, `broker-${this.id}.log`), `${line}\n`)
+      if (line.includes(readyText)) this.isReady = true
+      if (line.includes('"msg":"a bug')) this.problems.push(line)
     })
     child.once('close', code => {
       process.removeListener('exit', endWithUs)
       this.isReady = false
       if (code === exitCodes.silent) this.fenced++
-      else if (this.#process === child || (code ?? 0) !== 0) this.problems.push(`exited with ${code}`)
-      if (this.#process === child) this.start()
+      else if (this.#process === child || (code ?? stopCode) !== stopCode) this.problems.push(`exited with ${code}`)
+      if (this.#process === child) void Promise.resolve(this.link?.whenWorking()).then(() => this.start())
     })
   }
 

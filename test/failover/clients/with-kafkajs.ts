@@ -1,22 +1,25 @@
 /** The application of ../history.ts with kafkajs. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka, Partitioners, logLevel } from 'kafkajs'
-import type { Batch, KafkaMessage, Producer } from 'kafkajs'
+import type { Batch, KafkaConfig, KafkaMessage, Producer } from 'kafkajs'
 import { History, PARTITIONS } from '../history.ts'
 
 const [brokers, name] = process.argv.slice(2) as [string, string]
 const { input, outputs, topics } = new History(name)
 const PATIENCE_MS = 180_000
-const kafka = new Kafka({
+const config: KafkaConfig = {
   brokers: brokers.split(','),
   requestTimeout: 10_000,
   connectionTimeout: 10_000,
   retry: { maxRetryTime: 1000 },
   logLevel: logLevel.WARN,
   logCreator: () => entry => console.error(entry.namespace, entry.log.message, entry.log['error'] ?? ''),
-})
+}
+const kafka = new Kafka(config)
+// The search for a coordinator takes its retries from here, not from the producer. A consumer that runs out of retries is restarted.
+const patient = new Kafka({ ...config, retry: { ...config.retry, retries: 1000 } })
 const common = { metadataMaxAge: 5000 }
-const producing = { ...common, idempotent: true, retry: { retries: 1000 }, createPartitioner: Partitioners.DefaultPartitioner }
+const producing = { ...common, idempotent: true, createPartitioner: Partitioners.DefaultPartitioner }
 const copierGroup = `${name}-copier`
 let transactions = 0
 
@@ -38,7 +41,7 @@ async function insist<T>(role: string, call: () => Promise<T>): Promise<T> {
 
 /** A failed `send` takes its sequence numbers back, so sending the same record again cannot double it. */
 async function produce(): Promise<void> {
-  const producer = kafka.producer(producing)
+  const producer = patient.producer(producing)
   await insist('producer', () => producer.connect())
   let number = 0
   for (process.stdin.resume(); !process.stdin.readableEnded; number++) {
@@ -91,11 +94,11 @@ class Copier {
   }
 
   async #open(): Promise<Producer> {
-    const producer = (this.#producer = kafka.producer({ ...producing, transactionalId: copierGroup, transactionTimeout: PATIENCE_MS }))
+    const producer = (this.#producer = patient.producer({ ...producing, transactionalId: copierGroup, transactionTimeout: PATIENCE_MS }))
     await producer.connect()
     // The first transaction fences the last producer, and ends what that has left open.
     await (await producer.transaction()).abort()
-    const admin = kafka.admin()
+    const admin = patient.admin()
     await admin.connect()
     const offsets = await admin.fetchOffsets({ groupId: copierGroup }).finally(() => void admin.disconnect().catch(() => undefined))
     this.#next = new Map(offsets[0]?.partitions.map(({ partition, offset }) => [partition, Number(offset)]))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strconv"
 	"strings"
@@ -36,11 +37,22 @@ func options(role string, own ...kgo.Opt) []kgo.Opt {
 		kgo.SeedBrokers(strings.Split(brokers, ",")...),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.SessionTimeout(patience),
 		kgo.RetryTimeout(patience),
 		kgo.RequestRetries(1000),
 		kgo.AlwaysRetryEOF(),
+		kgo.Dialer(dial),
 		kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, func() string { return role + " " })),
 	)
+}
+
+// franz-go repeats every request after a timeout, but not every one after a refused connection.
+func dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: os.ErrDeadlineExceeded}
+	}
+	return conn, nil
 }
 
 func must[T any](value T, err error) T {
@@ -76,7 +88,7 @@ func produce() {
 func copyRecords() error {
 	group := name + "-copier"
 	session := must(kgo.NewGroupTransactSession(options("copier",
-		kgo.ConsumerGroup(group), kgo.ConsumeTopics(name+"-in"), kgo.SessionTimeout(patience),
+		kgo.ConsumerGroup(group), kgo.ConsumeTopics(name+"-in"),
 		kgo.TransactionalID(group), kgo.TransactionTimeout(patience))...))
 	defer session.Close()
 	if _, _, err := session.Client().ProducerID(ctx); err != nil {
