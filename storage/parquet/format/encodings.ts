@@ -127,7 +127,7 @@ function bitsAt(bytes: Uint8Array, from: number, bit: number, width: number): nu
   const word = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)
   let value = word >>> shift
   if (shift + width > 32) value |= bytes[at + 4]! << (32 - shift)
-  return width === 32 ? value | 0 : value & (2 ** width - 1)
+  return value & (-1 >>> (32 - width))
 }
 
 /** A position in the bytes of values. */
