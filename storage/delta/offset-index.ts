@@ -45,7 +45,8 @@ export class OffsetIndex<T extends Ranged> {
       this.#blocks.push({ entries: [entry], last: entry.last })
       return
     }
-    block.entries.splice(upperBound(block.entries, entry), 0, entry)
+    if (entry.first > block.last) block.entries.push(entry)
+    else block.entries.splice(upperBound(block.entries, entry), 0, entry)
     if (entry.last > block.last) block.last = entry.last
     if (block.entries.length > blockEntriesMax) this.#split(at, block)
   }
@@ -113,7 +114,7 @@ export class OffsetIndex<T extends Ranged> {
 
   /** Index of the last block whose first entry is not after `entry`; 0 if all are after it. */
   #blockFor(entry: T): number {
-    let low = 0
+    let low = 1
     let high = this.#blocks.length
     while (low < high) {
       const middle = (low + high) >> 1
@@ -121,7 +122,7 @@ export class OffsetIndex<T extends Ranged> {
       if (compare(first, entry) <= 0) low = middle + 1
       else high = middle
     }
-    return Math.max(0, low - 1)
+    return low - 1
   }
 
   /** Splits a full block: in half, or, at the end of the list, after the full part, because files mostly arrive in order. */

@@ -193,8 +193,10 @@ export class Flusher {
   /** While much is waiting, the next files are written during the commit, so that neither workers nor store wait for each other. */
   #writeAhead(topic: FlushableTopic, plan: FlushPlan): void {
     if (this.#ahead.has(topic.id) || topic.isClosed || this.#deps.signal.aborted) return
+    const bytesMin = commitBytesMax(topic) / 2
+    if (unflushedBytes(topic) < bytesMin) return
     const next = planFlush(topic.logs, commitBytesMax(topic), plan)
-    if (next.bytes < commitBytesMax(topic) / 2) return
+    if (next.bytes < bytesMin) return
     const files = this.#files.write(topic, next.runs, { withoutGone: false })
     // `#takeAhead` awaits this promise and sees the error. If it never runs, the rejection must not go unhandled.
     files.catch(() => undefined)

@@ -95,7 +95,8 @@ export function adoptFlushed(topic: FlushableTopic): StoredPartitionLog | null {
   for (const log of topic.logs) {
     const { offset, source } = topic.table.flushedOffset(appIdOf(topic, log), log.partition, at => log.batches.isReserved(at))
     if (Math.max(source === 'txn' ? offset : 0, settledEnd(topic, log)) > log.durableEnd) ahead = log
-    else ends.set(log, offset)
+    // Usually the table ends where the unflushed batches begin, and nothing changes.
+    else if (offset !== log.flushedOffset || offset !== log.tableEnd || log.unflushedBytes === 0) ends.set(log, offset)
   }
   for (const _ of markInTable(topic, ends)) continue
   return ahead
