@@ -16,9 +16,18 @@ export const operations = [
   { name: 'overwrite', own: 'as DELETE and append', attached: 'as DELETE and append' },
   { name: 'RESTORE', own: 'rows return at their old offsets; later ones become gaps', attached: 'as DELETE and append' },
   { name: 'VACUUM', own: 'no change', attached: 'no change' },
+  { name: 'append with a new column', own: 'new records', attached: 'new records' },
+  { name: 'frequent appends', own: 'new records', attached: 'new records' },
 ] as const
 
 export type Operation = (typeof operations)[number]['name']
+
+export type AppendVariant = 'append with a new column' | 'frequent appends'
+
+/** These run only with `--all-cases`. */
+export function isAppendVariant(operation: Operation): operation is AppendVariant {
+  return operation === 'append with a new column' || operation === 'frequent appends'
+}
 
 export interface TableKind {
   readonly name: 'json' | 'bytes' | 'attached' | 'vectors'
@@ -30,15 +39,15 @@ export interface TableKind {
   readonly streams: readonly StreamReader[]
 }
 
-const all: readonly Writer[] = ['delta-rs', 'DuckDB', 'Spark']
+export const writers: readonly Writer[] = ['delta-rs', 'DuckDB', 'Spark']
 
 export const kinds: readonly TableKind[] = [
   {
     name: 'json',
     title: 'topic of JSON messages',
     isAttached: false,
-    writers: all,
-    readers: [...all, 'Polars'],
+    writers,
+    readers: [...writers, 'Polars'],
     streams: ['Spark readStream', "Pathway's rule"],
   },
   {
@@ -49,7 +58,7 @@ export const kinds: readonly TableKind[] = [
     readers: ['delta-rs', 'DuckDB', 'Polars'],
     streams: ['delta-rs change feed', 'Spark change feed', "Pathway's rule"],
   },
-  { name: 'attached', title: 'attached table', isAttached: true, writers: all, readers: [], streams: [] },
+  { name: 'attached', title: 'attached table', isAttached: true, writers, readers: [], streams: [] },
   {
     name: 'vectors',
     title: 'attached table with deletion vectors and column mapping',
@@ -69,11 +78,16 @@ export interface Case {
 /** DuckDB can only append to Delta tables. */
 export const cases: readonly Case[] = kinds.flatMap(kind =>
   kind.writers.flatMap(writer =>
-    operations.filter(({ name }) => writer !== 'DuckDB' || name === 'append').map(({ name }) => ({ kind, writer, operation: name })),
+    operations.filter(({ name }) => writer !== 'DuckDB' || name === 'append' || isAppendVariant(name)).map(({ name }) => ({ kind, writer, operation: name })),
   ),
 )
 
-/** A VACUUM without retention leaves no older version to read, and a stream of Spark stops at a change of the schema. */
-export function streamsOf({ streams }: TableKind, operation: Operation): readonly StreamReader[] {
-  return operation === 'VACUUM' ? [] : streams.filter(reader => operation !== 'ADD COLUMN' || reader !== 'Spark readStream')
+/** DuckDB cannot change a schema. Its case passes if it says so, and topic and table get none of its rows. */
+export function isRefused(writer: Writer, operation: Operation): boolean {
+  return writer === 'DuckDB' && operation === 'append with a new column'
+}
+
+/** A VACUUM without retention leaves no older version to read. */
+export function streamsOf({ streams }: TableKind, operation: Operation, allReaders = false): readonly StreamReader[] {
+  return operation === 'VACUUM' ? [] : streams.filter(reader => allReaders || operation !== 'ADD COLUMN' || reader !== 'Spark readStream')
 }

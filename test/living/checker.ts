@@ -1,6 +1,6 @@
 /** What a table and its topic must contain after a job. Every row has a unique id, and a note that updates change. All checks throw. */
 import assert from 'node:assert/strict'
-import type { Operation } from './cases.ts'
+import type { AppendVariant, Operation } from './cases.ts'
 
 export interface Row {
   readonly id: string
@@ -14,11 +14,14 @@ export interface PlacedRow extends Row {
 }
 
 export interface Job {
-  readonly name: Operation
+  readonly name: Exclude<Operation, AppendVariant>
   /** The rows that it writes or deletes; for a RESTORE those of `version`. */
   readonly rows: readonly Row[]
   readonly version?: number
+  /** The column that it adds. */
   readonly column?: string
+  /** For an append: each row has a commit of its own. */
+  readonly isFrequent?: boolean
   /** For an append: further columns, with a value for each row. */
   readonly more?: Readonly<Record<string, readonly (number | null)[]>>
 }

@@ -21,11 +21,26 @@ def rows_of(table, job):
     return pa.table(columns | more)
 
 
-def with_delta_rs(table, job, where, note):
+def wait_if(hold):
+    """The job has read the table, and goes on when a line comes."""
+    if hold:
+        print(json.dumps({"isHeld": True}), flush=True)
+        sys.stdin.readline()
+
+
+def held_batches(rows):
+    yield from rows.to_batches()
+    wait_if(True)
+
+
+def with_delta_rs(table, job, where, note, hold):
     name, path = job["name"], table["path"]
     if name in ("append", "overwrite"):
-        return write_deltalake(path, rows_of(table, job), mode=name, schema_mode="merge")
+        rows = rows_of(table, job)
+        source = pa.RecordBatchReader.from_batches(rows.schema, held_batches(rows)) if hold else rows
+        return write_deltalake(path, source, mode=name, schema_mode="merge")
     target = DeltaTable(path)
+    wait_if(hold)
     if name == "OPTIMIZE":
         return target.optimize.compact()
     if name == "Z-ORDER":
@@ -47,22 +62,32 @@ def with_delta_rs(table, job, where, note):
     raise ValueError(f"unknown job {name}")
 
 
-def with_duckdb(table, job):
-    connection = read_delta.duckdb_connection()
+def with_duckdb(table, job, hold):
+    insert_with_duckdb(table, rows_of(table, job), hold)
+
+
+def insert_with_duckdb(table, rows, hold=False):
+    database = read_delta.duckdb_connection()
+    connection = database.cursor()
     # DuckDB 1.5 fails with an internal error unless the rows have all columns.
     nothing = pa.schema(DeltaTable(table["path"]).schema().to_arrow()).empty_table()
-    connection.register("incoming", pa.concat_tables([nothing, rows_of(table, job)], promote_options="default"))
+    connection.register("incoming", pa.concat_tables([nothing, rows], promote_options="default"))
     connection.execute(f"ATTACH '{table['path']}' AS target (TYPE delta)")
     try:
-        connection.execute("INSERT INTO target SELECT * FROM incoming")
+        connection.execute("BEGIN; INSERT INTO target BY NAME SELECT * FROM incoming")
+        wait_if(hold)
+        connection.execute("COMMIT")
     finally:
-        connection.execute("DETACH target")
+        connection.close()
+        database.execute("DETACH target")
 
 
-def append_many(table, count):
+def append_many(table, writer, count):
     schema = pa.schema([("key", pa.binary()), ("value", pa.binary())])
     parts = (range(start, min(count, start + 10_000)) for start in range(0, count, 10_000))
     batches = (pa.record_batch([[b"%d" % n for n in part], [random.randbytes(1000) for _ in part]], schema=schema) for part in parts)
+    if writer == "DuckDB":
+        return insert_with_duckdb(table, pa.Table.from_batches(batches, schema))
     write_deltalake(table["path"], pa.RecordBatchReader.from_batches(schema, batches), mode="append", schema_mode="merge")
 
 

@@ -1,7 +1,7 @@
 /**
- * One commit of delta-rs with a gigabyte of rows, beside a producer and a kill -9: kafkajs and DuckDB must find each id once. Run by hand.
+ * One commit with a gigabyte of rows, beside a producer and a kill -9: kafkajs and DuckDB must find each id once. Run by hand.
  *
- *   node test/living/large-append.ts [rows of 1,000 bytes]
+ *   node test/living/large-append.ts [delta-rs | DuckDB | Spark] [rows of 1,000 bytes]
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka, logLevel } from 'kafkajs'
 import { eventually } from '../support/broker.ts'
 import { flushed } from '../readers/support.ts'
+import { writers } from './cases.ts'
 import { assertAscending, assertOnce, idOf, placeOf } from './checker.ts'
 import type { PlacedRow } from './checker.ts'
 import { KilledBroker } from './killed-broker.ts'
@@ -17,7 +18,9 @@ import { Programs } from './programs.ts'
 import { Traffic, partitions } from './traffic.ts'
 
 const topic = 'large'
-const count = Number(process.argv[2] ?? 1_000_000)
+const writer = writers.find(name => name === (process.argv[2] ?? 'delta-rs'))
+if (writer === undefined) throw new Error(`the writer must be one of: ${writers.join(', ')}`)
+const count = Number(process.argv[3] ?? 1_000_000)
 const folder = mkdtempSync(join(tmpdir(), 'bayou-living-'))
 const broker = new KilledBroker(folder)
 const programs = new Programs(folder)
@@ -25,7 +28,7 @@ const programs = new Programs(folder)
 const table = { path: join(broker.store, 'topics', topic), id: 'key', note: 'key', isBinary: true }
 
 await broker.use(client => client.create(topic, partitions.length))
-await programs.appendMany(table, count)
+await programs.appendMany(writer, table, count)
 console.log(`appended after ${process.uptime().toFixed(0)} s`)
 const stop = new AbortController()
 let serial = 0

@@ -3,7 +3,13 @@
  * case of cases.ts once, and then random ones until the time is over. Needs Python, a JDK and Maven, and brings the libraries itself.
  *
  *   node test/living/main.ts [--seconds 600] [--only 'json delta-rs'] [--without Spark] [--kills 0.25] [--seed N] [--settle-seconds 120]
- *                            [--all-readers]
+ *                            [--all-cases] [--all-readers] [--transactions] [--overtaken] [--overwriting]
+ *
+ *   --all-cases      also appends with a new column, and frequent appends
+ *   --all-readers    every reader checks every version
+ *   --transactions   a transaction is open during each job, and is then committed or aborted
+ *   --overtaken      each job waits between reading the table and its commit until the broker has committed
+ *   --overwriting    as --overtaken, and Spark replaces that commit, with its default log store for S3
  *
  * The seed decides the choice of jobs, not their timing. After a failure the folder with the tables and all logs is kept.
  */
@@ -13,7 +19,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { seededRandom } from '../support/env.ts'
-import { cases } from './cases.ts'
+import { cases, isAppendVariant } from './cases.ts'
 import type { Case } from './cases.ts'
 import { KilledBroker } from './killed-broker.ts'
 import { Programs } from './programs.ts'
@@ -27,6 +33,10 @@ const { values: options } = parseArgs({
     seconds: { type: 'string', default: '0' },
     only: { type: 'string', default: '' },
     'all-readers': { type: 'boolean', default: false },
+    'all-cases': { type: 'boolean', default: false },
+    'transactions': { type: 'boolean', default: false },
+    'overtaken': { type: 'boolean', default: false },
+    'overwriting': { type: 'boolean', default: false },
     without: { type: 'string' },
     kills: { type: 'string', default: '0.25' },
     seed: { type: 'string', default: String(Date.now() % 1e6) },
@@ -35,8 +45,9 @@ const { values: options } = parseArgs({
 })
 const titleOf = ({ kind, writer, operation }: Case): string => `${kind.name} ${writer} ${operation}`
 const isUsed = (program: string): boolean => options.without === undefined || !program.startsWith(options.without)
-const chosen = cases.filter(one => isUsed(one.writer) && new RegExp(options.only).test(titleOf(one)))
-if (chosen.length === 0) throw new Error(`--only matches none of: ${cases.map(titleOf).join(', ')}`)
+const offered = cases.filter(({ operation }) => options['all-cases'] || !isAppendVariant(operation))
+const chosen = offered.filter(one => isUsed(one.writer) && new RegExp(options.only).test(titleOf(one)))
+if (chosen.length === 0) throw new Error(`--only matches none of: ${offered.map(titleOf).join(', ')}`)
 
 // The handlers of `exit` end the child processes.
 for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => process.exit(1))
@@ -45,9 +56,12 @@ const random = seededRandom(Number(options.seed))
 const broker = new KilledBroker(folder)
 const stage = {
   broker,
-  programs: new Programs(folder),
+  programs: new Programs(folder, options.overwriting ? 'OverwritingLogStore' : 'LinkingLogStore'),
   random,
   allReaders: options['all-readers'],
+  hasTransactions: options.transactions,
+  isOvertaken: options.overtaken || options.overwriting,
+  isOverwriting: options.overwriting,
   killShare: Number(options.kills),
   settleMs: Number(options['settle-seconds']) * 1000,
 }

@@ -19,8 +19,14 @@ export interface Table {
   readonly isBinary: boolean
 }
 
+/** Runs while a job that has read the table waits to commit. */
+export type Interlude = () => Promise<void>
+
+/** The class with which Spark commits: see the folder spark/. */
+export type LogStore = 'LinkingLogStore' | 'OverwritingLogStore'
+
 /** Sends one command; the caller waits for its answer before the next. Rejects with what the program said. */
-type Ask = (command: object) => Promise<string[][]>
+type Ask = (command: object, beforeCommit?: Interlude) => Promise<string[][]>
 
 const POLARS_VERSION = '2.2.0'
 
@@ -34,7 +40,6 @@ const sparkSettings = {
   'driver.host': '127.0.0.1',
   'sql.extensions': 'io.delta.sql.DeltaSparkSessionExtension',
   'sql.catalog.spark_catalog': 'org.apache.spark.sql.delta.catalog.DeltaCatalog',
-  'delta.logStore.file.impl': 'LinkingLogStore',
   'sql.shuffle.partitions': 1,
   'sql.adaptive.enabled': false,
   'sql.codegen.wholeStage': false,
@@ -49,23 +54,29 @@ const openedPackages = ['java.lang', 'java.lang.invoke', 'java.net', 'java.nio',
 
 export class Programs {
   readonly #folder: string
+  readonly #logStore: LogStore
   #python: Promise<Ask> | undefined
   #spark: Promise<Ask> | undefined
 
   /** `folder` takes their logs and temporary files. It must be on the file system of the tables. The programs end with this process. */
-  constructor(folder: string) {
+  constructor(folder: string, logStore: LogStore = 'LinkingLogStore') {
+    this.#logStore = logStore
     this.#folder = folder
   }
 
-  async run(writer: Writer, table: Table, job: Job): Promise<void> {
-    if (writer === 'Spark') await this.sql(statementOf(table, job))
-    else if (writer === 'DuckDB') await this.#askPython({ op: 'duckdb', table, job })
-    else await this.#askPython({ op: 'delta-rs', table, job, ...clausesOf(table, job) })
+  /** Runs a job to its end. */
+  async run(writer: Writer, table: Table, job: Job, beforeCommit?: Interlude): Promise<void> {
+    const hold = beforeCommit !== undefined
+    if (writer === 'Spark') await this.#askSpark({ ...sparkCommandOf(table, job), hold }, beforeCommit)
+    else if (writer === 'DuckDB') await this.#askPython({ op: 'duckdb', table, job, hold }, beforeCommit)
+    else await this.#askPython({ op: 'delta-rs', table, job, hold, ...clausesOf(table, job) }, beforeCommit)
   }
 
-  /** Appends rows with their number as the key and 1,000 random bytes as the value, in one commit of delta-rs. */
-  async appendMany(table: Table, count: number): Promise<void> {
-    await this.#askPython({ op: 'many', table, count })
+  /** Appends rows with their number as the key and 1,000 random bytes as the value, in one commit. */
+  async appendMany(writer: Writer, table: Table, count: number): Promise<void> {
+    // Encryption adds 28 bytes.
+    const sql = `SELECT binary(string(id)) AS key, aes_encrypt(space(972), space(16)) AS value FROM range(${count})`
+    await (writer === 'Spark' ? this.#askSpark({ sql, appendTo: table.path }) : this.#askPython({ op: 'many', table, writer, count }))
   }
 
   async setProperties(table: Table, properties: Readonly<Record<string, string>>): Promise<void> {
@@ -95,14 +106,14 @@ export class Programs {
     return this.#askSpark({ sql })
   }
 
-  async #askPython(command: object): Promise<string[][]> {
+  async #askPython(command: object, beforeCommit?: Interlude): Promise<string[][]> {
     const ask = await (this.#python ??= this.#startPython())
-    return await ask(command)
+    return await ask(command, beforeCommit)
   }
 
-  async #askSpark(command: object): Promise<string[][]> {
+  async #askSpark(command: object, beforeCommit?: Interlude): Promise<string[][]> {
     const ask = await (this.#spark ??= this.#startSpark())
-    return await ask(command)
+    return await ask(command, beforeCommit)
   }
 
   /** Polars is large and no other test needs it, so it has a folder of its own. */
@@ -119,7 +130,7 @@ export class Programs {
 
   async #startSpark(): Promise<Ask> {
     const jars = await mavenClassPath(here('spark/pom.xml'), 'spark', console.log)
-    const sources = ['SparkJobs', 'LinkingLogStore'].map(name => here(`spark/${name}.java`))
+    const sources = ['SparkJobs', this.#logStore].map(name => here(`spark/${name}.java`))
     await runToEnd('javac', ['-J-XX:TieredStopAtLevel=1', '-proc:none', '-cp', jars, '-d', this.#folder, ...sources], {
       timeoutMs: 300_000,
     })
@@ -128,6 +139,7 @@ export class Programs {
       `-Djava.io.tmpdir=${this.#folder}`,
       ...openedPackages.map(name => `--add-opens=java.base/${name}=ALL-UNNAMED`),
       ...Object.entries(sparkSettings).map(([name, value]) => `-Dspark.${name}=${value}`),
+      `-Dspark.delta.logStore.file.impl=${this.#logStore}`,
       '-cp',
       `${this.#folder}:${jars}`,
       'SparkJobs',
@@ -140,14 +152,19 @@ export class Programs {
     const child = spawn(program, args, { cwd: this.#folder, env, stdio: ['pipe', 'pipe', openSync(log, 'a')] })
     process.once('exit', () => child.kill('SIGKILL'))
     const answers = createInterface({ input: child.stdout! })[Symbol.asyncIterator]()
-    return async command => {
+    const ask: Ask = async (command, beforeCommit) => {
       child.stdin!.write(`${JSON.stringify(command)}\n`)
       const line = await answers.next()
       if (line.done === true) throw new Error(`${name} has ended: see ${log}`)
-      const { ok, error } = JSON.parse(line.value) as { ok: string[][]; error?: string }
+      const { ok, error, isHeld } = JSON.parse(line.value) as { ok: string[][]; error?: string; isHeld?: true }
       if (error !== undefined) throw new Error(`${name}: ${error.slice(0, 1000)}`)
-      return ok
+      if (isHeld !== true) return ok
+      const [interlude] = await Promise.allSettled([beforeCommit?.()])
+      const rows = await ask({})
+      if (interlude.status === 'rejected') throw interlude.reason
+      return rows
     }
+    return ask
   }
 }
 
@@ -164,7 +181,7 @@ function clausesOf(table: Table, { rows }: Job): { readonly where: string; reado
   return { where: `${table.id} IN (${rows.map(({ id }) => literal(table, id)).join()})`, note: literal(table, rows[0]?.note ?? '') }
 }
 
-function statementOf(table: Table, job: Job): string {
+function sparkCommandOf(table: Table, job: Job): { readonly sql: string; readonly appendTo?: string } {
   const name = nameOf(table)
   const { id, note } = table
   const clauses = clausesOf(table, job)
@@ -172,8 +189,10 @@ function statementOf(table: Table, job: Job): string {
   const tuple = (row: Row, i: number): string =>
     `(${[literal(table, row.id), literal(table, row.note!), ...more.map(([, cells]) => cells[i] ?? 'NULL')].join()})`
   const values = `VALUES ${job.rows.map(tuple).join()}`
-  return {
-    append: `INSERT INTO ${name} (${[id, note, ...more.map(([column]) => column)].join()}) ${values}`,
+  const columns = [id, note, ...more.map(([column]) => column)].join()
+  if (job.name === 'append' && job.column !== undefined) return { sql: `SELECT * FROM ${values} AS v(${columns})`, appendTo: table.path }
+  const sql = {
+    append: `INSERT INTO ${name} (${columns}) ${values}`,
     overwrite: `INSERT OVERWRITE ${name} (${id}, ${note}) ${values}`,
     OPTIMIZE: `OPTIMIZE ${name}`,
     'Z-ORDER': `OPTIMIZE ${name} ZORDER BY (${id})`,
@@ -185,4 +204,5 @@ function statementOf(table: Table, job: Job): string {
     VACUUM: `VACUUM ${name} RETAIN 0 HOURS`,
     'ADD COLUMN': `ALTER TABLE ${name} ADD COLUMNS (${job.column} BIGINT)`,
   }[job.name]
+  return { sql }
 }

@@ -1,15 +1,17 @@
 /** One topic with its table. A step runs a job of another program beside Kafka clients, and then compares what every reader sees with a model. */
-import { readdirSync } from 'node:fs'
+import assert from 'node:assert/strict'
+import { readFileSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { flushed } from '../readers/support.ts'
-import { streamsOf } from './cases.ts'
+import { eventually } from '../support/broker.ts'
+import { isRefused, streamsOf } from './cases.ts'
 import type { Operation, Reader, TableKind, Writer } from './cases.ts'
 import { applied, assertAscending, assertOnce, changesBetween, contentOf, idOf, placeOf, replacesAll, without } from './checker.ts'
 import type { Job, PlacedRow, Row } from './checker.ts'
 import type { KilledBroker } from './killed-broker.ts'
 import { nameOf } from './programs.ts'
-import type { Programs, Table } from './programs.ts'
+import type { Interlude, Programs, Table } from './programs.ts'
 import { Traffic, partitions } from './traffic.ts'
 
 export interface Stage {
@@ -22,6 +24,12 @@ export interface Stage {
   readonly settleMs: number
   /** Whether all readers check the versions between two steps, or only the first one. */
   readonly allReaders: boolean
+  /** A transaction is open during each job. */
+  readonly hasTransactions: boolean
+  /** The broker commits between the start of each job and its commit. */
+  readonly isOvertaken: boolean
+  /** Spark replaces that commit. */
+  readonly isOverwriting: boolean
 }
 
 /** A version at which table, topic and model agreed. */
@@ -39,6 +47,7 @@ interface Expected {
 }
 
 const KILLED_WITHIN_MS = 1500
+const FREQUENT_APPENDS_MS = 100
 const ATTEMPTS_MAX = 6
 const conflict = /Concurrent\w+Exception|MetadataChangedException|CommitFailedError|conflict|version \d+ already exists/i
 
@@ -85,11 +94,17 @@ export class Scene {
   /** Runs and checks one job. Returns remarks for the report; throws if a check fails. */
   async step(writer: Writer, operation: Operation): Promise<string[]> {
     const before = this.#settled
+    if (isRefused(writer, operation)) {
+      await assert.rejects(this.#run(writer, this.#jobOf(operation)), /does not have a column with name "column_/)
+      await this.#whileFollowing(() => this.#settle({ rows: before.rows, news: [], uncertain: [] }))
+      return ['refused by the writer']
+    }
     const job = operation === 'append' && !this.#kind.isAttached ? withPlaces(this.#jobOf(operation)) : this.#jobOf(operation)
     const remarks: string[] = []
     const added = await this.#whileFollowing(() => this.#change(writer, job, remarks))
     // A RESTORE cannot bring back vacuumed files, and streams would stop if it took a column away.
-    this.#restorable = operation === 'VACUUM' || operation === 'ADD COLUMN' ? this.#settled : before
+    this.#restorable = operation === 'VACUUM' || job.column !== undefined ? this.#settled : before
+    if (operation === 'append with a new column') await this.#checkColumn(job)
     if (this.#kind.isAttached) return remarks
     for (const reader of this.#kind.readers) await this.#checkTable(reader, this.#settled)
     // A VACUUM without retention leaves no older version to read.
@@ -105,18 +120,22 @@ export class Scene {
   async #change(writer: Writer, job: Job, remarks: string[]): Promise<readonly Row[]> {
     const { rows: before } = this.#settled
     const stop = new AbortController()
-    const producing = this.#produce(stop.signal)
+    const transaction = await this.#perhapsTransact(stop.signal, remarks)
+    const producing = Promise.all([this.#produce(stop.signal), transaction?.ended ?? []]).then(parts => parts.flat())
     const write = async (): Promise<readonly Row[]> => {
       await sleep(this.#stage.random() * 700)
       // The job meets rows that have no offset yet, or are just getting one.
       const appended =
         replacesAll(job.name) || !this.#kind.writers.includes('delta-rs') ? [] : await this.#append('delta-rs', job.name === 'ADD COLUMN')
-      await this.#run(writer, job, async () => {
+      const onConflict = async (): Promise<void> => {
         remarks.push('conflict')
         stop.abort()
         await producing
         await this.#flushed()
-      })
+      }
+      if (job.isFrequent === true) await this.#appendFrequently(writer, job, remarks)
+      else if (!this.#stage.isOvertaken || this.#kind.isAttached) await this.#run(writer, job, onConflict)
+      else return [...appended, ...(await this.#runOvertaken(writer, job, onConflict, remarks))]
       return appended
     }
     const [produced, appended] = await Promise.all([producing, write().finally(() => stop.abort()), this.#perhapsKill(remarks)])
@@ -134,15 +153,40 @@ export class Scene {
   }
 
   /** A job that loses against a commit of the broker fails as a whole, and is repeated as its user would do. */
-  async #run(writer: Writer, job: Job, onConflict?: () => Promise<void>): Promise<void> {
+  async #run(writer: Writer, job: Job, onConflict?: () => Promise<void>, beforeCommit?: Interlude): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.#stage.programs.run(writer, this.#table, job)
+        return await this.#stage.programs.run(writer, this.#table, job, attempt === 1 ? beforeCommit : undefined)
       } catch (error) {
         if (attempt === ATTEMPTS_MAX || !conflict.test(String(error))) throw error
         await onConflict?.()
       }
     }
+  }
+
+  /** Returns the records that were produced to make the broker commit. */
+  async #runOvertaken(writer: Writer, job: Job, onConflict: () => Promise<void>, remarks: string[]): Promise<readonly Row[]> {
+    const produced: Row[] = []
+    const commits = new Map<number, string>()
+    await this.#run(writer, job, onConflict, async () => {
+      const held = this.#version()
+      produced.push(...(await this.#produce(AbortSignal.abort())))
+      await eventually('a commit of the broker', () => this.#version() > held, this.#stage.settleMs)
+      for (let version = this.#settled.version; version <= held + 1; version++) commits.set(version, this.#commitAt(version))
+      remarks.push('overtaken')
+    })
+    for (const [version, commit] of commits) if (commit !== this.#commitAt(version)) remarks.push(`replaced version ${version}`)
+    return produced
+  }
+
+  /** One commit for each row. A writer that is too slow for the interval commits as often as it can. */
+  async #appendFrequently(writer: Writer, { rows }: Job, remarks: string[]): Promise<void> {
+    const startMs = performance.now()
+    for (const [i, row] of rows.entries()) {
+      await this.#run(writer, { name: 'append', rows: [row] })
+      await sleep(Math.max(0, startMs + (i + 1) * FREQUENT_APPENDS_MS - performance.now()))
+    }
+    remarks.push(`${((rows.length * 1000) / (performance.now() - startMs)).toFixed(1)} commits/s`)
   }
 
   async #append(writer: Writer, hasNewColumn = false): Promise<readonly Row[]> {
@@ -157,6 +201,13 @@ export class Scene {
 
   async #flushed(): Promise<void> {
     if (!this.#kind.isAttached) await this.#stage.broker.use((_, broker) => flushed(broker, this.#topic))
+  }
+
+  async #perhapsTransact(stop: AbortSignal, remarks: string[]): Promise<{ readonly ended: Promise<PlacedRow[]> } | null> {
+    if (!this.#stage.hasTransactions || this.#kind.isAttached) return null
+    const fate = this.#stage.random() < 0.5 ? 'committed' : 'aborted'
+    remarks.push(`transaction ${fate}`)
+    return await this.#traffic.transact(this.#newRows(fate, 3), fate === 'committed', stop)
   }
 
   async #perhapsKill(remarks: string[]): Promise<void> {
@@ -188,7 +239,10 @@ export class Scene {
     if (name === 'DELETE' || name === 'UPDATE') return { name, rows: chosen }
     if (name === 'MERGE') return { name, rows: [...chosen, ...this.#newRows('merged', 5)] }
     if (name === 'RESTORE') return { name, ...this.#restorable }
-    return { name, rows: [], column: `column_${this.#serial}` }
+    if (name === 'frequent appends') return { name: 'append', rows: this.#newRows('frequent', 12), isFrequent: true }
+    const column = `column_${this.#serial}`
+    if (name === 'append with a new column') return { name: 'append', rows: this.#newRows('wider', 3), column, more: { [column]: [7, 8, 9] } }
+    return name === 'ADD COLUMN' ? { name, rows: [], column } : { name, rows: [] }
   }
 
   /** Waits until consumers and table agree with the model. Records that the consumer at the end got wrongly stay, so waiting hides none. */
@@ -231,6 +285,14 @@ export class Scene {
     assertOnce(`offsets for ${reader} at version ${version}`, found.map(placeOf), [], this.#newestPlaces())
   }
 
+  /** The values of an appended column are in the table, and in messages that are JSON. */
+  async #checkColumn({ rows, column = '', more }: Job): Promise<void> {
+    const expected = rows.map(({ id }, i) => contentOf({ id, note: String(more![column]![i]) }))
+    const check = (who: string, found: readonly Row[]): void => assertOnce(`${column} for ${who}`, found.map(contentOf), expected, without(found, rows).map(contentOf))
+    if (!this.#table.isBinary) check('consumers', (await this.#traffic.read(0, column)).filter(({ note }) => note !== null))
+    for (const reader of this.#kind.readers) check(reader, await this.#stage.programs.read(reader, { ...this.#table, note: column }, this.#settled.version))
+  }
+
   /**
    * From its first version on, a row is in every version once, unless the job removes it. `mayRepeat`: delta-rs commits an OPTIMIZE of files
    * that have left the table, which repeats rows until the broker takes it back.
@@ -243,7 +305,7 @@ export class Scene {
       const distinct = [...new Set(ids)]
       if (distinct.length < ids.length) remarks.push(`rows twice in version ${version}`)
       assertOnce(
-        `version ${version}`,
+        `${reader} at version ${version}`,
         mayRepeat ? distinct : ids,
         previous.filter(id => kept.has(id)),
         ids,
@@ -257,7 +319,7 @@ export class Scene {
     const required = job.name === 'append' ? [...added, ...job.rows] : added
     // A RESTORE adds whole files again, also with rows that the table has in others.
     const allowed = job.name === 'RESTORE' ? job.rows : without(job.rows, before.rows)
-    for (const reader of streamsOf(this.#kind, job.name)) {
+    for (const reader of streamsOf(this.#kind, job.name, this.#stage.allReaders)) {
       const ids = await this.#stage.programs.inserted(reader, this.#table, before.version + 1, removesRows)
       assertOnce(reader, ids, required.map(idOf), allowed.map(idOf))
     }
@@ -266,6 +328,10 @@ export class Scene {
   /** Where the consumer at the end saw each id last. */
   #newestPlaces(): string[] {
     return [...new Map(this.#traffic.followed.map(record => [record.id, placeOf(record)])).values()]
+  }
+
+  #commitAt(version: number): string {
+    return readFileSync(join(this.#table.path, '_delta_log', `${String(version).padStart(20, '0')}.json`), 'utf8')
   }
 
   #version(): number {

@@ -1,8 +1,11 @@
 /** The Kafka clients of one topic: an idempotent producer, a consumer that stays at the end, and consumers that come later. */
+import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { RecordToEncode } from '../../protocol/records/encoder.ts'
 import type { PlainRecord } from '../readers/support.ts'
 import type { PlacedRow, Row } from './checker.ts'
 import type { KilledBroker } from './killed-broker.ts'
+import { openTransaction } from './open-transaction.ts'
 
 export const partitions = [0, 1]
 /** The pauses of the producer grow, so that a slow job on a busy machine does not leave hundreds of versions to check. */
@@ -16,6 +19,7 @@ export class Traffic {
   readonly #isBinary: boolean
   readonly #followed: PlacedRow[] = []
   readonly #next = partitions.map(() => 0)
+  #hasAborted = false
 
   constructor(broker: KilledBroker, topic: string, isBinary: boolean) {
     this.#broker = broker
@@ -41,12 +45,12 @@ export class Traffic {
     await Promise.all(partitions.map(follow))
   }
 
-  /** Reads the topic up to its end; `from`: the first offset in each partition. */
-  async read(from: number): Promise<PlacedRow[]> {
+  /** Reads the topic up to its end; `from`: the first offset in each partition; `field`: that of JSON values with the note. */
+  async read(from: number, field = 'note'): Promise<PlacedRow[]> {
     const read = async (partition: number): Promise<PlacedRow[]> => {
       const offset = Math.min(from, this.#next[partition]!)
-      const { records } = await this.#broker.use(client => client.consume(this.#topic, partition, offset))
-      return records.map(record => this.#rowOf(record, partition))
+      const { records } = await this.#broker.use<{ records: PlainRecord[] }>(client => client[this.#hasAborted ? 'consumeCommitted' : 'consume'](this.#topic, partition, offset))
+      return records.map(record => this.#rowOf(record, partition, field))
     }
     return (await Promise.all(partitions.map(read))).flat()
   }
@@ -59,11 +63,7 @@ export class Traffic {
     do {
       for (const partition of partitions) {
         const rows = nextRows()
-        const records = rows.map(row => ({
-          timestamp: Date.now(),
-          key: Buffer.from(row.id),
-          value: Buffer.from(this.#isBinary ? row.note! : JSON.stringify(row)),
-        }))
+        const records = rows.map(row => this.#recordOf(row))
         const baseSequence = produced.filter(row => row.partition === partition).length
         const first = await this.#broker.use(client => client.produce(this.#topic, partition, records, { ...producer, baseSequence }))
         produced.push(...rows.map((row, i) => ({ ...row, partition, offset: first + i })))
@@ -74,9 +74,22 @@ export class Traffic {
     return produced
   }
 
-  #rowOf({ key, value, offset }: PlainRecord, partition: number): PlacedRow {
+  /** Writes rows to partition 0 in a transaction that stays open until `stop`. Resolves when it is open; `ended` has the committed records. */
+  async transact(rows: readonly Row[], committed: boolean, stop: AbortSignal): Promise<{ readonly ended: Promise<PlacedRow[]> }> {
+    this.#hasAborted ||= !committed
+    const { baseOffset, end } = await openTransaction(this.#broker, this.#topic, 0, rows.map(row => this.#recordOf(row)))
+    const records = committed ? rows.map((row, i) => ({ ...row, partition: 0, offset: baseOffset + i })) : []
+    return { ended: once(stop, 'abort').then(() => end(committed)).then(() => records) }
+  }
+
+  #recordOf(row: Row): RecordToEncode {
+    return { timestamp: Date.now(), key: Buffer.from(row.id), value: Buffer.from(this.#isBinary ? row.note! : JSON.stringify(row)) }
+  }
+
+  #rowOf({ key, value, offset }: PlainRecord, partition: number, field = 'note'): PlacedRow {
     const text = value === null ? null : atob(value)
-    const { id, note } = this.#isBinary || text === null ? { id: atob(key ?? ''), note: text } : (JSON.parse(text) as Row)
-    return { id, note, partition, offset }
+    if (this.#isBinary || text === null) return { id: atob(key ?? ''), note: text, partition, offset }
+    const fields = JSON.parse(text) as Record<string, string>
+    return { id: fields['id']!, note: fields[field]!, partition, offset }
   }
 }

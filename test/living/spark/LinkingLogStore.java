@@ -19,6 +19,7 @@ public class LinkingLogStore extends HadoopFileSystemLogStore {
     var target = Paths.get(path.toUri().getPath());
     Iterable<String> lines = () -> actions;
     var written = Files.write(Paths.get(System.getProperty("java.io.tmpdir"), UUID.randomUUID().toString()), lines);
+    if (!overwrite) SparkJobs.hold();
     try {
       if (overwrite) Files.move(written, target, StandardCopyOption.ATOMIC_MOVE);
       else Files.createLink(target, written);

@@ -1,6 +1,7 @@
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.BufferedReader;
+import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.util.ArrayList;
@@ -12,25 +13,43 @@ import org.apache.spark.sql.Row;
 import org.apache.spark.sql.SparkSession;
 import org.apache.spark.sql.streaming.Trigger;
 
-/** Answers each line {"sql"} or {"stream", "version", "skipChanges", "column"} with a line {"ok": rows of strings} or {"error"}. */
+/** Answers each line {"sql", "appendTo"?, "hold"?} or {"stream", "version", "skipChanges", "column"} with a line {"ok": rows of strings} or {"error"}. */
 public class SparkJobs {
+  private static final PrintStream answers = System.out;
+  private static final BufferedReader commands = new BufferedReader(new InputStreamReader(System.in));
+  private static volatile boolean mustHold;
+
   public static void main(String[] args) throws Exception {
-    PrintStream answers = System.out;
     System.setOut(System.err);
     SparkSession spark = SparkSession.builder().getOrCreate();
     ObjectMapper json = new ObjectMapper();
-    BufferedReader commands = new BufferedReader(new InputStreamReader(System.in));
     for (String line; (line = commands.readLine()) != null; ) {
       JsonNode command = json.readTree(line);
+      mustHold = command.path("hold").asBoolean();
       Map<String, Object> answer;
       try {
-        answer = Map.of("ok", command.has("sql") ? rowsOf(spark.sql(command.get("sql").asText())) : streamed(spark, command));
+        answer = Map.of("ok", command.has("sql") ? executed(spark, command) : streamed(spark, command));
       } catch (Exception error) {
         answer = Map.of("error", error.toString());
       }
       answers.println(json.writeValueAsString(answer));
     }
     System.exit(0);
+  }
+
+  /** Log stores call this before a commit. The first commit of a command with "hold" waits for a line. */
+  static void hold() throws IOException {
+    if (!mustHold) return;
+    mustHold = false;
+    answers.println("{\"isHeld\":true}");
+    commands.readLine();
+  }
+
+  private static List<List<String>> executed(SparkSession spark, JsonNode command) {
+    Dataset<Row> result = spark.sql(command.get("sql").asText());
+    if (!command.has("appendTo")) return rowsOf(result);
+    result.write().format("delta").mode("append").option("mergeSchema", true).save(command.get("appendTo").asText());
+    return List.of();
   }
 
   private static List<List<String>> streamed(SparkSession spark, JsonNode command) throws Exception {

@@ -8,13 +8,13 @@ import { SparkWriter } from '../../support/spark-writer.ts'
 import { engineOptions } from '../engine/support.ts'
 import { location } from './other-program.ts'
 import { RandomRun } from './random-run.ts'
-import { Scene } from './scene.ts'
+import { Scene, slowStore } from './scene.ts'
 
-for (const how of ['killed', 'asleep', 'told to move the topic', 'killed during a VACUUM'] as const) {
+for (const how of ['killed', 'asleep', 'told to move the topic', 'killed during a VACUUM', 'killed while replies are lost and writes land late'] as const) {
   test(`a broker that is ${how} at each step of a hand-over`, async () => {
     let gaps = 0
     for (let step = 1, isOver = false; !isOver; step++) {
-      await Scene.run(1, { flushIntervalMs: 1000, options: { flushedKeptMs: 60_000 } }, async scene => {
+      await Scene.run(how.endsWith('late') ? step : 1, { flushIntervalMs: 1000, options: { flushedKeptMs: 60_000 } }, async scene => {
         await scene.broker.produce(scene.topic, ['flushed'], 1)
         await scene.broker.flushed(scene.topic, 1)
         await scene.broker.produce(scene.topic, ['unflushed'])
@@ -25,6 +25,8 @@ for (const how of ['killed', 'asleep', 'told to move the topic', 'killed during 
         await scene.other.append([{ id: 'c', partition: 0, offset: 0 }])
         const old = scene.process
         const vacuum = await scene.other.vacuum()
+        if (how.endsWith('late'))
+ scene.faults.rules = [{ ...slowStore, operations: ['putIfAbsent'], loseReply: 0.3, landLate: 0.3, lateMs: [10, 900] }, slowStore]
         if (how.startsWith('killed')) old.killAfter(step)
         else old.pauseAfter(step)
         await new Promise(resolve => old.whenStopped(resolve))

@@ -7,7 +7,7 @@ import type { Commit } from '../../../storage/delta/actions.ts'
 import { FaultyStore } from '../../../storage/objects/faulty-store.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
-import { SimEnv } from '../../simulation/sim-env.ts'
+import { SimEnv, SimProcess } from '../../simulation/sim-env.ts'
 import { RowTable, consume, liveRows, metadataOf } from './row-table.ts'
 import { attachedTable, fileOf, source, topic } from './support.ts'
 
@@ -186,6 +186,32 @@ test('a broker that dies after any of its requests leaves the same records', asy
     })
   }
 })
+
+for (const [how, fault] of Object.entries({ asleep: {}, 'without a reply': { loseReply: 1 }, 'ahead of its write': { landLate: 1 } })) {
+  test(`a broker that is ${how} at each step of an entry changes nothing that its successor has served`, async () => {
+    for (let step = 0, hasStopped = true; hasStopped; step++) {
+      hasStopped = await staged(async ({ env, store, rows, start, records }) => {
+        const [old, faulty] = [new SimProcess(env), new FaultyStore(store, env)]
+        const table = await start(old.store(faulty))
+        await rows.become([await rows.file(['d3', 'c2', 'a0'])], 'MERGE')
+        const stopped = new Promise<boolean>(resolve => old.whenStopped(() => resolve(true)))
+        old.pauseAfter(step)
+        const looked = table.look().then(() => false, () => false)
+        faulty.rules = [{ prefix: `${topic.location}/log/`, operations: ['putIfAbsent'], lateMs: [5000, 5000], untilMs: env.nowMs + 1, ...fault }]
+        const isStopped = await Promise.race([stopped, looked])
+        if (!isStopped) assert.equal(faulty.counts.loseReply + faulty.counts.landLate > 0, how !== 'asleep')
+        await rows.append('e4')
+        const served = await records()
+        assert.match(served, /^0:a0 2:c2 3:d3 (4:b- 5:e4|4:e4 5:b-)$/, `step ${step}`)
+        old.disarm()
+        old.resume()
+        await Promise.all([looked, faulty.landed()])
+        assert.deepEqual([await records(), (await consume(store, table, 0)).join(' ')], [served, served], `step ${step}`)
+        return isStopped
+      })
+    }
+  })
+}
 
 for (let seed = 1; seed <= Number(process.env['SEEDS_ATTACHED'] ?? 4); seed++) {
   test(`beside random rewrites and two failing brokers, consumers get each row once and end with the table (seed ${seed})`, () =>
