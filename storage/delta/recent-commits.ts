@@ -61,6 +61,7 @@ export class RecentCommits {
   /** By commit id, in the order in which they were noticed. */
   readonly #commits = new Map<string, RecentCommit>()
   #isInherited = false
+  #wasReplaced = false
 
   constructor(store: ObjectStore, clock: Clock, location: string) {
     this.#store = store
@@ -129,6 +130,13 @@ export class RecentCommits {
     return isInherited
   }
 
+  /** Returns whether replaced commits were found since the last call. */
+  takeReplaced(): boolean {
+    const wasReplaced = this.#wasReplaced
+    this.#wasReplaced = false
+    return wasReplaced
+  }
+
   /** Takes over the copies that a predecessor left. How old they are is not known, so they count as new. */
   adopt(copies: readonly CommitCopy[]): void {
     for (const copy of copies) this.#push(copy, true)
@@ -187,6 +195,7 @@ export class RecentCommits {
         if (found === 'gone') this.forget(recent)
         if (found !== 'replaced') continue
       }
+      this.#wasReplaced = true
       replaced.push({ version, commitId, commit: commitIn(recent) })
     }
     return replaced

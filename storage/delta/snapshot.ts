@@ -111,6 +111,8 @@ export interface SnapshotView {
    * the checkpoint.
    */
   readonly rowsChangedAt: number
+  /** Increases with each such change, for caches. A version cannot serve for that, because another writer may replace its commit. */
+  readonly rowsEpoch: number
   readonly foreign: ForeignFiles
   /** Whether readers would miss rows, or get rows at offsets that are not theirs, until the table is repaired. */
   readonly misleadsReaders: boolean
@@ -177,7 +179,8 @@ export class Snapshot implements SnapshotView {
   #protocol: Protocol | undefined
   #metadata: Metadata | undefined
   #bytes = 0
-  #rowsChangedAt = -1
+  rowsChangedAt = -1
+  rowsEpoch = 0
 
   get version(): number {
     return this.#version
@@ -206,10 +209,6 @@ export class Snapshot implements SnapshotView {
     return this.#bytes
   }
 
-  get rowsChangedAt(): number {
-    return this.#rowsChangedAt
-  }
-
   /** Applies the commit of `version`, which must be the next one unless the snapshot is empty. */
   apply(version: number, commit: Commit): void {
     inOneTurn(this.applyInSteps(version, commit))
@@ -227,7 +226,9 @@ export class Snapshot implements SnapshotView {
     this.foreign.noteMissed({ version, keys })
     yield* this.absorbInSteps(commit, version, originOf(commit, version))
     this.#version = version
-    if (yield* changesRows(commit)) this.#rowsChangedAt = version
+    if (!(yield* changesRows(commit))) return
+    this.rowsChangedAt = version
+    this.rowsEpoch++
   }
 
   /** Adds actions of a checkpoint (in pieces) without moving the version. `addedAt`: see `TableFile`. */
@@ -246,7 +247,7 @@ export class Snapshot implements SnapshotView {
   /** Sets the version after the actions of a checkpoint were absorbed. */
   startAt(version: number): void {
     this.#version = version
-    this.#rowsChangedAt = version
+    this.rowsChangedAt = version
   }
 
   partitions(): number[] {

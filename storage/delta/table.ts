@@ -490,8 +490,12 @@ export class DeltaTable {
   }
 
   #adopt(loaded: LoadedTable): Snapshot {
+    const wasReplaced = this.#recent.takeReplaced()
     if (this.#snapshot !== undefined) {
-      if (loaded.snapshot.rowsChangedAt > this.#snapshot.version) this.#options.rowsChanged?.()
+      // The old snapshot has passed the version of a replaced commit without the commit that is there now.
+      const hasChanged = wasReplaced || loaded.snapshot.rowsChangedAt > this.#snapshot.version
+      loaded.snapshot.rowsEpoch = this.#snapshot.rowsEpoch + (hasChanged ? 1 : 0)
+      if (hasChanged) this.#options.rowsChanged?.()
       loaded.snapshot.provideFrom(this.#snapshot)
       this.#overlooked = true
     }

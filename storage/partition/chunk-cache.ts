@@ -9,7 +9,7 @@ export interface DecodedRange {
   readonly next: Offset
   readonly batches: readonly Uint8Array[]
   readonly bytes: number
-  /** `SnapshotView.rowsChangedAt` when the chunk was planned. The chunk is valid as long as that does not change. */
+  /** `SnapshotView.rowsEpoch` when the chunk was planned. The chunk is valid as long as that does not change. */
   readonly rowsAsOf: number
 }
 
@@ -82,10 +82,10 @@ export class ChunkCache {
     return this.#bytes
   }
 
-  /** Returns the chunk with `offset`, or null. Chunks from before the last change of rows (`SnapshotView.rowsChangedAt`) are dropped. */
-  find(partition: PartitionChunks, offset: Offset, rowsChangedAt: number): Chunk | null {
+  /** Returns the chunk with `offset`, or null. Chunks from before the last change of rows (`SnapshotView.rowsEpoch`) are dropped. */
+  find(partition: PartitionChunks, offset: Offset, rowsEpoch: number): Chunk | null {
     for (const chunk of partition.values()) {
-      if (chunk.range.rowsAsOf !== rowsChangedAt) {
+      if (chunk.range.rowsAsOf !== rowsEpoch) {
         this.drop(chunk, partition)
         continue
       }

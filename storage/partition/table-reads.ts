@@ -171,7 +171,7 @@ export class TableReads implements ColdReads {
   }
 
   #cached(partition: PartitionReads, offset: Offset, table: DeltaTable): Chunk | null {
-    return this.#cache.find(partition.chunks, offset, table.snapshot.rowsChangedAt)
+    return this.#cache.find(partition.chunks, offset, table.snapshot.rowsEpoch)
   }
 
   /** One load per start at a time, shared by all callers that need it. The chunk is held for each of them. */
@@ -232,7 +232,7 @@ export class TableReads implements ColdReads {
     const snapshot = await this.#files.snapshot(log, table)
     const size = this.#budget.chunk
     const parts = planChunk(snapshot, log.partition, from, endOffset, size)
-    const rowsAsOf = snapshot.rowsChangedAt
+    const rowsAsOf = snapshot.rowsEpoch
     const batches: Uint8Array[] = []
     let bytes = 0
     for (let i = 0; i < parts.length; i += READS_AT_ONCE) {
