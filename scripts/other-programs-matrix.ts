@@ -1,5 +1,5 @@
 /** The part of docs/COMPATIBILITY.md about other writers and readers of tables, from the cases that test/living/main.ts must pass. */
-import { cases, kinds, operations, streamsOf } from '../test/living/cases.ts'
+import { cases, isAppendVariant, isRefused, kinds, operations, streamsOf } from '../test/living/cases.ts'
 import type { Operation, TableKind } from '../test/living/cases.ts'
 
 type Table = (head: readonly string[], rows: readonly (readonly string[])[]) => string
@@ -8,11 +8,13 @@ const limits = [
   "A DELETE, UPDATE, MERGE, overwrite or RESTORE on a topic's own table can fail with a conflict if Bayou commits while it runs, and then changes nothing. The test pauses its producer and repeats the job " +
     '([what to do](OPERATIONS.md#rows-that-other-programs-delete)).',
   'After an OPTIMIZE or Z-ORDER of delta-rs, some versions of the table can have rows twice, until Bayou takes that commit back ([details](OPERATIONS.md#optimize-by-other-programs)). Consumers get them once.',
-  'Spark readStream needs `skipChangeCommits` for commits that delete or update rows, and is not tested across ADD COLUMN. No stream can read past a VACUUM without retention.',
-  "Appends to a topic's own table have rows without a place, with a partition, and with offsets that they claim; those of delta-rs also bring new columns. `node test/living/large-append.ts` appends a gigabyte in one commit, by hand.",
+  'Spark readStream needs `skipChangeCommits` for commits that delete or update rows. Each stream starts after the job, from the version before it; across ADD COLUMN, Spark readStream runs with `--all-readers` only. No stream can read past a VACUUM without retention.',
+  "Appends to a topic's own table have rows without a place, with a partition, and with offsets that they claim; those of delta-rs also bring new columns. `node test/living/large-append.ts WRITER` appends a gigabyte in one commit, by hand.",
+  'Frequent appends are twelve commits at intervals of 100 ms, or as fast as the writer can.',
+  'By hand, `--transactions` keeps a transaction open during each job, and `--overtaken` lets the broker commit between the start of each job and its commit.',
   "Pathway's rule is a reader in the test that follows the log as Pathway does: if one action of a commit changes data, all its files count.",
-  'DuckDB can only append, and must give all columns.',
-  "The tables of this test are in a local folder, and Spark commits with a log store that creates each version only if it is absent. Spark's default log store for S3 can replace commits; that is tested with an imitation (`test/storage/flush/replaced-commits.test.ts`).",
+  'DuckDB can only append, must give all columns, and cannot add one.',
+  "The tables of this test are in a local folder, and Spark commits with a log store that creates each version only if it is absent. Spark's default log store for S3 can replace commits; with `--overwriting` it runs on the folder and replaces a commit of the broker in each job. CI has an imitation of it (`test/storage/flush/replaced-commits.test.ts`). If a rewrite replaces the commit that gave appended rows their offsets, consumers can get these rows twice.",
 ]
 
 /** Returns the paragraphs; `table` makes a table in Markdown. */
@@ -23,7 +25,7 @@ export function otherProgramsMatrix(table: Table): string[] {
     ...[false, true].map(isAttached => {
       const shown = kinds.filter(kind => kind.isAttached === isAttached)
       const rows = operations.map(({ name, own, attached }) => [
-        name,
+        isAppendVariant(name) ? `${name} (by hand: \`--all-cases\`)` : name,
         isAttached ? attached : own,
         ...shown.map(kind => cellOf(kind, name)),
       ])
@@ -36,5 +38,6 @@ export function otherProgramsMatrix(table: Table): string[] {
 function cellOf(kind: TableKind, operation: Operation): string {
   const writers = cases.filter(one => one.kind === kind && one.operation === operation).map(({ writer }) => writer)
   const readers = [...kind.readers, ...streamsOf(kind, operation)]
-  return `by ${writers.join(', ')}${readers.length === 0 ? '' : `; read with ${readers.join(', ')}`}`
+  const { able = [], unable = [] } = Object.groupBy(writers, writer => (isRefused(writer, operation) ? 'unable' : 'able'))
+  return `by ${able.join(', ')}${unable.map(writer => ` (${writer} cannot)`).join('')}${readers.length === 0 ? '' : `; read with ${readers.join(', ')}`}`
 }

@@ -78,7 +78,9 @@ export interface Case {
 /** DuckDB can only append to Delta tables. */
 export const cases: readonly Case[] = kinds.flatMap(kind =>
   kind.writers.flatMap(writer =>
-    operations.filter(({ name }) => writer !== 'DuckDB' || name === 'append' || isAppendVariant(name)).map(({ name }) => ({ kind, writer, operation: name })),
+    operations
+      .filter(({ name }) => writer !== 'DuckDB' || name === 'append' || isAppendVariant(name))
+      .map(({ name }) => ({ kind, writer, operation: name })),
   ),
 )
 

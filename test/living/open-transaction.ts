@@ -16,16 +16,26 @@ export interface OpenTransaction {
 }
 
 /** Begins a transaction with one batch. */
-export async function openTransaction(broker: KilledBroker, topic: string, partition: number, records: readonly RecordToEncode[]): Promise<OpenTransaction> {
+export async function openTransaction(
+  broker: KilledBroker,
+  topic: string,
+  partition: number,
+  records: readonly RecordToEncode[],
+): Promise<OpenTransaction> {
   const transactionalId = topic
-  const { producerId, producerEpoch } = await ask(broker, client => client.send(InitProducerId, 5, { transactionalId, transactionTimeoutMs: 900_000 }))
+  const { producerId, producerEpoch } = await ask(broker, client =>
+    client.send(InitProducerId, 5, { transactionalId, transactionTimeoutMs: 900_000 }),
+  )
   const batch = encodeBatch({ baseOffset: 0, producerId, producerEpoch, baseSequence: 0, transactional: true, records })
   const topicData = [{ name: topic, topicId: 'AAAAAAAAAAAAAAAAAAAAAA', partitionData: [{ index: partition, records: [batch] }] }]
   const { baseOffset } = await ask(broker, async client => {
     const { responses } = await client.send(Produce, 12, { transactionalId, acks: -1, timeoutMs: 30_000, topicData })
     return responses[0]!.partitionResponses[0]!
   })
-  return { baseOffset, end: committed => ask(broker, client => client.send(EndTxn, 5, { transactionalId, producerId, producerEpoch, committed })) }
+  return {
+    baseOffset,
+    end: committed => ask(broker, client => client.send(EndTxn, 5, { transactionalId, producerId, producerEpoch, committed })),
+  }
 }
 
 function ask<T extends { readonly errorCode: number }>(broker: KilledBroker, request: (client: RawClient) => Promise<T>): Promise<T> {

@@ -156,7 +156,7 @@ export class Scene {
   async #run(writer: Writer, job: Job, onConflict?: () => Promise<void>, beforeCommit?: Interlude): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.#stage.programs.run(writer, this.#table, job, attempt === 1 ? beforeCommit : undefined)
+        return await this.#stage.programs.run(writer, this.#table, job, beforeCommit)
       } catch (error) {
         if (attempt === ATTEMPTS_MAX || !conflict.test(String(error))) throw error
         await onConflict?.()
@@ -169,13 +169,17 @@ export class Scene {
     const produced: Row[] = []
     const commits = new Map<number, string>()
     await this.#run(writer, job, onConflict, async () => {
+      if (produced.length > 0) return
       const held = this.#version()
       produced.push(...(await this.#produce(AbortSignal.abort())))
       await eventually('a commit of the broker', () => this.#version() > held, this.#stage.settleMs)
       for (let version = this.#settled.version; version <= held + 1; version++) commits.set(version, this.#commitAt(version))
       remarks.push('overtaken')
     })
-    for (const [version, commit] of commits) if (commit !== this.#commitAt(version)) remarks.push(`replaced version ${version}`)
+    assert.ok(produced.length > 0, 'the job has not waited for the broker')
+    const replaced = [...commits.keys()].filter(version => commits.get(version) !== this.#commitAt(version))
+    assert.equal(replaced.length, this.#stage.isOverwriting && writer === 'Spark' ? 1 : 0, 'replaced commits')
+    remarks.push(...replaced.map(version => `replaced version ${version}`))
     return produced
   }
 
@@ -241,7 +245,8 @@ export class Scene {
     if (name === 'RESTORE') return { name, ...this.#restorable }
     if (name === 'frequent appends') return { name: 'append', rows: this.#newRows('frequent', 12), isFrequent: true }
     const column = `column_${this.#serial}`
-    if (name === 'append with a new column') return { name: 'append', rows: this.#newRows('wider', 3), column, more: { [column]: [7, 8, 9] } }
+    if (name === 'append with a new column')
+      return { name: 'append', rows: this.#newRows('wider', 3), column, more: { [column]: [7, 8, 9] } }
     return name === 'ADD COLUMN' ? { name, rows: [], column } : { name, rows: [] }
   }
 
@@ -288,9 +293,15 @@ export class Scene {
   /** The values of an appended column are in the table, and in messages that are JSON. */
   async #checkColumn({ rows, column = '', more }: Job): Promise<void> {
     const expected = rows.map(({ id }, i) => contentOf({ id, note: String(more![column]![i]) }))
-    const check = (who: string, found: readonly Row[]): void => assertOnce(`${column} for ${who}`, found.map(contentOf), expected, without(found, rows).map(contentOf))
-    if (!this.#table.isBinary) check('consumers', (await this.#traffic.read(0, column)).filter(({ note }) => note !== null))
-    for (const reader of this.#kind.readers) check(reader, await this.#stage.programs.read(reader, { ...this.#table, note: column }, this.#settled.version))
+    const check = (who: string, found: readonly Row[]): void =>
+      assertOnce(`${column} for ${who}`, found.map(contentOf), expected, without(found, rows).map(contentOf))
+    if (!this.#table.isBinary)
+      check(
+        'consumers',
+        (await this.#traffic.read(0, column)).filter(({ note }) => note !== null),
+      )
+    for (const reader of this.#kind.readers)
+      check(reader, await this.#stage.programs.read(reader, { ...this.#table, note: column }, this.#settled.version))
   }
 
   /**

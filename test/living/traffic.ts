@@ -49,7 +49,9 @@ export class Traffic {
   async read(from: number, field = 'note'): Promise<PlacedRow[]> {
     const read = async (partition: number): Promise<PlacedRow[]> => {
       const offset = Math.min(from, this.#next[partition]!)
-      const { records } = await this.#broker.use<{ records: PlainRecord[] }>(client => client[this.#hasAborted ? 'consumeCommitted' : 'consume'](this.#topic, partition, offset))
+      const { records } = await this.#broker.use<{ records: PlainRecord[] }>(client =>
+        client[this.#hasAborted ? 'consumeCommitted' : 'consume'](this.#topic, partition, offset),
+      )
       return records.map(record => this.#rowOf(record, partition, field))
     }
     return (await Promise.all(partitions.map(read))).flat()
@@ -77,9 +79,18 @@ export class Traffic {
   /** Writes rows to partition 0 in a transaction that stays open until `stop`. Resolves when it is open; `ended` has the committed records. */
   async transact(rows: readonly Row[], committed: boolean, stop: AbortSignal): Promise<{ readonly ended: Promise<PlacedRow[]> }> {
     this.#hasAborted ||= !committed
-    const { baseOffset, end } = await openTransaction(this.#broker, this.#topic, 0, rows.map(row => this.#recordOf(row)))
+    const { baseOffset, end } = await openTransaction(
+      this.#broker,
+      this.#topic,
+      0,
+      rows.map(row => this.#recordOf(row)),
+    )
     const records = committed ? rows.map((row, i) => ({ ...row, partition: 0, offset: baseOffset + i })) : []
-    return { ended: once(stop, 'abort').then(() => end(committed)).then(() => records) }
+    return {
+      ended: once(stop, 'abort')
+        .then(() => end(committed))
+        .then(() => records),
+    }
   }
 
   #recordOf(row: Row): RecordToEncode {

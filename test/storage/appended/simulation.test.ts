@@ -10,7 +10,13 @@ import { location } from './other-program.ts'
 import { RandomRun } from './random-run.ts'
 import { Scene, slowStore } from './scene.ts'
 
-for (const how of ['killed', 'asleep', 'told to move the topic', 'killed during a VACUUM', 'killed while replies are lost and writes land late'] as const) {
+for (const how of [
+  'killed',
+  'asleep',
+  'told to move the topic',
+  'killed during a VACUUM',
+  'killed while replies are lost and writes land late',
+] as const) {
   test(`a broker that is ${how} at each step of a hand-over`, async () => {
     let gaps = 0
     for (let step = 1, isOver = false; !isOver; step++) {
@@ -26,7 +32,7 @@ for (const how of ['killed', 'asleep', 'told to move the topic', 'killed during 
         const old = scene.process
         const vacuum = await scene.other.vacuum()
         if (how.endsWith('late'))
- scene.faults.rules = [{ ...slowStore, operations: ['putIfAbsent'], loseReply: 0.3, landLate: 0.3, lateMs: [10, 900] }, slowStore]
+          scene.faults.rules = [{ ...slowStore, operations: ['putIfAbsent'], loseReply: 0.3, landLate: 0.3, lateMs: [10, 900] }, slowStore]
         if (how.startsWith('killed')) old.killAfter(step)
         else old.pauseAfter(step)
         await new Promise(resolve => old.whenStopped(resolve))

@@ -196,8 +196,13 @@ for (const [how, fault] of Object.entries({ asleep: {}, 'without a reply': { los
         await rows.become([await rows.file(['d3', 'c2', 'a0'])], 'MERGE')
         const stopped = new Promise<boolean>(resolve => old.whenStopped(() => resolve(true)))
         old.pauseAfter(step)
-        const looked = table.look().then(() => false, () => false)
-        faulty.rules = [{ prefix: `${topic.location}/log/`, operations: ['putIfAbsent'], lateMs: [5000, 5000], untilMs: env.nowMs + 1, ...fault }]
+        const looked = table.look().then(
+          () => false,
+          () => false,
+        )
+        faulty.rules = [
+          { prefix: `${topic.location}/log/`, operations: ['putIfAbsent'], lateMs: [5000, 5000], untilMs: env.nowMs + 1, ...fault },
+        ]
         const isStopped = await Promise.race([stopped, looked])
         if (!isStopped) assert.equal(faulty.counts.loseReply + faulty.counts.landLate > 0, how !== 'asleep')
         await rows.append('e4')
