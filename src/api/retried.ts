@@ -38,7 +38,9 @@ export function retried(handler: RegisteredHandler): RegisteredHandler {
     let response = await handler.handle(request, broker, context)
     for (let attempt = 1; firstError(response, RETRIABLE) !== 0; attempt++) {
       await env.clock.sleep(backoffMs(env, attempt, BACKOFF_MS, BACKOFF_MS_MAX), context.signal)
-      if (context.signal.aborted || engine.isFenced || engine.isReadOnly || env.clock.monotonic() >= untilMs) break
+      // The other brokers no longer answer this one.
+      if (engine.isFenced) return handler.onError!(request, KafkaError.NOT_COORDINATOR, context, broker)
+      if (context.signal.aborted || engine.isReadOnly || env.clock.monotonic() >= untilMs) break
       const next = await (leaders.isElsewhere(internalBundle)
         ? passOn(handler, request, broker, context)
         : handler.handle(request, broker, context))

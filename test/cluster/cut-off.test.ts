@@ -1,7 +1,9 @@
 /** What clients and orchestrators see of a broker that has peers and has lost the store. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { KafkaError } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
+import { AddOffsetsToTxn } from '../../protocol/messages/25-add-offsets-to-txn.ts'
 import { FoundSilentError } from '../../src/open-member.ts'
 import { batchOf, isError, produce } from '../api/support.ts'
 import { eventually } from '../support/broker.ts'
@@ -33,6 +35,18 @@ test('a broker that is cut off is not ready, and answers only while the others c
   broker.store.rules = []
   await eventually('readiness', async () => (await ready()).ok)
   assert.equal(await ask(), 0)
+})
+
+test('a request of kafkajs that fails at the fence of its coordinator gets NOT_COORDINATOR', async t => {
+  const cluster = await TestCluster.start(1)
+  t.after(() => cluster.stop())
+  const broker = cluster.brokers[0]!
+  t.mock.method(broker.services.transactions, 'addPartitions', async () => {
+    broker.engine.reportFenced()
+    return KafkaError.COORDINATOR_NOT_AVAILABLE
+  })
+  const request = { transactionalId: 't', producerId: 0, producerEpoch: 0, groupId: 'g' }
+  isError((await (await broker.connect()).send(AddOffsetsToTxn, 1, request)).errorCode, 'NOT_COORDINATOR')
 })
 
 for (const missed of [0, 5]) {
