@@ -37,7 +37,7 @@ type Services =
 export interface CoordinatorsConfig extends Pick<Broker, Services> {
   readonly store: ObjectStore
   readonly watched: Pick<WatchedStore, 'silentMs'>
-  readonly member: Pick<ClusterMember, 'isCutOff'>
+  readonly member: Pick<ClusterMember, 'isCutOff' | 'connected'>
 }
 
 /** The coordinators count as stalled if the store has answered nothing for so long, or if a write to the lane takes so long. */
@@ -151,7 +151,10 @@ function newTerm(deps: CoordinatorsConfig, coordinatorEpoch: number): Term {
 }
 
 function isStalled({ watched, engine, member }: CoordinatorsConfig): boolean {
-  return watched.silentMs > SILENT_MS || engine.oldestInflightMs > STUCK_WRITE_MS || member.isCutOff
+  const isSilent = watched.silentMs > SILENT_MS
+  // Only an answer ends the silence, and an idle broker asks nothing. This makes it poll the journal.
+  if (isSilent) member.connected()
+  return isSilent || engine.oldestInflightMs > STUCK_WRITE_MS || member.isCutOff
 }
 
 function deliveryOptions(deps: CoordinatorsConfig): DeliveryOptions {

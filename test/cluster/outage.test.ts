@@ -9,6 +9,7 @@ import { InitProducerId } from '../../protocol/messages/22-init-producer-id.ts'
 import { AddOffsetsToTxn } from '../../protocol/messages/25-add-offsets-to-txn.ts'
 import { DescribeTransactions } from '../../protocol/messages/65-describe-transactions.ts'
 import { SessionClock } from '../../src/internal-topics/session-clock.ts'
+import { JournalFollower } from '../../storage/cluster/journal-follower.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { realClock } from '../support/env.ts'
@@ -51,6 +52,20 @@ test('a session and a transaction outlast an outage of the store, and time out a
   broker.store.rules = []
   assert.equal(await states(), 'Stable Ongoing')
   await eventually('the timeouts', async () => (await states()) === 'Empty CompleteAbort')
+})
+
+test('an idle broker asks the store again after a failed request, because its timeouts stand still until an answer', async t => {
+  const run = t.mock.method(JournalFollower.prototype, 'run')
+  const cluster = await TestCluster.start(1, { flags: { '--broker-heartbeat-interval-ms': '100' } })
+  const { store, journal } = cluster.brokers[0]!
+  t.after(() => cluster.stop())
+  // As if the last request of a client were long ago.
+  await (run.mock.calls[0]!.this as JournalFollower).requested(-Infinity)
+
+  store.rules = [{ failBefore: 1 }]
+  await assert.rejects(journal.poll())
+  const poll = t.mock.method(journal, 'poll')
+  await eventually('a poll', () => poll.mock.callCount() > 0, 15_000).finally(() => (store.rules = []))
 })
 
 test('a pause of the process counts as one second', () => {

@@ -157,7 +157,7 @@ export class SimCluster {
     } as unknown as Broker
     const coordinators = new Coordinators({
       watched: { silentMs: 0 },
-      member: { isCutOff: false },
+      member: { isCutOff: false, connected: () => undefined },
       ...services,
       store: env.store(this.store),
     })
