@@ -163,9 +163,10 @@ test('--processes runs a cluster, starts a killed broker again, and stops all on
   assert.equal(all.lines.filter(({ msg }) => msg === 'stopped').length, 2)
 })
 
-test('the brokers of --processes do not outlive their supervisor, and end together if they cannot start', async t => {
-  const killed = new ServeProcess(t, '--store', await directory(t), '--processes', '2')
-  await Promise.all([0, 1].map(id => killed.line('ready', ({ nodeId }) => nodeId === id)))
+test('the brokers of --processes can take automatic ids, do not outlive their supervisor, and end together if they cannot start', async t => {
+  const killed = new ServeProcess(t, '--store', await directory(t), '--processes', '2', '--node-id', 'auto')
+  const first = await killed.line('ready', ({ nodeId }) => Number(nodeId) > 1000)
+  await killed.line('ready', ({ nodeId }) => Number(nodeId) > 1000 && nodeId !== first['nodeId'])
   killed.child.kill('SIGKILL')
   await killed.exit()
   assert.equal(killed.lines.filter(({ msg }) => msg === 'stopped').length, 2)

@@ -51,6 +51,9 @@ scaling restarts none of them.
 {{- if and (or $several $external.enabled) (not .Values.store.url) -}}
 {{- fail "replicas and external need store.url: pods cannot share a directory" -}}
 {{- end -}}
+{{- if eq (toString (get .Values.config "node.id")) "auto" -}}
+{{- fail "node.id must be a number, because a pod drains and replaces its broker by the id: leave it out to use the index of the pod" -}}
+{{- end -}}
 {{- if and $several (or .Values.advertise (hasKey .Values.config "node.id")) -}}
 {{- fail "advertise and node.id are for one broker: with more replicas, use external for clients outside the cluster" -}}
 {{- end -}}
