@@ -8,6 +8,7 @@ import { ClaimShareState, StoreShareState } from '../share/peer-requests.ts'
 import { AdmitWrites, DeliverMarkers } from '../transactions/peer-requests.ts'
 import { admitWrites, sameForAll } from '../transactions/remote-admission.ts'
 import { receiveMarkers } from '../transactions/remote-markers.ts'
+import { repeatRequest } from './repeated-request.ts'
 import type { ApiHandler } from './services.ts'
 
 type HandlerOf<A> = ApiHandler<RequestOf<A>, ResponseOf<A>>
@@ -57,7 +58,7 @@ const fenced: HandlerOf<typeof NotifyFenced> = {
   },
 }
 
-export const peerHandlers: readonly RegisteredHandler[] = [admit, markers, claim, store, offer, fenced].map(handler => ({
+export const peerHandlers: readonly RegisteredHandler[] = [admit, markers, claim, store, offer, fenced, repeatRequest].map(handler => ({
   ...handler,
   isForBrokers: true,
 }))

@@ -1,6 +1,6 @@
 /**
  * Lets a broker that is cut off from the store serve while no other broker has replaced it, as when the store is away for all. Brokers answer
- * only those that are live in their journal, so any response confirms that.
+ * only those that are live in their journal, so any response confirms that. A broker that has started since the cut is not asked.
  */
 import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
 import { peersOf } from '../../storage/cluster/context.ts'

@@ -125,6 +125,13 @@ export class TransactionCoordinator {
     return found.kind === 'ready' || !isTransient(found.errorCode)
   }
 
+  /** The start time of the open transaction of an id. Null if it has none, or if `canAdmit` is false. */
+  openSinceMs(transactionalId: string): number | null {
+    const found = this.#loaded(transactionalId)
+    const transaction = found.kind === 'ready' ? found.shard.get(transactionalId) : null
+    return transaction?.state === 'Ongoing' ? transaction.startMs : null
+  }
+
   /** Like `admit` with `adds`, for many partitions with one record. Callers that only batch their records may ignore the result. */
   admitAll(transactionalId: string, producer: Producer, partitions: Partitions): number {
     const found = this.#loaded(transactionalId)

@@ -12,7 +12,9 @@ import { AddPartitionsToTxn } from '../../protocol/messages/24-add-partitions-to
 import { AddOffsetsToTxn } from '../../protocol/messages/25-add-offsets-to-txn.ts'
 import { EndTxn } from '../../protocol/messages/26-end-txn.ts'
 import { TxnOffsetCommit } from '../../protocol/messages/28-txn-offset-commit.ts'
+import { DescribeTransactions } from '../../protocol/messages/65-describe-transactions.ts'
 import { ConsumerGroupHeartbeat } from '../../protocol/messages/68-consumer-group-heartbeat.ts'
+import { PeerError } from '../../src/peers/peer-connection.ts'
 import { TransactionShard } from '../../src/transactions/shard.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { batchOf, isError, produce } from '../api/support.ts'
@@ -89,6 +91,32 @@ test('requests that kafkajs does not repeat follow the coordinator, and wait unt
   isError((await atOld.send(EndTxn, 2, request)).errorCode, 'NOT_COORDINATOR')
   isError((await atOld.send(EndTxn, 1, request)).errorCode, 'NONE')
   assert.equal((await atNew.send(OffsetFetch, 7, { ...request, topics })).topics[0]!.partitions[0]!.committedOffset, 9)
+})
+
+test('requests that were passed on and arrive late have no effect on the next transaction', async t => {
+  const request = { ...(await init('late')), groupId: 'late', committed: true }
+  const topics = [{ name, partitionIndexes: [0], partitions: [{ partitionIndex: 0, committedOffset: 1, committedMetadata: '' }] }]
+  await atOld.send(AddOffsetsToTxn, 1, request)
+  await moveAndLoad()
+  const { peers } = cluster.brokers[0]!.services
+  const send = peers.send.bind(peers)
+  const delayed: Parameters<typeof send>[] = []
+  t.mock.method(peers, 'send', async (...call: Parameters<typeof send>) => {
+    if (call[1].key === DescribeTransactions.key) return await send(...call)
+    delayed.push(call)
+    throw new PeerError('no response')
+  })
+  await atOld.send(TxnOffsetCommit, 1, { ...request, topics })
+  isError((await atOld.send(EndTxn, 1, request)).errorCode, 'NOT_COORDINATOR')
+  assert.equal(delayed.length, 2)
+
+  isError((await atNew.send(EndTxn, 1, request)).errorCode, 'NONE')
+  isError((await atNew.send(AddOffsetsToTxn, 1, request)).errorCode, 'NONE')
+  for (const call of delayed) await send(...call)
+  const { transactionStates } = await atNew.send(DescribeTransactions, 0, { transactionalIds: ['late'] })
+  assert.equal(transactionStates[0]!.transactionState, 'Ongoing')
+  isError((await atNew.send(EndTxn, 1, request)).errorCode, 'NONE')
+  assert.equal((await atNew.send(OffsetFetch, 7, { ...request, topics })).topics[0]!.partitions[0]!.committedOffset, -1)
 })
 
 test('the second batch of a producer does not overtake one that came while the coordinator was loading', async t => {
