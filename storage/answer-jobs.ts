@@ -1,11 +1,13 @@
 /** The side of a `JobThread` that runs in the thread. */
 import { parentPort } from 'node:worker_threads'
 import type { TransferListItem } from 'node:worker_threads'
+import { receive } from './end-thread.ts'
 import type { JobMessage } from './job-thread.ts'
 
 /** Answers every job with what `run` returns. Memory in `transfersOf` of the answer moves to the other side instead of being copied. */
 export function answerJobs<Answer>(run: (job: never) => Answer, transfersOf: (answer: Answer) => readonly TransferListItem[]): void {
-  parentPort?.on('message', ({ id, job }: { readonly id: number; readonly job: never }) => {
+  if (parentPort === null) return
+  receive(parentPort, ({ id, job }: { readonly id: number; readonly job: never }) => {
     let answer: Answer
     try {
       answer = run(job)

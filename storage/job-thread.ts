@@ -4,6 +4,7 @@
  */
 import { Worker } from 'node:worker_threads'
 import type { TransferListItem } from 'node:worker_threads'
+import { endThread } from './end-thread.ts'
 import type { Clock, Timer } from './env.ts'
 
 export interface JobThreadOptions {
@@ -56,7 +57,7 @@ export class JobThread<Job, Answer> {
     this.#idle?.cancel()
     const worker = this.#worker
     this.#worker = undefined
-    await worker?.terminate()
+    if (worker !== undefined) await endThread(worker)
     this.#fail(new Error('the thread is closed'))
   }
 
@@ -76,7 +77,7 @@ export class JobThread<Job, Answer> {
       this.#idle = this.#clock.schedule(this.#options.idleMs ?? 30_000, () => {
         const idle = this.#worker
         this.#worker = undefined
-        void idle?.terminate()
+        if (idle !== undefined) void endThread(idle)
       })
     })
   }

@@ -90,6 +90,7 @@ const worldExempt: ReadonlyMap<string, string> = new Map([
     'storage/parquet/parquet-worker.ts',
     'the program of a thread, which takes turns of its own event loop; simulations do the same work inline',
   ],
+  ['storage/end-thread.ts', 'waits for a real thread; simulations have none'],
 ])
 
 describe('layering', () => {

@@ -4,6 +4,7 @@
  */
 import { parentPort } from 'node:worker_threads'
 import { stepBack } from '../background-thread.ts'
+import { receive } from '../end-thread.ts'
 import { rangeReaderOf } from './byte-source.ts'
 import type { ParquetInput, RangeReader } from './byte-source.ts'
 import type {
@@ -46,7 +47,7 @@ class RefusedAsk extends Error {
   }
 }
 
-port.on('message', (message: ToWorker) => {
+receive(port, (message: ToWorker) => {
   switch (message.kind) {
     case 'job':
       void run(message)

@@ -9,6 +9,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { Worker } from 'node:worker_threads'
 import { avoidWrongCode } from '../compiler-flags.ts'
+import { endThread } from '../end-thread.ts'
 import type { Clock } from '../env.ts'
 import { inputsOf } from './byte-source.ts'
 import type { ParquetInput } from './byte-source.ts'
@@ -373,7 +374,7 @@ class Thread {
     this.leaving = true
     for (const job of this.#jobs.values()) job.reject(reason)
     this.#jobs.clear()
-    await this.#worker.terminate()
+    await endThread(this.#worker)
   }
 
   #receive(message: FromWorker): void {
@@ -454,7 +455,7 @@ class Thread {
     for (const job of this.#jobs.values()) job.reject(reason)
     this.#jobs.clear()
     this.#events.crashed()
-    void this.#worker.terminate()
+    void endThread(this.#worker)
   }
 
   #send(message: ToWorker, transfer: ArrayBuffer[]): void {

@@ -2,9 +2,16 @@
  * A worker that does what the options of a job say instead of the job: it dies, throws, traps, or reports how much memory its library has.
  */
 import { parentPort, threadId } from 'node:worker_threads'
+import { zstdCompressSync } from 'node:zlib'
+import { receive } from '../../../storage/end-thread.ts'
 import type { ToWorker } from '../../../storage/parquet/worker-messages.ts'
 
-parentPort!.on('message', (message: ToWorker) => {
+function compressForEver(): void {
+  for (let i = 0; i < 100; i++) zstdCompressSync('abc')
+  setImmediate(compressForEver)
+}
+
+receive(parentPort!, (message: ToWorker) => {
   if (message.kind !== 'job') return
   const behaviour = (message.request as { compression: string }).compression
   const { job } = message
@@ -24,6 +31,7 @@ parentPort!.on('message', (message: ToWorker) => {
     case 'hang':
       break
     default:
+      if (behaviour === 'compress') setImmediate(compressForEver)
       parentPort!.postMessage({ kind: 'result', job, value: threadId, memoryBytes: 1 }, [])
   }
 })

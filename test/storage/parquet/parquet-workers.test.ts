@@ -168,3 +168,11 @@ test('the queue is bounded, and closing rejects what is left', async () => {
   await Promise.all(closed)
   await assert.rejects(behave(pool, 'work'), error => error instanceof ParquetWorkerError && error.kind === 'closed')
 })
+
+test('closing does not abort the process while a thread compresses', async () => {
+  for (let round = 0; round < 20; round++) {
+    const pool = new ParquetWorkers({ threads: 1, workerUrl: misbehaving })
+    assert.equal(await behave(pool, 'compress'), await behave(pool, 'work'))
+    await pool.close()
+  }
+})
