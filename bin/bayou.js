@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import module, { createRequire } from 'node:module'
-import { constants } from 'node:os'
+import os from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 
@@ -22,18 +22,31 @@ const main = existsSync(source) ? source : built
 const allocator = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '4194304' }
 /** The young generation of a heap, MiB: see src/heap-flags.ts. */
 const heapFlags = ['--max-semi-space-size=16', '--semi-space-growth-factor=1']
+/**
+ * V8 marks and compiles on four threads at once. With two cores they would crowd out the thread that serves clients. Only for Node 24, because
+ * a version without one of these flags would not start.
+ */
+const helperFlags = [
+  '--no-parallel-scavenge',
+  '--concurrent-marking-max-worker-num=1',
+  '--concurrent-maglev-max-threads=1',
+  '--concurrent-turbofan-max-threads=1',
+]
+const major = Number(process.versions.node.split('.')[0])
+const hasFewCores = typeof os.availableParallelism === 'function' && os.availableParallelism() <= 2
+const nodeFlags = hasFewCores && major <= majorMin ? heapFlags.concat(helperFlags) : heapFlags
 const allocatorIsSet =
   process.platform !== 'linux' ||
   Object.keys(allocator).some(function (name) {
     return process.env[name] !== undefined
   })
 
-if (Number(process.versions.node.split('.')[0]) >= majorMin) {
+if (major >= majorMin) {
   if (!allocatorIsSet && typeof process.execve === 'function') {
     // Replaces this process with a new one that has these settings. Does not return.
     process.execve(
       process.execPath,
-      [process.execPath].concat(heapFlags, process.execArgv, process.argv.slice(1)),
+      [process.execPath].concat(nodeFlags, process.execArgv, process.argv.slice(1)),
       Object.assign({}, process.env, allocator),
     )
   }
@@ -67,7 +80,7 @@ function runOnPinnedNode() {
     process.exit(1)
   }
   const env = allocatorIsSet ? process.env : Object.assign({}, process.env, allocator)
-  const child = spawn(node, heapFlags.concat(fileURLToPath(import.meta.url), process.argv.slice(2)), { stdio: 'inherit', env })
+  const child = spawn(node, nodeFlags.concat(fileURLToPath(import.meta.url), process.argv.slice(2)), { stdio: 'inherit', env })
   const forward = function (signal) {
     child.kill(signal)
   }
@@ -80,7 +93,7 @@ function runOnPinnedNode() {
     process.exit(1)
   })
   child.on('exit', function (code, signal) {
-    process.exit(signal === null ? code : 128 + constants.signals[signal])
+    process.exit(signal === null ? code : 128 + os.constants.signals[signal])
   })
 }
 
