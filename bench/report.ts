@@ -31,7 +31,10 @@ export async function writeReport(files: readonly string[], folder = docs): Prom
 export async function writeKeyFigures(files: readonly string[]): Promise<void> {
   const report = await readReports(files)
   const document = join(docs, 'PERFORMANCE.md')
-  await writeFile(document, replacePart(await readFile(document, 'utf8'), 'key figures', `${head(report)}\n\n${renderKeyFigures(report)}`))
+  await writeFile(
+    document,
+    replacePart(await readFile(document, 'utf8'), 'key figures', `${head(report, false)}\n\n${renderKeyFigures(report)}`),
+  )
 }
 
 async function readReports(files: readonly string[]): Promise<Report> {
@@ -63,12 +66,14 @@ export function replacePart(text: string, name: string, content: string): string
   return `${text.slice(0, from + begin.length)}\n${content}\n${text.slice(to)}`
 }
 
-function head({ startedAt, seconds, quick, machine, node, results }: Report): string {
+function head({ startedAt, seconds, quick, machine, node, results }: Report, showsSpread = true): string {
   const repeats = Math.max(...results.map(result => result.repeats.length))
   return (
     `Run of ${startedAt.slice(0, 10)}, ${Math.round(seconds / 60)} minutes: ${machine.cores} cores (${machine.cpu}), ${machine.memoryGb} GB, Linux ${machine.kernel}, Node ${node}; ` +
     `load average at the start ${machine.loadAverage.map(round).join(', ')}. ` +
-    (repeats === 1 ? 'No repeats.' : `Medians of up to ${repeats} repeats, in parentheses the least and the most.`) +
+    (repeats === 1
+      ? 'No repeats.'
+      : `Medians of up to ${repeats} repeats${showsSpread ? ', in parentheses the least and the most' : ''}.`) +
     (quick ? ' **A quick run: short, without repeats, no figures to quote.**' : '')
   )
 }

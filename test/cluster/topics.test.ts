@@ -24,7 +24,12 @@ async function world(): Promise<{ env: SimulatedEnv; topics: Topics; resources: 
     },
   })
   const journal = await Journal.open(store, env)
-  const engine = { syncTopics: () => undefined, partition: () => null, isVacant: async () => true } as unknown as StorageEngine
+  const engine = {
+    lane: { brokerId: 0 },
+    syncTopics: () => undefined,
+    partition: () => null,
+    isVacant: async () => true,
+  } as unknown as StorageEngine
   const topics = new Topics({
     journal,
     engine,
