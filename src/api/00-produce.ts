@@ -81,7 +81,10 @@ function waitForRoom(call: Call, timeoutMs: number): Promise<ProduceResponse | n
   const startedMs = env.clock.monotonic()
   const { promise, resolve, reject } = Promise.withResolvers<ProduceResponse | null>()
   engine.appends.wait(timeoutMs, context.signal, hasRoom => {
-    if (!hasRoom) return resolve(allFailed(request, KafkaError.REQUEST_TIMED_OUT, context, 'the broker waits for its object store'))
+    if (!hasRoom) {
+      for (const { partitionData } of request.topicData) for (const { records } of partitionData) engine.refusedStarts.refused(records?.[0])
+      return resolve(allFailed(request, KafkaError.REQUEST_TIMED_OUT, context, 'the broker waits for its object store'))
+    }
     context.whenNotHeld(() => {
       try {
         resolve(appendAll(call, Math.max(0, timeoutMs - (env.clock.monotonic() - startedMs))))
@@ -228,6 +231,7 @@ async function appendRest(parts: readonly Part[], turns: Turns, call: Call, time
 function admittedBatch({ topic, log, records, result }: Part, call: Call): Uint8Array | null {
   const { apiVersion, clientId } = call.context
   if (topic === null || log === null) {
+    call.broker.engine.refusedStarts.refused(records?.[0])
     const unknownId = topic === null && apiVersion >= TOPIC_IDS_SINCE
     return fail(result, unknownId ? KafkaError.UNKNOWN_TOPIC_ID : missingLogError(topic, result.index), null)
   }
@@ -250,8 +254,9 @@ function admittedBatch({ topic, log, records, result }: Part, call: Call): Uint8
   return fail(result, errorCode, 'the partition could not be made part of the transaction, or is not part of it')
 }
 
-function appendOptions({ isConverted }: Part, { context: { memory, apiVersion } }: Call): AppendOptions {
-  return { origin: 'client', memory: isConverted ? null : memory, beginsWithZero: apiVersion >= ADDS_SINCE }
+function appendOptions({ isConverted }: Part, { broker, context: { memory, apiVersion } }: Call): AppendOptions {
+  const { refusedStarts } = broker.engine
+  return { origin: 'client', memory: isConverted ? null : memory, beginsWithZero: apiVersion >= ADDS_SINCE, refusedStarts }
 }
 
 /** Writes the outcome of an append into the result of its partition. */
@@ -267,6 +272,7 @@ function settle(part: Part, batch: Uint8Array, outcome: AppendOutcome, { broker,
     part.lastOffset = outcome.lastOffset
     return
   }
+  if (outcome.kind === 'notLeader' || outcome.kind === 'readOnly') broker.engine.refusedStarts.refused(batch)
   const isUnknownError = outcome.kind === 'readOnly' && context.apiVersion < STORAGE_ERROR_SINCE
   fail(result, isUnknownError ? KafkaError.NOT_LEADER_OR_FOLLOWER : errorOf(outcome), 'reason' in outcome ? outcome.reason : null)
   if (!('records' in outcome) || outcome.records === undefined) return

@@ -226,7 +226,7 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
     if (judged.kind !== 'accepted') return judged
     const { header, logAppendTimeMs } = judged
     if (header.producerId >= 0) {
-      const verdict = this.#producers.judge(header, options.beginsWithZero === true)
+      const verdict = this.#producers.judge(header, options)
       if (verdict.kind === 'duplicate') return { ...verdict, logAppendTimeMs: this.batches.logAppendTimeOf(verdict.baseOffset) }
       if (verdict.kind !== 'next') return verdict
     }

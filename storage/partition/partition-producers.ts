@@ -8,7 +8,7 @@ import type { Offset } from '../types.ts'
 import { ProducerState } from './producer-state.ts'
 import type { ActiveProducer, ProducerSnapshot, SequenceVerdict } from './producer-state.ts'
 import type { TransactionsSnapshot } from './transactions.ts'
-import type { AcceptedBatch, RefusedMarker, TransactionMarker } from './types.ts'
+import type { AppendOptions, AcceptedBatch, RefusedMarker, TransactionMarker } from './types.ts'
 
 export type ProducerVerdict = SequenceVerdict | { readonly kind: 'invalidTransactionState'; readonly reason: string }
 
@@ -34,8 +34,11 @@ export class PartitionProducers {
     return producerEpoch === undefined || producerEpoch === this.#state.epochOf(producerId) ? firstOffset : null
   }
 
-  /** Whether the producer may write this batch next. `beginsWithZero`: see `AppendOptions`. */
-  judge(batch: AcceptedBatch['header'], beginsWithZero: boolean): ProducerVerdict {
+  /** Whether the producer may write this batch next. */
+  judge(
+    batch: AcceptedBatch['header'],
+    { beginsWithZero = false, refusedStarts }: AppendOptions,
+  ): ProducerVerdict | { readonly kind: 'notLeader' } {
     const { producerId, producerEpoch, baseSequence, isTransactional: transactional } = batch
     const currentEpoch = this.#state.epochOf(producerId)
     const open = this.openTransaction(producerId) !== null
@@ -56,7 +59,7 @@ export class PartitionProducers {
       const reason = `producer ${producerId} begins a transaction with sequence ${baseSequence} instead of 0`
       return { kind: 'outOfOrderSequence', reason }
     }
-    return verdict
+    return currentEpoch < 0 && baseSequence > 0 && refusedStarts?.has(producerId) === true ? { kind: 'notLeader' } : verdict
   }
 
   /** Why a marker must not be appended; null if it may be. */

@@ -11,6 +11,7 @@ import {
   batchOf,
   createTopic,
   endOffset,
+  freshName,
   freshProducerId,
   isError,
   onlyHere,
@@ -59,6 +60,15 @@ class Producer {
     return answer.baseOffset
   }
 }
+
+test('the second batch does not overtake a first one that came before its partition', onlyHere, async () => {
+  const name = freshName()
+  const producer = await Producer.create(subject.client, { name, id: '' })
+  isError((await producer.send(0)).errorCode, 'UNKNOWN_TOPIC_OR_PARTITION')
+  await createTopic(subject.client, { name })
+  isError((await producer.send(1)).errorCode, 'NOT_LEADER_OR_FOLLOWER')
+  assert.deepEqual([await producer.ok(0), await producer.ok(1)], [0, 1])
+})
 
 describe('batches that are large when they are opened', () => {
   test('keep their place among those that were sent before and after them', async () => {

@@ -286,8 +286,11 @@ export class SimBroker {
     this.#arrive(() => {
       if (!this.serving) return answer({ kind: 'failed', why: 'notServing' })
       const log = this.partition(topicId, partition)
+      // As src/api/00-produce.ts does it.
+      const { refusedStarts } = this.engine!
+      if (log?.refusal !== null) refusedStarts.refused(batch)
       if (log === null) return answer({ kind: 'failed', why: 'noTopic' })
-      const outcome = log.append(batch, { origin: 'client' })
+      const outcome = log.append(batch, { origin: 'client', refusedStarts })
       if (outcome.kind === 'outOfOrderSequence') {
         // As src/api/verdicts.ts does it.
         void this.engine!.confirmLeadership().then(
