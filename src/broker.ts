@@ -76,6 +76,7 @@ import { LargeRequests } from './server/large-requests.ts'
 import { KafkaServer, serverLimits } from './server/server.ts'
 import { openHttp } from './open-http.ts'
 import { openForeignStore } from '../storage/objects/open-store.ts'
+import { TurnAllowance } from '../storage/turns.ts'
 import { FoundSilentError, drainBeforeStop, openMember } from './open-member.ts'
 import { openListener } from './open-listener.ts'
 import type { OpenListener } from './open-listener.ts'
@@ -447,6 +448,7 @@ function startCoordinators(
     storeReads: new StoreReads(Math.max(2, Math.floor(config['cold.cache.bytes'] / COLD_BYTES_PER_FETCH))),
     conversions: new StoreReads(CONVERSIONS_AT_ONCE),
     converter: new BatchConverter(env.clock, engine.recordJobs),
+    decompression: new TurnAllowance(env.clock),
     fetchSessions: new FetchSessions(env, config['max.incremental.fetch.session.cache.slots']),
     producerIds,
     handlers: registry,

@@ -5,50 +5,64 @@
 import type { Clock } from './env.ts'
 
 const TURN_MS = 3
+/**
+ * After a turn of this length, the next slice waits half as long. A write to the store takes several turns, and would otherwise wait for a
+ * long slice in each of them.
+ */
+const LONG_TURN_MS = 15
+const REST_MS_MAX = 25
 
-type Scheduler = Pick<Clock, 'schedule'>
+export type TurnClock = Pick<Clock, 'monotonic' | 'schedule' | 'sleep'>
 
 /** The slices that wait, in order. There is one line for each clock, and so for each event loop. */
 class Line {
-  readonly #clock: Scheduler
+  readonly #clock: TurnClock
   readonly #waiting: (() => void)[] = []
+  #isRunning = false
 
-  constructor(clock: Scheduler) {
+  constructor(clock: TurnClock) {
     this.#clock = clock
   }
 
   add(slice: () => void): void {
     this.#waiting.push(slice)
-    if (this.#waiting.length === 1) this.#schedule()
-  }
-
-  #schedule(): void {
+    if (this.#isRunning) return
+    this.#isRunning = true
     this.#clock.schedule(0, () => this.#run())
   }
 
   #run(): void {
-    const slice = this.#waiting.shift() as () => void
-    if (this.#waiting.length > 0) this.#schedule()
+    const slice = this.#waiting.shift()
+    this.#isRunning = slice !== undefined
+    if (slice === undefined) return
+    const startedMs = this.#clock.monotonic()
+    this.#clock.schedule(0, () => this.#afterTurn(this.#clock.monotonic() - startedMs))
     slice()
+  }
+
+  #afterTurn(turnMs: number): void {
+    if (turnMs < LONG_TURN_MS || this.#waiting.length === 0) return this.#run()
+    // Unlike a timer, `sleep` keeps the process alive.
+    void this.#clock.sleep(Math.min(turnMs / 2, REST_MS_MAX)).then(() => this.#clock.schedule(0, () => this.#run()))
   }
 }
 
-const lines = new WeakMap<Scheduler, Line>()
+const lines = new WeakMap<TurnClock, Line>()
 
 /** Runs a slice of long work in a later turn of the event loop, in which no other slice runs. */
-export function inOwnTurn(clock: Scheduler, slice: () => void): void {
+export function inOwnTurn(clock: TurnClock, slice: () => void): void {
   let line = lines.get(clock)
   if (line === undefined) lines.set(clock, (line = new Line(clock)))
   line.add(slice)
 }
 
 export class Turns {
-  readonly #clock: Pick<Clock, 'monotonic' | 'schedule'>
+  readonly #clock: TurnClock
   readonly #turnMs: number
   #startedMs: number
 
   /** @param turnMs how long a slice may take, milliseconds */
-  constructor(clock: Pick<Clock, 'monotonic' | 'schedule'>, turnMs = TURN_MS) {
+  constructor(clock: TurnClock, turnMs = TURN_MS) {
     this.#clock = clock
     this.#turnMs = turnMs
     this.#startedMs = clock.monotonic()
@@ -63,6 +77,30 @@ export class Turns {
   async next(): Promise<void> {
     await new Promise<void>(resolve => inOwnTurn(this.#clock, resolve))
     this.#startedMs = this.#clock.monotonic()
+  }
+}
+
+/** The time that all requests together may spend on one kind of work in a turn of the event loop. */
+export class TurnAllowance {
+  readonly #clock: TurnClock
+  /** Null if nothing was done in this turn. */
+  #spentMs: number | null = null
+
+  constructor(clock: TurnClock) {
+    this.#clock = clock
+  }
+
+  get isSpent(): boolean {
+    return (this.#spentMs ?? 0) >= TURN_MS
+  }
+
+  /** Runs `work` and counts its time. */
+  spend<T>(work: () => T): T {
+    const startedMs = this.#clock.monotonic()
+    const result = work()
+    if (this.#spentMs === null) this.#clock.schedule(0, () => (this.#spentMs = null))
+    this.#spentMs = (this.#spentMs ?? 0) + this.#clock.monotonic() - startedMs
+    return result
   }
 }
 

@@ -10,6 +10,7 @@ import { Produce } from '../../protocol/messages/00-produce.ts'
 import type { ProduceRequest, ProduceResponse } from '../../protocol/messages/00-produce.ts'
 import {
   BATCH_HEADER_SIZE,
+  CODEC_NONE,
   CODEC_ZSTD,
   attributes,
   baseSequence,
@@ -48,9 +49,12 @@ const TOPIC_IDS_SINCE = 13
 const ABORTABLE_SINCE = 11
 const ADDS_SINCE = 12
 /** How long batches are checked and appended before other connections get a turn, milliseconds. */
-const TURN_MS = 10
+const TURN_MS = 5
+/** Compressed batches that expand to no more than this are checked at once, even if others have used up the turn. */
+const SMALL_RECORD_BYTES_MAX = 32 * 1024
 /** Message sets up to this size, with their decompressed content, are converted on the event loop; larger ones in a thread. */
 const CONVERTED_PER_TURN_MAX = 128 * 1024
+const SMALL_SET_BYTES_MAX = 4096
 
 export const produce: ApiHandler<ProduceRequest, ProduceResponse> = {
   api: Produce,
@@ -129,7 +133,7 @@ function appendAll(call: Call, timeoutMs: number): ProduceResponse | null | Prom
   const response: ProduceResponse = { responses: request.topicData.map(topic => resultsOf(topic, parts, broker, context)) }
   const turns = new Turns(broker.env.clock, TURN_MS)
   for (let i = 0; i < parts.length; i++) {
-    if (!turns.isOver && appendWithinTurn(parts[i]!, call)) continue
+    if (!turns.isOver && appendWithinTurn(parts[i]!, call, broker.decompression.isSpent)) continue
     return appendRest(parts.slice(i), turns, call, timeoutMs).then(() => answer(response, parts, call, timeoutMs))
   }
   return answer(response, parts, call, timeoutMs)
@@ -165,16 +169,24 @@ function resultsOf(topic: Topic, parts: Part[], broker: Broker, context: Request
   }
 }
 
-/** Appends or refuses one batch. False if checking it would take too long for this turn: then nothing has happened. */
-function appendWithinTurn(part: Part, call: Call): boolean {
+/**
+ * Appends or refuses one batch. False if checking it would take too long for this turn: then nothing has happened. A few kilobytes can
+ * expand to megabytes, so all requests of a turn share the time for decompression; `isSpent` says that none is left.
+ */
+function appendWithinTurn(part: Part, call: Call, isSpent = false): boolean {
+  const { decompression } = call.broker
   const batch = admittedBatch(part, call)
   if (batch === null) return true
   if (needsConversion(batch, call)) {
-    const converted = upConvert(batch, CONVERTED_PER_TURN_MAX)
+    const converted = decompression.spend(() => upConvert(batch, isSpent ? SMALL_SET_BYTES_MAX : CONVERTED_PER_TURN_MAX))
     if (converted.kind === 'expands-too-far') return false
     return !takeConverted(part, converted) || appendWithinTurn(part, call)
   }
-  const outcome = part.log!.appendWithinTurn(batch, appendOptions(part, call))
+  const options = appendOptions(part, call)
+  const outcome =
+    codecOf(attributesOf(batch)) === CODEC_NONE
+      ? part.log!.appendWithinTurn(batch, options)
+      : decompression.spend(() => part.log!.appendWithinTurn(batch, options, isSpent ? SMALL_RECORD_BYTES_MAX : undefined))
   if (outcome === null) return false
   settle(part, batch, outcome, call)
   return true
@@ -202,7 +214,7 @@ async function appendRest(parts: readonly Part[], turns: Turns, call: Call, time
   const release = call.context.holdLater()
   try {
     for (const part of parts) {
-      if (turns.isOver) await turns.next()
+      if (turns.isOver || call.broker.decompression.isSpent) await turns.next()
       // Message sets can grow when they are converted, so the room that the request has found may not be enough.
       if (call.context.apiVersion < BATCHES_SINCE && !engine.hasRoom) {
         const leftMs = Math.max(0, untilMs - env.clock.monotonic())

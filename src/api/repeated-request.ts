@@ -43,6 +43,8 @@ export const repeatable: ReadonlyMap<number, RegisteredHandler> = new Map(
   [addOffsetsToTxn, txnOffsetCommit, endTxn].map(handler => [handler.api.key, handler]),
 )
 
+const firstErrors = new Map(Array.from(repeatable, ([key, { api }]) => [key, compileFirstError(api.response)]))
+
 /** Returns the response of the handler, or a refusal if the copy might change another transaction. */
 export function handleCopy({ handler, request, startMs }: RequestCopy, broker: Broker, context: RequestContext): unknown {
   const { transactions } = broker
@@ -73,5 +75,5 @@ function unwrap({ apiKey, startMs, body }: Request, { apiVersion }: RequestConte
 }
 
 function wrap({ api }: RegisteredHandler, response: unknown, { apiVersion }: RequestContext): Response {
-  return { errorCode: compileFirstError(api.response)(response), body: Buffer.concat(api.encodeResponse(apiVersion, response as never)) }
+  return { errorCode: firstErrors.get(api.key)!(response), body: Buffer.concat(api.encodeResponse(apiVersion, response as never)) }
 }

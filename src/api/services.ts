@@ -2,6 +2,7 @@
 import type { Env } from '../../storage/env.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
+import type { TurnAllowance } from '../../storage/turns.ts'
 import type { AclStore } from '../cluster/acl-store.ts'
 import type { ClientTelemetry } from '../cluster/client-telemetry.ts'
 import type { Leaders } from '../cluster/leaders.ts'
@@ -67,6 +68,8 @@ export interface Broker {
   readonly shares: ShareCoordinator
   readonly transactions: TransactionCoordinator
   readonly shareLeader: ShareLeader
+  /** Time on the event loop for checking the compressed batches of producers. */
+  readonly decompression: TurnAllowance
   readonly fetchSessions: FetchSessions
   readonly storeReads: StoreReads
   /** The same kind of limit, for fetches that convert batches to message sets. */

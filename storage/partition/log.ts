@@ -203,9 +203,9 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
     return this.#append(judged, nowMs, memoryOf(judged, records, options), options)
   }
 
-  appendWithinTurn(records: Uint8Array, options: AppendOptions): AppendOutcome | null {
+  appendWithinTurn(records: Uint8Array, options: AppendOptions, recordBytesMax = RECORD_BYTES_PER_TURN): AppendOutcome | null {
     const nowMs = this.#host.env.clock.now()
-    const judged = judgeBatchWithin(RECORD_BYTES_PER_TURN, records, options.origin, this.#config, nowMs)
+    const judged = judgeBatchWithin(recordBytesMax, records, options.origin, this.#config, nowMs)
     return judged === null ? null : this.#append(judged, nowMs, memoryOf(judged, records, options), options)
   }
 

@@ -232,8 +232,8 @@ export interface PartitionLog {
    * touch it afterwards. Synchronous, so that the order of calls is the order of offsets (P2).
    */
   append(records: Uint8Array, options: AppendOptions): AppendOutcome
-  /** As `append`, but returns null without any effect if checking the records could block the event loop for too long. */
-  appendWithinTurn(records: Uint8Array, options: AppendOptions): AppendOutcome | null
+  /** As `append`, but returns null without any effect if the check could take too long: by default, for more than 4 MiB of records. */
+  appendWithinTurn(records: Uint8Array, options: AppendOptions, recordBytesMax?: number): AppendOutcome | null
   /** Checks the records of a batch in a thread, for `appendJudged`. Rejects if the thread dies. */
   judgeLarge(records: Uint8Array, origin: AppendOptions['origin']): Promise<AcceptedBatch | RefusedAppend>
   /** As `append`, for a batch that was checked by `judgeLarge` before. */

@@ -101,22 +101,28 @@ describe('fields that are as large as they can be', () => {
     await attack.settled()
   })
 
-  test('forty batches of 60 MB, compressed to 60 KB each', async () => {
-    const batch = encodeBatch({
-      baseOffset: 0,
-      codec: GZIP,
-      records: [{ timestamp: Date.now(), key: null, value: new Uint8Array(60 * MiB) }],
+  for (const { connections, requests, megabytes } of [
+    { connections: 20, requests: 10, megabytes: 3 },
+    { connections: 40, requests: 1, megabytes: 60 },
+  ]) {
+    test(`${connections * requests} batches of ${megabytes} MB, compressed to a thousandth`, async t => {
+      const records = [{ timestamp: Date.now(), key: null, value: new Uint8Array(megabytes * MiB) }]
+      const request = produceOf(attack.vocabulary.topics[0]!, encodeBatch({ baseOffset: 0, codec: GZIP, records }))
+      const witness = await watch()
+      const ms = await pauseDuring(witness, async () => {
+        const connect = (): Promise<RawClient> => RawClient.connect(attack.broker.address, { answerMs: 170_000 })
+        const clients = await Promise.all(Array.from({ length: connections }, connect))
+        const answers = await Promise.all(
+          clients.flatMap(client => Array.from({ length: requests }, () => client.send(Produce, 9, request))),
+        )
+        for (const client of clients) client.close()
+        for (const { responses } of answers) assert.equal(responses[0]!.partitionResponses[0]!.errorCode, 0)
+      })
+      await witness.end()
+      t.diagnostic(`longest pause: ${Math.round(ms)} ms`)
+      assert.ok(ms <= PAUSE_MS_MAX, `${ms} ms`)
     })
-    const witness = await watch()
-    const ms = await pauseDuring(witness, async () => {
-      const clients = await Promise.all(Array.from({ length: 40 }, () => RawClient.connect(attack.broker.address, { answerMs: 170_000 })))
-      const answers = await Promise.all(clients.map(client => client.send(Produce, 9, produceOf(attack.vocabulary.topics[0]!, batch))))
-      for (const client of clients) client.close()
-      for (const { responses } of answers) assert.equal(responses[0]!.partitionResponses[0]!.errorCode, 0)
-    })
-    await witness.end()
-    assert.ok(ms <= PAUSE_MS_MAX, `${ms} ms`)
-  })
+  }
 
   async function watch(): Promise<Witness> {
     const { address, process: child } = attack.broker

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { realEnv } from '../../src/real-env.ts'
-import { Turns } from '../../storage/turns.ts'
+import { Turns, inOwnTurn } from '../../storage/turns.ts'
 
 test('many long tasks at once: one slice runs in each turn of the event loop, and all tasks proceed', async () => {
   const slices: number[] = []
@@ -23,4 +23,17 @@ test('many long tasks at once: one slice runs in each turn of the event loop, an
   isOver = true
   assert.equal(slices.length, 100)
   assert.equal(new Set(slices).size, 100)
+})
+
+test('after a long slice, the event loop has turns without one', async () => {
+  let nowMs = 0
+  const rest = Promise.withResolvers<number>()
+  const end = Promise.withResolvers<void>()
+  const clock = { ...realEnv.clock, monotonic: () => nowMs, sleep: (ms: number) => (rest.resolve(ms), end.promise) }
+  inOwnTurn(clock, () => (nowMs += 5))
+  inOwnTurn(clock, () => (nowMs += 40))
+  const last = new Promise(resolve => inOwnTurn(clock, () => resolve('last slice')))
+  assert.equal(await Promise.race([last, rest.promise]), 20)
+  end.resolve()
+  assert.equal(await last, 'last slice')
 })
