@@ -133,7 +133,7 @@ async function waitForBucket(endpoint: string, child: ChildProcess, output: () =
       await clock.sleep(50)
     }
   } finally {
-    await client.close()
+    client.close()
   }
 }
 

@@ -61,7 +61,6 @@ const homes: readonly { readonly package: RegExp; readonly home: RegExp; readonl
     home: /^storage\/objects\/s3-[\w-]+\.ts$/,
     reason: 'the S3 client belongs to storage/objects/s3-*.ts',
   },
-  { package: /^undici$/, home: /^storage\/objects\/s3-[\w-]+\.ts$/, reason: 'signed requests belong to storage/objects/s3-*.ts' },
   { package: /^parquet-wasm/, home: /^storage\/parquet\//, reason: 'the Parquet library belongs to storage/parquet/' },
   {
     package: /^(@node-rs\/crc32|snappy|lz4-napi)$/,

@@ -9,11 +9,13 @@ import type { S3ClientConfig } from '@aws-sdk/client-s3'
 import { DeleteObjectsCommand, HeadBucketCommand, ListObjectsV2Command, S3Client } from '@aws-sdk/client-s3'
 import type { Clock, Env } from '../env.ts'
 import { keepsSession } from '../paths.ts'
+import { HttpTimeoutError } from './http-pool.ts'
+import type { HttpResponse } from './http-response.ts'
 import { assertKey, assertPrefix, assertRange } from './keys.ts'
 import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome, StoreErrorKind } from './object-store.ts'
 import { StoreError } from './object-store.ts'
-import type { S3Credentials, S3Request, S3Response } from './s3-signed-client.ts'
-import { S3SignedClient, S3TimeoutError, errorCodeOf, errorMessageOf } from './s3-signed-client.ts'
+import type { S3Credentials, S3Request } from './s3-signed-client.ts'
+import { S3SignedClient, errorCodeOf, errorMessageOf } from './s3-signed-client.ts'
 
 export interface S3Options {
   /** Default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, the profile, then AWS. Path-style addressing wherever it is not AWS. */
@@ -105,13 +107,12 @@ class S3Store implements ObjectStore {
     assertKey(key)
     const response = await this.#send({ method: 'HEAD', key })
     if (response.status !== 200) return this.#absent(response, `head ${key}`)
-    const { headers } = response
-    return { key, bytes: Number(headers['content-length'] ?? 0), modifiedMs: Date.parse(String(headers['last-modified'])) }
+    return { key, bytes: Number(response.header('content-length') ?? 0), modifiedMs: Date.parse(String(response.header('last-modified'))) }
   }
 
   async putIfAbsent(key: string, body: readonly Uint8Array[]): Promise<PutOutcome> {
     assertKey(key)
-    let response: S3Response
+    let response: HttpResponse
     try {
       response = await this.#send({ method: 'PUT', key, headers: { 'if-none-match': '*' }, body })
     } catch (error) {
@@ -174,7 +175,7 @@ class S3Store implements ObjectStore {
 
   async close(): Promise<void> {
     this.#sdk.destroy()
-    await this.#signed.close()
+    this.#signed.close()
   }
 
   async #deleteBatch(keys: readonly string[]): Promise<void> {
@@ -191,7 +192,7 @@ class S3Store implements ObjectStore {
     }
   }
 
-  async #send(request: S3Request): Promise<S3Response> {
+  async #send(request: S3Request): Promise<HttpResponse> {
     try {
       const isUrgent = keepsSession(request.key, request.method === 'PUT')
       return await this.#signed.request({ ...request, key: this.#prefix + request.key, isUrgent })
@@ -217,7 +218,7 @@ class S3Store implements ObjectStore {
   }
 
   /** Returns null if the object does not exist; throws for every other response. */
-  #absent(response: S3Response, doing: string): null {
+  #absent(response: HttpResponse, doing: string): null {
     if (response.status === 404 && errorCodeOf(response) !== 'NoSuchBucket') return null
     throw this.#errorOf(response, doing)
   }
@@ -227,7 +228,7 @@ class S3Store implements ObjectStore {
    * the same prefix (it removes the folder between the two steps of the write). AWS may answer so while a policy change propagates. So a
    * 403 shortly after an accepted write, and a 404 for a write, are `unavailable`, which is retriable; a 403 that persists is `denied`.
    */
-  #writeErrorOf(response: S3Response, doing: string): StoreError {
+  #writeErrorOf(response: HttpResponse, doing: string): StoreError {
     const error = this.#errorOf(response, doing)
     const trusted = this.#clock.monotonic() - this.#writtenAtMs < trustAfterWriteMs
     if ((response.status === 403 && error.kind === 'denied' && trusted) || (response.status === 404 && error.kind === 'invalid')) {
@@ -236,10 +237,10 @@ class S3Store implements ObjectStore {
     return error
   }
 
-  #errorOf(response: S3Response, doing: string): StoreError {
+  #errorOf(response: HttpResponse, doing: string): StoreError {
     const code = errorCodeOf(response) ?? ''
     const message = `${doing}: status ${response.status} ${code} ${errorMessageOf(response) ?? ''}`.trim()
-    const region = response.headers['x-amz-bucket-region']
+    const region = response.header('x-amz-bucket-region')
     const elsewhere = response.status >= 300 && response.status < 400 && typeof region === 'string'
     return this.#error(code, response.status, elsewhere ? `${message} (the bucket is in ${region}: set AWS_REGION=${region})` : message)
   }
@@ -286,7 +287,7 @@ const kindByCode: Readonly<Record<string, StoreErrorKind>> = {
 function connectionError(error: unknown, doing: string): StoreError {
   if (error instanceof StoreError) return error
   const message = `${doing}: ${error instanceof Error ? error.message || error.name : String(error)}`
-  if (error instanceof S3TimeoutError) return new StoreError('timeout', message, { cause: error })
+  if (error instanceof HttpTimeoutError) return new StoreError('timeout', message, { cause: error })
   return new StoreError('unavailable', message, { cause: error })
 }
 

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url'
 export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
 
 export interface Import {
-  /** As written: `./x.ts`, `node:fs`, `undici`. */
+  /** As written: `./x.ts`, `node:fs`, `snappy`. */
   readonly specifier: string
   /** The path of the imported file from the root, or null for a package or a module of Node. */
   readonly file: string | null

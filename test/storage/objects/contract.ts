@@ -175,6 +175,8 @@ export function describeObjectStore(name: string, open: () => Promise<OpenedStor
     it('gives arrays that the caller may change', async () => {
       await store.put('own/a', [bytes('abc')])
       const first = await store.get('own/a')
+      const range = (await store.getRange('own/a', 0, 2))!
+      assert.notEqual(range.slice().buffer, range.buffer, 'readers use `slice` to keep bytes whose buffer is released')
       first?.fill(0)
       assert.equal(text(await store.get('own/a')), 'abc')
     })

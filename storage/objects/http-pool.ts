@@ -1,0 +1,225 @@
+/**
+ * Persistent HTTP/1.1 connections to one origin, with one request at a time on each. A request is one vectored write, and the kernel copies
+ * the body of a response to its final place (docs/adr/0028-our-own-http-connections.md). Nothing is repeated or redirected.
+ */
+import { connect, isIP } from 'node:net'
+import type { OnReadOpts, Socket } from 'node:net'
+import { connect as connectTls } from 'node:tls'
+import type { Clock, Timer } from '../env.ts'
+import { ResponseReader } from './http-response.ts'
+import type { HttpResponse } from './http-response.ts'
+import { bodyBytes } from './keys.ts'
+
+export interface HttpPoolOptions {
+  /** `http://127.0.0.1:9000`, `https://bucket.s3.eu-central-1.amazonaws.com`. */
+  readonly origin: string
+  readonly clock: Clock
+  readonly connectionsMax: number
+  /**
+   * A request fails with {@link HttpTimeoutError} if its response has not begun after this time, or has not ended this long after it began.
+   * Both limits grow by a second per MiB of the body.
+   */
+  readonly deadlineMs: number
+}
+
+export interface HttpRequest {
+  readonly method: 'GET' | 'PUT' | 'HEAD'
+  /** Percent-encoded. */
+  readonly path: string
+  /** With `host`, and without `content-length`. */
+  readonly headers: Readonly<Record<string, string>>
+  /** Not used any more once the request is settled. */
+  readonly body: readonly Uint8Array[]
+}
+
+export class HttpTimeoutError extends Error {
+  override readonly name = 'HttpTimeoutError'
+}
+
+/** A connection that was idle for longer is not used again, because the server may be closing it just then. S3 does so after 20 s. */
+const IDLE_MS_MAX = 10_000
+/** Subtracted from the time that a server announces in `Keep-Alive`. */
+const IDLE_MARGIN_MS = 2000
+/** Receives heads and the first bytes of bodies. Each connection copies out what it read before the next one reads. */
+const scratch = Buffer.allocUnsafeSlow(16 * 1024)
+
+interface Exchange {
+  readonly head: string
+  readonly body: readonly Uint8Array[]
+  readonly response: ResponseReader
+  readonly resolve: (response: HttpResponse) => void
+  readonly reject: (error: unknown) => void
+  timer: Timer | null
+  connection: Connection | null
+}
+
+interface Connection {
+  readonly socket: Socket
+  exchange: Exchange | null
+  usableUntilMs: number
+}
+
+export class HttpPool {
+  readonly #options: HttpPoolOptions
+  readonly #connections = new Set<Connection>()
+  /** The most recently used one is the last, and is used first. */
+  #idle: Connection[] = []
+  /** Requests without a connection, in order. */
+  readonly #waiting = new Set<Exchange>()
+  #isClosed = false
+
+  constructor(options: HttpPoolOptions) {
+    this.#options = options
+  }
+
+  /** Sends a request once. Rejects with HttpTimeoutError, the error of the socket, or an Error for a malformed response. */
+  request(request: HttpRequest): Promise<HttpResponse> {
+    return new Promise((resolve, reject) => {
+      if (this.#isClosed) throw closedError()
+      const { body, method } = request
+      const bytes = bodyBytes(body)
+      const response = new ResponseReader(method)
+      const exchange = { head: headOf(request, bytes), body, response, resolve, reject, timer: null, connection: null }
+      this.#limit(exchange, bytes)
+      this.#waiting.add(exchange)
+      this.#proceed()
+    })
+  }
+
+  /** Closes all connections. Requests in progress and later ones are rejected. */
+  close(): void {
+    this.#isClosed = true
+    for (const exchange of this.#waiting) this.#fail(exchange, closedError())
+    for (const connection of this.#connections) this.#drop(connection, closedError())
+  }
+
+  #limit(exchange: Exchange, bytes: number): void {
+    const ms = this.#options.deadlineMs + bytes / 1024
+    exchange.timer?.cancel()
+    exchange.timer = this.#options.clock.schedule(ms, () => {
+      const error = new HttpTimeoutError(`no answer within ${Math.round(ms)} ms`)
+      if (exchange.connection === null) this.#fail(exchange, error)
+      else this.#drop(exchange.connection, error)
+    })
+  }
+
+  #proceed(): void {
+    const nowMs = this.#options.clock.monotonic()
+    while (this.#idle.length > 0 && this.#idle[0]!.usableUntilMs <= nowMs) this.#remove(this.#idle[0]!)
+    for (const exchange of this.#waiting) {
+      if (this.#idle.length === 0 && this.#connections.size >= this.#options.connectionsMax) return
+      this.#waiting.delete(exchange)
+      this.#send(exchange, this.#idle.pop() ?? this.#connect())
+    }
+  }
+
+  #send(exchange: Exchange, connection: Connection): void {
+    const { socket } = connection
+    connection.exchange = exchange
+    exchange.connection = connection
+    socket.ref()
+    socket.cork()
+    socket.write(exchange.head, 'latin1')
+    for (const chunk of exchange.body) if (chunk.length > 0) socket.write(chunk)
+    socket.uncork()
+  }
+
+  #connect(): Connection {
+    let next: Uint8Array = scratch
+    const socket = openSocket(new URL(this.#options.origin), {
+      buffer: () => next,
+      callback: (bytes, space) => {
+        this.#received(connection, bytes, space)
+        next = connection.exchange?.response.space() ?? scratch
+        return true
+      },
+    })
+    const connection: Connection = { socket, exchange: null, usableUntilMs: 0 }
+    socket.setNoDelay(true)
+    socket.on('error', error => this.#drop(connection, error))
+    socket.on('end', () => {
+      connection.exchange?.response.end()
+      if (connection.exchange?.response.isComplete === true) this.#complete(connection, connection.exchange)
+      else this.#drop(connection, new Error('the other side closed the connection'))
+    })
+    socket.on('close', () => this.#drop(connection, new Error('the connection was closed')))
+    this.#connections.add(connection)
+    return connection
+  }
+
+  #received(connection: Connection, bytes: number, space: Uint8Array): void {
+    const { exchange } = connection
+    if (exchange === null) return this.#remove(connection)
+    const { response } = exchange
+    const hadHead = response.status !== 0
+    try {
+      if (space === scratch) response.push(scratch.subarray(0, bytes))
+      else response.written(bytes)
+    } catch (error) {
+      return this.#drop(connection, error)
+    }
+    if (response.isComplete) this.#complete(connection, exchange)
+    else if (!hadHead && response.status !== 0) this.#limit(exchange, response.contentLength)
+  }
+
+  #complete(connection: Connection, { response, timer, resolve }: Exchange): void {
+    timer?.cancel()
+    connection.exchange = null
+    const idleMs = idleMsAfter(response)
+    // A server may refuse a request before it has read the body.
+    if (response.keepsConnection && idleMs > 0 && connection.socket.writableLength === 0) {
+      connection.usableUntilMs = this.#options.clock.monotonic() + idleMs
+      connection.socket.unref()
+      this.#idle.push(connection)
+    } else this.#remove(connection)
+    resolve(response)
+    this.#proceed()
+  }
+
+  /** Closes a connection, and rejects its request. */
+  #drop(connection: Connection, error: unknown): void {
+    const { exchange } = connection
+    connection.exchange = null
+    this.#remove(connection)
+    if (exchange !== null) this.#fail(exchange, error)
+    this.#proceed()
+  }
+
+  #remove(connection: Connection): void {
+    if (!this.#connections.delete(connection)) return
+    this.#idle = this.#idle.filter(other => other !== connection)
+    connection.socket.destroy()
+  }
+
+  #fail(exchange: Exchange, error: unknown): void {
+    this.#waiting.delete(exchange)
+    exchange.timer?.cancel()
+    exchange.reject(error)
+  }
+}
+
+function openSocket({ protocol, hostname, port }: URL, onread: OnReadOpts): Socket {
+  const isSecure = protocol === 'https:'
+  const host = hostname.replace(/^\[(.*)\]$/, '$1')
+  const options = { host, port: Number(port || (isSecure ? 443 : 80)), onread }
+  if (!isSecure) return connect(options)
+  return connectTls({ ...options, ALPNProtocols: ['http/1.1'], ...(isIP(host) === 0 && { servername: host }) })
+}
+
+function headOf({ method, path, headers }: HttpRequest, bytes: number): string {
+  let head = `${method} ${path} HTTP/1.1\r\n`
+  for (const name in headers) {
+    if (/[^\t -~]/.test(headers[name]!)) throw new Error(`the header ${name} has a character that HTTP does not allow`)
+    head += `${name}: ${headers[name]}\r\n`
+  }
+  return method === 'PUT' ? `${head}content-length: ${bytes}\r\n\r\n` : `${head}\r\n`
+}
+
+function idleMsAfter(response: HttpResponse): number {
+  const seconds = /timeout=(\d+)/.exec(response.header('keep-alive') ?? '')?.[1]
+  return seconds === undefined ? IDLE_MS_MAX : Math.min(IDLE_MS_MAX, Number(seconds) * 1000 - IDLE_MARGIN_MS)
+}
+
+function closedError(): Error {
+  return new Error('the store is closed')
+}
