@@ -5,6 +5,7 @@
 import type { Reader } from '../wire/reader.ts'
 import { ProtocolError } from '../wire/protocol-error.ts'
 import { defaultOf, existsIn, isTaggedIn, type FieldSpec, type FieldType, type PrimitiveKind } from './field.ts'
+import { generated } from './generated.ts'
 
 export type Decode = (reader: Reader) => unknown
 
@@ -37,27 +38,18 @@ const FIXED_BYTES: Partial<Record<PrimitiveKind, number>> = {
 
 /** The decoder of a struct in a version. `flexible` selects compact types and tagged fields (KIP-482). */
 export function compileDecoder(type: StructType, version: number, flexible: boolean): Decode {
-  const template: Record<string, unknown> = {}
-  const names: string[] = []
-  const decoders: Decode[] = []
+  const scope: Record<string, unknown> = {}
   const tagged = new Map<number, { name: string; decode: Decode }>()
-  for (const [name, spec] of Object.entries(type.fields)) {
-    template[name] = defaultOf(spec)
-    if (!existsIn(spec, version)) continue
-    const decode = compileField(name, spec, version, flexible)
-    if (spec.tag !== undefined && isTaggedIn(spec, version)) {
-      tagged.set(spec.tag, { name, decode })
-    } else {
-      names.push(name)
-      decoders.push(decode)
-    }
-  }
+  const properties = Object.entries(type.fields).map(([name, spec]) => {
+    const decode = existsIn(spec, version) ? compileField(name, spec, version, flexible) : null
+    const tag = isTaggedIn(spec, version) ? spec.tag : undefined
+    if (decode !== null && tag !== undefined) tagged.set(tag, { name, decode })
+    const isPlain = decode !== null && tag === undefined
+    scope[`$${name}`] = isPlain ? decode : defaultOf(spec)
+    return `${name}: $${name}${isPlain ? '(reader)' : ''}`
+  })
 
-  const decodePlain = (reader: Reader): Record<string, unknown> => {
-    const value = { ...template }
-    for (let index = 0; index < decoders.length; index++) value[names[index] as string] = (decoders[index] as Decode)(reader)
-    return value
-  }
+  const decodePlain = generated(`reader => ({ ${properties.join(', ')} })`, scope) as (reader: Reader) => Record<string, unknown>
   if (!flexible) return decodePlain
   if (tagged.size === 0) {
     return reader => {

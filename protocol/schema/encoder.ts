@@ -5,6 +5,7 @@ import { errorText } from '../error-text.ts'
 import { Writer } from '../wire/writer.ts'
 import { ProtocolError } from '../wire/protocol-error.ts'
 import { defaultOf, emptyOf, existsIn, isTaggedIn, type FieldSpec, type FieldType } from './field.ts'
+import { generated } from './generated.ts'
 
 export type Encode = (writer: Writer, value: unknown) => void
 
@@ -38,14 +39,15 @@ export function compileEncoder(type: StructType, version: number, flexible: bool
   }
   tagged.sort((a, b) => a.tag - b.tag)
 
-  return (writer, value) => {
-    for (let index = 0; index < plain.length; index++) {
-      const field = plain[index] as FieldEncoder
-      const given = (value as Record_)[field.name]
-      field.encode(writer, given === undefined ? field.fallback : given)
-    }
-    if (flexible) encodeTagged(writer, value as Record_, tagged)
-  }
+  const scope: Record<string, unknown> = { encodeTagged, tagged }
+  const statements = plain.map(({ name, encode, fallback }) => {
+    scope[`encode$${name}`] = encode
+    scope[`default$${name}`] = fallback
+    return `encode$${name}(writer, value.${name} === undefined ? default$${name} : value.${name})`
+  })
+  const hasTagged = tagged.map(({ name }) => `value.${name} !== undefined`).join(' || ') || 'false'
+  if (flexible) statements.push(`${hasTagged} ? encodeTagged(writer, value, tagged) : writer.uvarint(0)`)
+  return generated(`(writer, value) => { ${statements.join('; ')} }`, scope) as Encode
 }
 
 /** Encodes error messages as `errorText` returns them. */
