@@ -85,6 +85,8 @@ interface Entry {
 const ordinary = { budgetBytes: 512 * 1024 }
 /** How long a large request may wait for records. */
 const largeWaitMsMax = 500
+/** The limit for clients: some 60,000 partitions in a Fetch, or 35,000 topics. A handler takes up to 10 ms of one turn for each MiB. */
+export const largeOfClientBytesMax = 12 * 1024 * 1024
 const largeOfPeersBytesMax = 128 * 1024 * 1024
 
 const apiVersionsKey = ApiVersions.key
@@ -161,11 +163,12 @@ export class Dispatcher {
   #decodeLarge(call: Call, body: Uint8Array): void {
     const { exchange, entry } = call
     const { clock } = this.#options
-    const largeRequests = exchange.principal.type === 'Broker' ? this.#largeOfPeers : this.#options.largeRequests
+    const isOfPeer = exchange.principal.type === 'Broker'
+    const largeRequests = isOfPeer ? this.#largeOfPeers : this.#options.largeRequests
     call.isLarge = true
     exchange.waitMsMax = largeWaitMsMax
     const release = exchange.holdLater()
-    const bytesMax = Math.min(defaultBudgetBytes(body.length), entry.handler.budgetBytes ?? Infinity)
+    const bytesMax = Math.min(defaultBudgetBytes(body.length), entry.handler.budgetBytes ?? (isOfPeer ? Infinity : largeOfClientBytesMax))
     largeRequests.admit(bytesMax, place => {
       exchange.place = place
       inOwnTurn(clock, () => {

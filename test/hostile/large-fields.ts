@@ -5,6 +5,8 @@
 import { existsIn } from '../../protocol/schema/field.ts'
 import type { FieldSpec, FieldType } from '../../protocol/schema/field.ts'
 import { ProtocolError } from '../../protocol/wire/protocol-error.ts'
+import { defaultBudgetBytes } from '../../protocol/wire/reader.ts'
+import { largeOfClientBytesMax } from '../../src/server/dispatch.ts'
 import { DECLARED_APIS, versionsOf } from '../protocol/declared-apis.ts'
 import type { UntypedApi } from '../protocol/declared-apis.ts'
 import { piecesOf, sized } from './pieces.ts'
@@ -22,7 +24,7 @@ export interface LargeField {
 export type Filling = 'same' | 'different'
 
 /** The last that the decoder takes is sent. */
-const counts = [3000, 10_000, 20_000, 50_000, 100_000, 300_000]
+const counts = [3000, 10_000, 20_000, 30_000, 50_000, 80_000, 150_000]
 const MARK = '<large>'
 
 export function largeFields(): readonly LargeField[] {
@@ -69,7 +71,8 @@ export function requestWithArray(
 
 function isDecodable(api: UntypedApi, version: number, request: unknown): boolean {
   try {
-    api.decodeRequest(version, Buffer.concat(api.encodeRequest(version, request)))
+    const body = Buffer.concat(api.encodeRequest(version, request))
+    api.decodeRequest(version, body, { budgetBytes: Math.min(defaultBudgetBytes(body.length), largeOfClientBytesMax) })
     return true
   } catch (error) {
     if (error instanceof ProtocolError) return false
