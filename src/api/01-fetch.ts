@@ -50,11 +50,20 @@ export const fetch: ApiHandler<FetchRequest, FetchResponse> = {
     const minBytes = Math.min(request.minBytes, quotaBytesMax)
     const maxWaitMs = Math.min(request.maxWaitMs, context.waitMsMax)
     const { clock } = broker.env
+    const isolation = isolationOf(request)
+    const admit = (read: PartitionFetch): PartitionFetch => {
+      begin([read], isolation, broker, context)
+      reads.push(read)
+      return read
+    }
+    const watchOthers: CollectOptions['watchOthers'] = incremental
+      ? added => session!.parked.watch(added === null ? null : read => added(admit(read)))
+      : undefined
     const give = (): FetchResponse | Promise<FetchResponse> => {
-      begin(reads, request.isolationLevel === 1 ? 'readCommitted' : 'readUncommitted', broker, context)
+      begin(reads, isolation, broker, context)
       // The connection is closing and only sends the responses that it still owes, so nothing is read for this one.
       if (context.signal.aborted) return finish()
-      const options = { maxBytes, minBytes, maxWaitMs, clock, storeReads: broker.storeReads, signal: context.signal }
+      const options = { maxBytes, minBytes, maxWaitMs, clock, storeReads: broker.storeReads, signal: context.signal, watchOthers }
       const collected = context.apiVersion >= BATCHES_SINCE ? collect(reads, options) : collectConverted(reads, options, broker, context)
       return collected === null ? finish() : collected.then(finish)
     }
@@ -77,6 +86,10 @@ export const fetch: ApiHandler<FetchRequest, FetchResponse> = {
     })
     return { responses: request.topics.map(failed) }
   },
+}
+
+function isolationOf({ isolationLevel }: FetchRequest): Isolation {
+  return isolationLevel === 1 ? 'readCommitted' : 'readUncommitted'
 }
 
 /** As `collect`, for the versions with message sets. */
@@ -107,7 +120,8 @@ type Opened =
   | { readonly kind: 'error'; readonly errorCode: number }
   | {
       readonly kind: 'open'
-      readonly reads: readonly PartitionFetch[]
+      /** Without the partitions that the session has parked. */
+      readonly reads: PartitionFetch[]
       readonly session: FetchSession | null
       readonly incremental: boolean
     }
@@ -130,29 +144,36 @@ function openSession(request: FetchRequest, broker: Broker, context: RequestCont
   if (sessionEpoch !== session.epoch || session.busy) return { kind: 'error', errorCode: KafkaError.INVALID_FETCH_SESSION_EPOCH }
   session.epoch = nextSessionEpoch(session.epoch)
   let isOther = false
+  if (request.forgottenTopicsData.length > 0) session.parked.wakeAll()
   for (const topic of request.forgottenTopicsData) {
     for (const partition of topic.partitions) {
       if (session.partitions.delete(sessionKey(usesTopicIds ? topic.topicId : topic.topic, partition))) isOther = true
     }
   }
-  if (addPartitions(session.partitions, request, usesTopicIds)) isOther = true
+  if (addPartitions(session.partitions, request, usesTopicIds, session.parked.wake)) isOther = true
   // The client begins anew, without a session if there is no room for one.
   if (isOther && !fetchSessions.resized(session)) return { kind: 'error', errorCode: KafkaError.FETCH_SESSION_ID_NOT_FOUND }
-  if (session.partitions.size > 0) return { kind: 'open', reads: [...session.partitions.values()], session, incremental: true }
+  if (session.partitions.size > 0) return { kind: 'open', reads: session.parked.begin(isolationOf(request)), session, incremental: true }
   // Forgetting the last partition ends the session.
   fetchSessions.remove(session.id)
   return { kind: 'open', reads: [], session: null, incremental: false }
 }
 
 /** Whether there were new ones among them. */
-function addPartitions(partitions: Map<string, PartitionFetch>, request: FetchRequest, usesTopicIds: boolean): boolean {
+function addPartitions(
+  partitions: Map<string, PartitionFetch>,
+  request: FetchRequest,
+  usesTopicIds: boolean,
+  named?: (read: PartitionFetch) => void,
+): boolean {
   const before = partitions.size
   for (const topic of request.topics) {
     for (const asked of topic.partitions) {
       const key = sessionKey(usesTopicIds ? topic.topicId : topic.topic, asked.partition)
-      const known = partitions.get(key)
-      if (known === undefined) partitions.set(key, new PartitionFetch(key, topic.topicId, topic.topic, asked))
-      else known.ask(asked)
+      let read = partitions.get(key)
+      if (read === undefined) partitions.set(key, (read = new PartitionFetch(key, topic.topicId, topic.topic, asked)))
+      else read.ask(asked)
+      named?.(read)
     }
   }
   return partitions.size > before
@@ -195,6 +216,7 @@ function inSession(
   give: () => FetchResponse | Promise<FetchResponse>,
 ): FetchResponse | Promise<FetchResponse> {
   const failed = (error: unknown): never => {
+    session.parked.wakeAll()
     for (const read of reads) read.forget()
     throw error
   }
@@ -241,11 +263,13 @@ function respond(
     if (bytes === 0) continue
     // A partition that had data goes to the end, so that a busy one does not starve the others of a limited answer.
     if (session?.partitions.delete(read.key) === true) session.partitions.set(read.key, read)
+    session?.parked.served(read)
     const name = topic === '' ? (broker.topics.byId(topicId)?.name ?? '') : topic
     metrics.fetched(name, bytes)
     broker.topics.fetched(name, bytes)
     metrics.read(source, bytes)
   }
+  if (incremental) session!.parked.end(reads)
   if (held.length > 0) context.whenSent(() => releaseAll(held))
   return { errorCode: 0, sessionId: session?.id ?? 0, responses }
 }

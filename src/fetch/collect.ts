@@ -13,6 +13,11 @@ export interface CollectOptions {
   readonly storeReads: StoreReads
   /** Aborts when the connection closes. */
   readonly signal: AbortSignal
+  /**
+   * For sessions, which may have more partitions than `reads`. Until it is called with null, those that get news are added to `reads` and
+   * passed to `added`.
+   */
+  readonly watchOthers?: ((added: ((read: PartitionFetch) => void) | null) => void) | undefined
 }
 
 /** A fetch waits at least this long for reads from the store. Reads that take longer finish in the background, for the next fetch. */
@@ -116,8 +121,8 @@ async function readStoreFor(
   }
 }
 
-function isSatisfied(reads: readonly PartitionFetch[], { maxWaitMs, minBytes, maxBytes }: CollectOptions): boolean {
-  if (maxWaitMs <= 0 || reads.length === 0) return true
+function isSatisfied(reads: readonly PartitionFetch[], { maxWaitMs, minBytes, maxBytes, watchOthers }: CollectOptions): boolean {
+  if (maxWaitMs <= 0 || (reads.length === 0 && watchOthers === undefined)) return true
   let bytes = 0
   for (const read of reads) {
     if (read.finished) return true
@@ -142,6 +147,10 @@ async function waitFor(
     wake?.()
   }
   for (const read of reads) read.watch(onMoved)
+  options.watchOthers?.(read => {
+    read.watch(onMoved)
+    onMoved()
+  })
   const giveUp = (): void => wake?.()
   signal.addEventListener('abort', giveUp, { once: true })
   try {
@@ -172,6 +181,7 @@ async function waitFor(
   } finally {
     // The signal lives as long as the connection: what is left on it would pile up with every fetch.
     signal.removeEventListener('abort', giveUp)
+    options.watchOthers?.(null)
     for (const read of reads) read.unwatch()
   }
 }

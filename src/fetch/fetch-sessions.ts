@@ -3,12 +3,14 @@
  * client changes, and a response only those with news. Bounded by `max.incremental.fetch.session.cache.slots`.
  */
 import type { Env } from '../../storage/env.ts'
+import { ParkedPartitions } from './parked-partitions.ts'
 import type { PartitionFetch } from './partition-fetch.ts'
 
 export interface FetchSession {
   readonly id: number
   readonly usesTopicIds: boolean
   readonly partitions: Map<string, PartitionFetch>
+  readonly parked: ParkedPartitions
   epoch: number
   lastUsedMs: number
   /** Whether a fetch of the session is in progress. */
@@ -52,7 +54,8 @@ export class FetchSessions {
     }
     let id = 0
     while (id === 0 || this.#sessions.has(id)) id = 1 + Math.floor(this.#env.random() * (INT32_MAX - 1))
-    const session: FetchSession = { id, usesTopicIds, partitions, epoch: 1, lastUsedMs: nowMs, busy: false, bytes }
+    const parked = new ParkedPartitions(this.#env.clock, partitions)
+    const session: FetchSession = { id, usesTopicIds, partitions, parked, epoch: 1, lastUsedMs: nowMs, busy: false, bytes }
     this.#bytes += bytes
     this.#sessions.set(id, session)
     return session
@@ -82,6 +85,7 @@ export class FetchSessions {
     if (session === undefined) return
     this.#sessions.delete(id)
     this.#bytes -= session.bytes
+    if (!session.busy) session.parked.wakeAll()
   }
 }
 

@@ -63,11 +63,11 @@ export class PartitionFetch {
   #stale = false
   /** Whether the log had no records for this fetch when it was last asked. */
   #wasAtEnd = false
-  #moved: (() => void) | null = null
+  #moved: ((read: PartitionFetch) => void) | null = null
   readonly #onAdvance = (): void => {
     this.#stale = true
     this.#wasAtEnd = false
-    this.#moved?.()
+    this.#moved?.(this)
   }
 
   constructor(key: string, topicId: string, topic: string, asked: AskedPartition) {
@@ -143,7 +143,7 @@ export class PartitionFetch {
   }
 
   /** Calls `moved` whenever the log changes. Records that were read before the change are read again. */
-  watch(moved: () => void): void {
+  watch(moved: (read: PartitionFetch) => void): void {
     this.#moved = moved
     this.#log?.onAdvance(this.#onAdvance)
   }

@@ -1,0 +1,79 @@
+/**
+ * Lets the fetches of a large session skip the partitions without news, so that their work follows the records and not the partitions.
+ * A parked partition wakes when its log advances or its client names it. All wake after a short time, for the changes that logs do not report:
+ * a new log start, and ACLs. No record is read without a check of the ACLs.
+ */
+import type { Clock, Timer } from '../../storage/env.ts'
+import type { Isolation, PartitionFetch } from './partition-fetch.ts'
+
+/** Smaller sessions park nothing. */
+const PARTITIONS_MIN = 32
+const PARKED_MS_MAX = 250
+
+export class ParkedPartitions {
+  readonly #clock: Clock
+  readonly #all: ReadonlyMap<string, PartitionFetch>
+  /** Those that the next fetch visits, in its order. Null if none is parked. */
+  #awake: Set<PartitionFetch> | null = null
+  #isolation: Isolation | null = null
+  /** Null when the time of the parked partitions is over. */
+  #timer: Timer | null = null
+  #isFetching = false
+  #woken: ((read: PartitionFetch) => void) | null = null
+
+  /** `all`: the partitions of the session. `wakeAll` must be called before one is removed. */
+  constructor(clock: Clock, all: ReadonlyMap<string, PartitionFetch>) {
+    this.#clock = clock
+    this.#all = all
+  }
+
+  /** Begins a fetch, and returns the partitions that it must visit. */
+  begin(isolation: Isolation): PartitionFetch[] {
+    if (isolation !== this.#isolation) this.wakeAll()
+    this.#isolation = isolation
+    this.#isFetching = true
+    return [...(this.#awake ?? this.#all.values())]
+  }
+
+  /** Calls `woken` for each partition that wakes, until it is replaced by null. */
+  watch(woken: ((read: PartitionFetch) => void) | null): void {
+    this.#woken = woken
+  }
+
+  /** Ends a fetch. `told`: the partitions whose present state the client has after the response. */
+  end(told: readonly PartitionFetch[]): void {
+    this.#isFetching = false
+    if (this.#awake !== null && this.#timer === null) return this.wakeAll()
+    if (this.#awake === null) {
+      if (this.#all.size < PARTITIONS_MIN) return
+      this.#awake = new Set(this.#all.values())
+      this.#timer = this.#clock.schedule(PARKED_MS_MAX, () => {
+        this.#timer = null
+        if (!this.#isFetching) this.wakeAll()
+      })
+    }
+    for (const read of told) if (!read.finished && read.isAtEnd && this.#awake.delete(read)) read.watch(this.wake)
+  }
+
+  /** A partition had records in a response: the next fetch visits the others first. */
+  served(read: PartitionFetch): void {
+    if (this.#awake?.delete(read) === true) this.#awake.add(read)
+  }
+
+  /** The next fetch visits this partition, which may be a new one. So does a fetch that is waiting. */
+  readonly wake = (read: PartitionFetch): void => {
+    if (this.#awake === null || this.#awake.has(read)) return
+    read.unwatch()
+    this.#awake.add(read)
+    this.#woken?.(read)
+  }
+
+  /** Not allowed while a fetch is waiting. */
+  wakeAll(): void {
+    if (this.#awake === null) return
+    for (const read of this.#all.values()) read.unwatch()
+    this.#awake = null
+    this.#timer?.cancel()
+    this.#timer = null
+  }
+}
