@@ -68,6 +68,8 @@ interface Prepared {
 /** Files of the next commit, which are written while this one is on its way. */
 interface WrittenAhead extends Omit<Prepared, 'files'> {
   readonly files: Promise<readonly WrittenFile[]>
+  /** Resolves when only their writes are left. */
+  readonly encoded: Promise<void>
 }
 
 export class Flusher {
@@ -197,10 +199,11 @@ export class Flusher {
     if (unflushedBytes(topic) < bytesMin) return
     const next = planFlush(topic.logs, commitBytesMax(topic), plan)
     if (next.bytes < bytesMin) return
-    const files = this.#files.write(topic, next.runs, { withoutGone: false })
+    const { promise: encoded, resolve } = Promise.withResolvers<void>()
+    const files = this.#files.write(topic, next.runs, { withoutGone: false, encoded: resolve })
     // `#takeAhead` awaits this promise and sees the error. If it never runs, the rejection must not go unhandled.
     files.catch(() => undefined)
-    this.#ahead.set(topic.id, { plan: next, txns: txnsOf(topic, next, plan), files })
+    this.#ahead.set(topic.id, { plan: next, txns: txnsOf(topic, next, plan), files, encoded })
   }
 
   /** Returns what was written ahead if the table still ends where that plan begins. Otherwise deletes the files and returns null. */
@@ -209,11 +212,13 @@ export class Flusher {
     if (ahead === undefined) return null
     this.#ahead.delete(topic.id)
     const { plan, txns } = ahead
-    const files = await ahead.files
-    const isCurrent =
+    const isCurrent = (): boolean =>
       Array.from(plan.starts).every(([log, start]) => start === log.tableEnd) &&
       Array.from(txns).every(([log, txn]) => txn === txnOf(topic, log))
-    if (isCurrent) return { plan, txns, files }
+    await Promise.race([ahead.encoded, ahead.files])
+    if (isCurrent()) this.#writeAhead(topic, plan)
+    const files = await ahead.files
+    if (isCurrent()) return { plan, txns, files }
     await this.#files.discard(topic, files)
     return null
   }
