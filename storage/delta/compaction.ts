@@ -54,10 +54,7 @@ export interface CompactionPlan {
  * other partitions share are left to `planArrangement`.
  */
 export function planCompaction(snapshot: SnapshotView, partition: number, options: CompactionOptions = {}): CompactionPlan | null {
-  return cheapestRun(
-    snapshot.files(partition).filter(file => !file.isShared),
-    options,
-  )
+  return cheapestRun(snapshot.unsharedFiles(partition), options)
 }
 
 function cheapestRun(files: readonly TableFile[], options: CompactionOptions): CompactionPlan | null {
@@ -100,8 +97,8 @@ export function planArrangement(snapshot: SnapshotView, options: CompactionOptio
   const targetBytes = options.targetBytes ?? mergedBytesMax
   const byBlock = new Map<string, { readonly size: number; readonly files: TableFile[] }>()
   for (const file of snapshot.sharedFiles()) {
-    const slices = snapshot.slicesOf(file)
-    const { size, index } = blockOf(slices[0]!.partition!, slices.at(-1)!.partition!)
+    const { first, last } = snapshot.partitionSpan(file)!
+    const { size, index } = blockOf(first, last)
     const block = byBlock.get(`${size}/${index}`)
     if (block === undefined) byBlock.set(`${size}/${index}`, { size, files: [file] })
     else block.files.push(file)

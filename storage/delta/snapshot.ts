@@ -8,7 +8,7 @@
  */
 import { eachInSteps, inOneTurn, mapInSteps } from '../turns.ts'
 import type { Steps } from '../turns.ts'
-import type { AddFile, Commit, DeletionVector, FileName, Metadata, PartitionValues, Protocol, RemoveFile } from './actions.ts'
+import type { AddFile, Commit, FileName, Metadata, PartitionValues, Protocol, RemoveFile } from './actions.ts'
 import { decodePath, fileKey, isAbsolutePath } from './actions.ts'
 import { decodeSlices, slicesKey } from '../parquet/file-slices.ts'
 import type { FileSlice } from '../parquet/file-slices.ts'
@@ -17,48 +17,13 @@ import { offsetLimit } from '../limits.ts'
 import { ForeignFiles, changesRows, isOwnCommit, originOf } from './foreign-files.ts'
 import type { FileOrigin } from './foreign-files.ts'
 import { OffsetIndex } from './offset-index.ts'
+import { SharedFiles } from './shared-files.ts'
+import type { PartitionSpan } from './shared-files.ts'
 import { parseStats } from './stats.ts'
 import type { OffsetRange, ReadStats } from './stats.ts'
+import type { TableFile } from './table-file.ts'
 
-/**
- * A live data file. Immutable. If several partitions share a file, each of them has it with its own offsets, records and timestamps, and its
- * share of the bytes.
- */
-export interface TableFile {
-  /** The decoded path, which is unique: a table has at most one live file per path, with at most one deletion vector. */
-  readonly key: string
-  /** Percent-encoded as in the log. A remove action must repeat it exactly. */
-  readonly path: string
-  /** Null for files that belong to no partition of the topic, as other writers may append them, and for shared files as a whole. */
-  readonly partition: number | null
-  readonly partitionValues: PartitionValues
-  /** Whether other partitions have rows in the file, too. */
-  readonly isShared: boolean
-  readonly bytes: number
-  /** Size of the object in the store. */
-  readonly objectBytes: number
-  /** Uncompressed bytes of keys, values and headers. Only known of shared files as a whole. */
-  readonly payloadBytes?: number
-  readonly modifiedMs: number
-  readonly records: number | undefined
-  /** Number of rows without an offset, which other writers appended; undefined if it is not known. Consumers do not see them. */
-  readonly nullOffsets: number | undefined
-  readonly range: OffsetRange
-  /** Number of rows without a value; undefined if it is not known. */
-  readonly nullValues: number | undefined
-  /** Bounds of the timestamps, milliseconds since the epoch; undefined if they are not known. */
-  readonly minTimestampMs: number | undefined
-  readonly maxTimestampMs: number | undefined
-  /** The bounds of `range`; both are -1 if it is not known. */
-  readonly first: number
-  readonly last: number
-  /** A file that Bayou wrote with impossible offsets in its statistics. Its range is read from its content. */
-  readonly isMisstated: boolean
-  /** Names rows that are deleted although they are in the file; null if there are none. */
-  readonly deletionVector: DeletionVector | null
-  /** The table version whose commit added the file, as far as known (0 when it came from a checkpoint). */
-  readonly addedAt: number
-}
+export type { TableFile }
 
 /** When the newest record of a file was made, Unix milliseconds. Records without timestamps are as old as their file. */
 export function newestRecordMs(file: TableFile): number {
@@ -126,6 +91,12 @@ export interface SnapshotView {
   fileByKey(key: string): TableFile | undefined
   /** Numbers of the partitions that have files, in no particular order. */
   partitions(): number[]
+  /** As `partitions`, but cheaper: those whose files are all shared may be missing. */
+  unsharedPartitions(): number[]
+  /** As `files`, without shared ones and those whose range is unknown. */
+  unsharedFiles(partition: number): TableFile[]
+  /** The first and the last partition of a shared file; undefined if it is gone. */
+  partitionSpan(file: TableFile): PartitionSpan | undefined
   txn(appId: string): number | undefined
   hasFile(path: string): boolean
   file(path: string): TableFile | undefined
@@ -154,9 +125,6 @@ export interface SnapshotView {
   repeating(): readonly RepeatingCommit[]
 }
 
-/** What offset, timestamp and lengths of a row take in a file, roughly. */
-const ROW_BYTES = 8
-
 interface PartitionFiles {
   readonly ranged: OffsetIndex<TableFile>
   readonly unknown: Map<string, TableFile>
@@ -168,8 +136,10 @@ export class Snapshot implements SnapshotView {
   readonly #files = new Map<string, TableFile>()
   readonly #partitions = new Map<number, PartitionFiles>()
   readonly #strays = new Map<string, TableFile>()
-  /** By key. */
-  readonly #slices = new Map<string, readonly TableFile[]>()
+  readonly #shared = new SharedFiles({
+    add: slice => this.#partition(slice.partition!).ranged.add(slice),
+    remove: slice => this.#dropFrom(slice.partition!, slice),
+  })
   /** Files that several partitions share, with offsets that are not known yet, and the partitions that they may have. */
   readonly #unplaced = new Map<string, { readonly file: TableFile; readonly min: number; readonly max: number }>()
   readonly #txns = new Map<string, number>()
@@ -251,6 +221,19 @@ export class Snapshot implements SnapshotView {
   }
 
   partitions(): number[] {
+    this.#shared.indexAll()
+    return [...this.#partitions.keys()]
+  }
+
+  unsharedFiles(partition: number): TableFile[] {
+    return (this.#partitions.get(partition)?.ranged.toArray() ?? []).filter(file => !file.isShared)
+  }
+
+  partitionSpan(file: TableFile): PartitionSpan | undefined {
+    return this.#shared.span(file.key)
+  }
+
+  unsharedPartitions(): number[] {
     return [...this.#partitions.keys()]
   }
 
@@ -299,12 +282,12 @@ export class Snapshot implements SnapshotView {
   }
 
   files(partition: number): TableFile[] {
-    const files = this.#partitions.get(partition)
+    const files = this.#indexed(partition)
     return (files?.ranged.toArray() ?? []).concat(this.unlocated(partition))
   }
 
   filesForOffset(partition: number, offset: number): FilesForOffset {
-    const files = this.#partitions.get(partition)
+    const files = this.#indexed(partition)
     const unknown = this.unlocated(partition)
     if (files === undefined) return { covering: [], unknown, next: undefined }
     return { covering: ownFirst(files.ranged.covering(offset)), unknown, next: files.ranged.after(offset) }
@@ -321,15 +304,15 @@ export class Snapshot implements SnapshotView {
   }
 
   sharedFiles(): TableFile[] {
-    return Array.from(this.#slices.keys(), key => this.#files.get(key)!)
+    return Array.from(this.#shared.keys(), key => this.#files.get(key)!)
   }
 
   slicesOf(file: TableFile): readonly TableFile[] {
-    return this.#slices.get(file.key) ?? []
+    return this.#shared.views(file.key)
   }
 
   *filesFrom(partition: number, offset: number): Generator<TableFile> {
-    const files = this.#partitions.get(partition)
+    const files = this.#indexed(partition)
     if (files !== undefined) yield* files.ranged.from(offset)
   }
 
@@ -342,7 +325,7 @@ export class Snapshot implements SnapshotView {
   }
 
   greatestOwnOffset(partition: number, isIgnored?: (offset: number) => boolean): number {
-    return this.#partitions.get(partition)?.ranged.greatest(file => isOwnDataFile(file.key) && isIgnored?.(file.last) !== true) ?? -1
+    return this.#indexed(partition)?.ranged.greatest(file => isOwnDataFile(file.key) && isIgnored?.(file.last) !== true) ?? -1
   }
 
   repeating(): readonly RepeatingCommit[] {
@@ -408,7 +391,7 @@ export class Snapshot implements SnapshotView {
 
   fileSlices(file: TableFile): readonly FileSlice[] {
     if (isPartitioned(file) || file.range.kind !== 'known') return []
-    return (file.partition === null ? this.slicesOf(file) : [file]).map(sliceOf)
+    return file.partition === null ? this.#shared.slices(file.key) : [sliceOf(file)]
   }
 
   #add(add: AddFile, addedAt: number, origin: FileOrigin): void {
@@ -429,36 +412,17 @@ export class Snapshot implements SnapshotView {
   }
 
   #putSlices(file: TableFile, slices: readonly FileSlice[]): void {
-    const weight = slices.reduce((sum, slice) => sum + weightOf(slice), 0)
     const rows = slices.reduce((sum, slice) => sum + slice.rows, 0)
     const nullOffsets = file.records === undefined ? file.nullOffsets : Math.max(file.nullOffsets ?? 0, file.records - rows)
     if (slices.length === 1) {
       this.#put({ ...file, nullOffsets, partition: slices[0]!.partition })
       return
     }
-    const files = slices.map((slice): TableFile => {
-      const { partition, firstOffset: first, lastOffset: last, rows: records, nullValues, timestamps } = slice
-      return {
-        ...file,
-        partition,
-        isShared: true,
-        bytes: Math.round((file.objectBytes * weightOf(slice)) / weight),
-        records,
-        nullOffsets,
-        range: { kind: 'known', first, last },
-        first,
-        last,
-        nullValues,
-        minTimestampMs: timestamps?.minMs,
-        maxTimestampMs: timestamps?.maxMs,
-      }
-    })
     const payloadBytes = slices.reduce((sum, slice) => sum + slice.payloadBytes, 0)
     this.#files.set(file.key, { ...file, nullOffsets, isShared: slices.length > 0, payloadBytes })
     this.#bytes += file.objectBytes
     if (slices.length === 0) this.#strays.set(file.key, file)
-    else this.#slices.set(file.key, files)
-    for (const slice of files) this.#partition(slice.partition!).ranged.add(slice)
+    else this.#shared.add({ ...file, nullOffsets }, slices)
   }
 
   #putUnplaced(file: TableFile, { partitions }: ReadStats): void {
@@ -494,8 +458,7 @@ export class Snapshot implements SnapshotView {
     if (file.partition === null) {
       this.#strays.delete(file.key)
       this.#unplaced.delete(file.key)
-      for (const slice of this.slicesOf(file)) this.#dropFrom(slice.partition!, slice)
-      this.#slices.delete(file.key)
+      this.#shared.remove(file.key)
       return
     }
     this.#dropFrom(file.partition, file)
@@ -507,6 +470,11 @@ export class Snapshot implements SnapshotView {
     else if (file.range.kind === 'none') partition.appends.delete(file.key)
     else partition.unknown.delete(file.key)
     if (partition.ranged.size + partition.appends.size + partition.unknown.size === 0) this.#partitions.delete(number)
+  }
+
+  #indexed(partition: number): PartitionFiles | undefined {
+    this.#shared.indexPartition(partition)
+    return this.#partitions.get(partition)
   }
 
   #partition(partition: number): PartitionFiles {
@@ -566,11 +534,6 @@ function tableFile(add: AddFile, stats: ReadStats, addedAt: number): TableFile {
 /** Whether the table is partitioned by `partition`, so that all rows of a file belong to one partition. */
 function isPartitioned({ partitionValues }: { readonly partitionValues: PartitionValues }): boolean {
   return 'partition' in partitionValues
-}
-
-/** Bytes that a slice takes in its file, roughly and before compression. */
-function weightOf({ payloadBytes, rows }: FileSlice): number {
-  return payloadBytes + rows * ROW_BYTES
 }
 
 function sliceOf({ partition, bytes, records, first, last, nullValues, minTimestampMs, maxTimestampMs }: TableFile): FileSlice {

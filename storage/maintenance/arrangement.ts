@@ -10,6 +10,7 @@ import { NotMergeableError } from '../parquet/errors.ts'
 import type { FileSlice } from '../parquet/file-slices.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { WrittenFile } from '../parquet/topic-file-writer.ts'
+import { Turns } from '../turns.ts'
 import { commitFiles, isApplied, newestModifiedMs, recentInputsOf, writeFile } from './rewriting.ts'
 import type { NewFile, RewritingDependencies, RewrittenTopic } from './rewriting.ts'
 
@@ -35,8 +36,13 @@ export async function arrange(
 ): Promise<boolean> {
   const { env, parquet, options } = deps
   const { table } = topic
+  const before: Bounds = new Map()
+  const turns = new Turns(env.clock)
+  for (const file of plan.files) {
+    if (turns.isOver) await turns.next()
+    boundsOf(table.snapshot.fileSlices(file), before)
+  }
   if (!plan.files.every(({ path }) => table.snapshot.hasFile(path))) return false
-  const before = plan.files.flatMap(file => table.snapshot.fileSlices(file))
   const files = await recentInputsOf(topic, plan.files, deps)
   const merged = await parquet.mergeShared({ files, blockPartitions, compression: options.parquetCompression })
   assertArrangedFrom(before, merged)
@@ -82,17 +88,19 @@ export async function separate(topic: RewrittenTopic, files: readonly TableFile[
 }
 
 /** Throws unless each partition has as many rows as before, and the same bounds. */
-export function assertArrangedFrom(before: readonly FileSlice[], merged: readonly WrittenFile[]): void {
-  const expected = boundsOf(before)
+export function assertArrangedFrom(before: Bounds, merged: readonly WrittenFile[]): void {
   const found = boundsOf(merged.flatMap(({ slices }) => slices))
-  for (const partition of new Set([...expected.keys(), ...found.keys()])) {
-    const [was, is] = [expected.get(partition) ?? 'nothing', found.get(partition) ?? 'nothing']
+  for (const partition of new Set([...before.keys(), ...found.keys()])) {
+    const [was, is] = [textOf(before, partition), textOf(found, partition)]
     if (was !== is) throw new Error(`partition ${partition} had ${was} in shared files, and would have ${is}`)
   }
 }
 
-function boundsOf(slices: readonly FileSlice[]): Map<number, string> {
-  const bounds = new Map<number, { rows: number; first: number; last: number }>()
+/** Rows and offsets by partition. */
+type Bounds = Map<number, { rows: number; first: number; last: number }>
+
+/** Adds the slices to `bounds`, and returns it. */
+export function boundsOf(slices: readonly FileSlice[], bounds: Bounds = new Map()): Bounds {
   for (const { partition, rows, firstOffset, lastOffset } of slices) {
     let known = bounds.get(partition)
     if (known === undefined) bounds.set(partition, (known = { rows: 0, first: firstOffset, last: lastOffset }))
@@ -100,5 +108,10 @@ function boundsOf(slices: readonly FileSlice[]): Map<number, string> {
     known.first = Math.min(known.first, firstOffset)
     known.last = Math.max(known.last, lastOffset)
   }
-  return new Map(Array.from(bounds, ([partition, { rows, first, last }]) => [partition, `${rows} rows from ${first} to ${last}`]))
+  return bounds
+}
+
+function textOf(bounds: Bounds, partition: number): string {
+  const known = bounds.get(partition)
+  return known === undefined ? 'nothing' : `${known.rows} rows from ${known.first} to ${known.last}`
 }

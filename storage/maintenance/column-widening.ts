@@ -9,7 +9,7 @@ import { valueFieldsOf } from '../delta/value-columns.ts'
 import { NotMergeableError } from '../parquet/errors.ts'
 import { fitsInto, pathName, withDoubles } from '../values/schema-growth.ts'
 import type { ColumnPath } from '../values/schema-growth.ts'
-import { assertArrangedFrom } from './arrangement.ts'
+import { assertArrangedFrom, boundsOf } from './arrangement.ts'
 import type { ArrangementDependencies } from './arrangement.ts'
 import { commitFiles, inputsOf, isApplied, writeFile } from './rewriting.ts'
 import type { NewFile, RewrittenTopic } from './rewriting.ts'
@@ -68,7 +68,7 @@ export class ColumnWidening {
     for (const [i, file] of files.entries()) {
       const layout = { blockPartitions: Infinity, doubles, compression: options.parquetCompression }
       const merged = await parquet.mergeShared({ files: await inputsOf(table, [file], store), ...layout })
-      assertArrangedFrom(slices[i]!, merged)
+      assertArrangedFrom(boundsOf(slices[i]!), merged)
       for (const one of merged) written.push((await writeFile(table, 0, one, file.modifiedMs, this.#deps))!)
     }
     const adds = written.map(({ add }) => add)

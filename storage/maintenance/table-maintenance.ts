@@ -390,7 +390,7 @@ export class TableMaintenance {
       bytes += plan.bytes
     }
     const turns = new Turns(env.clock)
-    for (const partition of topic.table.snapshot.partitions()) {
+    for (const partition of topic.table.snapshot.unsharedPartitions()) {
       if (turns.isOver) await turns.next()
       for (let merges = 0; !this.#closed && !topic.isClosed; merges++) {
         const plan = planCompaction(topic.table.snapshot, partition, limits)

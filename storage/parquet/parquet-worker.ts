@@ -27,6 +27,7 @@ import type { EncodeOptions } from './encode.ts'
 import { isLibraryTrap } from './errors.ts'
 import { InlineParquet } from './inline-parquet.ts'
 import { libraryMemoryBytes } from './library-on-demand.ts'
+import { packSlices } from './packed-slices.ts'
 import { release } from './release.ts'
 import { fromWire } from './worker-messages.ts'
 import type { Ask, BatchChunk, FromWorker, JobName, ToWorker } from './worker-messages.ts'
@@ -168,7 +169,7 @@ async function work({ job, name, request, files: wireFiles, batches }: Job, tran
     case 'encode': {
       const encoded = await parquet.encodeChunks(batches === null ? batchChunks(job) : [batchesIn(batches)], request as EncodeOptions)
       giveAll(encoded.parquet)
-      return encoded
+      return { ...encoded, slices: packSlices(encoded.slices) }
     }
     case 'decode': {
       const decoded = await parquet.decode({ ...(request as DecodeFileOptions), file: files })

@@ -21,6 +21,8 @@ import type { DeletedKeys } from './deleted-keys.ts'
 import type { KeyMergedFile, SupersededRows } from './merge-by-key.ts'
 import type { NewRows, NumberedRows } from './number-rows.ts'
 import type { OffsetRange } from './offset-range.ts'
+import { unpackSlices } from './packed-slices.ts'
+import type { PackedSlices } from './packed-slices.ts'
 import type {
   AbsentKeysRequest,
   ArrowTableOptions,
@@ -132,7 +134,8 @@ export class ParquetWorkers implements ParquetCodec {
 
   async encode(request: EncodeRequest): Promise<EncodedFile> {
     const { batches, prompt, ...rest } = request
-    return await this.#submit<EncodedFile>('encode', rest, [], { batches, prompt })
+    const file = await this.#submit<Omit<EncodedFile, 'slices'> & { slices: PackedSlices }>('encode', rest, [], { batches, prompt })
+    return { ...file, slices: unpackSlices(file.slices) }
   }
 
   async decode(request: DecodeRequest): Promise<DecodedFile> {

@@ -14,32 +14,36 @@ interface Mark {
 }
 
 export class UnflushedSince {
-  #marks: Mark[] = []
+  /** The oldest mark. It is the only one of a partition that is flushed often, and needs no object. NaN if there is none. */
+  #oldestMs = Number.NaN
+  /** The later ones. */
+  #marks: Mark[] | null = null
   #spacingMs = SPACING_MS
 
   /** Monotonic time in milliseconds, too early by at most the spacing of the marks; null if everything is flushed. */
   get oldestMs(): number | null {
-    return this.#marks[0]?.sinceMs ?? null
+    return Number.isNaN(this.#oldestMs) ? null : this.#oldestMs
   }
 
   /** A batch became durable. */
   durable(baseOffset: Offset, nowMs: number): void {
-    const last = this.#marks.at(-1)
-    if (last !== undefined && nowMs - last.sinceMs < this.#spacingMs) return
+    if (Number.isNaN(this.#oldestMs)) this.#oldestMs = nowMs
+    if (nowMs - (this.#marks?.at(-1)?.sinceMs ?? this.#oldestMs) < this.#spacingMs) return
+    this.#marks ??= []
     this.#marks.push({ baseOffset, sinceMs: nowMs })
-    if (this.#marks.length <= MARKS_MAX) return
-    this.#marks = this.#marks.filter((_, i) => i % 2 === 0)
+    if (this.#marks.length < MARKS_MAX) return
+    this.#marks = this.#marks.filter((_, i) => i % 2 === 1)
     this.#spacingMs *= 2
   }
 
   /** Everything below `offset` is flushed. `isAll`: no durable batch is left. */
   flushed(offset: Offset, isAll: boolean): void {
     if (isAll) {
-      this.#marks = []
+      this.#oldestMs = Number.NaN
+      this.#marks = null
       this.#spacingMs = SPACING_MS
       return
     }
-    const first = this.#marks.findLastIndex(({ baseOffset }) => baseOffset <= offset)
-    if (first > 0) this.#marks.splice(0, first)
+    while (this.#marks?.[0] !== undefined && this.#marks[0].baseOffset <= offset) this.#oldestMs = this.#marks.shift()!.sinceMs
   }
 }

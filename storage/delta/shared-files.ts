@@ -1,0 +1,146 @@
+/**
+ * The files of a snapshot that several partitions share. Most of them are merged within seconds and never read, so the slice of a recent file
+ * enters the index of its partition only when that partition is looked up.
+ */
+import type { FileSlice } from '../parquet/file-slices.ts'
+import { findSlice, packSlices, unpackSlices } from '../parquet/packed-slices.ts'
+import type { PackedSlices } from '../parquet/packed-slices.ts'
+import type { TableFile } from './table-file.ts'
+
+/** What offset, timestamp and lengths of a row take in a file, roughly. */
+const ROW_BYTES = 8
+/** Limits on the work that is put off, because one turn of the event loop may look up all partitions. Older files are indexed. */
+const DEFERRED_FILES_MAX = 128
+const DEFERRED_SLICES_MAX = 80_000
+
+/** The indexes of the partitions. */
+export interface SliceIndex {
+  add(slice: TableFile): void
+  remove(slice: TableFile): void
+}
+
+export interface PartitionSpan {
+  readonly first: number
+  readonly last: number
+}
+
+interface SharedFile {
+  readonly file: TableFile
+  /** Counts the added files from 1. */
+  readonly serial: number
+  readonly slices: PackedSlices
+  readonly count: number
+  readonly span: PartitionSpan
+  readonly weight: number
+  /** By partition. */
+  readonly indexed: Map<number, TableFile>
+}
+
+export class SharedFiles {
+  readonly #index: SliceIndex
+  /** By key. */
+  readonly #files = new Map<string, SharedFile>()
+  /** Files with slices that may not be indexed yet, the oldest first. */
+  readonly #deferred = new Set<SharedFile>()
+  #deferredSlices = 0
+  #serial = 0
+  /** By partition: the serial up to which its slices are indexed. */
+  readonly #indexedUpTo = new Map<number, number>()
+
+  constructor(index: SliceIndex) {
+    this.#index = index
+  }
+
+  keys(): Iterable<string> {
+    return this.#files.keys()
+  }
+
+  /** `slices`: at least one, and at most one of each partition, in the order of the partitions. */
+  add(file: TableFile, slices: readonly FileSlice[]): void {
+    const shared: SharedFile = {
+      file,
+      serial: ++this.#serial,
+      slices: packSlices(slices),
+      count: slices.length,
+      span: { first: slices[0]!.partition, last: slices.at(-1)!.partition },
+      weight: slices.reduce((sum, slice) => sum + weightOf(slice), 0),
+      indexed: new Map(),
+    }
+    this.#files.set(file.key, shared)
+    this.#deferred.add(shared)
+    this.#deferredSlices += shared.count
+    for (const oldest of this.#deferred) {
+      if (this.#deferred.size <= DEFERRED_FILES_MAX && this.#deferredSlices <= DEFERRED_SLICES_MAX) break
+      this.#indexFile(oldest)
+    }
+  }
+
+  remove(key: string): void {
+    const shared = this.#files.get(key)
+    if (shared === undefined) return
+    this.#files.delete(key)
+    if (this.#deferred.delete(shared)) this.#deferredSlices -= shared.count
+    for (const slice of shared.indexed.values()) this.#index.remove(slice)
+  }
+
+  /** Must be called before the index of a partition is read. */
+  indexPartition(partition: number): void {
+    const upTo = this.#indexedUpTo.get(partition) ?? 0
+    if (upTo === this.#serial || this.#deferred.size === 0) return
+    this.#indexedUpTo.set(partition, this.#serial)
+    for (const shared of this.#deferred) {
+      const slice = shared.serial > upTo ? findSlice(shared.slices, partition) : null
+      if (slice !== null) this.#indexSlice(shared, slice)
+    }
+  }
+
+  indexAll(): void {
+    for (const shared of this.#deferred) this.#indexFile(shared)
+  }
+
+  /** The file as each of its partitions has it; empty if it is gone. */
+  views(key: string): TableFile[] {
+    const shared = this.#files.get(key)
+    return shared === undefined ? [] : this.#indexFile(shared)
+  }
+
+  /** Empty if the file is gone. */
+  slices(key: string): FileSlice[] {
+    const shared = this.#files.get(key)
+    return shared === undefined ? [] : unpackSlices(shared.slices)
+  }
+
+  span(key: string): PartitionSpan | undefined {
+    return this.#files.get(key)?.span
+  }
+
+  #indexFile(shared: SharedFile): TableFile[] {
+    if (this.#deferred.delete(shared)) this.#deferredSlices -= shared.count
+    return unpackSlices(shared.slices).map(slice => shared.indexed.get(slice.partition) ?? this.#indexSlice(shared, slice))
+  }
+
+  #indexSlice({ file, weight, indexed }: SharedFile, slice: FileSlice): TableFile {
+    const { partition, firstOffset: first, lastOffset: last, rows: records, nullValues, timestamps } = slice
+    const view: TableFile = {
+      ...file,
+      partition,
+      isShared: true,
+      bytes: Math.round((file.objectBytes * weightOf(slice)) / weight),
+      records,
+      range: { kind: 'known', first, last },
+      first,
+      last,
+      nullValues,
+      minTimestampMs: timestamps?.minMs,
+      maxTimestampMs: timestamps?.maxMs,
+    }
+    indexed.set(partition, view)
+    this.#index.add(view)
+    return view
+  }
+}
+
+/** Bytes that a slice takes in its file, roughly and before compression. */
+function weightOf({ payloadBytes, rows }: FileSlice): number {
+  return payloadBytes + rows * ROW_BYTES
+}

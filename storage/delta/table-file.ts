@@ -1,0 +1,42 @@
+import type { DeletionVector, PartitionValues } from './actions.ts'
+import type { OffsetRange } from './stats.ts'
+
+/**
+ * A live data file. Immutable. If several partitions share a file, each of them has it with its own offsets, records and timestamps, and its
+ * share of the bytes.
+ */
+export interface TableFile {
+  /** The decoded path, which is unique: a table has at most one live file per path, with at most one deletion vector. */
+  readonly key: string
+  /** Percent-encoded as in the log. A remove action must repeat it exactly. */
+  readonly path: string
+  /** Null for files that belong to no partition of the topic, as other writers may append them, and for shared files as a whole. */
+  readonly partition: number | null
+  readonly partitionValues: PartitionValues
+  /** Whether other partitions have rows in the file, too. */
+  readonly isShared: boolean
+  readonly bytes: number
+  /** Size of the object in the store. */
+  readonly objectBytes: number
+  /** Uncompressed bytes of keys, values and headers. Only known of shared files as a whole. */
+  readonly payloadBytes?: number
+  readonly modifiedMs: number
+  readonly records: number | undefined
+  /** Number of rows without an offset, which other writers appended; undefined if it is not known. Consumers do not see them. */
+  readonly nullOffsets: number | undefined
+  readonly range: OffsetRange
+  /** Number of rows without a value; undefined if it is not known. */
+  readonly nullValues: number | undefined
+  /** Bounds of the timestamps, milliseconds since the epoch; undefined if they are not known. */
+  readonly minTimestampMs: number | undefined
+  readonly maxTimestampMs: number | undefined
+  /** The bounds of `range`; both are -1 if it is not known. */
+  readonly first: number
+  readonly last: number
+  /** A file that Bayou wrote with impossible offsets in its statistics. Its range is read from its content. */
+  readonly isMisstated: boolean
+  /** Names rows that are deleted although they are in the file; null if there are none. */
+  readonly deletionVector: DeletionVector | null
+  /** The table version whose commit added the file, as far as known (0 when it came from a checkpoint). */
+  readonly addedAt: number
+}
