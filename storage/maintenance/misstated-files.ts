@@ -25,7 +25,6 @@ export async function repairMisstated(topic: RewrittenTopic, deps: RepairDepende
   // A pass over the partitions visits each shared file once for each of them.
   if (!Array.from(table.snapshot.allFiles()).some(({ isMisstated }) => isMisstated)) return null
   let repaired = 0
-  if (!Iterator.from(table.snapshot.allFiles()).some(file => file.isMisstated)) return null
   for (const partition of table.snapshot.partitions()) {
     for (const file of table.snapshot.files(partition)) {
       if (!file.isMisstated || file.range.kind !== 'known' || file.deletionVector !== null) continue

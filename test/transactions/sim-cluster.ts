@@ -17,6 +17,7 @@ import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import type { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
+import { TurnAllowance } from '../../storage/turns.ts'
 import { SimProcess } from '../simulation/sim-env.ts'
 import type { SimEnv } from '../simulation/sim-env.ts'
 import { StandInParquet } from '../simulation/stand-in-parquet.ts'
@@ -153,6 +154,7 @@ export class SimCluster {
       topics: new Topics({ journal, engine, config, env, log, attached: {} as Attachments }),
       leaders: new Leaders({ journal, bundles: engine.bundles, clock: env.clock, self, isReadOnly: false }),
       producerIds: new ProducerIds(journal, engine.incarnation),
+      decompression: new TurnAllowance(env.clock),
       peers: this.#peers(env),
     } as unknown as Broker
     const coordinators = new Coordinators({
