@@ -8,11 +8,11 @@ import { BudgetError, ProtocolError } from './protocol-error.ts'
 
 /**
  * The default budget: a floor, a multiple of the length of the frame, and a limit, in bytes. The limit also bounds the time on the event
- * loop, since decoding takes 2 to 3 ms per MiB. It allows some 120,000 partitions in one Fetch.
+ * loop, since decoding takes 2 to 3 ms per MiB. Most requests of clients get half of it (`src/server/dispatch.ts`).
  */
 const BUDGET_FLOOR_BYTES = 1024 * 1024
 const BUDGET_PER_FRAME_BYTE = 32
-const BUDGET_BYTES_MAX = 24 * 1024 * 1024
+export const BUDGET_BYTES_MAX = 24 * 1024 * 1024
 /**
  * The longest string, in bytes of UTF-8: Kafka refuses longer ones in every version, even if a compact length could express them. Strings
  * of requests are also sent back in responses and written into records, whose lengths are int16.

@@ -6,6 +6,7 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { ListOffsets } from '../../protocol/messages/02-list-offsets.ts'
 import type { ListOffsetsRequest, ListOffsetsResponse } from '../../protocol/messages/02-list-offsets.ts'
+import { BUDGET_BYTES_MAX } from '../../protocol/wire/reader.ts'
 import type { OffsetAndTimestamp, PartitionLog } from '../../storage/partition/types.ts'
 import { epochProblem } from '../fetch/partition-fetch.ts'
 import type { RequestContext } from '../server/handler.ts'
@@ -39,6 +40,8 @@ const SINCE: Readonly<Record<number, number>> = {
 export const listOffsets: ApiHandler<ListOffsetsRequest, ListOffsetsResponse> = {
   api: ListOffsets,
   versions: [0, 11],
+  // Tools that monitor lag ask for all partitions of a broker in one request. They are answered in slices.
+  budgetBytes: BUDGET_BYTES_MAX,
 
   async handle({ topics, isolationLevel }, broker, context) {
     const { clock } = broker.env

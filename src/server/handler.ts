@@ -16,7 +16,7 @@ export interface Handler<Request, Response, Services> {
   readonly versions: readonly [first: number, last: number]
   /** Set for APIs with large responses: a connection handles one request of this API at a time, and later ones wait. */
   readonly oneAtATime?: boolean
-  /** Limit on the estimated heap bytes of a decoded request, for APIs that need less than the default. Beyond it the connection closes. */
+  /** Limit on the estimated heap bytes of a decoded request, for APIs that need less or more than the default. Beyond it the connection closes. */
   readonly budgetBytes?: number
   /** Returns null if nothing is to be sent (acks=0). If it throws, the client gets UNKNOWN_SERVER_ERROR if the API has an error code. */
   handle(request: Request, services: Services, context: RequestContext): Response | null | Promise<Response | null>

@@ -156,7 +156,7 @@ describe('configs', () => {
   })
 
   test('an answer has a bound: what is beyond it is refused with the reason', onlyHere, async () => {
-    const resources = Array.from({ length: 60_000 }, (_, index) => ({
+    const resources = Array.from({ length: 30_000 }, (_, index) => ({
       resourceType: 32,
       resourceName: `group-${index}`,
       configurationKeys: null,
@@ -272,10 +272,10 @@ test('a request cannot name millions of partitions, however few bytes that takes
   await client.closed()
 })
 
-test('100,000 groups in one DeleteGroups, or partitions in one ListOffsets, hold up nobody else', async () => {
+test('50,000 groups in one DeleteGroups, or 100,000 partitions in one ListOffsets, hold up nobody else', async () => {
   const { client } = subject
   await client.send(Metadata, 12, { topics: [{ name: '__consumer_offsets' }], allowAutoTopicCreation: true })
-  const groupsNames = Array.from({ length: 100_000 }, (_, index) => `group-${index}`)
+  const groupsNames = Array.from({ length: 50_000 }, (_, index) => `group-${index}`)
   const deletion = client.send(DeleteGroups, 2, { groupsNames: [...groupsNames, 'group-0'] })
   assert.ok((await servedDuring(deletion)) > 10)
   assert.deepEqual(

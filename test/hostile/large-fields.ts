@@ -6,6 +6,7 @@ import { existsIn } from '../../protocol/schema/field.ts'
 import type { FieldSpec, FieldType } from '../../protocol/schema/field.ts'
 import { ProtocolError } from '../../protocol/wire/protocol-error.ts'
 import { defaultBudgetBytes } from '../../protocol/wire/reader.ts'
+import { registry } from '../../src/api/registry.ts'
 import { largeOfClientBytesMax } from '../../src/server/dispatch.ts'
 import { DECLARED_APIS, versionsOf } from '../protocol/declared-apis.ts'
 import type { UntypedApi } from '../protocol/declared-apis.ts'
@@ -72,7 +73,8 @@ export function requestWithArray(
 function isDecodable(api: UntypedApi, version: number, request: unknown): boolean {
   try {
     const body = Buffer.concat(api.encodeRequest(version, request))
-    api.decodeRequest(version, body, { budgetBytes: Math.min(defaultBudgetBytes(body.length), largeOfClientBytesMax) })
+    const bytesMax = registry.find(handler => handler.api.key === api.key)?.budgetBytes ?? largeOfClientBytesMax
+    api.decodeRequest(version, body, { budgetBytes: Math.min(defaultBudgetBytes(body.length), bytesMax) })
     return true
   } catch (error) {
     if (error instanceof ProtocolError) return false
