@@ -520,6 +520,7 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
   moveLogStart(offset: Offset): void {
     if (offset > this.#durableEnd) throw new RangeError(`a log start of ${offset} beyond the high watermark ${this.#durableEnd}`)
     this.#logStart = Math.max(this.#logStart, offset)
+    this.#waiters.advanced()
   }
 
   // ---- recovery ---------------------------------------------------------------------------------------------------------------

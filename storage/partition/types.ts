@@ -266,7 +266,7 @@ export interface PartitionLog {
   endOffsetForEpoch(leaderEpoch: number): EpochEnd | null
   /** Leader epoch under which the record at `offset` was written, -1 if it is not known. */
   epochOf(offset: Offset): number
-  /** Calls `listener` whenever the high watermark, the last stable offset or the state of the log changes. It must not throw. */
+  /** Calls `listener` whenever the log start, the last stable offset, the high watermark or the state changes. It must not throw. */
   onAdvance(listener: () => void): void
   /** Removes a listener of `onAdvance`. */
   offAdvance(listener: () => void): void
