@@ -16,6 +16,7 @@ import { nextSessionEpoch, sessionKey } from '../fetch/fetch-sessions.ts'
 import type { FetchSession } from '../fetch/fetch-sessions.ts'
 import { PartitionFetch } from '../fetch/partition-fetch.ts'
 import type { Isolation, PartitionResult } from '../fetch/partition-fetch.ts'
+import type { Access } from '../security/authorizer.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { logDenial } from './audit.ts'
 import { missingLogError } from './partition-leaders.ts'
@@ -92,6 +93,11 @@ function isolationOf({ isolationLevel }: FetchRequest): Isolation {
   return isolationLevel === 1 ? 'readCommitted' : 'readUncommitted'
 }
 
+/** The same object as before unless the ACLs or the client have changed. */
+function accessOf({ authorizer }: Broker, context: RequestContext): Access | null {
+  return authorizer === null ? null : authorizer.accessOf(context.principal, context.clientHost)
+}
+
 /** As `collect`, for the versions with message sets. */
 async function collectConverted(
   reads: readonly PartitionFetch[],
@@ -153,7 +159,9 @@ function openSession(request: FetchRequest, broker: Broker, context: RequestCont
   if (addPartitions(session.partitions, request, usesTopicIds, session.parked.wake)) isOther = true
   // The client begins anew, without a session if there is no room for one.
   if (isOther && !fetchSessions.resized(session)) return { kind: 'error', errorCode: KafkaError.FETCH_SESSION_ID_NOT_FOUND }
-  if (session.partitions.size > 0) return { kind: 'open', reads: session.parked.begin(isolationOf(request)), session, incremental: true }
+  if (session.partitions.size > 0) {
+    return { kind: 'open', reads: session.parked.begin(isolationOf(request), accessOf(broker, context)), session, incremental: true }
+  }
   // Forgetting the last partition ends the session.
   fetchSessions.remove(session.id)
   return { kind: 'open', reads: [], session: null, incremental: false }
@@ -185,7 +193,7 @@ function begin(reads: readonly PartitionFetch[], isolation: Isolation, broker: B
   const byId = context.apiVersion >= TOPIC_IDS_SINCE
   let name: string | null = null
   let topic: ReturnType<typeof topics.byId> = null
-  const access = broker.authorizer === null ? null : broker.authorizer.accessOf(context.principal, context.clientHost)
+  const access = accessOf(broker, context)
   let isAllowed = true
   for (const read of reads) {
     // Partitions of a topic usually come together.

@@ -1,9 +1,10 @@
 /**
  * Lets the fetches of a large session skip the partitions without news, so that their work follows the records and not the partitions.
- * A parked partition wakes when its log advances or its client names it. All wake after a short time, for the changes that logs do not report:
- * a new log start, and ACLs. No record is read without a check of the ACLs.
+ * A parked partition wakes when its log changes or its client names it. All wake when a fetch has other permissions or another isolation level
+ * than the last one, and after a short time, so that a session that is no longer used leaves no listeners on logs.
  */
 import type { Clock, Timer } from '../../storage/env.ts'
+import type { Access } from '../security/authorizer.ts'
 import type { Isolation, PartitionFetch } from './partition-fetch.ts'
 
 /** Smaller sessions park nothing. */
@@ -16,6 +17,7 @@ export class ParkedPartitions {
   /** Those that the next fetch visits, in its order. Null if none is parked. */
   #awake: Set<PartitionFetch> | null = null
   #isolation: Isolation | null = null
+  #access: Access | null = null
   /** Null when the time of the parked partitions is over. */
   #timer: Timer | null = null
   #isFetching = false
@@ -27,10 +29,11 @@ export class ParkedPartitions {
     this.#all = all
   }
 
-  /** Begins a fetch, and returns the partitions that it must visit. */
-  begin(isolation: Isolation): PartitionFetch[] {
-    if (isolation !== this.#isolation) this.wakeAll()
+  /** Begins a fetch, and returns the partitions that it must visit. `access` is null without an authorizer. */
+  begin(isolation: Isolation, access: Access | null): PartitionFetch[] {
+    if (isolation !== this.#isolation || access !== this.#access) this.wakeAll()
     this.#isolation = isolation
+    this.#access = access
     this.#isFetching = true
     return [...(this.#awake ?? this.#all.values())]
   }

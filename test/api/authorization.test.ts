@@ -178,6 +178,23 @@ describe('ACLs', () => {
     assert.equal(second.errors['shared-2'], 'TOPIC_AUTHORIZATION_FAILED')
   })
 
+  test('the next fetch of a large session tells that access is lost, also for partitions without records', async () => {
+    const created = [{ name: 'wide', numPartitions: 40, replicationFactor: 1, assignments: [], configs: [] }]
+    await admin.send(CreateTopics, 7, { topics: created, timeoutMs: 10_000 })
+    await allow('ALLOW READ TOPIC LITERAL wide')
+    const partitions = Array.from({ length: 40 }, (_, partition) => ({ partition, fetchOffset: 0, partitionMaxBytes: 1000 }))
+    const request = { maxWaitMs: 0, minBytes: 0, maxBytes: 10_000, topics: [] }
+    const { sessionId } = await alice.send(Fetch, 11, { ...request, sessionEpoch: 0, topics: [{ topic: 'wide', partitions }] })
+    assert.deepEqual((await alice.send(Fetch, 11, { ...request, sessionId, sessionEpoch: 1 })).responses, [])
+    await admin.send(DeleteAcls, 3, { filters: [{ ...everything, resourceNameFilter: 'wide' }] })
+    const { responses } = await alice.send(Fetch, 11, { ...request, sessionId, sessionEpoch: 2 })
+    await admin.send(DeleteTopics, 5, { topicNames: ['wide'], timeoutMs: 10_000 })
+    assert.deepEqual(
+      responses.flatMap(topic => topic.partitions).map(({ errorCode }) => errorName(errorCode)),
+      partitions.map(() => 'TOPIC_AUTHORIZATION_FAILED'),
+    )
+  })
+
   test('share groups need the group and each topic, also in a session that another user has opened', async () => {
     const [carol, groupId] = [await connect('carol'), 'queue']
     const topic = { name: 'secret', id: (await admin.send(Metadata, 12, { topics: [{ name: 'secret' }] })).topics[0]!.topicId }
