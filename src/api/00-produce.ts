@@ -213,8 +213,10 @@ async function appendRest(parts: readonly Part[], turns: Turns, call: Call, time
   const untilMs = env.clock.monotonic() + timeoutMs
   const release = call.context.holdLater()
   try {
+    // Within a slice, only its own time counts. Others may use up the allowance in every turn, and each batch would take a turn.
+    if (call.broker.decompression.isSpent) await turns.next()
     for (const part of parts) {
-      if (turns.isOver || call.broker.decompression.isSpent) await turns.next()
+      if (turns.isOver) await turns.next()
       // Message sets can grow when they are converted, so the room that the request has found may not be enough.
       if (call.context.apiVersion < BATCHES_SINCE && !engine.hasRoom) {
         const leftMs = Math.max(0, untilMs - env.clock.monotonic())
