@@ -274,6 +274,7 @@ export class Connection implements ExchangeOwner, BudgetMember {
 
   answered(exchange: Exchange): void {
     if (exchange === this.#oneAtATime) this.#oneAtATime = null
+    if (exchange.closing) this.#over = true
     if (this.#state === 'closed' || exchange.dropped) {
       this.#release(exchange.requestBytes)
       return

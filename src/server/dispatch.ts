@@ -85,7 +85,7 @@ interface Entry {
 const ordinary = { budgetBytes: 512 * 1024 }
 /** How long a large request may wait for records. */
 const largeWaitMsMax = 500
-/** The limit for clients: some 60,000 partitions in a Fetch, or 35,000 topics. A handler takes up to 10 ms of one turn for each MiB. */
+/** The limit for clients; docs/COMPATIBILITY.md gives it in partitions. A handler takes up to 10 ms of one turn for each MiB. */
 export const largeOfClientBytesMax = 12 * 1024 * 1024
 const largeOfPeersBytesMax = 128 * 1024 * 1024
 
@@ -167,25 +167,22 @@ export class Dispatcher {
     const largeRequests = isOfPeer ? this.#largeOfPeers : this.#options.largeRequests
     call.isLarge = true
     exchange.waitMsMax = largeWaitMsMax
-    const release = exchange.holdLater()
+    const resume = holdInOrder(call)
     const bytesMax = Math.min(defaultBudgetBytes(body.length), entry.handler.budgetBytes ?? (isOfPeer ? Infinity : largeOfClientBytesMax))
     largeRequests.admit(bytesMax, place => {
       exchange.place = place
       inOwnTurn(clock, () => {
         // A connection that has closed needs no response.
-        if (exchange.signal.aborted) return exchange.abandon('the connection is closing')
+        if (exchange.signal.aborted) return resume(() => exchange.abandon('the connection is closing'))
         const busySinceMs = this.#measuredMs()
         try {
           const took = (bytes: number): void => place.resize(bytes)
           call.request = entry.handler.api.decodeRequest(exchange.apiVersion, body, { budgetBytes: bytesMax, took })
         } catch (error) {
-          return this.#refuse(exchange, 'malformed body', error)
+          return resume(() => this.#refuse(exchange, error instanceof BudgetError ? 'too large when decoded' : 'malformed body', error))
         }
         call.busyMs += this.#measuredMs() - busySinceMs
-        inOwnTurn(clock, () => {
-          this.#decoded(call)
-          release()
-        })
+        inOwnTurn(clock, () => resume(() => this.#decoded(call)))
       })
     })
   }
@@ -202,11 +199,11 @@ export class Dispatcher {
   #admit(call: Call): void {
     const admission = this.#options.admit?.(call.startedMs, call.exchange.principal.type === 'Broker') ?? null
     if (admission === null) return this.#call(call)
-    const release = call.exchange.holdLater()
-    admission
-      .then(isAdmitted => (isAdmitted ? this.#call(call) : call.exchange.abandon('the broker is cut off from the store')))
-      .catch((error: unknown) => this.#failed(call, error))
-      .finally(release)
+    const resume = holdInOrder(call)
+    admission.then(
+      isAdmitted => resume(() => (isAdmitted ? this.#call(call) : call.exchange.abandon('the broker is cut off from the store'))),
+      (error: unknown) => resume(() => this.#failed(call, error)),
+    )
   }
 
   #call(call: Call): void {
@@ -382,4 +379,18 @@ function byteLength(chunks: readonly Uint8Array[]): number {
 
 function isPromise(value: unknown): value is Promise<unknown> {
   return typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function'
+}
+
+/**
+ * Holds back the later requests of the connection. The returned function ends the hold and runs `task` before them, but after the earlier
+ * requests that have waited for the hold. Requests that are handled one at a time start out of order anyway. They take no part, because a
+ * large one might wait for the room of a request that waits for it.
+ */
+function holdInOrder({ exchange, entry }: Call): (task: () => void) => void {
+  if (entry.handler.oneAtATime === true) return task => task()
+  const release = exchange.holdLater()
+  return task => {
+    exchange.whenNotHeld(task)
+    release()
+  }
 }

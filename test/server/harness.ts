@@ -87,6 +87,7 @@ export async function startTestServer(
   log: Logger = silentLogger(),
   clock: Clock = realEnv.clock,
   quotas?: DispatcherOptions['quotas'],
+  admit?: DispatcherOptions['admit'],
 ): Promise<TestServer> {
   const observed: Observed = { requests: [], opened: 0, closed: 0, refused: [] }
   const logLimiter = new RateLimiter(clock)
@@ -98,6 +99,7 @@ export async function startTestServer(
     log,
     logLimiter,
     ...(quotas === undefined ? {} : { quotas }),
+    ...(admit === undefined ? {} : { admit }),
     observer: {
       request: (api, errorCode, _, requestBytes, responseBytes) => observed.requests.push({ api, errorCode, requestBytes, responseBytes }),
       throttled: () => undefined,

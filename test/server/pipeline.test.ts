@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { decodeResponseFrame, encodeRequestFrame } from '../../protocol/messages/header.ts'
 import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
+import type { Dispatcher } from '../../src/server/dispatch.ts'
 import {
   Echo,
   correlationId,
@@ -15,6 +16,9 @@ import {
   startTestServer,
 } from './harness.ts'
 import type { EchoRequest } from './harness.ts'
+
+/** A payload that makes a request large for the dispatcher. */
+const LARGE_BYTES = 600_000
 
 test('a request that arrives byte by byte is answered', async t => {
   const { port } = await startTestServer(t, [echoHandler()])
@@ -341,3 +345,72 @@ test('requests that wait for a hold go on in the order in which they were sent',
   await client.receive(2)
   assert.deepEqual(done, [0, 1])
 })
+
+test('a large request does not overtake an earlier one that became ready while it was decoded', async t => {
+  const done: number[] = []
+  const room = gate()
+  const handler = echoHandler(async (request, context) => {
+    if (request.id === 1) done.push(1)
+    else await room.promise.then(() => context.whenNotHeld(() => done.push(0)))
+    return request
+  })
+  const { port, dispatcher } = await startTestServer(t, [handler])
+  afterLargeFrame(dispatcher, () => room.open())
+  const client = await RawClient.connect(port, t)
+  client.write(Buffer.concat([echoFrame(0), echoFrame(1, Buffer.alloc(LARGE_BYTES))]))
+  await client.receive(2)
+  assert.deepEqual(done, [0, 1])
+})
+
+test('a request that waits for its admission does not overtake an earlier one that became ready meanwhile', async t => {
+  const done: number[] = []
+  const room = gate()
+  const handler = echoHandler(async (request, context) => {
+    if (request.id === 1) done.push(1)
+    else await room.promise.then(() => context.whenNotHeld(() => done.push(0)))
+    return request
+  })
+  let count = 0
+  const admit = (): Promise<boolean> | null => {
+    if (count++ === 0) return null
+    room.open()
+    return new Promise(resolve => setImmediate(resolve, true))
+  }
+  const client = await RawClient.connect((await startTestServer(t, [handler], {}, undefined, undefined, undefined, admit)).port, t)
+  client.write(Buffer.concat([echoFrame(0), echoFrame(1)]))
+  await client.receive(2)
+  assert.deepEqual(done, [0, 1])
+})
+
+test(
+  'of the requests around a large one that is refused, the earlier is answered and the later not started',
+  { timeout: 30_000 },
+  async t => {
+    const started: number[] = []
+    const room = gate()
+    const handler = echoHandler(async (request, context) => {
+      started.push(request.id)
+      await room.promise
+      await new Promise<void>(resolve => context.whenNotHeld(resolve))
+      // Turns in which the socket could be read.
+      for (let turn = 0; turn < 10; turn++) await new Promise(resolve => setImmediate(resolve))
+      return request
+    })
+    const { port, dispatcher } = await startTestServer(t, [{ ...handler, budgetBytes: 550_000 }])
+    afterLargeFrame(dispatcher, () => room.open())
+    const client = await RawClient.connect(port, t)
+    client.write(Buffer.concat([echoFrame(0), echoFrame(1, Buffer.alloc(LARGE_BYTES)), echoFrame(2)]))
+    await client.receiveEnd()
+    assert.deepEqual(client.frames.map(correlationId), [0])
+    assert.deepEqual(started, [0])
+  },
+)
+
+/** Calls `task` when a large request has arrived and is not decoded yet. */
+function afterLargeFrame(dispatcher: Dispatcher, task: () => void): void {
+  const dispatch = dispatcher.dispatch.bind(dispatcher)
+  dispatcher.dispatch = (frame, ...rest) => {
+    dispatch(frame, ...rest)
+    if (frame.length > LARGE_BYTES) task()
+  }
+}
