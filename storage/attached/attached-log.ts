@@ -82,14 +82,22 @@ export class AttachedLog implements PartitionLog {
     return 'end'
   }
 
-  async read({ fromOffset, maxBytes, atLeastOne }: ReadRequest): Promise<ReadOutcome> {
+  read(request: ReadRequest): ReadOutcome | Promise<ReadOutcome> {
+    const place = this.placeOf(request.fromOffset)
+    return place === 'table' || place === 'beyondEnd' ? this.#readTable(request) : this.#withoutRows(place)
+  }
+
+  #withoutRows(place: ReadPlace): ReadOutcome {
+    if (place === 'closed') return { kind: this.#table.closeReason }
+    return place === 'end' ? NOTHING : { kind: 'outOfRange' }
+  }
+
+  async #readTable({ fromOffset, maxBytes, atLeastOne }: ReadRequest): Promise<ReadOutcome> {
     // Another broker may have given offsets that this one has not read yet.
     if (this.placeOf(fromOffset) === 'beyondEnd' && !(await this.refresh()))
       return { kind: 'unavailable', reason: 'the end of the topic is not known yet' }
     const place = this.placeOf(fromOffset)
-    if (place === 'closed') return { kind: this.#table.closeReason }
-    if (place === 'end') return NOTHING
-    if (place !== 'table') return { kind: 'outOfRange' }
+    if (place !== 'table') return this.#withoutRows(place)
     const held: BatchMemory[] = []
     try {
       const { end } = this.#table

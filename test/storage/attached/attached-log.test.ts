@@ -68,6 +68,14 @@ simulated('new rows are found for a consumer whose fetches never wait', async ({
   assert.equal(log.highWatermark, 2)
 })
 
+// A fetch awaits only the reads that need the store, and would not see these errors in a promise.
+simulated('a negative offset and a closed table are reported at once', async ({ table, log }) => {
+  const read = (fromOffset: number) => log.read({ fromOffset, maxBytes: 1000, atLeastOne: true, isolation: 'readUncommitted' })
+  assert.deepEqual(read(-1), { kind: 'outOfRange' })
+  table.close('deleted')
+  assert.deepEqual(read(1), { kind: 'deleted' })
+})
+
 for (const hasStats of [true, false]) {
   simulated(`the topic continues when a damaged file has left the table; statistics: ${hasStats}`, async ({ store, rows, table }) => {
     const { add } = await rows.file(['b1'])
