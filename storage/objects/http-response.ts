@@ -1,5 +1,4 @@
 /** Reads one HTTP/1.1 response from the bytes of a connection (RFC 9112). A body of a known length can be received without a copy. */
-import { joinBody } from './keys.ts'
 
 export interface HttpResponse {
   readonly status: number
@@ -10,8 +9,8 @@ export interface HttpResponse {
 
 /** Limit on the status line with all fields, and on each line of a chunked body. */
 const TEXT_BYTES_MAX = 64 * 1024
-/** Bodies of a known length up to this are received into one array. Memory for others is taken as their bytes arrive. */
-const WHOLE_BYTES_MAX = 256 * 1024 * 1024
+/** Limit on a body, and thereby on the time that it may take (P8). Large files are read in ranges. */
+const BODY_BYTES_MAX = 1024 * 1024 * 1024
 /** Text is decoded in pieces of this size, because the bytes of a body may follow it. */
 const TEXT_STEP_BYTES = 1024
 
@@ -25,17 +24,21 @@ export class ResponseReader implements HttpResponse {
   /** Whether the connection can take another request after this response. */
   keepsConnection = false
   readonly #hasBody: boolean
+  readonly #bodyBytesMax: number
   #state: State = 'head'
   /** The head or line that has arrived in part. */
   #text = ''
   #head = ''
   #lowerHead = ''
-  #whole: Uint8Array | null = null
-  readonly #pieces: Uint8Array[] = []
+  /** Has the length of the body if that is announced, and grows otherwise. */
+  #memory = new Uint8Array(0)
+  /** Bytes of the body that have arrived. */
+  #length = 0
   /** Bytes that the body or the current chunk still lacks. */
   #missing = 0
 
-  constructor(method: string) {
+  constructor(method: string, bodyBytesMax = BODY_BYTES_MAX) {
+    this.#bodyBytesMax = bodyBytesMax
     this.#hasBody = method !== 'HEAD'
   }
 
@@ -44,7 +47,8 @@ export class ResponseReader implements HttpResponse {
   }
 
   get body(): Uint8Array {
-    return (this.#whole ??= joinBody(this.#pieces.splice(0)))
+    if (this.#memory.length > this.#length) this.#memory = this.#memory.slice(0, this.#length)
+    return this.#memory
   }
 
   header(name: string): string | undefined {
@@ -52,13 +56,17 @@ export class ResponseReader implements HttpResponse {
     return at < 0 ? undefined : this.#head.slice(at + name.length + 3, this.#head.indexOf('\r\n', at + 2)).trim()
   }
 
-  /** The memory to which the next bytes of the connection belong, or null if they must be pushed. */
+  /**
+   * The memory to which the next bytes of the connection belong, or null if they must be pushed. The last byte of a body is always pushed,
+   * so that bytes which follow it are noticed.
+   */
   space(): Uint8Array | null {
-    return this.#state === 'body' && this.#whole !== null ? this.#whole.subarray(this.#whole.length - this.#missing) : null
+    return this.#state === 'body' && this.#missing > 1 ? this.#memory.subarray(this.#length, -1) : null
   }
 
   /** Called when `bytes` were written to the beginning of `space`. */
   written(bytes: number): void {
+    this.#length += bytes
     this.#missing -= bytes
     if (this.#missing === 0) this.#state = this.#state === 'chunk' ? 'chunk end' : 'complete'
   }
@@ -78,10 +86,20 @@ export class ResponseReader implements HttpResponse {
   /** Returns the number of bytes that it took, as `#readText` does. */
   #readContent(bytes: Buffer, at: number): number {
     const content = bytes.subarray(at, Math.min(bytes.length, at + this.#missing))
-    if (this.#whole === null) this.#pieces.push(new Uint8Array(content))
-    else this.#whole.set(content, this.#whole.length - this.#missing)
+    this.#reserve(this.#length + content.length)
+    this.#memory.set(content, this.#length)
     this.written(content.length)
     return content.length
+  }
+
+  #reserve(bytes: number): void {
+    if (bytes <= this.#memory.length) return
+    if (bytes > this.#bodyBytesMax) throw malformed('a body that is too long')
+    const capacity = Math.min(Math.max(bytes, 2 * this.#memory.length), this.#bodyBytesMax)
+    // Not a Buffer, whose `slice` would not copy. Only bytes that were written are handed out.
+    const memory = new Uint8Array(Buffer.allocUnsafeSlow(capacity).buffer)
+    memory.set(this.#memory)
+    this.#memory = memory
   }
 
   #readText(bytes: Buffer, at: number): number {
@@ -126,8 +144,7 @@ export class ResponseReader implements HttpResponse {
     if (isRepeated || !/^\d{1,15}$/.test(length)) throw malformed('an invalid length')
     this.#missing = this.contentLength = Number(length)
     this.#state = this.#missing === 0 ? 'complete' : 'body'
-    // Not a Buffer, whose `slice` would not copy. It is handed out only when every byte is written.
-    if (this.#missing > 0 && this.#missing <= WHOLE_BYTES_MAX) this.#whole = new Uint8Array(Buffer.allocUnsafeSlow(this.#missing).buffer)
+    this.#reserve(this.#missing)
   }
 
   #takeLine(line: string): void {
