@@ -1,6 +1,6 @@
 /**
- * Persistent HTTP/1.1 connections to one origin, with one request at a time on each. A request is one vectored write, and the kernel copies
- * the body of a response to its final place (docs/adr/0028-our-own-http-connections.md). Nothing is repeated or redirected.
+ * Persistent HTTP/1.1 connections to one origin, with one request at a time on each. Most requests are one vectored write, and the body of
+ * a response is read into its final place (docs/adr/0028-our-own-http-connections.md). Nothing is repeated or redirected.
  */
 import { connect, isIP } from 'node:net'
 import type { OnReadOpts, Socket } from 'node:net'
@@ -40,12 +40,17 @@ export class HttpTimeoutError extends Error {
 const IDLE_MS_MAX = 10_000
 /** Subtracted from the time that a server announces in `Keep-Alive`. */
 const IDLE_MARGIN_MS = 2000
-/** Receives heads and the first bytes of bodies. Each connection copies out what it read before the next one reads. */
+/** A larger body is sent in several writes, one after the other: TLS copies and encrypts a whole write in one turn of the event loop. */
+const WRITE_BYTES_MAX = 2 * 1024 * 1024
+/** Receives heads and the first and last bytes of bodies. Each connection copies out what it read before the next one reads. */
 const scratch = Buffer.allocUnsafeSlow(16 * 1024)
 
 interface Exchange {
   readonly head: string
   readonly body: readonly Uint8Array[]
+  readonly bytes: number
+  /** Bytes of the body that the socket was given. */
+  sentBytes: number
   readonly response: ResponseReader
   readonly resolve: (response: HttpResponse) => void
   readonly reject: (error: unknown) => void
@@ -66,6 +71,8 @@ export class HttpPool {
   #idle: Connection[] = []
   /** Requests without a connection, in order. */
   readonly #waiting = new Set<Exchange>()
+  /** Runs while there are idle connections. */
+  #idleTimer: Timer | null = null
   #isClosed = false
 
   constructor(options: HttpPoolOptions) {
@@ -79,7 +86,7 @@ export class HttpPool {
       const { body, method } = request
       const bytes = bodyBytes(body)
       const response = new ResponseReader(method)
-      const exchange = { head: headOf(request, bytes), body, response, resolve, reject, timer: null, connection: null }
+      const exchange = { head: headOf(request, bytes), body, bytes, sentBytes: 0, response, resolve, reject, timer: null, connection: null }
       this.#limit(exchange, bytes)
       this.#waiting.add(exchange)
       this.#proceed()
@@ -89,6 +96,7 @@ export class HttpPool {
   /** Closes all connections. Requests in progress and later ones are rejected. */
   close(): void {
     this.#isClosed = true
+    this.#idleTimer?.cancel()
     for (const exchange of this.#waiting) this.#fail(exchange, closedError())
     for (const connection of this.#connections) this.#drop(connection, closedError())
   }
@@ -104,13 +112,20 @@ export class HttpPool {
   }
 
   #proceed(): void {
-    const nowMs = this.#options.clock.monotonic()
-    while (this.#idle.length > 0 && this.#idle[0]!.usableUntilMs <= nowMs) this.#remove(this.#idle[0]!)
+    const { clock, connectionsMax } = this.#options
+    const nowMs = clock.monotonic()
+    for (const connection of this.#idle) if (connection.usableUntilMs <= nowMs) this.#remove(connection)
     for (const exchange of this.#waiting) {
-      if (this.#idle.length === 0 && this.#connections.size >= this.#options.connectionsMax) return
+      if (this.#idle.length === 0 && this.#connections.size >= connectionsMax) return
       this.#waiting.delete(exchange)
-      this.#send(exchange, this.#idle.pop() ?? this.#connect())
+      if (isIntact(exchange)) this.#send(exchange, this.#idle.pop() ?? this.#connect())
+      else this.#fail(exchange, releasedError())
     }
+    if (this.#idle.length === 0 || this.#isClosed) return
+    this.#idleTimer ??= clock.schedule(IDLE_MS_MAX, () => {
+      this.#idleTimer = null
+      this.#proceed()
+    })
   }
 
   #send(exchange: Exchange, connection: Connection): void {
@@ -120,7 +135,23 @@ export class HttpPool {
     socket.ref()
     socket.cork()
     socket.write(exchange.head, 'latin1')
-    for (const chunk of exchange.body) if (chunk.length > 0) socket.write(chunk)
+    this.#sendBody(exchange, connection)
+    socket.uncork()
+  }
+
+  /** Writes the next part of the body, and the one after it when the socket has taken that. */
+  #sendBody(exchange: Exchange, connection: Connection): void {
+    const { socket } = connection
+    const pieces = rangeOf(exchange.body, exchange.sentBytes, exchange.sentBytes + WRITE_BYTES_MAX)
+    exchange.sentBytes += bodyBytes(pieces)
+    const sendMore = (error?: Error | null): void => {
+      if (error instanceof Error || connection.exchange !== exchange) return
+      if (isIntact(exchange)) this.#sendBody(exchange, connection)
+      else this.#drop(connection, releasedError())
+    }
+    const last = exchange.sentBytes < exchange.bytes ? pieces.at(-1) : null
+    socket.cork()
+    for (const piece of pieces) socket.write(piece, piece === last ? sendMore : undefined)
     socket.uncork()
   }
 
@@ -162,12 +193,13 @@ export class HttpPool {
     else if (!hadHead && response.status !== 0) this.#limit(exchange, response.contentLength)
   }
 
-  #complete(connection: Connection, { response, timer, resolve }: Exchange): void {
+  #complete(connection: Connection, { bytes, sentBytes, response, timer, resolve }: Exchange): void {
+    if (response.status < 300 && sentBytes < bytes) return this.#drop(connection, new Error('the body was accepted before it was sent'))
     timer?.cancel()
     connection.exchange = null
     const idleMs = idleMsAfter(response)
     // A server may refuse a request before it has read the body.
-    if (response.keepsConnection && idleMs > 0 && connection.socket.writableLength === 0) {
+    if (response.keepsConnection && idleMs > 0 && sentBytes === bytes && connection.socket.writableLength === 0) {
       connection.usableUntilMs = this.#options.clock.monotonic() + idleMs
       connection.socket.unref()
       this.#idle.push(connection)
@@ -215,9 +247,31 @@ function headOf({ method, path, headers }: HttpRequest, bytes: number): string {
   return method === 'PUT' ? `${head}content-length: ${bytes}\r\n\r\n` : `${head}\r\n`
 }
 
+/** A view on released memory is empty. The server would take the next request for the rest of such a body. */
+function isIntact({ body, bytes }: Exchange): boolean {
+  return bodyBytes(body) === bytes
+}
+
+/** Views on the bytes [start, end) of a body, none of them empty. */
+function rangeOf(body: readonly Uint8Array[], start: number, end: number): Uint8Array[] {
+  const pieces: Uint8Array[] = []
+  let at = 0
+  for (const chunk of body) {
+    const from = Math.max(start - at, 0)
+    const to = Math.min(end - at, chunk.length)
+    if (from < to) pieces.push(chunk.subarray(from, to))
+    at += chunk.length
+  }
+  return pieces
+}
+
 function idleMsAfter(response: HttpResponse): number {
   const seconds = /timeout=(\d+)/.exec(response.header('keep-alive') ?? '')?.[1]
   return seconds === undefined ? IDLE_MS_MAX : Math.min(IDLE_MS_MAX, Number(seconds) * 1000 - IDLE_MARGIN_MS)
+}
+
+function releasedError(): Error {
+  return new Error('the memory of the body was released before it was sent')
 }
 
 function closedError(): Error {
