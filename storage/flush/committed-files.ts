@@ -59,8 +59,8 @@ interface TableState {
 interface KeptFile extends CommittedFile {
   readonly bytes: number
   readonly atMs: number
-  /** It is being written again, so its memory must not be released. If writing fails, the garbage collector frees it. */
-  inUse: boolean
+  /** Writes that use its memory, which must not be released meanwhile. If one fails, the garbage collector frees it. */
+  users: number
 }
 
 export class CommittedFiles {
@@ -103,7 +103,7 @@ export class CommittedFiles {
         for (const piece of parquet) release(piece)
         continue
       }
-      const file = { path, parquet, bytes, atMs, inUse: false }
+      const file = { path, parquet, bytes, atMs, users: 0 }
       state.files.add(file)
       this.#order.set(file, state)
       this.#bytes += bytes
@@ -183,7 +183,7 @@ export class CommittedFiles {
     if (!this.#order.delete(file)) return
     state.files.delete(file)
     this.#bytes -= file.bytes
-    if (!file.inUse) for (const piece of file.parquet) release(piece)
+    if (file.users === 0) for (const piece of file.parquet) release(piece)
   }
 
   #arm(topicId: string, state: TableState): void {
@@ -246,8 +246,8 @@ export class CommittedFiles {
 
   /** Keeps the memory of a file while the task runs. */
   async #using(file: KeptFile, task: () => Promise<void>): Promise<void> {
-    file.inUse = true
+    file.users++
     await task()
-    file.inUse = false
+    file.users--
   }
 }

@@ -9,7 +9,8 @@ import { addOf, foreign, location, removeOf, topicId } from '../delta/support.ts
 
 class World {
   readonly env = new SimulatedEnv(1)
-  readonly store = new MemoryStore({ clock: this.env.clock })
+  duringPut: () => Promise<void> | void = () => undefined
+  readonly store = new MemoryStore({ clock: this.env.clock, before: operation => (operation === 'put' ? this.duringPut() : undefined) })
   readonly table = new DeltaTable(this.store, this.env, location, {
     checkpoints: new InlineCheckpointEngine(),
     vacuumed: () => this.files.vacuumed(topicId),
@@ -22,13 +23,15 @@ class World {
     trouble: (_topic, message) => void this.troubles.push(message),
   })
   next = 0
+  /** The memory of the last file. */
+  parquet = new Uint8Array(0)
 
   /** A flush of ten records; gives the key of its file. */
   async flush(size = 100): Promise<string> {
     const from = this.next
     this.next += 10
     const add = addOf(0, from, this.next - 1, this.env.uuid())
-    const parquet = new Uint8Array(size).fill(1)
+    const parquet = (this.parquet = new Uint8Array(size).fill(1))
     const key = `${location}/${add.path}`
     await this.store.put(key, [parquet])
     const txn = { appId: flushAppId(topicId, 0), from: from === 0 ? null : from, to: this.next }
@@ -170,4 +173,17 @@ test('nothing of a topic is kept once it is forgotten', () =>
     await world.vacuum('END')
     await world.env.clock.sleep(30_000)
     assert.equal(await world.exists(key), false)
+  }))
+
+test('the memory of a file is not released while the slower of two writes still sends it', () =>
+  inWorld(async world => {
+    const size = 1024 * 1024
+    const path = (await world.flush(size)).slice(location.length + 1)
+    const delaysMs = [10, 100]
+    world.duringPut = () => world.env.clock.sleep(delaysMs.shift()!)
+    const [fast, slow] = [world.files.restore(topicId, path), world.files.restore(topicId, path)]
+    await fast
+    await world.files.forget(topicId)
+    assert.equal(world.parquet.length, size)
+    await slow
   }))
