@@ -1,10 +1,12 @@
 /** Files that several partitions share, as a snapshot shows them and as they are chosen for merging. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import * as fc from 'fast-check'
 import type { AddFile } from '../../../storage/delta/actions.ts'
 import { planArrangement, planCompaction } from '../../../storage/delta/compaction.ts'
 import { tableProtocol, topicMetadata } from '../../../storage/delta/schema.ts'
 import { Snapshot } from '../../../storage/delta/snapshot.ts'
+import type { TableFile } from '../../../storage/delta/snapshot.ts'
 import { encodeStats } from '../../../storage/delta/stats.ts'
 import { encodeSlices, slicesKey } from '../../../storage/parquet/file-slices.ts'
 import type { FileSlice } from '../../../storage/parquet/file-slices.ts'
@@ -103,4 +105,104 @@ test('shared files grow, and then become files of ever smaller blocks of partiti
   assert.equal(planOf([...filesOf(20, [0, 1], 10_000), ...filesOf(20, [16, 17], 10_000)]), null, 'files of different blocks stay apart')
   const own = snapshotOf([...filesOf(40, [7], 10_000), ...filesOf(3, [7, 8], 10_000)])
   assert.deepEqual([planArrangement(own), planCompaction(own, 7)?.files.length], [null, 40])
+})
+
+test('every look-up sees the slices of all live files, whatever was added, removed and looked up before', () => {
+  const partitionOf = fc.nat(4)
+  const slicesOf = fc
+    .uniqueArray(fc.tuple(partitionOf, fc.nat(60), fc.integer({ min: 1, max: 20 })), { minLength: 1, selector: ([partition]) => partition })
+    .map(all => all.toSorted(([a], [b]) => a - b).map(([partition, first, rows]) => sliceOf(partition, first, rows)))
+  const lookUps = ['files', 'filesFrom', 'filesForOffset', 'greatest', 'partitions', 'unshared', 'slicesOf'] as const
+  const step = fc.oneof(
+    // 130 files are more than may stay packed.
+    fc.record({ kind: fc.constant('add'), slices: slicesOf, count: fc.constantFrom(1, 1, 1, 1, 2, 130), isTold: fc.boolean() }),
+    fc.record({ kind: fc.constantFrom('remove', 'add again'), pick: fc.nat() }),
+    fc.record({ kind: fc.constantFrom(...lookUps), partition: partitionOf, offset: fc.nat(80), pick: fc.nat() }),
+  )
+  const shown = (found: Iterable<TableFile>): string[] =>
+    Array.from(found, file => `${file.path} ${file.partition} ${file.first}-${file.last}`)
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 40, size: 'max' }), steps => {
+      const snapshot = snapshotOf([])
+      const live: { add: AddFile; slices: readonly FileSlice[] }[] = []
+      const put = (file: (typeof live)[number]): void => {
+        snapshot.apply(snapshot.version + 1, { ...empty, adds: [file.add] })
+        snapshot.provideRange(file.add.path, { kind: 'known', first: 0, last: 80 }, { slices: file.slices })
+      }
+      for (const next of steps) {
+        if (next.kind === 'add') {
+          for (let i = 0; i < next.count; i++) {
+            live.push({ add: addOf(next.slices, 1000, next.isTold ? next.slices : []), slices: next.slices })
+            put(live.at(-1)!)
+          }
+          continue
+        }
+        const picked = live[next.pick % live.length]
+        if (!('partition' in next)) {
+          if (picked === undefined) continue
+          if (next.kind === 'add again') put(picked)
+          else {
+            live.splice(live.indexOf(picked), 1)
+            snapshot.apply(snapshot.version + 1, { ...empty, removes: [{ path: picked.add.path, dataChange: false }] })
+          }
+          continue
+        }
+        const { partition, offset } = next
+        const all = live.flatMap(({ add: { path }, slices }) => slices.map(slice => ({ ...slice, path, isShared: slices.length > 1 })))
+        const own = all
+          .filter(slice => slice.partition === partition)
+          .sort((a, b) => a.firstOffset - b.firstOffset || (a.path < b.path ? -1 : 1))
+        const where = (isWanted: (slice: (typeof all)[number]) => boolean, among = own): string[] =>
+          among.filter(isWanted).map(slice => `${slice.path} ${slice.partition} ${slice.firstOffset}-${slice.lastOffset}`)
+        switch (next.kind) {
+          case 'files':
+            assert.deepEqual(
+              shown(snapshot.files(partition)),
+              where(() => true),
+            )
+            break
+          case 'filesFrom':
+            assert.deepEqual(
+              shown(snapshot.filesFrom(partition, offset)),
+              where(slice => slice.lastOffset >= offset),
+            )
+            break
+          case 'filesForOffset': {
+            const { covering, next: after } = snapshot.filesForOffset(partition, offset)
+            assert.deepEqual(
+              shown(covering),
+              where(slice => slice.firstOffset <= offset && slice.lastOffset >= offset),
+            )
+            assert.equal(shown(after === undefined ? [] : [after])[0], where(slice => slice.firstOffset > offset)[0])
+            break
+          }
+          case 'greatest':
+            assert.equal(snapshot.greatestOwnOffset(partition), Math.max(-1, ...own.map(({ lastOffset }) => lastOffset)))
+            break
+          case 'partitions':
+            assert.deepEqual(new Set(snapshot.partitions()), new Set(all.map(slice => slice.partition)))
+            break
+          case 'unshared':
+            assert.deepEqual(
+              shown(snapshot.unsharedFiles(partition)),
+              where(slice => !slice.isShared),
+            )
+            assert.ok(own.every(({ isShared }) => isShared) || snapshot.unsharedPartitions().includes(partition))
+            break
+          case 'slicesOf': {
+            if (picked === undefined || picked.slices.length === 1) break
+            const file = snapshot.file(picked.add.path)!
+            assert.deepEqual(snapshot.fileSlices(file), picked.slices)
+            assert.deepEqual(snapshot.partitionSpan(file), { first: picked.slices[0]!.partition, last: picked.slices.at(-1)!.partition })
+            assert.deepEqual(
+              shown(snapshot.slicesOf(file)),
+              where(slice => slice.path === file.path, all),
+            )
+          }
+        }
+      }
+      assert.deepEqual([snapshot.fileCount, snapshot.bytes], [live.length, 1000 * live.length])
+    }),
+    { numRuns: 150 },
+  )
 })
