@@ -90,7 +90,10 @@ export class DataFiles {
     this.#typed.forget(topicId)
   }
 
-  /** Throws StoreErrors, LaneObjectMissingError, and an Error if the encoder keeps making wrong files. */
+  /**
+   * Throws StoreErrors, LaneObjectMissingError, and an Error if the encoder keeps making wrong files. Then none of the files is on its way
+   * any more, and those that were written are abandoned.
+   */
   async write(topic: FlushableTopic, runs: readonly PlannedRun[], options: WriteOptions): Promise<readonly WrittenFile[]> {
     const { withoutGone, encoded, isShared = sharesFiles(topic.table.snapshot.metadata) } = options
     const files: WrittenFile[] = []
@@ -109,8 +112,16 @@ export class DataFiles {
         if (file !== null) files.push(isHeld ? file : released(file))
       }
     }
-    await Promise.all(Array.from({ length: Math.min(paced === null ? FILES_AT_ONCE : FILES_AT_ONCE_OF_MANY, groups.length) }, work))
-    return files
+    const errors: unknown[] = []
+    const stop = (error: unknown): void => {
+      errors.push(error)
+      queue.length = 0
+    }
+    const atOnce = Math.min(paced === null ? FILES_AT_ONCE : FILES_AT_ONCE_OF_MANY, groups.length)
+    await Promise.all(Array.from({ length: atOnce }, () => work().catch(stop)))
+    if (errors.length === 0) return files
+    await this.abandon(topic, files)
+    throw errors[0]
   }
 
   /** Writes a file again under its name. Throws as `write`. */
@@ -121,6 +132,11 @@ export class DataFiles {
   /** Deletes files that no commit refers to, now or later. Throws StoreError. */
   async discard(topic: FlushableTopic, files: readonly WrittenFile[]): Promise<void> {
     await this.#deps.store.delete(files.map(({ path }) => `${topic.table.location}/${path}`))
+  }
+
+  /** As `discard`, but never rejects: the search for orphaned files finds what is left. */
+  async abandon(topic: FlushableTopic, files: readonly WrittenFile[]): Promise<void> {
+    if (files.length > 0) await this.discard(topic, files).catch(() => undefined)
   }
 
   #batchesOf(runs: readonly PlannedRun[], withoutGone: boolean): RunBatches {

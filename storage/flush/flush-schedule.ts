@@ -150,7 +150,7 @@ export class FlushSchedule {
     state?.timer?.cancel()
     this.#states.delete(topicId)
     await state?.running
-    this.#flusher.forget(topicId)
+    await this.#flusher.forget(topicId)
   }
 
   /** Starts no further flushes. Resolves when none is running. */

@@ -67,6 +67,7 @@ interface Prepared {
 
 /** Files of the next commit, which are written while this one is on its way. */
 interface WrittenAhead extends Omit<Prepared, 'files'> {
+  readonly topic: FlushableTopic
   readonly files: Promise<readonly WrittenFile[]>
   /** Resolves when only their writes are left. */
   readonly encoded: Promise<void>
@@ -109,16 +110,16 @@ export class Flusher {
     }
   }
 
-  /** The topic was deleted. Its files go with its table. */
-  forget(topicId: string): void {
-    this.#ahead.delete(topicId)
+  /** The topic was deleted or has moved. To be called when no flush of it runs. Resolves when no file of it is being written any more. */
+  async forget(topicId: string): Promise<void> {
+    await this.#abandonAhead(topicId)
     this.#missingTries.delete(topicId)
     this.#files.forget(topicId)
   }
 
-  /** Resolves when no file is being written any more. */
+  /** To be called when no flush runs. Resolves when no file is being written any more. */
   async close(): Promise<void> {
-    await Promise.allSettled(Array.from(this.#ahead.values(), async ({ files }) => files))
+    await Promise.all([...this.#ahead.keys()].map(topicId => this.#abandonAhead(topicId)))
   }
 
   async #flush(topic: FlushableTopic): Promise<number> {
@@ -203,7 +204,7 @@ export class Flusher {
     const files = this.#files.write(topic, next.runs, { withoutGone: false, encoded: resolve })
     // `#takeAhead` awaits this promise and sees the error. If it never runs, the rejection must not go unhandled.
     files.catch(() => undefined)
-    this.#ahead.set(topic.id, { plan: next, txns: txnsOf(topic, next, plan), files, encoded })
+    this.#ahead.set(topic.id, { topic, plan: next, txns: txnsOf(topic, next, plan), files, encoded })
   }
 
   /** Returns what was written ahead if the table still ends where that plan begins. Otherwise deletes the files and returns null. */
@@ -221,6 +222,15 @@ export class Flusher {
     if (isCurrent()) return { plan, txns, files }
     await this.#files.discard(topic, files)
     return null
+  }
+
+  /** Waits for the files that are written ahead, and deletes them. Never rejects. */
+  async #abandonAhead(topicId: string): Promise<void> {
+    const ahead = this.#ahead.get(topicId)
+    if (ahead === undefined) return
+    await this.#files.abandon(ahead.topic, await ahead.files.catch(() => []))
+    // Not earlier, so that `close` also waits for a topic that is being forgotten.
+    if (this.#ahead.get(topicId) === ahead) this.#ahead.delete(topicId)
   }
 
   /** Whether lane objects that are gone hold records that no flush has put into the table. */

@@ -13,7 +13,7 @@ import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import type { StoreOperation } from '../../../storage/objects/object-store.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
-import type { StoredPartitionLog } from '../../../storage/partition/log.ts'
+import { StoredPartitionLog } from '../../../storage/partition/log.ts'
 import { location, topicId } from '../delta/support.ts'
 import { TestHost, append, batchOf, config, openLog } from '../partition/support.ts'
 
@@ -88,6 +88,20 @@ class World {
 
   async flushed(): Promise<void> {
     while (this.logs.some(log => log.unflushedBytes > 0)) await this.env.clock.sleep(5)
+  }
+
+  /** Makes so much durable in three partitions that files are written ahead. A commit takes about 20 batches. */
+  async backlog(batches: number): Promise<void> {
+    for (let p = this.logs.length; p < 3; p++) this.logs.push(new StoredPartitionLog(this.host, topicId, p, 3, config))
+    for (let i = 0; i < batches; i++) assert.equal(append(this.logs[i % 3]!, batchOf(['x'.repeat(2500)])).kind, 'appended')
+    await this.host.settle()
+    this.flusher.touch(this.topic)
+  }
+
+  /** Data files in the store that the table does not have. */
+  async orphans(): Promise<string[]> {
+    const paths = (await this.store.list(`${location}/partition=`)).map(({ key }) => key.slice(location.length + 1))
+    return paths.filter(path => !this.table.snapshot.hasFile(path))
   }
 
   /** First and last offset of each file, by the table as the store has it. */
@@ -352,4 +366,37 @@ inWorld('a drain ends with its signal, also while a commit hangs', async world =
   await world.flusher.drain([world.topic], end.signal)
   assert.equal(world.env.nowMs, 500)
   assert.equal(world.logs[0]!.flushedOffset, 0)
+})
+
+for (const end of ['forget', 'close'] as const) {
+  test(`after ${end} no file is on its way, and none that was written ahead is left`, async () => {
+    for (let atMs = 25; atMs < 500; atMs += 50) {
+      const world = new World()
+      const work = async (): Promise<void> => {
+        let writing = 0
+        world.gate = operation => (operation === 'put' ? world.env.clock.sleep(100 + 20 * writing++) : undefined)
+        world.afterGate = operation => void (operation === 'put' && writing--)
+        await world.backlog(120)
+        await world.env.clock.sleep(atMs)
+        world.topic.isClosed = end === 'forget'
+        await (end === 'forget' ? world.flusher.forget(topicId) : world.flusher.close())
+        assert.deepEqual({ atMs, writing, orphans: await world.orphans() }, { atMs, writing: 0, orphans: [] })
+      }
+      await world.env.run(work())
+    }
+  })
+}
+
+inWorld('a flush that fails at one file waits for the others, and deletes them', async world => {
+  let writing = 0
+  world.gate = async (operation, key) => {
+    if (operation !== 'put') return
+    if (key.includes('partition=1')) throw new StoreError('unavailable', 'no')
+    writing++
+    await world.env.clock.sleep(100)
+    writing--
+  }
+  await world.backlog(3)
+  while (world.troubles.length === 0) await world.env.clock.sleep(5)
+  assert.deepEqual({ writing, orphans: await world.orphans() }, { writing: 0, orphans: [] })
 })
