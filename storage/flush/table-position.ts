@@ -66,9 +66,17 @@ export function settledEnd(topic: FlushableTopic, log: StoredPartitionLog): Offs
   return topic.table.snapshot.txn(appId) ?? 0
 }
 
-/** Transactions of the partitions that the plan moves, as they stand before it; `previous` is a plan that is carried out first. */
+/**
+ * Transactions of the partitions that the plan moves, as the plan assumes them; `previous` is a plan that is carried out first. If another
+ * broker has flushed since the last `adoptFlushed`, the plan repeats its rows. The version is then where the plan begins and not where the
+ * table ends, so that the commit is a conflict (P4).
+ */
 export function txnsOf(topic: FlushableTopic, { ends }: FlushPlan, previous: FlushPlan | null = null): Txns {
-  return new Map(Array.from(ends.keys(), log => [log, previous?.ends.get(log) ?? txnOf(topic, log)]))
+  const assumed = (log: StoredPartitionLog): number | null => {
+    const txn = txnOf(topic, log)
+    return txn === null ? null : Math.min(txn, log.tableEnd)
+  }
+  return new Map(Array.from(ends.keys(), log => [log, previous?.ends.get(log) ?? assumed(log)]))
 }
 
 /**

@@ -14,7 +14,8 @@ import { StoreError } from '../../../storage/objects/object-store.ts'
 import type { StoreOperation } from '../../../storage/objects/object-store.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { StoredPartitionLog } from '../../../storage/partition/log.ts'
-import { location, topicId } from '../delta/support.ts'
+import { seededRandom } from '../../support/env.ts'
+import { flush, location, topicId } from '../delta/support.ts'
 import { TestHost, append, batchOf, config, openLog } from '../partition/support.ts'
 
 class World {
@@ -399,4 +400,65 @@ inWorld('a flush that fails at one file waits for the others, and deletes them',
   await world.backlog(3)
   while (world.troubles.length === 0) await world.env.clock.sleep(5)
   assert.deepEqual({ writing, orphans: await world.orphans() }, { writing: 0, orphans: [] })
+})
+
+inWorld('rows that another broker commits while a flush waits for files written ahead are not written a second time', async world => {
+  let puts = 0
+  world.gate = async operation => {
+    // The fourth file is the first one of the second commit.
+    if (operation !== 'put' || ++puts !== 4) return
+    await world.env.clock.sleep(100)
+    const other = world.openTable()
+    await other.load()
+    const from = other.snapshot.txn(flushAppId(topicId, 0))!
+    assert.equal((await other.commit(flush(0, from, from + 1, world.env.uuid()))).kind, 'committed')
+    await world.table.poll()
+  }
+  await world.backlog(60)
+  await world.flushed()
+  const files = await world.files()
+  assert.deepEqual(
+    files.map(([first]) => first),
+    [0, ...files.slice(0, -1).map(([, last]) => last + 1)],
+  )
+})
+
+test('files that are written ahead put each row into the table once, although writes fail and another broker flushes too', async () => {
+  for (let seed = 1; seed <= 12; seed++) {
+    const world = new World()
+    const random = seededRandom(seed)
+    const other = world.openTable()
+    const flushElsewhere = async (): Promise<void> => {
+      const { partition, durableEnd } = world.logs[Math.floor(random() * 3)]!
+      const appId = flushAppId(topicId, partition)
+      await other.poll()
+      const from = other.snapshot.txn(appId) ?? 0
+      if (from < durableEnd) await other.commit(flush(partition, from, from + 1, world.env.uuid()))
+      if (random() < 0.5) await world.table.poll()
+    }
+    const work = async (): Promise<void> => {
+      await world.topic.ensureTable()
+      await other.load()
+      world.gate = async (operation, key) => {
+        await world.env.clock.sleep(random() * (operation === 'put' ? 100 : 10))
+        if (operation === 'put' && key.includes('partition=') && random() < 0.05) throw new StoreError('unavailable', 'no')
+      }
+      await world.backlog(150)
+      for (let round = 0; round < 10; round++) {
+        await world.env.clock.sleep(random() * 200)
+        await (random() < 0.4 ? flushElsewhere() : world.backlog(1 + Math.floor(random() * 20)))
+      }
+      await world.flushed()
+      await world.flusher.close()
+      await world.table.poll()
+      for (const { partition, durableEnd } of world.logs) {
+        const offsets = world.table.snapshot
+          .files(partition)
+          .flatMap(({ first, records }) => Array.from({ length: records! }, (_, i) => first + i))
+        assert.deepEqual(offsets, [...Array(durableEnd).keys()], `seed ${seed}`)
+      }
+      assert.deepEqual(await world.orphans(), [], `seed ${seed}`)
+    }
+    await world.env.run(work())
+  }
 })
