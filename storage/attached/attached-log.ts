@@ -110,6 +110,7 @@ export class AttachedLog implements PartitionLog {
       return { kind: 'records', chunks, bytes: chunks.reduce((sum, { length }) => sum + length, 0), source: 'table', held }
     } catch (error) {
       releaseAll(held)
+      if (this.#table.isClosed) return { kind: this.#table.closeReason }
       return { kind: 'unavailable', reason: this.#table.readFailed(this.partition, fromOffset, error) }
     }
   }

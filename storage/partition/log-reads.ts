@@ -260,6 +260,8 @@ export class LogReads {
   }
 
   #unavailable({ fromOffset }: ReadRequest, error: unknown): ReadOutcome {
+    // A move or a stop takes the table and the workers away from reads in progress.
+    if (this.#log.state !== 'open') return { kind: this.#log.state }
     this.#host.readFailed(this.#log.topicId, this.#log.partition, fromOffset, error)
     return { kind: 'unavailable', reason: messageOf(error) }
   }

@@ -62,6 +62,13 @@ for (const [trouble, rule] of [
   })
 }
 
+simulated('a read that fails after the topic has left reports no failure of the store', async ({ store, table, log }) => {
+  await store.delete((await store.list(`${source}/`)).map(({ key }) => key))
+  const reading = fetch(log, 0)
+  table.close()
+  assert.equal(await reading, 'notLeader')
+})
+
 simulated('new rows are found for a consumer whose fetches never wait', async ({ env, rows, log }) => {
   await rows.append('b1')
   for (let n = 0; n < 10; n++) await fetch(log, 1).then(() => env.clock.sleep(100))

@@ -127,6 +127,18 @@ describe('read', () => {
     assert.equal(host.readFailures.length, 1, 'the operator hears of it')
   })
 
+  it('reports no failure of the store when the topic has left during a read of the table', async () => {
+    const host = new TestHost(0)
+    const log = await filled(host, 1)
+    host.cache.trim()
+    log.markFlushed(2)
+    host.cold.duringRead = () => {
+      log.delete('notLeader')
+      throw new Error('the topic has another leader')
+    }
+    assert.deepEqual([await read(log, 0), host.readFailures], [{ kind: 'notLeader' }, []])
+  })
+
   it('goes on behind a gap of the table where memory begins', async () => {
     const host = new TestHost(0)
     const log = await filled(host, 3)
