@@ -25,6 +25,8 @@ import { TimeSearch } from './time-search.ts'
 
 /** Requests wait at most so long for a look at the table. */
 const LOOK_MS = 1000
+/** Reads of known rows wait less, because they can do without it. */
+const READ_LOOK_MS = 500
 const CONFIRM_MS = 4000
 const NOTHING: ReadOutcome = { kind: 'records', chunks: [], bytes: 0, source: 'table' }
 const REFUSED = 'the rows of this topic are written by another program'
@@ -96,6 +98,7 @@ export class AttachedLog implements PartitionLog {
     // Another broker may have given offsets that this one has not read yet.
     if (this.placeOf(fromOffset) === 'beyondEnd' && !(await this.refresh()))
       return { kind: 'unavailable', reason: 'the end of the topic is not known yet' }
+    if (this.placeOf(fromOffset) === 'table') await this.#table.lookIfDue(READ_LOOK_MS)
     const place = this.placeOf(fromOffset)
     if (place !== 'table') return this.#withoutRows(place)
     const held: BatchMemory[] = []

@@ -7,6 +7,7 @@ import { DeltaError } from '../delta/errors.ts'
 import { isLasting } from '../delta/locate-files.ts'
 import { commitTime, oldestCommit } from '../delta/version-search.ts'
 import type { TableVersions } from '../delta/version-search.ts'
+import { TABLE_AGE_MAX_MS } from '../partition/table-files.ts'
 import { withTimeout } from '../timeout.ts'
 import { Turns } from '../turns.ts'
 import type { Offset, Uuid } from '../types.ts'
@@ -52,6 +53,8 @@ export class AttachedTable {
   #source: SourceTable | null = null
   #looking: Promise<void> | null = null
   #confirming: Promise<boolean> | null = null
+  /** When the last look ended, or a read stopped waiting for it. */
+  #lookedAt = -Infinity
   #newsAt = -Infinity
   #waitedAt = -Infinity
   #isFollowing = false
@@ -145,13 +148,24 @@ export class AttachedTable {
    * DeltaError.
    */
   async look(): Promise<void> {
-    this.#looking ??= this.#look().finally(() => (this.#looking = null))
+    this.#looking ??= this.#look().finally(() => {
+      this.#looking = null
+      this.#lookedAt = this.#deps.env.clock.monotonic()
+    })
     await this.#looking
   }
 
   /** As `look`, but a failure is logged. Resolves after `timeoutMs` at the latest. */
   async tryLook(timeoutMs: number): Promise<void> {
     await withTimeout(this.#deps.env.clock, timeoutMs, this.#lookOrWarn())
+  }
+
+  /** As `tryLook`, unless the last look is recent. A reader before the end would otherwise get rows that were deleted long ago. */
+  async lookIfDue(timeoutMs: number): Promise<void> {
+    const { clock } = this.#deps.env
+    if (clock.monotonic() - this.#lookedAt <= TABLE_AGE_MAX_MS) return
+    await this.tryLook(timeoutMs)
+    this.#lookedAt = clock.monotonic()
   }
 
   /** Whether no other broker has given offsets beyond `end`; false also if the store does not tell within `timeoutMs`. */

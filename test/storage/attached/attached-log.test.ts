@@ -1,6 +1,7 @@
 /** What consumers of an attached topic see after a take-over, when their fetches never wait, and after a damaged file. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { recordsOf } from '../../../protocol/records/record.ts'
 import { AttachedLog } from '../../../storage/attached/attached-log.ts'
 import { AttachedReads } from '../../../storage/attached/attached-reads.ts'
 import type { AttachedTable } from '../../../storage/attached/attached-table.ts'
@@ -62,11 +63,26 @@ for (const [trouble, rule] of [
   })
 }
 
-simulated('a read that fails after the topic has left reports no failure of the store', async ({ store, table, log }) => {
-  await store.delete((await store.list(`${source}/`)).map(({ key }) => key))
-  const reading = fetch(log, 0)
-  table.close()
-  assert.equal(await reading, 'notLeader')
+simulated('a read that fails after the topic has left reports no failure of the store', async ({ env, faults, table, log }) => {
+  faults.rules = [{ prefix: source, delayMs: [100, 100], failBefore: 1 }]
+  env.clock.schedule(50, () => table.close())
+  assert.equal(await fetch(log, 0), 'notLeader')
+})
+
+simulated('a consumer that is not at the end gets no row that was deleted over a second ago', async ({ env, rows, log }) => {
+  await rows.become([await rows.file(['b1'])])
+  await env.clock.sleep(1001)
+  const outcome = await log.read({ fromOffset: 0, maxBytes: 1000, atLeastOne: true, isolation: 'readUncommitted' })
+  assert.ok(outcome.kind === 'records')
+  assert.equal(outcome.chunks.flatMap(batch => recordsOf(batch))[0]!.offset, 1)
+})
+
+simulated('reads of old rows wait for a slow table only once a second', async ({ env, faults, log }) => {
+  faults.rules = [{ prefix: `${source}/_delta_log`, delayMs: [60_000, 60_000] }]
+  await env.clock.sleep(1001)
+  const startMs = env.clock.monotonic()
+  for (let n = 0; n < 10; n++) assert.equal(await fetch(log, 0), 'records')
+  assert.equal(env.clock.monotonic() - startMs, 500)
 })
 
 simulated('new rows are found for a consumer whose fetches never wait', async ({ env, rows, log }) => {
