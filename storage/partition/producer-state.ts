@@ -16,6 +16,8 @@ import { FreeRows } from './free-rows.ts'
 const BATCHES_REMEMBERED = 5
 /** Batches of a producer that are kept before those that nothing needs are dropped. */
 const BATCHES_KEPT = 8
+/** Up to this number, reading the producers for a snapshot costs less than a copy of their buffers. */
+const FEW_PRODUCERS = 4
 const SEQUENCE_MAX = 0x7fffffff
 const NO_SEQUENCE = -1
 const NONE = -1
@@ -175,6 +177,7 @@ export class ProducerState {
 
   /** Returns the state that a recovery needs if exactly the batches below `durableEnd` are durable. Later changes do not affect it. */
   snapshot(durableEnd: Offset): Iterable<ProducerSnapshot> {
+    if (this.#producers.end <= FEW_PRODUCERS) return [...snapshots(this.#producers, this.#batches, durableEnd)]
     const producers = this.#producers.copy()
     const batches = this.#batches.copy()
     return { [Symbol.iterator]: () => snapshots(producers, batches, durableEnd) }
