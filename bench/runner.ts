@@ -2,6 +2,7 @@
  * Runs each case for one subject after the other, so that figures that are compared were measured within minutes. A failure is reported,
  * and the next case runs.
  */
+import { spawnSync } from 'node:child_process'
 import type { Case, CaseContext } from './cases/case.ts'
 import type { Result } from './results.ts'
 import { subjectNames } from './results.ts'
@@ -125,6 +126,8 @@ async function runOnce(one: Case, subject: Subject, place: Place, equipment: Equ
       return tracked
     },
   }
+  // Otherwise the kernel writes the gigabytes of the last run to the disk during this one.
+  spawnSync('sync')
   try {
     return await one.run(context)
   } finally {
