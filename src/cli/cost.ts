@@ -1,7 +1,6 @@
 /** `bayou cost`: what the requests and the objects of a broker cost in a month, from its metrics or from its store. */
-import { existsSync } from 'node:fs'
 import { StoreError } from '../../storage/objects/object-store.ts'
-import { openStore } from '../../storage/objects/open-store.ts'
+import { openExistingStore } from '../../storage/objects/open-store.ts'
 import type { Usage } from '../cost/bill.ts'
 import { sampleOf, usageBetween } from '../cost/metrics-usage.ts'
 import type { MetricsSample } from '../cost/metrics-usage.ts'
@@ -75,10 +74,7 @@ async function scrape(url: string): Promise<MetricsSample> {
 }
 
 async function storedIn(url: string): ReturnType<typeof usageOfStore> {
-  // A directory would be created.
-  if (!url.startsWith('s3:') && !existsSync(url.startsWith('file:') ? new URL(url) : url))
-    throw new UnreadableError(`${url} does not exist`)
-  const store = await openStore(url, realEnv)
+  const store = await openExistingStore(url, realEnv)
   try {
     return await usageOfStore(store, clock.now())
   } finally {

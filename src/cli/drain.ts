@@ -4,7 +4,7 @@ import { drain, ledCount } from '../../storage/cluster/drain.ts'
 import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import { Journal } from '../../storage/journal/journal.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
-import { openStore } from '../../storage/objects/open-store.ts'
+import { openExistingStore } from '../../storage/objects/open-store.ts'
 import type { Config } from '../config/settings.ts'
 import { realEnv } from '../real-env.ts'
 import { exitCodes } from './exit-codes.ts'
@@ -31,7 +31,7 @@ export async function drainBrokers(config: Config): Promise<number> {
 }
 
 async function run(config: Config, nodeId: number, signal: AbortSignal): Promise<void> {
-  const journal = await Journal.open(await openStore(config.store, realEnv), realEnv)
+  const journal = await Journal.open(await openExistingStore(config.store, realEnv), realEnv)
   const live = liveIncarnations(journal.state)
   const own = live.filter(({ brokerId }) => brokerId >= nodeId && brokerId < nodeId + config.processes)
   if (own.length === 0) return say(`no broker with node id ${nodeId} runs on this store`)

@@ -1,4 +1,5 @@
 /** Opens the object store that the option `--store` names. */
+import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Env } from '../env.ts'
 import { DirectoryStore, openDirectoryStore } from './directory-store.ts'
@@ -33,6 +34,13 @@ export async function openStore(url: string, env: Env, options: OpenStoreOptions
     throw new StoreError('invalid', `${url}: a store is a path, file:///path, s3://bucket/prefix or memory:`)
   }
   return openDirectoryStore(url, env)
+}
+
+/** As `openStore`, for commands that look at the store of a broker: a folder that is missing is `invalid`, and is not created. */
+export async function openExistingStore(url: string, env: Env): Promise<ObjectStore> {
+  const isMissing = url !== 'memory:' && !url.startsWith('s3:') && !existsSync(url.startsWith('file:') ? pathOf(url) : url)
+  if (isMissing) throw new StoreError('invalid', `${url} does not exist`)
+  return await openStore(url, env)
 }
 
 /**

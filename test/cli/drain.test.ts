@@ -1,6 +1,7 @@
 /** Broker processes of one cluster: `bayou drain`, SIGTERM, and the exit code of a broker that was found silent. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
@@ -60,4 +61,11 @@ test('topics leave a broker that is drained, stopped or paused, and keep their r
   assert.equal(await produce(), '2,2,2')
   paused.process.kill('SIGCONT')
   assert.equal(await paused.exited, 4)
+})
+
+test('a folder that does not exist is not taken for a store without brokers', async t => {
+  const store = join(import.meta.dirname, 'no-such-store')
+  t.after(() => removeStore(store))
+  await assert.rejects(promisify(execFile)(process.execPath, [main, 'drain', '--store', store]), { code: 1, stderr: /does not exist/ })
+  assert.equal(existsSync(store), false)
 })
