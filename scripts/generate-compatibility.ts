@@ -198,7 +198,7 @@ const differences = [
   'Dead letters wait for a topic that is unavailable, and a record that is too large gets a letter without its key and value ([OPERATIONS](OPERATIONS.md#dead-letter-topics)).',
   'A streams group has at most 5,000 tasks, 20,000 partitions to consume, and by default 500 members. Stateful tasks warm up before they move, and an empty group accepts a new topology ([ADR 24](adr/0024-streams-groups.md)).',
   'The cluster has at most `broker.partitions.max` partitions. One request can change at most 10,000 partitions, topics or configs, as in Kafka.',
-  'A request may take 12 MiB when it is decoded. A larger one closes its connection, and the log says `too large when decoded`. That is enough for a Fetch of 60,000 partitions of a few topics, or of 25,000 topics with one partition each, and for a Produce of 40,000 partitions or 20,000 topics. The first Fetch of a session names all partitions that a consumer reads from the broker, so more partitions need more consumers.',
+  'A request may take 12 MiB when it is decoded. A larger one closes its connection, and the log says `too large when decoded`. That is enough for a Fetch of 60,000 partitions of a few topics, or of 25,000 topics with one partition each, and for a Produce of 40,000 partitions or 20,000 topics. The first Fetch of a session names all partitions that a consumer reads from the broker, so more partitions need more consumers. ListOffsets may take 24 MiB, which is enough for 100,000 partitions.',
 ]
 
 export function compatibilityDocument(): string {
