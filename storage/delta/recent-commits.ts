@@ -123,6 +123,11 @@ export class RecentCommits {
     this.#isInherited ||= this.#commits.size > known
   }
 
+  /** What `takeInherited` would return. */
+  get hasInherited(): boolean {
+    return this.#isInherited
+  }
+
   /** Returns whether commits of other brokers were noticed since the last call. */
   takeInherited(): boolean {
     const isInherited = this.#isInherited

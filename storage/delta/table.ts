@@ -203,6 +203,11 @@ export class DeltaTable {
     return this.#recent.takeInherited()
   }
 
+  /** What `takeInherited` would return. */
+  get hasInherited(): boolean {
+    return this.#recent.hasInherited
+  }
+
   /** These copies are durable in the lane. */
   markKept(copies: readonly CommitCopy[]): void {
     this.#recent.markKept(copies)

@@ -362,6 +362,9 @@ export class StorageEngine implements PartitionHost {
   readFailed(topicId: Uuid, partition: number, fromOffset: Offset, error: unknown): void {
     const topic = this.#topics.get(topicId)?.name ?? topicId
     this.#deps.observer.warn('records could not be read; the consumer tries again', { topic, partition, fromOffset, err: error })
+    // The read may have found a predecessor's commit whose files are gone. A flush restores them, and a quiet topic has none scheduled.
+    const logs = this.#writable(topicId)
+    if (logs?.phase === 'flushing' && logs.table.hasInherited && !this.isReadOnly) this.#work.flushes.touch(logs)
   }
 
   /** The topic if this process may still write to its table. */

@@ -215,3 +215,27 @@ simulated('a dead broker commits late, and the data file of its commit is gone: 
   assert.deepEqual(await textsOf(next.log(topic), 0), ['a', 'b', 'c', 'd'])
   assert.deepEqual(await tableTexts(env, store), ['a', 'b', 'c', 'd'])
 })
+
+simulated('a commit that only a consumer finds has lost its file: the records return without a further flush', async (env, store) => {
+  const options = { ...settings.options, flushedKeptMs: 600_000 }
+  const first = await mortalBroker(env, store, options)
+  const topic = await first.broker.createTopic('orders')
+  await first.broker.produce(topic, ['a', 'b'])
+  // No checkpoint has a copy of a commit any more.
+  await env.clock.sleep(200_000)
+  await first.broker.produce(await first.broker.createTopic('other'), ['.'])
+  await env.clock.sleep(4000)
+  first.kill()
+  await store.delete((await store.list('topics/orders/')).map(({ key }) => key))
+  // This one makes the table anew, and dies before its next checkpoint.
+  const second = await mortalBroker(env, store, options)
+  await env.clock.sleep(1000)
+  second.kill()
+  await deleteDataFiles(store)
+  const next = await TestBroker.start(env, store, { ...settings, options })
+  await env.clock.sleep(1000)
+  await assert.rejects(textsOf(next.log(topic), 0))
+  await env.clock.sleep(1000)
+  assert.deepEqual(await textsOf(next.log(topic), 0), ['a', 'b'])
+  assert.deepEqual(await tableTexts(env, store), ['a', 'b'])
+})
