@@ -1,5 +1,6 @@
 /** Several brokers on one store: take-over, planned moves, and what a second broker adds. */
 import { execFileSync } from 'node:child_process'
+import { rm } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Produce } from '../../protocol/messages/00-produce.ts'
@@ -116,6 +117,8 @@ function scaleCase(): Case {
         await produce(3)
         const rates = await produce(secondsOf(context, 8, 4))
         for (const node of nodes) await node.kill()
+        // The store may be a folder in memory, which three repeats would fill.
+        if (context.store.name === 'dir') await rm(nodes[0]!.store, { recursive: true })
         return rates.reduce((sum, rate) => sum + rate)
       }
       const [one, two] = [await rateOf(1), await rateOf(2)]
