@@ -60,6 +60,8 @@ export class RecentCommits {
   readonly #location: string
   /** By commit id, in the order in which they were noticed. */
   readonly #commits = new Map<string, RecentCommit>()
+  /** Ids of those that other brokers made. */
+  readonly #inherited = new Set<string>()
   #isInherited = false
   #wasReplaced = false
 
@@ -120,7 +122,14 @@ export class RecentCommits {
   notice(version: number, commit: Commit): void {
     const known = this.#commits.size
     if (!this.has(commit.commitInfo?.bayouCommitId ?? '')) this.add(version, commit)
-    this.#isInherited ||= this.#commits.size > known
+    if (this.#commits.size === known) return
+    this.#inherited.add(commit.commitInfo!.bayouCommitId!)
+    this.#isInherited = true
+  }
+
+  /** Lets `takeInherited` report the commits of other brokers once more, if any are still recent. */
+  doubtInherited(): void {
+    this.#isInherited ||= this.#inherited.size > 0
   }
 
   /** What `takeInherited` would return. */
@@ -144,7 +153,10 @@ export class RecentCommits {
 
   /** Takes over the copies that a predecessor left. How old they are is not known, so they count as new. */
   adopt(copies: readonly CommitCopy[]): void {
-    for (const copy of copies) this.#push(copy, true)
+    for (const copy of copies) {
+      this.#push(copy, true)
+      this.#inherited.add(copy.commitId)
+    }
   }
 
   #push(copy: CommitCopy, isKept: boolean, isCreation = false): void {
@@ -155,6 +167,7 @@ export class RecentCommits {
   /** The log begins anew: the copies refer to versions of the old one. */
   forgetAll(): void {
     this.#commits.clear()
+    this.#inherited.clear()
   }
 
   /** Forgets commits to an earlier log of the table, whose copies a predecessor left in the lane before it began the log `logId`. */
@@ -164,6 +177,7 @@ export class RecentCommits {
 
   forget({ commitId }: { readonly commitId: string }): void {
     this.#commits.delete(commitId)
+    this.#inherited.delete(commitId)
   }
 
   /**

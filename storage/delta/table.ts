@@ -203,6 +203,11 @@ export class DeltaTable {
     return this.#recent.takeInherited()
   }
 
+  /** To be called after a VACUUM: the files of other brokers' recent commits must be checked again, because none is in memory here. */
+  doubtInherited(): void {
+    this.#recent.doubtInherited()
+  }
+
   /** What `takeInherited` would return. */
   get hasInherited(): boolean {
     return this.#recent.hasInherited

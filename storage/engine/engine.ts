@@ -148,7 +148,11 @@ export class StorageEngine implements PartitionHost {
       },
       recordsInLanes: (topic, files, endOf) => this.#work.lostTables.recordsInLanes(topic, files, endOf),
       restoreFile: (topicId, path) => this.#work.committedFiles.restore(topicId, path),
-      vacuumed: topicId => this.tables.vacuumed(topicId),
+      vacuumed: topicId => {
+        this.tables.vacuumed(topicId)
+        this.#writable(topicId)?.table.doubtInherited()
+        this.#checkInherited(topicId)
+      },
       foreignChanged: topicId => this.tables.changed(topicId),
       repaired: topicId => this.tables.repaired(topicId),
       mayRemake: topicId => this.#ownsTopic(topicId),
@@ -362,7 +366,11 @@ export class StorageEngine implements PartitionHost {
   readFailed(topicId: Uuid, partition: number, fromOffset: Offset, error: unknown): void {
     const topic = this.#topics.get(topicId)?.name ?? topicId
     this.#deps.observer.warn('records could not be read; the consumer tries again', { topic, partition, fromOffset, err: error })
-    // The read may have found a predecessor's commit whose files are gone. A flush restores them, and a quiet topic has none scheduled.
+    this.#checkInherited(topicId)
+  }
+
+  /** A flush restores the deleted files of a predecessor's commits, and a quiet topic has none scheduled. */
+  #checkInherited(topicId: Uuid): void {
     const logs = this.#writable(topicId)
     if (logs?.phase === 'flushing' && logs.table.hasInherited && !this.isReadOnly) this.#work.flushes.touch(logs)
   }

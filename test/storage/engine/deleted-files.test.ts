@@ -9,6 +9,7 @@ import type { Env } from '../../../storage/env.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
+import { deltaCommitKey } from '../../../storage/paths.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
 import { dataFilesIn } from '../../support/table-rows.ts'
 import { batchOf, textsOf } from '../partition/support.ts'
@@ -238,4 +239,22 @@ simulated('a commit that only a consumer finds has lost its file: the records re
   await env.clock.sleep(1000)
   assert.deepEqual(await textsOf(next.log(topic), 0), ['a', 'b'])
   assert.deepEqual(await tableTexts(env, store), ['a', 'b'])
+})
+
+simulated('a VACUUM deletes files of a dead broker after its successor has checked them: the records return', async (env, store) => {
+  const { broker, kill } = await mortalBroker(env, store)
+  const topic = await broker.createTopic('orders')
+  await broker.produce(topic, ['a', 'b'])
+  await broker.flushed(topic)
+  kill()
+  const next = await TestBroker.start(env, store, settings)
+  await env.clock.sleep(2000)
+  await deleteDataFiles(store)
+  const { table } = next.engine.topic(topic)!
+  const vacuum = `${JSON.stringify({ commitInfo: { timestamp: env.clock.now(), operation: 'VACUUM END' } })}\n`
+  await store.put(deltaCommitKey(table.location, table.snapshot.version + 1), [Buffer.from(vacuum)])
+  await table.poll()
+  await env.clock.sleep(1000)
+  assert.deepEqual(await tableTexts(env, store), ['a', 'b'])
+  assert.deepEqual(await textsOf(next.log(topic), 0), ['a', 'b'])
 })
