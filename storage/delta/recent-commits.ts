@@ -43,6 +43,8 @@ interface RecentCommit extends CommitCopy {
   isSeen: boolean
   /** A successor would know of it. */
   isKept: boolean
+  /** Another broker made it. */
+  isInherited: boolean
   /** It only creates the table. */
   readonly isCreation: boolean
 }
@@ -60,8 +62,6 @@ export class RecentCommits {
   readonly #location: string
   /** By commit id, in the order in which they were noticed. */
   readonly #commits = new Map<string, RecentCommit>()
-  /** Ids of those that other brokers made. */
-  readonly #inherited = new Set<string>()
   #isInherited = false
   #wasReplaced = false
 
@@ -123,13 +123,13 @@ export class RecentCommits {
     const known = this.#commits.size
     if (!this.has(commit.commitInfo?.bayouCommitId ?? '')) this.add(version, commit)
     if (this.#commits.size === known) return
-    this.#inherited.add(commit.commitInfo!.bayouCommitId!)
+    this.#commits.get(commit.commitInfo!.bayouCommitId!)!.isInherited = true
     this.#isInherited = true
   }
 
   /** Lets `takeInherited` report the commits of other brokers once more, if any are still recent. */
   doubtInherited(): void {
-    this.#isInherited ||= this.#inherited.size > 0
+    this.#isInherited ||= this.#commits.values().some(({ isInherited }) => isInherited)
   }
 
   /** What `takeInherited` would return. */
@@ -155,19 +155,18 @@ export class RecentCommits {
   adopt(copies: readonly CommitCopy[]): void {
     for (const copy of copies) {
       this.#push(copy, true)
-      this.#inherited.add(copy.commitId)
+      this.#commits.get(copy.commitId)!.isInherited = true
     }
   }
 
   #push(copy: CommitCopy, isKept: boolean, isCreation = false): void {
     if (this.has(copy.commitId)) return
-    this.#commits.set(copy.commitId, { ...copy, sinceMs: this.#clock.monotonic(), isSeen: false, isKept, isCreation })
+    this.#commits.set(copy.commitId, { ...copy, sinceMs: this.#clock.monotonic(), isSeen: false, isKept, isInherited: false, isCreation })
   }
 
   /** The log begins anew: the copies refer to versions of the old one. */
   forgetAll(): void {
     this.#commits.clear()
-    this.#inherited.clear()
   }
 
   /** Forgets commits to an earlier log of the table, whose copies a predecessor left in the lane before it began the log `logId`. */
@@ -177,7 +176,6 @@ export class RecentCommits {
 
   forget({ commitId }: { readonly commitId: string }): void {
     this.#commits.delete(commitId)
-    this.#inherited.delete(commitId)
   }
 
   /**
