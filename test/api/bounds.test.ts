@@ -272,7 +272,7 @@ test('a request cannot name millions of partitions, however few bytes that takes
   await client.closed()
 })
 
-test('50,000 groups in one DeleteGroups, or 100,000 partitions in one ListOffsets, hold up nobody else', async () => {
+test('other clients are served during a DeleteGroups of 50,000 groups and a ListOffsets of 100,000 partitions', async () => {
   const { client } = subject
   await client.send(Metadata, 12, { topics: [{ name: '__consumer_offsets' }], allowAutoTopicCreation: true })
   const groupsNames = Array.from({ length: 50_000 }, (_, index) => `group-${index}`)

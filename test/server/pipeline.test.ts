@@ -346,7 +346,8 @@ test('requests that wait for a hold go on in the order in which they were sent',
   assert.deepEqual(done, [0, 1])
 })
 
-test('a large request does not overtake an earlier one that became ready while it was decoded', async t => {
+/** Request 0 waits until `room` opens, and request 1 does not wait. `done` has their order. */
+function firstWaitsForRoom() {
   const done: number[] = []
   const room = gate()
   const handler = echoHandler(async (request, context) => {
@@ -354,6 +355,11 @@ test('a large request does not overtake an earlier one that became ready while i
     else await room.promise.then(() => context.whenNotHeld(() => done.push(0)))
     return request
   })
+  return { done, room, handler }
+}
+
+test('a large request does not overtake an earlier one that became ready while it was decoded', async t => {
+  const { done, room, handler } = firstWaitsForRoom()
   const { port, dispatcher } = await startTestServer(t, [handler])
   afterLargeFrame(dispatcher, () => room.open())
   const client = await RawClient.connect(port, t)
@@ -363,13 +369,7 @@ test('a large request does not overtake an earlier one that became ready while i
 })
 
 test('a request that waits for its admission does not overtake an earlier one that became ready meanwhile', async t => {
-  const done: number[] = []
-  const room = gate()
-  const handler = echoHandler(async (request, context) => {
-    if (request.id === 1) done.push(1)
-    else await room.promise.then(() => context.whenNotHeld(() => done.push(0)))
-    return request
-  })
+  const { done, room, handler } = firstWaitsForRoom()
   let count = 0
   const admit = (): Promise<boolean> | null => {
     if (count++ === 0) return null
