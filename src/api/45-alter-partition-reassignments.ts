@@ -111,7 +111,7 @@ function refusalOf({ partitionIndex, replicas }: AskedPartition, topic: TopicRec
     return refused(partitionIndex, KafkaError.UNKNOWN_TOPIC_OR_PARTITION, `Unable to find partition ${topic.name}:${partitionIndex}.`)
   }
   if (replicas === null) {
-    const isAssigned = broker.journal.state.assignments.has(bundleOf(topic))
+    const isAssigned = broker.journal.state.assignments.has(bundleOf(topic, 0))
     return isAssigned ? null : refused(partitionIndex, KafkaError.NO_REASSIGNMENT_IN_PROGRESS, null)
   }
   const problem = replicasProblem(replicas, brokerIds)

@@ -60,7 +60,7 @@ function hint(
 ): BrokerNode | null {
   if (!partitions.some(isMisdirected)) return null
   const topic = topicOf(name, id, broker)
-  const leader = topic === null ? null : broker.leaders.of(bundleOf(topic))
+  const leader = topic === null ? null : broker.leaders.of(bundleOf(topic, 0))
   const node = leader === null ? null : nodeOf(leader.broker, endpoint.name)
   if (leader === null || node === null) return null
   const currentLeader = { leaderId: node.nodeId, leaderEpoch: leader.epoch }

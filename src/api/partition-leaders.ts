@@ -16,7 +16,7 @@ export interface ShownLeader {
 
 /** The leader of a topic for the clients of a listener. */
 export function shownLeader(topic: TopicRecord, leaders: Leaders, listener: string): ShownLeader {
-  const leader = leaders.of(bundleOf(topic))
+  const leader = leaders.of(bundleOf(topic, 0))
   if (leader === null) return { errorCode: KafkaError.LEADER_NOT_AVAILABLE, leaderId: -1, leaderEpoch: -1, replicas: () => [] }
   const { broker, epoch: leaderEpoch } = leader
   const replicas = replicasOf(topic, broker.brokerId, leaders.brokers())

@@ -112,7 +112,7 @@ class UnmetNeeds implements Needs {
   }
 
   #topic(use: TopicUse, topic: TopicRecord | null, lastPartition: number): void {
-    if (topic !== null && use !== 'name') this.#bundle(bundleOf(topic), use)
+    if (topic !== null && use !== 'name') this.#bundle(bundleOf(topic, 0), use)
     if (topic !== null && lastPartition < topic.partitions) return
     if (use === 'name') this.journal()
     // Some broker has sent the client here, possibly one that has just joined.

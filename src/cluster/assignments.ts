@@ -16,7 +16,7 @@ export interface TopicAssignment {
 }
 
 export function assignmentOf(state: JournalState, topic: TopicRecord): TopicAssignment {
-  const bundle = bundleOf(topic)
+  const bundle = bundleOf(topic, 0)
   const leader = state.incarnations.get(state.leaders.get(bundle)?.leader ?? -1)?.brokerId ?? -1
   const assigned = state.assignments.get(bundle)
   if (assigned === undefined) return { leader, target: leader, status: 'unassigned' }

@@ -47,7 +47,7 @@ export function reassigned(state: JournalState, topic: TopicRecord, plan: Reassi
 }
 
 function assigned(state: JournalState, topic: TopicRecord, brokerId: number | undefined): JournalChange[] {
-  const bundle = bundleOf(topic)
+  const bundle = bundleOf(topic, 0)
   return state.assignments.get(bundle) === brokerId
     ? []
     : [{ type: 'bundle-assigned', bundle, ...(brokerId !== undefined && { brokerId }) }]

@@ -110,7 +110,7 @@ export function brokerSource({ store, clock, troubles, state, started }: SourceP
         .filter(({ id }) => engine.topic(id) === null)
         .map(record => {
           const { name, id, internal, partitions } = record
-          const leader = incarnations.get(leaders.get(bundleOf(record))?.leader ?? noLeader)?.brokerId ?? null
+          const leader = incarnations.get(leaders.get(bundleOf(record, 0))?.leader ?? noLeader)?.brokerId ?? null
           return { name, id, internal, partitions, leader, table: { location: locationOf(record) } }
         })
     },

@@ -14,7 +14,7 @@ export class FlushTroubles {
       const named = journal.state.topics.get(bundle)
       for (const name of named === undefined ? this.#byTopic.keys() : [named.name]) {
         const topic = topicByName(journal.state, name)
-        if (topic === null || bundleOf(topic) === bundle) this.#byTopic.delete(name)
+        if (topic === null || bundleOf(topic, 0) === bundle) this.#byTopic.delete(name)
       }
     })
   }

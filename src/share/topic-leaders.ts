@@ -17,11 +17,11 @@ export interface ShareCluster {
 /** Returns null if the topic does not exist or has no leader. */
 export function leaderOfTopic({ topics, leaders }: ShareCluster, topicId: string): Leader | null {
   const topic = topics.byId(topicId)
-  return topic === null ? null : leaders.of(bundleOf(topic))
+  return topic === null ? null : leaders.of(bundleOf(topic, 0))
 }
 
 /** Returns the leader of a topic if that is another broker. */
 export function remoteLeaderOf({ topics, leaders }: ShareCluster, topicId: string): Leader | null {
   const topic = topics.byId(topicId)
-  return topic !== null && leaders.isElsewhere(bundleOf(topic)) ? leaders.of(bundleOf(topic)) : null
+  return topic !== null && leaders.isElsewhere(bundleOf(topic, 0)) ? leaders.of(bundleOf(topic, 0)) : null
 }

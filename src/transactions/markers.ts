@@ -28,6 +28,7 @@ export function markerOf(transaction: Transaction, coordinatorEpoch: number, dec
     producerEpoch,
     coordinatorEpoch,
     decision,
+    decidedMs: transaction.updatedMs,
     committed: state === 'PrepareCommit',
     bumpsEpoch: clientVersion >= EPOCH_BUMP_VERSION,
   }

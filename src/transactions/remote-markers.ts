@@ -99,7 +99,7 @@ function byLeader(cluster: ClusterAccess, all: Partitions): Map<Incarnation, Map
   const found = new Map<Incarnation, Map<string, AddressedTopic>>()
   for (const [name, ids] of all) {
     const topic = writable(cluster, name)
-    const leader = topic === null ? null : cluster.leaders.of(bundleOf(topic))
+    const leader = topic === null ? null : cluster.leaders.of(bundleOf(topic, 0))
     if (topic === null || leader === null) continue
     // The topic may have been created again, with fewer partitions.
     const partitions = [...ids].filter(id => id < topic.partitions)

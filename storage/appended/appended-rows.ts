@@ -195,5 +195,5 @@ function hasWork(topic: AppendedTopic): boolean {
   if (isUnsettled(topic)) return true
   if (topic.record.internal || topic.config.pollIntervalMs === undefined || !topic.table.isLoaded) return false
   const { foreign, metadata } = topic.table.snapshot
-  return foreign.pending.size + foreign.missed.size > 0 && isTableOf(metadata, topic.id)
+  return foreign.pending.size + foreign.missed.size > 0 && isTableOf(metadata, topic.topicId)
 }

@@ -171,10 +171,10 @@ function countsOf(topic: AppendedTopic, sources: readonly SourceFile[]): Counts 
 }
 
 /** The steps that settle the open reservations, as far as the table lacks them. */
-function stepsOf({ id, logs, table }: AppendedTopic): TxnStep[] {
+function stepsOf({ topicId, logs, table }: AppendedTopic): TxnStep[] {
   return logs.flatMap(({ partition, unsettled }) => {
     if (unsettled === null) return []
-    const appId = appendedAppId(id, partition)
+    const appId = appendedAppId(topicId, partition)
     const from = table.snapshot.txn(appId) ?? null
     return (from ?? 0) > unsettled.lastOffset ? [] : [{ appId, from, to: unsettled.lastOffset + 1 }]
   })

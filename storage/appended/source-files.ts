@@ -282,7 +282,7 @@ function hasOnlyRecords(topic: AppendedTopic, file: TableFile, ends: Float64Arra
 }
 
 /** For each partition, the offset below which all are assigned. The table is ahead of the log if a successor has written to it. */
-function assignedEnds({ id, record, logs, table: { snapshot } }: AppendedTopic): Float64Array {
+function assignedEnds({ topicId: id, record, logs, table: { snapshot } }: AppendedTopic): Float64Array {
   const ends = Float64Array.from({ length: record.partitions }, (_, partition) =>
     Math.max(snapshot.txn(flushAppId(id, partition)) ?? 0, snapshot.txn(appendedAppId(id, partition)) ?? 0),
   )

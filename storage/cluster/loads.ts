@@ -2,6 +2,7 @@
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { liveIncarnations } from '../journal/cluster-state.ts'
 import type { IncarnationRecord } from '../journal/cluster-state.ts'
+import { partitionsOf, topicOfShard } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { Incarnation } from '../types.ts'
 import type { Traffic } from './heartbeat-object.ts'
@@ -77,7 +78,8 @@ export class Loads {
 
   /** The partitions of internal topics do not count: they are many, whether they are used or not. */
   #bundle(id: BundleId): BundleLoad {
-    const topic = this.state.topics.get(id)
-    return { id, partitions: topic?.partitions ?? 0, traffic: this.#rates.get(id) ?? 0, rack: topic?.configs[rackConfig] }
+    const topic = topicOfShard(this.state.topics, id)
+    const { first, end } = topic === undefined ? { first: 0, end: 0 } : partitionsOf(topic, id)
+    return { id, partitions: end - first, traffic: this.#rates.get(id) ?? 0, rack: topic?.configs[rackConfig] }
   }
 }

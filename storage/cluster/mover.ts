@@ -4,6 +4,7 @@ import type { LedBundles } from '../engine/led-bundles.ts'
 import { internalBundle } from '../journal/cluster-changes.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { liveIncarnations } from '../journal/cluster-state.ts'
+import { topicOfShard } from '../journal/shards.ts'
 import type { Incarnation } from '../types.ts'
 import { Alarm, peersOf, within } from './context.ts'
 import type { MemberContext, MoveReason } from './context.ts'
@@ -116,7 +117,9 @@ export class Mover {
     if (own === undefined || signal.aborted) return []
     const served = loads
       .bundlesOf(incarnation)
-      .filter(({ id }) => bundles.statusOf(id) === 'serving' && !journal.state.deletedTopics.has(id))
+      .filter(
+        ({ id }) => bundles.statusOf(id) === 'serving' && (id === internalBundle || topicOfShard(journal.state.topics, id) !== undefined),
+      )
     const required = requiredMoves(loads, own, served)
     if (required.length > 0 || !balances) return required
     const restedMs = env.clock.monotonic() - RESTING_CHECKS * options.balanceIntervalMs!
@@ -129,7 +132,7 @@ export class Mover {
     const { env, journal, bundles, observer, signal } = this.#deps
     const { to, reason } = moves[0]!
     const ids = moves.map(({ bundle }) => bundle)
-    const names = ids.slice(0, NAMED_MAX).map(id => journal.state.topics.get(id)?.name ?? '(internal topics)')
+    const names = ids.slice(0, NAMED_MAX).map(id => topicOfShard(journal.state.topics, id)?.name ?? '(internal topics)')
     observer.info(`moving topics to broker ${to.brokerId}, because ${explanations[reason]}`, { count: ids.length, topics: names })
     if (reason === 'drain' && ids.includes(internalBundle)) await env.clock.sleep(COORDINATOR_GRACE_MS, signal)
     await bundles.move(ids, to.incarnation)

@@ -2,7 +2,6 @@
 import type { TopicLogs } from '../engine/topic-logs.ts'
 import type { Clock } from '../env.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
-import { bundleOf } from '../journal/cluster-state.ts'
 import type { Traffic } from './heartbeat-object.ts'
 
 /** The time constant of the averages. It is the same for all brokers, because their averages are added. */
@@ -41,7 +40,7 @@ export class TrafficMeter {
       const bytes = total - (this.#counted.get(topic) ?? 0)
       if (bytes === 0) continue
       this.#counted.set(topic, total)
-      const id = bundleOf(topic.record)
+      const id = topic.bundle
       this.#rates.set(id, (this.#rates.get(id) ?? 0) + ((1 - kept) * bytes * 1000) / elapsedMs)
     }
   }

@@ -99,6 +99,10 @@ export interface CommitInfo {
   readonly bayouLogId?: string
   /** In flushes: by partition, the offset below which every record has reached the table. Partitions after the last one have none. */
   readonly bayouEndOffsets?: readonly number[]
+  /** In tables of split topics: the first partition of the shard that has made the commit; absent for 0. */
+  readonly bayouShard?: number
+  /** The commit is a flush of several shards. */
+  readonly bayouJoint?: true
 }
 
 /** The actions of one commit. Their order inside the commit has no meaning. */

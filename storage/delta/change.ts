@@ -31,6 +31,8 @@ export interface TableChange {
   readonly replacesAll?: boolean
   /** See `CommitInfo.bayouEndOffsets`. */
   readonly endOffsets?: readonly number[] | undefined
+  /** See `CommitInfo.bayouJoint`. */
+  readonly isJoint?: boolean
 }
 
 /** Moves one transaction from the version that the change was built on to a new one. */
@@ -102,8 +104,8 @@ export function suspensionOf(snapshot: Snapshot, deletesRows = false): string | 
   return null
 }
 
-/** The actions of the change as a commit made at `nowMs`. `before`: the metadata of the table. */
-export function commitOf(change: TableChange, nowMs: number, before: Metadata): Commit {
+/** The actions of the change as a commit made at `nowMs`. `before`: the metadata of the table. `shard`: see `CommitInfo.bayouShard`. */
+export function commitOf(change: TableChange, nowMs: number, before: Metadata, shard = 0): Commit {
   const logId = before.configuration[logIdProperty]
   const metadata = change.columns === undefined ? null : withValueFields(before, change.columns, change.widens)
   const commitInfo: CommitInfo = {
@@ -115,6 +117,8 @@ export function commitOf(change: TableChange, nowMs: number, before: Metadata): 
     bayouCommitId: change.commitId,
     ...(logId === undefined ? {} : { bayouLogId: logId }),
     ...(change.endOffsets === undefined ? {} : { bayouEndOffsets: change.endOffsets }),
+    ...(shard > 0 && { bayouShard: shard }),
+    ...(change.isJoint === true && { bayouJoint: true }),
   }
   return {
     commitInfo,
@@ -130,7 +134,7 @@ export function commitOf(change: TableChange, nowMs: number, before: Metadata): 
 /** @throws DeltaError `invalid` for a change that no state of a table could take. */
 export function assertChange(change: TableChange): void {
   const fail = (what: string) => new DeltaError('invalid', `change ${change.commitId}: ${what}`)
-  if (change.adds.length + change.removes.length + change.txns.length === 0 && change.widens !== true) throw fail('it is empty')
+  if (change.adds.length + change.removes.length + change.txns.length === 0 && change.columns === undefined) throw fail('it is empty')
   if (new Set(change.txns.map(step => step.appId)).size !== change.txns.length) throw fail('a transaction appears twice')
   for (const step of change.txns) {
     if (!Number.isSafeInteger(step.to) || step.to <= (step.from ?? -1)) throw fail(`${step.appId} would go from ${step.from} to ${step.to}`)

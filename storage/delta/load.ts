@@ -26,8 +26,8 @@ export interface LoadedTable {
   readonly tombstones: number
   /** Commits after the checkpoint, oldest first, as far as they were written by Bayou: version by commit id. */
   readonly commitIds: ReadonlyMap<string, number>
-  /** The last of these commits. */
-  readonly newestOwn: VersionedCommit | null
+  /** The last of these commits that each shard has made, and the last joint one. */
+  readonly newestOwn: readonly VersionedCommit[]
 }
 
 export interface VersionedCommit {
@@ -129,7 +129,7 @@ export async function loadTable(
       snapshot.startAt(checkpoint.version)
     }
     const commitIds = new Map<string, number>()
-    let newestOwn: VersionedCommit | null = null
+    const newest = new Map<number | 'joint', VersionedCommit>()
     const versions = listing.commits.filter(version => version > snapshot.version)
     for await (const { index, key, bytes } of readInOrder(
       store,
@@ -144,10 +144,10 @@ export async function loadTable(
       const id = commit.commitInfo?.bayouCommitId
       if (typeof id !== 'string') continue
       commitIds.set(id, version)
-      newestOwn = { version, commit }
+      newest.set(commit.commitInfo?.bayouJoint === true ? 'joint' : (commit.commitInfo?.bayouShard ?? 0), { version, commit })
     }
     if (!snapshot.isComplete) throw new DeltaError('corrupt', `${location}: the log has no protocol or no metadata`)
-    return { snapshot, checkpointVersion: checkpoint?.version ?? -1, tombstones, commitIds, newestOwn }
+    return { snapshot, checkpointVersion: checkpoint?.version ?? -1, tombstones, commitIds, newestOwn: [...newest.values()] }
   }
 }
 

@@ -20,6 +20,8 @@ import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey } from '../paths.ts'
 import type { AddFile, Commit, Txn } from './actions.ts'
 import { encodeCommit, parseCommit } from './actions.ts'
+import { shareOf } from './shard-commits.ts'
+import type { TableShard } from './shard-commits.ts'
 
 /** Far longer than a log store takes from its check to the end of its write. */
 export const REPLACEABLE_MS = 60_000
@@ -45,8 +47,10 @@ interface RecentCommit extends CommitCopy {
   isKept: boolean
   /** Another broker made it. */
   isInherited: boolean
-  /** It only creates the table. */
-  readonly isCreation: boolean
+  /** It is inherited, and `takeInherited` has not reported it since it was noticed or doubted. */
+  isUnchecked: boolean
+  /** `creation` only creates the table, and another shard answers for `other`. The copies of both stay in memory. */
+  readonly kind: 'own' | 'creation' | 'other'
 }
 
 /** A commit of ours whose version now has another commit, or none. */
@@ -62,10 +66,11 @@ export class RecentCommits {
   readonly #location: string
   /** By commit id, in the order in which they were noticed. */
   readonly #commits = new Map<string, RecentCommit>()
-  #isInherited = false
+  readonly #shard: () => TableShard | undefined
   #wasReplaced = false
 
-  constructor(store: ObjectStore, clock: Clock, location: string) {
+  constructor(store: ObjectStore, clock: Clock, location: string, shard: () => TableShard | undefined) {
+    this.#shard = shard
     this.#store = store
     this.#clock = clock
     this.#location = location
@@ -76,12 +81,17 @@ export class RecentCommits {
    * be in each checkpoint.
    */
   get copies(): readonly CommitCopy[] {
-    return [...this.#commits.values()].filter(({ isCreation }) => !isCreation)
+    return [...this.#commits.values()].filter(({ kind }) => kind === 'own')
   }
 
   /** The oldest version that may still be replaced; Infinity if there is none. */
   get firstVersion(): number {
     return Math.min(Infinity, ...Array.from(this.#commits.values(), ({ version }) => version))
+  }
+
+  /** Whether commits of other shards are watched. */
+  get hasOthers(): boolean {
+    return this.#commits.values().some(({ kind }) => kind === 'other')
   }
 
   /** Files that these commits have added. They may have left the table since. */
@@ -110,12 +120,18 @@ export class RecentCommits {
    * `lines`: the commit as it was written, if it is at hand. A commit without files and transactions has nothing to lose, unless it creates
    * the table.
    */
-  add(version: number, commit: Commit, lines = encodeCommit(commit)): void {
+  add(version: number, commit: Commit, lines?: Uint8Array): void {
     const commitId = commit.commitInfo?.bayouCommitId
     const isEmpty = commit.adds.length + commit.removes.length + commit.txns.length === 0
     if (commitId === undefined || (isEmpty && commit.metadata === undefined)) return
+    const share = shareOf(commit, this.#shard())
+    const kept = share === commit && lines !== undefined ? lines : encodeCommit(share ?? { commitInfo: commit.commitInfo! })
     // Copied, because zlib returns a small part of a large buffer.
-    this.#push({ version, commitId, body: new Uint8Array(zstdCompressSync(lines)) }, false, isEmpty)
+    this.#push(
+      { version, commitId, body: new Uint8Array(zstdCompressSync(kept)) },
+      false,
+      share === null ? 'other' : isEmpty ? 'creation' : 'own',
+    )
   }
 
   /** Another broker made this commit, and may have ended without watching it. */
@@ -123,25 +139,31 @@ export class RecentCommits {
     const known = this.#commits.size
     if (!this.has(commit.commitInfo?.bayouCommitId ?? '')) this.add(version, commit)
     if (this.#commits.size === known) return
-    this.#commits.get(commit.commitInfo!.bayouCommitId!)!.isInherited = true
-    this.#isInherited = true
+    const noticed = this.#commits.get(commit.commitInfo!.bayouCommitId!)!
+    noticed.isInherited = noticed.isUnchecked = noticed.kind !== 'other'
+  }
+
+  /** This process has written the files of a commit that another shard has made, and checks them itself. */
+  vouchFor(commitId: string): void {
+    const commit = this.#commits.get(commitId)
+    if (commit !== undefined) commit.isInherited = commit.isUnchecked = false
   }
 
   /** Lets `takeInherited` report the commits of other brokers once more, if any are still recent. */
   doubtInherited(): void {
-    this.#isInherited ||= this.#commits.values().some(({ isInherited }) => isInherited)
+    for (const commit of this.#commits.values()) commit.isUnchecked = commit.isInherited
   }
 
   /** What `takeInherited` would return. */
   get hasInherited(): boolean {
-    return this.#isInherited
+    return this.#commits.values().some(({ isUnchecked }) => isUnchecked)
   }
 
   /** Returns whether commits of other brokers were noticed since the last call. */
   takeInherited(): boolean {
-    const isInherited = this.#isInherited
-    this.#isInherited = false
-    return isInherited
+    const { hasInherited } = this
+    for (const commit of this.#commits.values()) commit.isUnchecked = false
+    return hasInherited
   }
 
   /** Returns whether replaced commits were found since the last call. */
@@ -159,9 +181,10 @@ export class RecentCommits {
     }
   }
 
-  #push(copy: CommitCopy, isKept: boolean, isCreation = false): void {
+  #push(copy: CommitCopy, isKept: boolean, kind: RecentCommit['kind'] = 'own'): void {
     if (this.has(copy.commitId)) return
-    this.#commits.set(copy.commitId, { ...copy, sinceMs: this.#clock.monotonic(), isSeen: false, isKept, isInherited: false, isCreation })
+    const flags = { isSeen: false, isKept, isInherited: false, isUnchecked: false, kind }
+    this.#commits.set(copy.commitId, { ...copy, sinceMs: this.#clock.monotonic(), ...flags })
   }
 
   /** The log begins anew: the copies refer to versions of the old one. */

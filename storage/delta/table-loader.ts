@@ -23,6 +23,7 @@ import { repeatedChange } from './replaced-commit.ts'
 import type { LaterLog } from './replaced-commit.ts'
 import { logIdProperty, recreation } from './schema.ts'
 import type { TableConfig } from './schema.ts'
+import type { TableShard } from './shard-commits.ts'
 import type { Snapshot } from './snapshot.ts'
 
 export interface TableLoaderOptions {
@@ -42,6 +43,8 @@ export interface TableLoaderOptions {
   readonly mayRemake?: () => Promise<boolean>
   /** Whether the lanes know less of a flush than this transaction says, so that a predecessor has ended right after it. */
   readonly isNews?: (txn: Txn) => boolean
+  /** The partitions that this process writes. If absent, all. */
+  readonly shard?: () => TableShard | undefined
   /** Nothing may be written, so repairs are made in the snapshot only. */
   readonly isReadOnly?: boolean
 }
@@ -86,8 +89,8 @@ export class TableLoader {
     const loaded = await this.#loadOrRemake(known, config)
     const logId = loaded.snapshot.metadata.configuration[logIdProperty]
     if (logId !== undefined) this.#recent.forgetOtherLogs(logId)
-    const newest = loaded.newestOwn ?? (known === null ? await this.#newsInCheckpoint(loaded) : null)
-    if (newest !== null) this.#noticeNewest(newest)
+    const newest = loaded.newestOwn.length === 0 && known === null ? await this.#newsInCheckpoint(loaded) : loaded.newestOwn
+    for (const one of newest) this.#noticeNewest(one)
     const isWhole = await this.#repeatAll(loaded.snapshot, await this.#recent.findReplaced(loaded))
     // A checkpoint of another writer may have dropped them.
     for (const txn of this.#recent.transactionsUpTo(loaded.checkpointVersion))
@@ -138,10 +141,10 @@ export class TableLoader {
   }
 
   /** Returns the last commit of the checkpoint if that has a flush of which the lanes do not know. */
-  async #newsInCheckpoint({ snapshot, checkpointVersion: version }: LoadedTable): Promise<VersionedCommit | null> {
+  async #newsInCheckpoint({ snapshot, checkpointVersion: version }: LoadedTable): Promise<VersionedCommit[]> {
     const hasNews = Array.from(snapshot.txns).some(([appId, end]) => this.#options.isNews?.({ appId, version: end }) === true)
     const commit = hasNews && version >= 0 ? await readCommit(this.#store, this.#location, version, this.#env.clock) : null
-    return commit === null ? null : { version, commit }
+    return commit === null ? [] : [{ version, commit }]
   }
 
   /** Watches the newest commit of Bayou in the log: a predecessor may have ended before a copy of its last commit was durable. */
@@ -181,7 +184,7 @@ export class TableLoader {
         snapshot.absorb({ adds: change.adds, removes: change.removes }, snapshot.version)
         return isReadOnly
       }
-      const commit = commitOf(change, this.#env.clock.now(), snapshot.metadata)
+      const commit = commitOf(change, this.#env.clock.now(), snapshot.metadata, this.#options.shard?.()?.first)
       const version = snapshot.version + 1
       const written = await this.#writer.write(version, commit, change.commitId)
       if (written.kind === 'hole') throw new StoreError('unavailable', `${this.#location}: the log was cleaned up during a commit`)

@@ -130,7 +130,7 @@ export class DeltaTable {
     this.location = location
     this.#options = options
     this.#validityMs = options.validityMs ?? validityMsDefault
-    this.#recent = new RecentCommits(store, env.clock, location)
+    this.#recent = new RecentCommits(store, env.clock, location, () => options.shard?.())
     this.#writer = new LogWriter(store, env, location, this.#recent, options)
     this.#loader = new TableLoader(store, env, location, this.#recent, this.#writer, options)
   }
@@ -201,6 +201,15 @@ export class DeltaTable {
    */
   takeInherited(): boolean {
     return this.#recent.takeInherited()
+  }
+
+  /**
+   * Returns the version of a commit that another shard has made with files of this process, which then checks them itself; null if it was not
+   * read from the log.
+   */
+  claim(commitId: string): number | null {
+    this.#recent.vouchFor(commitId)
+    return this.#ownIds.get(commitId) ?? null
   }
 
   /** To be called after a VACUUM: the files of other brokers' recent commits must be checked again, because none is in memory here. */
@@ -275,7 +284,7 @@ export class DeltaTable {
       if (written.kind === 'created') {
         const snapshot = new Snapshot()
         snapshot.apply(0, commit)
-        this.#adopt({ snapshot, checkpointVersion: -1, tombstones: 0, commitIds: new Map([[commitId, 0]]), newestOwn: null })
+        this.#adopt({ snapshot, checkpointVersion: -1, tombstones: 0, commitIds: new Map([[commitId, 0]]), newestOwn: [] })
         return { kind: 'created' }
       }
       await this.#load()
@@ -294,7 +303,7 @@ export class DeltaTable {
   /** Reads the commits that came since, at most a thousand. Costs one GET when there is none. */
   poll(): Promise<PollResult> {
     return this.#exclusive(async () => {
-      await this.#fresh()
+      await this.#current()
       for (let n = 0; n < pollCommitsMax; n++) if ((await this.#advance()) === null) break
       const snapshot = this.#loaded()
       const result = {
@@ -317,7 +326,7 @@ export class DeltaTable {
   async catchUp(ageMaxMs: number): Promise<void> {
     if (!this.#stale && this.#env.clock.monotonic() - this.#endSeenAt <= ageMaxMs) return
     this.#catchingUp ??= this.#exclusive(async () => {
-      await this.#fresh()
+      await this.#current()
       for (let n = 0; n < pollCommitsMax; n++) if ((await this.#advance()) === null) return
     }).finally(() => (this.#catchingUp = null))
     await this.#catchingUp
@@ -390,7 +399,7 @@ export class DeltaTable {
       if (verdict.kind !== 'ready') return verdict
       const snapshot = this.#loaded()
       const version = snapshot.version + 1
-      const commit = commitOf(change, this.#env.clock.now(), snapshot.metadata)
+      const commit = commitOf(change, this.#env.clock.now(), snapshot.metadata, this.#options.shard?.()?.first)
       const written = await this.#writer.write(version, commit, change.commitId)
       switch (written.kind) {
         case 'created':
@@ -482,6 +491,11 @@ export class DeltaTable {
       this.#confirmedAt = this.#env.clock.monotonic()
     }
     return snapshot
+  }
+
+  /** The snapshot for a read of the log. A shard that commits nothing itself has no other occasion to look back at the commits of others. */
+  #current(): Promise<Snapshot> {
+    return this.#recent.hasOthers ? this.#checked() : this.#fresh()
   }
 
   /** The snapshot, after recent commits of ours were found in place or were made again. */

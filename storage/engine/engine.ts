@@ -7,6 +7,7 @@ import type { DeltaTable } from '../delta/table.ts'
 import type { Env } from '../env.ts'
 import { internalBundle } from '../journal/cluster-changes.ts'
 import { isLive } from '../journal/cluster-state.ts'
+import { shardIdOf, topicOfShard } from '../journal/shards.ts'
 import { LaneWriter } from '../lane/lane-writer.ts'
 import { readBatches } from '../lane/read-batches.ts'
 import type { LaneId, LaneRef } from '../lane/types.ts'
@@ -35,6 +36,7 @@ import { MoveOffers } from './move-offers.ts'
 import { OpenTopics } from './open-topics.ts'
 import type { OtherWriters } from './other-writers.ts'
 import { Settlement } from './settlement.ts'
+import { ShardNetwork } from './shard-network.ts'
 import { TableWork } from './table-work.ts'
 import type { TopicLogs } from './topic-logs.ts'
 import { Transfers } from './transfers.ts'
@@ -74,6 +76,7 @@ export class StorageEngine implements PartitionHost {
   /** What this process leads. */
   readonly bundles: LedBundles
   readonly offers: MoveOffers
+  readonly shards: ShardNetwork
   readonly #deadLanes: DeadLanes
   readonly #transfers: Transfers
   readonly #settlement: Settlement
@@ -165,7 +168,10 @@ export class StorageEngine implements PartitionHost {
     this.#backlog = new FlushBacklog(backlogBytesMax, () => this.#work.flushes.hurry(), deps.options.heldBackBatchesMax)
     this.appends = new AppendGate(deps.env.clock, this)
     this.cold = deps.coldReads(topicId => this.#tableOf(topicId))
+    const topicOf = (shardId: Uuid): TopicLogs | null => this.#topics.get(shardId)
+    this.shards = new ShardNetwork({ journal: deps.journal, incarnation, topicOf, handlers: () => this.#work.handlers })
     this.#work = new TableWork(deps, {
+      shards: this.shards,
       topics: this.#topics,
       copies: this.#copies,
       backlog: this.#backlog,
@@ -259,20 +265,26 @@ export class StorageEngine implements PartitionHost {
     })
   }
 
-  /** The topics that this process serves. */
+  /** The topics that this process serves; of a split topic, each shard that it serves. */
   topics(): IteratorObject<TopicLogs> {
     return this.#topics.values().filter(topic => topic.isServed)
   }
 
-  /** Null if this process does not serve the topic. */
+  /** Null if this process does not serve the topic, or the shard, with this id. */
   topic(id: Uuid): TopicLogs | null {
     const topic = this.#topics.get(id)
     return topic?.isServed === true ? topic : null
   }
 
+  /** The topic, or the shard of it, that has a partition; null if this process does not serve that. */
+  shardOf(topicId: Uuid, partition: number): TopicLogs | null {
+    const record = this.#deps.journal.state.topics.get(topicId)
+    return this.topic(record === undefined ? topicId : shardIdOf(record, partition))
+  }
+
   /** The log of a partition; null if this process serves no such partition. */
   partition(topicId: Uuid, partition: number): StoredPartitionLog | null {
-    return this.topic(topicId)?.partition(partition) ?? null
+    return this.shardOf(topicId, partition)?.partition(partition) ?? null
   }
 
   /** Transfers that this lane keeps for new leaders. */
@@ -300,7 +312,7 @@ export class StorageEngine implements PartitionHost {
    * resolves, consumers no longer see the records. Their rows leave the table soon after. Throws StoreErrors.
    */
   async deleteRecords(topicId: Uuid, partition: number, below: Offset | null): Promise<DeleteRecordsOutcome> {
-    const topic = this.topic(topicId)
+    const topic = this.shardOf(topicId, partition)
     const log = topic?.partition(partition) ?? null
     if (topic === null || log === null || this.#fenced) return { kind: 'notLeader' }
     return await deleteRecords(topic, log, below, {
@@ -386,13 +398,17 @@ export class StorageEngine implements PartitionHost {
     const { journal } = this.#deps
     if (this.isReadOnly) return false
     await journal.poll()
-    return isLive(journal.state, this.incarnation) && journal.state.topics.has(topicId) && this.#writable(topicId) !== null
+    return isLive(journal.state, this.incarnation) && this.#exists(topicId) && this.#writable(topicId) !== null
+  }
+
+  #exists(shardId: Uuid): boolean {
+    return topicOfShard(this.#deps.journal.state.topics, shardId) !== undefined
   }
 
   async #tableOf(topicId: Uuid): Promise<DeltaTable | null> {
     const topic = this.#topics.get(topicId)
     // To a read that began before the move, a missing table would look like a gap in the offsets.
-    if (topic === null && this.#deps.journal.state.topics.has(topicId)) throw new StoreError('unavailable', 'the topic has another leader')
+    if (topic === null && this.#exists(topicId)) throw new StoreError('unavailable', 'the topic has another leader')
     if (topic === null) return null
     await topic.ensureTable()
     return topic.table

@@ -55,7 +55,7 @@ export class LostOffsets {
         this.#warn('the table of a topic could not be read at start', { topic: topic.name, err: error })
         return false
       })
-      for (let partition = 0; partition < topic.record.partitions; partition++) {
+      for (let { first: partition } = topic.partitions; partition < topic.partitions.end; partition++) {
         const log = topic.partition(partition)!
         if (isReadable) log.skipTo(Math.max(flushedEnd(topic, log), settledEnd(topic, log)))
         if (this.#certain.has(log)) continue
@@ -69,5 +69,5 @@ export class LostOffsets {
 }
 
 function flushedEnd(topic: TopicLogs, { partition }: StoredPartitionLog): Offset {
-  return topic.table.flushedOffset(flushAppId(topic.id, partition), partition).offset
+  return topic.table.flushedOffset(flushAppId(topic.topicId, partition), partition).offset
 }

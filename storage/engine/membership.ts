@@ -1,5 +1,5 @@
 /** What a process writes to the journal about itself: that it has started, serves, and has stopped. */
-import { clusterLevel } from '../journal/cluster-changes.ts'
+import { clusterLevel, leadersLevel } from '../journal/cluster-changes.ts'
 import { isLive } from '../journal/cluster-state.ts'
 import type { JournalChange } from '../journal/entries.ts'
 import type { Journal } from '../journal/journal.ts'
@@ -31,7 +31,7 @@ export async function register(
 ): Promise<LaneId> {
   const changes = (state: JournalState): JournalChange[] => [
     ...(state.clusterId === null ? [{ type: 'cluster-created' as const, clusterId: env.uuid() }] : []),
-    ...(state.level < clusterLevel ? [{ type: 'level-raised' as const, level: clusterLevel }] : []),
+    ...(state.level < leadersLevel ? [{ type: 'level-raised' as const, level: leadersLevel }] : []),
     { type: 'incarnation-started', brokerId: nodeIdOf(options.nodeId, state), host, level: clusterLevel, ...registration },
   ]
   const outcome = await journal.append(changes, signal === undefined ? {} : { signal })

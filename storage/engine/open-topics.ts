@@ -1,6 +1,6 @@
 /**
  * The topics that this process leads, kept in line with the journal: opens the logs of new topics, closes those of topics that were deleted
- * or have moved, and removes the data of deleted topics from the store.
+ * or have moved, and removes the data of deleted topics from the store. Each shard of a split topic is a topic here, with the id of the shard.
  */
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import type { Txn } from '../delta/actions.ts'
@@ -11,10 +11,11 @@ import { DeltaTable, flushAppId } from '../delta/table.ts'
 import type { Env } from '../env.ts'
 import { internalBundle } from '../journal/cluster-changes.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
-import { bundleOf } from '../journal/cluster-state.ts'
+import { bundleOfShard } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
 import type { Journal } from '../journal/journal.ts'
 import { isAttached, ownLocation } from '../journal/locations.ts'
+import { shardIdsOf, topicOfShard } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
@@ -87,7 +88,7 @@ export class OpenTopics {
       host,
       sharesFiles: deps.sharesFiles,
       warn,
-      tableOf: ({ id, name, location }) =>
+      tableOf: ({ name, location }, id) =>
         new DeltaTable(store, env, location, {
           checkpoints,
           warn: (message, fields) => warn(message, { topic: name, ...fields }),
@@ -97,6 +98,7 @@ export class OpenTopics {
           isNews: txn => this.#isNews(id, txn),
           remainingFiles: (taken, ignored) => this.#remainingFiles(id, location, taken, ignored),
           isReadOnly: host.isReadOnly,
+          shard: () => this.get(id)?.partitions,
           vacuumed: () => deps.vacuumed(id),
           foreignChanged: () => deps.foreignChanged(id),
           repaired: () => deps.repaired(id),
@@ -108,17 +110,19 @@ export class OpenTopics {
     }
   }
 
-  #isNews(topicId: Uuid, { appId, version }: Txn): boolean {
+  #isNews(shardId: Uuid, { appId, version }: Txn): boolean {
     const partition = Number(appId.slice(appId.lastIndexOf('/') + 1))
-    const log = this.get(topicId)?.openPartition(partition) ?? null
-    return log !== null && log.tableEnd < version && appId === flushAppId(topicId, partition)
+    const topic = this.get(shardId)
+    const log = topic?.openPartition(partition) ?? null
+    return log !== null && log.tableEnd < version && appId === flushAppId(topic!.topicId, partition)
   }
 
-  async #remainingFiles(topicId: Uuid, location: string, taken: RemainingFiles, ignored: ReadonlySet<string>): Promise<RemainingFiles> {
-    const topic = this.get(topicId)
+  async #remainingFiles(shardId: Uuid, location: string, taken: RemainingFiles, ignored: ReadonlySet<string>): Promise<RemainingFiles> {
+    const topic = this.get(shardId)
     // The folder of a new topic is empty.
     if (topic === null || !topic.logs.some(log => log.flushedOffset > 0)) return { adds: [], txns: [] }
     const { store, parquet } = this.#deps
+    const { topicId } = topic
     const flushedOffset = (partition: number): number => topic.openPartition(partition)?.flushedOffset ?? 0
     const isReserved = (partition: number, offset: number): boolean => topic.openPartition(partition)?.batches.isReserved(offset) === true
     const { adds, txns } = await remainingFiles(store, location, { parquet, topicId, flushedOffset, isReserved }, taken.adds, ignored)
@@ -149,7 +153,7 @@ export class OpenTopics {
 
   /** Opens the topics of a bundle for a recovery, which then fills their logs. */
   receive(bundle: BundleId, epoch: number): TopicLogs[] {
-    const topics = this.#recordsOf(bundle).map(record => this.#open(record, epoch))
+    const topics = this.#shardsOf(bundle).map(({ id, record }) => this.#open(id, record, epoch))
     for (const topic of topics) topic.phase = 'recovering'
     return topics
   }
@@ -162,7 +166,7 @@ export class OpenTopics {
 
   /** Resolves when the work has ended that began while these bundles were led here before. */
   async released(bundles: readonly BundleId[]): Promise<void> {
-    await Promise.all(bundles.flatMap(bundle => this.#recordsOf(bundle).flatMap(({ id }) => this.#leaving.get(id) ?? [])))
+    await Promise.all(bundles.flatMap(bundle => this.#shardsOf(bundle).flatMap(({ id }) => this.#leaving.get(id) ?? [])))
   }
 
   /** Called after a recovery: creates the tables that an earlier leader had no time to create. Resolves when all have been checked. */
@@ -189,13 +193,16 @@ export class OpenTopics {
     if (version === this.#syncedVersion && !isForced) return
     this.#syncedVersion = version
     for (const record of topics.values()) {
-      const known = this.#topics.get(record.id)
-      if (known === undefined) this.#openNew(record)
-      else this.#update(known, record)
+      for (const id of shardIdsOf(record)) {
+        const known = this.#topics.get(id)
+        if (known === undefined) this.#openNew(id, record)
+        else this.#update(known, record)
+      }
     }
     if (host.isReadOnly) return
-    for (const { logs } of this.#topics.values()) if (!topics.has(logs.id)) this.#drop(logs)
-    for (const record of deletedTopics.values()) if (epochOf(bundleOf(record)) !== null) this.#purge(record)
+    for (const { logs } of this.#topics.values()) if (!topics.has(logs.topicId)) this.#drop(logs)
+    for (const record of deletedTopics.values())
+      for (const id of shardIdsOf(record)) if (epochOf(bundleOfShard(record, id)) !== null) this.#purge(id, record)
     if (epochOf(internalBundle) !== null) this.#places.update(topics.values())
   }
 
@@ -204,22 +211,23 @@ export class OpenTopics {
     await Promise.all([this.#tables.close(), this.#places.close(), ...this.#purges.values()])
   }
 
-  #recordsOf(bundle: BundleId): TopicRecord[] {
+  #shardsOf(bundle: BundleId): { readonly id: Uuid; readonly record: TopicRecord }[] {
     const { topics } = this.#deps.journal.state
-    if (bundle === internalBundle) return [...topics.values()].filter(({ internal }) => internal)
-    return topics.has(bundle) ? [topics.get(bundle)!] : []
+    if (bundle === internalBundle) return [...topics.values()].flatMap(record => (record.internal ? [{ id: record.id, record }] : []))
+    const record = topicOfShard(topics, bundle)
+    return record === undefined ? [] : [{ id: bundle, record }]
   }
 
-  #open(record: TopicRecord, epoch: number): TopicLogs {
-    const logs = new TopicLogs(this.#topicDeps, record, this.#deps.configOf(record), epoch)
-    this.#topics.set(record.id, { logs, resources: this.#deps.journal.state.resources })
+  #open(id: Uuid, record: TopicRecord, epoch: number): TopicLogs {
+    const logs = new TopicLogs(this.#topicDeps, id, record, this.#deps.configOf(record), epoch)
+    this.#topics.set(id, { logs, resources: this.#deps.journal.state.resources })
     return logs
   }
 
-  #openNew(record: TopicRecord): void {
-    const epoch = this.#deps.epochOf(bundleOf(record))
+  #openNew(id: Uuid, record: TopicRecord): void {
+    const epoch = this.#deps.epochOf(bundleOfShard(record, id))
     if (epoch === null) return
-    const topic = this.#open(record, epoch)
+    const topic = this.#open(id, record, epoch)
     // The tables of internal topics are created with their first flush: most are never queried. Attached tables belong to other programs.
     if (!record.internal && !isAttached(record) && !this.#deps.host.isReadOnly) this.#tables.begin(topic)
   }
@@ -251,25 +259,25 @@ export class OpenTopics {
     this.#topics.delete(topic.id)
     const ended = Promise.all([this.#deps.dropped(topic), this.#tables.settled(topic.id)]).finally(() => this.#leaving.delete(topic.id))
     this.#leaving.set(topic.id, ended)
-    const state = this.#deps.journal.state.topics.has(topic.id) ? 'notLeader' : 'deleted'
+    const state = this.#deps.journal.state.topics.has(topic.topicId) ? 'notLeader' : 'deleted'
     for (const log of topic.logs) log.delete(state)
   }
 
-  #purge(record: TopicRecord): void {
-    if (this.#purges.has(record.id) || this.#deps.signal.aborted) return
+  #purge(id: Uuid, record: TopicRecord): void {
+    if (this.#purges.has(id) || this.#deps.signal.aborted) return
     this.#purges.set(
-      record.id,
-      this.#removeData(record).catch((error: unknown) =>
+      id,
+      this.#removeData(id, record).catch((error: unknown) =>
         this.#deps.warn('the data of a deleted topic could not be removed; the next start tries again', { topic: record.name, err: error }),
       ),
     )
   }
 
-  async #removeData({ id, location }: TopicRecord): Promise<void> {
+  async #removeData(id: Uuid, { id: topicId, location }: TopicRecord): Promise<void> {
     const { store, env, journal, signal } = this.#deps
     // A running flush could still write files after the removal.
     await this.#leaving.get(id)
     const done = await purgeTopic(store, env, location, signal)
-    if (done) await journal.append(state => (state.deletedTopics.has(id) ? [{ type: 'topic-purged', id }] : []))
+    if (done) await journal.append(state => (state.deletedTopics.has(topicId) ? [{ type: 'topic-purged', id }] : []))
   }
 }

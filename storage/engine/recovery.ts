@@ -10,9 +10,10 @@
  * are missing in several tries.
  */
 import type { Env } from '../env.ts'
-import { bundleOf, isLive, noLeader, sourceOf } from '../journal/cluster-state.ts'
+import { bundleOfShard, isLive, noLeader, sourceOf } from '../journal/cluster-state.ts'
 import type { Hop } from '../journal/cluster-state.ts'
 import type { Journal } from '../journal/journal.ts'
+import { topicOfShard } from '../journal/shards.ts'
 import { withLeaders } from '../journal/state.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { LaneId } from '../lane/types.ts'
@@ -73,14 +74,14 @@ class Attempt {
   }
 
   async read(topicIds: readonly Uuid[]): Promise<RecoveredState[]> {
-    const existing = topicIds.filter(id => this.#state.topics.has(id))
+    const existing = topicIds.filter(id => topicOfShard(this.#state.topics, id) !== undefined)
     const alike = Map.groupBy(existing, id => JSON.stringify(this.#hopsOf(id)))
     return await Promise.all(Array.from(alike.values(), ids => this.#follow(new Set(ids), this.#hopsOf(ids[0]!))))
   }
 
   #hopsOf(topicId: Uuid): readonly Hop[] {
     const { topics, leaders, incarnations } = this.#state
-    const { leader, epoch, hops } = leaders.get(bundleOf(topics.get(topicId)!))!
+    const { leader, epoch, hops } = leaders.get(bundleOfShard(topicOfShard(topics, topicId)!, topicId))!
     const isWritten = this.#deps.isReadOnly && leader !== noLeader && incarnations.get(leader)!.status !== 'starting'
     return isWritten ? [...hops, { incarnation: leader, epoch }] : hops
   }

@@ -1,6 +1,7 @@
 /** Creates and connects all that writes to the tables of the topics: flushes, maintenance, retention, hand-overs and repairs. */
 import { CommittedFiles } from '../flush/committed-files.ts'
 import { FlushSchedule } from '../flush/flush-schedule.ts'
+import type { Handlers } from '../flush/shard-calls.ts'
 import type { SearchedLane } from '../lane/find-batches.ts'
 import { readBatches } from '../lane/read-batches.ts'
 import { ColumnWidening } from '../maintenance/column-widening.ts'
@@ -16,6 +17,7 @@ import type { FlushBacklog } from './flush-backlog.ts'
 import { LostTables } from './lost-tables.ts'
 import type { OpenTopics } from './open-topics.ts'
 import { OtherWriters } from './other-writers.ts'
+import type { ShardCalls, ShardNetwork } from './shard-network.ts'
 import { TableResumption } from './table-resumption.ts'
 import type { TopicLogs } from './topic-logs.ts'
 
@@ -24,6 +26,7 @@ const MAINTENANCE_CHECK_MS = 60_000
 
 export interface TableWorkConfig {
   readonly topics: OpenTopics
+  readonly shards: ShardNetwork
   readonly copies: CommitCopies
   readonly backlog: FlushBacklog
   /** The lanes that may have flushed batches. */
@@ -40,10 +43,12 @@ export class TableWork {
   readonly otherWriters: OtherWriters
   readonly lostTables: LostTables
   readonly resumption: TableResumption
+  /** What answers the calls of other shards. */
+  readonly handlers: Handlers<TopicLogs, ShardCalls>
   readonly #retention: Retention
   readonly #topics: OpenTopics
 
-  constructor(deps: EngineDependencies, { topics, copies, backlog, lanes, ownsTopic, deleteRecords, signal }: TableWorkConfig) {
+  constructor(deps: EngineDependencies, { topics, shards, copies, backlog, lanes, ownsTopic, deleteRecords, signal }: TableWorkConfig) {
     const { env, store, workers, options, observer } = deps
     this.#topics = topics
     const committedFiles = new CommittedFiles({ env, store, trouble: (...args) => observer.flush.trouble(...args) })
@@ -68,7 +73,7 @@ export class TableWork {
     const deletedFiles = new DeletedFiles({ ...deps, appended }, committedFiles, lanes, signal)
     this.#retention = new Retention({
       clock: env.clock,
-      deleteRecords: (topic, partition, below) => deleteRecords(topic.id, partition, below),
+      deleteRecords: (topic, partition, below) => deleteRecords(topic.topicId, partition, below),
       locateRows: topic => this.maintenance.locateRows(topic),
       trim: topic => this.maintenance.trim(topic),
       observer,
@@ -88,6 +93,7 @@ export class TableWork {
       },
       widen: (topic, columns) => widening.widen(topic, columns),
       ownsTopic,
+      shardsOf: topic => shards.of(topic.topicId),
       heldBack: (topic, bytes) => backlog.setHeldBack(topic.id, bytes),
       committed: (topic, files) => {
         if (topic.isClosed) return
@@ -97,6 +103,7 @@ export class TableWork {
       },
     })
     const { lostTables, flushes, maintenance } = this
+    this.handlers = flushes.handlers
     const warn = observer.warn.bind(observer)
     this.resumption = new TableResumption({ topics, appended, committedFiles, deletedFiles, lostTables, flushes, maintenance, warn })
   }

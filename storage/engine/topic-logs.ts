@@ -1,10 +1,14 @@
 /**
- * One topic: its record in the journal, the logs of its partitions, and its table. A log is opened when it is first needed, or when
- * recovery finds records of it, because a topic may have a hundred thousand partitions of which few are ever used.
+ * One topic, or one shard of a split topic: its record in the journal, the logs of its partitions, and its table. A log is opened when it is
+ * first needed, or when recovery finds records of it, because a topic may have a hundred thousand partitions of which few are ever used.
  */
 import type { DeltaTable } from '../delta/table.ts'
 import type { FlushableTopic } from '../flush/table-position.ts'
+import type { BundleId } from '../journal/cluster-changes.ts'
+import { bundleOfShard } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
+import { partitionsOf, shardCount } from '../journal/shards.ts'
+import type { PartitionRange } from '../journal/shards.ts'
 import type { MaintainedTopic } from '../maintenance/table-maintenance.ts'
 import { StoredPartitionLog } from '../partition/log.ts'
 import type { PartitionHost } from '../partition/log.ts'
@@ -14,7 +18,7 @@ import type { Uuid } from '../types.ts'
 
 export interface TopicDependencies {
   readonly host: PartitionHost
-  readonly tableOf: (topic: TopicRecord) => DeltaTable
+  readonly tableOf: (topic: TopicRecord, shardId: Uuid) => DeltaTable
   /** See `EngineOptions`. */
   readonly sharesFiles?: boolean | undefined
   /** Records another location of the table in the journal and resolves to the new record of the topic; null if the topic was deleted. */
@@ -26,7 +30,10 @@ export interface TopicDependencies {
 const MISSING_NAMED_MAX = 100
 
 export class TopicLogs implements FlushableTopic, MaintainedTopic {
+  /** The id of the shard, which is that of the topic for the first one. */
+  readonly id: Uuid
   #record: TopicRecord
+  #partitions: PartitionRange
   #table: DeltaTable
   /** Open logs, in the order in which they were opened. */
   readonly logs: StoredPartitionLog[] = []
@@ -49,12 +56,14 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
   readonly #byNumber: (StoredPartitionLog | undefined)[] = []
   #creating: Promise<void> | null = null
 
-  constructor(deps: TopicDependencies, record: TopicRecord, config: TopicLogConfig, leaderEpoch: number) {
+  constructor(deps: TopicDependencies, id: Uuid, record: TopicRecord, config: TopicLogConfig, leaderEpoch: number) {
+    this.id = id
+    this.#partitions = partitionsOf(record, id)
     this.leaderEpoch = leaderEpoch
     this.#deps = deps
     this.#record = record
     this.config = config
-    this.#table = deps.tableOf(record)
+    this.#table = deps.tableOf(record, id)
   }
 
   /** The record as of the newest journal entry that was read. Id and name never change. */
@@ -63,15 +72,26 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
   }
   set record(record: TopicRecord) {
     this.#record = record
-    if (record.location !== this.#table.location) this.#table = this.#deps.tableOf(record)
+    this.#partitions = partitionsOf(record, this.id)
+    if (record.location !== this.#table.location) this.#table = this.#deps.tableOf(record, this.id)
   }
   /** `ensureTable` may replace it, but only before the first record is in it. */
   get table(): DeltaTable {
     return this.#table
   }
 
-  get id(): Uuid {
+  get topicId(): Uuid {
     return this.record.id
+  }
+  get bundle(): BundleId {
+    return bundleOfShard(this.record, this.id)
+  }
+  /** Those of this shard. */
+  get partitions(): PartitionRange {
+    return this.#partitions
+  }
+  get isSplit(): boolean {
+    return shardCount(this.record) > 1
   }
   get name(): string {
     return this.record.name
@@ -104,11 +124,11 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
     for (const log of this.logs) log.seal()
   }
 
-  /** The log of a partition, which is opened if it is not open yet; null if the topic has no such partition. */
+  /** The log of a partition, which is opened if it is not open yet; null if the shard has no such partition. */
   partition(partition: number): StoredPartitionLog | null {
     const known = this.#byNumber[partition]
     if (known !== undefined) return known
-    if (!Number.isInteger(partition) || partition < 0 || partition >= this.record.partitions) return null
+    if (!Number.isInteger(partition) || partition < this.#partitions.first || partition >= this.#partitions.end) return null
     const log = new StoredPartitionLog(this.#deps.host, this.id, partition, this.leaderEpoch, this.config, this.transactions)
     this.#byNumber[partition] = log
     this.logs.push(log)
@@ -132,7 +152,7 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
    */
   async readTable(): Promise<boolean> {
     if (this.#table.isLoaded) return true
-    const outcome = await this.#table.open(this.id)
+    const outcome = await this.#table.open(this.topicId)
     if (outcome.kind === 'missing') return false
     if (outcome.kind === 'occupied') await this.ensureTable()
     return true
@@ -153,7 +173,7 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
     const { host, moveTable, warn } = this.#deps
     if (host.isReadOnly) return void (await this.#table.load())
     while (!this.isClosed) {
-      const config = { topicId: this.id, name: this.name, sharesFiles: this.sharesNewFiles }
+      const config = { topicId: this.topicId, name: this.name, sharesFiles: this.sharesNewFiles }
       const outcome = await this.#table.create(config, host.env.uuid())
       if (outcome.kind === 'created' && this.logs.some(({ flushedOffset }) => flushedOffset > 0))
         warn('the table of a topic was removed from the store and is made anew with what is left', {

@@ -47,11 +47,37 @@ const NOTHING: FlushPlan = { runs: [], ends: new Map(), starts: new Map(), bytes
 export function planFlush(logs: readonly StoredPartitionLog[], bytesMax: number, previous: FlushPlan | null = null): FlushPlan {
   for (let room = bytesMax; ; room *= 2) {
     const plan = planWithin(room, logs, bytesMax, previous)
-    if (plan.runs.length > 0) return plan
-    const byPartition = logsByPartition(logs)
-    if (logs.some(log => completeBelow(log, byPartition, plan.ends) > log.flushedOffset)) return plan
+    if (isProgress(logs, plan)) return plan
     if (Array.from(plan.ends).every(([log, end]) => end === log.stableEnd)) return NOTHING
   }
+}
+
+/** Where the table ends after the next `bytes` of stable batches, for the partitions that have any. */
+export function endsWithin(bytes: number, logs: readonly StoredPartitionLog[]): ReadonlyMap<StoredPartitionLog, Offset> {
+  const waiting = logs.filter(log => log.unflushedBytes > 0)
+  return new Map(runsWithin(bytes, waiting, log => log.tableEnd).map(({ log, run }) => [log, run.endOffset]))
+}
+
+/** The plan that moves the table to `ends`, which are boundaries of stable batches behind its present ends. */
+export function planUpTo(
+  logs: readonly StoredPartitionLog[],
+  ends: FlushPlan['ends'],
+  fileBytesMax: number,
+  previous: FlushPlan | null = null,
+): FlushPlan {
+  const starts = new Map(logs.map(log => [log, previous?.ends.get(log) ?? log.tableEnd]))
+  const byPartition = logsByPartition(logs)
+  const before: Ends = partition => starts.get(byPartition.get(partition)!)!
+  const after: Ends = partition => ends.get(byPartition.get(partition)!) ?? before(partition)
+  const runs = logs.filter(log => log.unflushedBytes > 0).flatMap(log => pieces(log, picked(log, before, after), fileBytesMax))
+  return { runs, ends, starts, bytes: bytesOf(runs) }
+}
+
+/** Whether a plan adds rows to the table, or lets the lanes release batches. */
+export function isProgress(logs: readonly StoredPartitionLog[], { runs, ends }: FlushPlan): boolean {
+  if (runs.length > 0) return true
+  const byPartition = logsByPartition(logs)
+  return logs.some(log => completeBelow(log, byPartition, ends) > log.flushedOffset)
 }
 
 function planWithin(bytes: number, logs: readonly StoredPartitionLog[], fileBytesMax: number, previous: FlushPlan | null): FlushPlan {
@@ -63,12 +89,7 @@ function planWithin(bytes: number, logs: readonly StoredPartitionLog[], fileByte
     const starts = new Map(next.map(({ log, run }) => [log, run.fromOffset]))
     return { runs: next, ends, starts, bytes: bytesOf(next) }
   }
-  const starts = new Map(logs.map(log => [log, startOf(log)]))
-  const byPartition = logsByPartition(logs)
-  const before: Ends = partition => starts.get(byPartition.get(partition)!)!
-  const after: Ends = partition => ends.get(byPartition.get(partition)!) ?? before(partition)
-  const runs = waiting.flatMap(log => pieces(log, picked(log, before, after), fileBytesMax))
-  return { runs, ends, starts, bytes: bytesOf(runs) }
+  return planUpTo(logs, ends, fileBytesMax, previous)
 }
 
 /** The next run of each log, in their order. They share `bytes` equally, and what small ones leave goes to the large ones. */

@@ -21,7 +21,7 @@ export interface FlushOptions extends FlusherOptions {
   readonly intervalMinMs?: number
 }
 
-export interface FlushScheduleDependencies extends Omit<FlusherDependencies, 'signal'> {
+export interface FlushScheduleDependencies extends Omit<FlusherDependencies, 'signal' | 'flushedInRound'> {
   readonly options: FlushOptions
   /**
    * Called after each flush with the bytes that no flush can take now, because a transaction is open. Infinity if the flush took nothing:
@@ -67,8 +67,12 @@ export class FlushSchedule {
 
   constructor(deps: FlushScheduleDependencies) {
     this.#deps = deps
-    this.#flusher = new Flusher({ ...deps, signal: this.#stop.signal })
+    this.#flusher = new Flusher({ ...deps, signal: this.#stop.signal, flushedInRound: topic => this.#flushedInRound(topic) })
     this.#slots = new Slots(deps.options.topicsAtOnce)
+  }
+
+  get handlers(): Flusher['handlers'] {
+    return this.#flusher.handlers
   }
 
   /** A batch of so many bytes became durable. Cheap if a flush is scheduled already. */
@@ -160,6 +164,17 @@ export class FlushSchedule {
     for (const state of this.#states.values()) state.timer?.cancel()
     await Promise.all(Array.from(this.#states.values(), async state => state.running))
     await this.#flusher.close()
+  }
+
+  /** The round counts as the flush that was scheduled. Otherwise each shard would ask for a round of all of them in each interval. */
+  #flushedInRound(topic: FlushableTopic): void {
+    const state = this.#states.get(topic.id)
+    if (state === undefined || state.running !== null || topic.isClosed) return
+    state.lastStartMs = this.#now()
+    state.bytesSinceStart = 0
+    state.isResting = false
+    this.#deps.heldBack?.(topic, unflushedBytes(topic) - flushableBytes(topic))
+    this.#arm(state, this.#untilNextMs(state))
   }
 
   #stateOf(topic: FlushableTopic): TopicState {

@@ -3,7 +3,8 @@
  *
  *   plan → data files → commit (rebased over other writers' commits, or planned anew) → check of the files → batches are flushed
  *
- * From then on the lanes no longer have to keep the batches.
+ * From then on the lanes no longer have to keep the batches. A shard of a split topic leaves plan and commit to a round (`rounds.ts`) if the
+ * flush would pass the commit marker of a transaction.
  */
 import { encodePath } from '../delta/actions.ts'
 import type { AddFile } from '../delta/actions.ts'
@@ -11,24 +12,31 @@ import type { CommitOutcome, TableChange } from '../delta/change.ts'
 import type { Env } from '../env.ts'
 import { LaneObjectMissingError } from '../lane/read-batches.ts'
 import { untilAnswered } from '../log/until-answered.ts'
-import type { StoreError } from '../objects/object-store.ts'
+import { StoreError } from '../objects/object-store.ts'
 import { Turns } from '../turns.ts'
 import { assertNever } from '../types.ts'
 import type { ColumnPath } from '../values/schema-growth.ts'
 import type { CommittedFile } from './committed-files.ts'
+import { hasCommitMarkers, propose, report } from './cut.ts'
+import type { Cut } from './cut.ts'
 import { DataFiles } from './data-files.ts'
 import type { DataFilesDependencies, WrittenFile } from './data-files.ts'
 import { addOfFile } from './file-stats.ts'
-import { planFlush } from './flush-plan.ts'
+import { isProgress, planFlush, planUpTo } from './flush-plan.ts'
 import type { FlushPlan } from './flush-plan.ts'
+import { Rounds } from './rounds.ts'
+import type { RoundCalls, RoundsDependencies, StagedPart } from './rounds.ts'
+import type { Handlers } from './shard-calls.ts'
 import { adoptFlushed, appIdOf, commitBytesMax, endOffsetsOf, markInTable, txnOf, txnsOf, unflushedBytes } from './table-position.ts'
 import type { FlushableTopic, Txns } from './table-position.ts'
 import { columnsOf } from './typed-encoding.ts'
 
-export interface FlusherDependencies extends DataFilesDependencies {
+export interface FlusherDependencies extends DataFilesDependencies, Pick<RoundsDependencies, 'shardsOf'> {
   readonly options: FlusherOptions
   /** Called after each commit with those of its files that are still in memory. */
   readonly committed: (topic: FlushableTopic, files: readonly CommittedFile[]) => void
+  /** Called when a round has flushed a shard, which may not have asked for it. */
+  readonly flushedInRound: (topic: FlushableTopic) => void
   /** Called when the table has recent commits of a predecessor. Writes their files again if they are gone. Never rejects. */
   readonly inherited: (topic: FlushableTopic) => Promise<void>
   /** Makes DOUBLE of these BIGINT columns, if possible. Files with the old type then conflict, and are made anew. Never rejects. */
@@ -56,6 +64,10 @@ const REWRITES_MAX = 3
  * trouble.
  */
 const MISSING_TRIES_MAX = 3
+/** Commit markers of a shard in one round. Each is a few bytes of a call. */
+const ROUND_MARKERS_MAX = 8192
+/** Rounds fail while a shard changes its leader. If they fail for longer than this, the operator is told. */
+const ROUNDS_FAIL_MS = 30_000
 
 /** The files of a flush, before its commit. */
 interface Prepared {
@@ -73,17 +85,42 @@ interface WrittenAhead extends Omit<Prepared, 'files'> {
   readonly encoded: Promise<void>
 }
 
+/** The files that a shard has written for a round. */
+interface Staged extends Prepared {
+  readonly commitId: string
+  readonly startedMs: number
+}
+
 export class Flusher {
+  /** What the shards of split topics answer. */
+  readonly handlers: Handlers<FlushableTopic, RoundCalls> = {
+    round: topic => this.#rounds.run(topic),
+    propose: async (topic, { scale }) => {
+      if (!hasCommitMarkers(topic.logs)) return { cut: [], isAll: true }
+      await this.#inTurn(topic, () => this.#catchUp(topic))
+      return propose(hasCommitMarkers(topic.logs) ? topic.logs : [], scale * commitBytesMax(topic), scale * ROUND_MARKERS_MAX)
+    },
+    report: async (topic, { proposed }) => report(topic.logs, proposed),
+    stage: (topic, { commitId, cut }) => this.#inTurn(topic, () => this.#stage(topic, commitId, cut)),
+    finish: topic => this.#inTurn(topic, () => this.#catchUp(topic)).then(() => null),
+  }
   readonly #deps: FlusherDependencies
   readonly #files: DataFiles
   /** By topic id, as below. */
   readonly #ahead = new Map<string, WrittenAhead>()
   /** Flushes in a row that failed because a lane object is gone. */
   readonly #missingTries = new Map<string, number>()
+  readonly #rounds: Rounds
+  readonly #staged = new Map<string, Staged>()
+  /** The last task of each topic that has one. Rounds call while the topic flushes by itself. */
+  readonly #tails = new Map<string, Promise<unknown>>()
+  /** Since when all rounds have failed, monotonic milliseconds. */
+  readonly #failingSinceMs = new WeakMap<FlushableTopic, number>()
 
   constructor(deps: FlusherDependencies) {
     this.#deps = deps
     this.#files = new DataFiles(deps)
+    this.#rounds = new Rounds({ ...deps, committed: topic => deps.committed(topic, []) })
   }
 
   /** Whether the next flush of the topic can begin with its commit. */
@@ -97,10 +134,22 @@ export class Flusher {
    * written.
    */
   async flush(topic: FlushableTopic): Promise<number> {
+    // A round that was running already may have begun without the markers of this shard.
+    for (let rounds = 0; ; rounds++) {
+      const restMs = await this.#inTurn(topic, () => this.#readingLanes(topic, () => this.#flush(topic)))
+      if (restMs !== 'round') return restMs
+      const before = sumOfEnds(topic)
+      const isCommitted = await this.#askForRound(topic)
+      if (sumOfEnds(topic) > before) return 0
+      if (!isCommitted || rounds > 0) return Math.min(topic.config.flushIntervalMs, HELD_BACK_MS)
+    }
+  }
+
+  async #readingLanes<T>(topic: FlushableTopic, task: () => Promise<T>): Promise<T> {
     try {
-      const restMs = await this.#flush(topic)
-      this.#missingTries.delete(topic.id)
-      return restMs
+      const result = await task()
+      if (result !== 'round') this.#missingTries.delete(topic.id)
+      return result
     } catch (error) {
       if (!(error instanceof LaneObjectMissingError)) throw error
       this.#missingTries.set(topic.id, (this.#missingTries.get(topic.id) ?? 0) + 1)
@@ -112,19 +161,32 @@ export class Flusher {
 
   /** The topic was deleted or has moved. To be called when no flush of it runs. Resolves when no file of it is being written any more. */
   async forget(topicId: string): Promise<void> {
+    await Promise.all([this.#rounds.ended(topicId), this.#tails.get(topicId)])
     await this.#abandonAhead(topicId)
+    this.#staged.delete(topicId)
     this.#missingTries.delete(topicId)
     this.#files.forget(topicId)
   }
 
   /** To be called when no flush runs. Resolves when no file is being written any more. */
   async close(): Promise<void> {
+    await Promise.all([this.#rounds.ended(), ...this.#tails.values()])
     await Promise.all([...this.#ahead.keys()].map(topicId => this.#abandonAhead(topicId)))
   }
 
-  async #flush(topic: FlushableTopic): Promise<number> {
+  /** Runs one task of a topic at a time. */
+  #inTurn<T>({ id }: FlushableTopic, task: () => Promise<T>): Promise<T> {
+    const result = this.#tails.get(id)?.then(task) ?? task()
+    const tail: Promise<unknown> = Promise.allSettled([result]).then(() => this.#tails.get(id) === tail && this.#tails.delete(id))
+    this.#tails.set(id, tail)
+    return result
+  }
+
+  async #flush(topic: FlushableTopic): Promise<number | 'round'> {
     const { observer, options } = this.#deps
     await topic.ensureTable()
+    // A round may have committed without a word to this shard.
+    if (this.#staged.has(topic.id)) await this.#catchUp(topic)
     const startedMs = this.#deps.env.clock.monotonic()
     for (let attempt = 0; attempt < REPLANS_MAX; attempt++) {
       if (adoptFlushed(topic) !== null) {
@@ -133,6 +195,7 @@ export class Flusher {
       }
       if (topic.table.takeInherited()) await this.#deps.inherited(topic)
       const ahead = await this.#takeAhead(topic)
+      if (ahead === null && needsRound(topic)) return 'round'
       const plan = ahead?.plan ?? planFlush(topic.logs, commitBytesMax(topic))
       // Everything that is left waits for open transactions.
       if (plan.ends.size === 0) return unflushedBytes(topic) === 0 ? 0 : Math.min(topic.config.flushIntervalMs, HELD_BACK_MS)
@@ -143,8 +206,7 @@ export class Flusher {
       }
       const prepared = ahead ?? (await this.#prepare(topic, plan))
       if (ahead !== null) this.#writeAhead(topic, plan)
-      const fractions = prepared.files.flatMap(({ encoded }) => encoded.values?.fractions ?? [])
-      if (fractions.length > 0 && !topic.isClosed) await this.#deps.widen?.(topic, fractions)
+      await this.#widen(topic, prepared)
       if (topic.isClosed) {
         await this.#files.discard(topic, prepared.files)
         return 0
@@ -171,6 +233,56 @@ export class Flusher {
     return options.retryMs
   }
 
+  /** Returns whether a round has committed. */
+  async #askForRound(topic: FlushableTopic): Promise<boolean> {
+    const { env, shardsOf } = this.#deps
+    try {
+      const isCommitted = await shardsOf(topic).call(topic.topicId, 'round', null)
+      this.#failingSinceMs.delete(topic)
+      return isCommitted
+    } catch (error) {
+      if (!this.#failingSinceMs.has(topic)) this.#failingSinceMs.set(topic, env.clock.monotonic())
+      if (!(error instanceof StoreError) || env.clock.monotonic() - this.#failingSinceMs.get(topic)! > ROUNDS_FAIL_MS) throw error
+      return false
+    }
+  }
+
+  /** Reads the table of a split topic, and finishes the flush of the last round if its commit is there. */
+  async #catchUp(topic: FlushableTopic): Promise<void> {
+    await topic.ensureTable()
+    await topic.table.poll()
+    const staged = this.#staged.get(topic.id)
+    const version = staged === undefined ? null : topic.table.claim(staged.commitId)
+    if (staged !== undefined && version !== null) {
+      await this.#finish(topic, staged, version, staged.startedMs)
+      this.#staged.delete(topic.id)
+      this.#deps.flushedInRound(topic)
+    }
+    if (adoptFlushed(topic) !== null) throw new StoreError('unavailable', 'another process has taken over')
+    if (!needsRound(topic)) this.#staged.delete(topic.id)
+  }
+
+  async #stage(topic: FlushableTopic, commitId: string, cut: Cut): Promise<StagedPart> {
+    const startedMs = this.#deps.env.clock.monotonic()
+    if (topic.isClosed || this.#deps.signal.aborted) throw new StoreError('unavailable', 'the shard is closed')
+    await this.#abandonAhead(topic.id)
+    const byPartition = new Map(cut)
+    const ends = new Map(
+      topic.logs.flatMap(log => ((byPartition.get(log.partition) ?? 0) > log.tableEnd ? [[log, byPartition.get(log.partition)!]] : [])),
+    )
+    const plan = planUpTo(topic.logs, ends, commitBytesMax(topic))
+    const hasProgress = isProgress(topic.logs, plan)
+    const prepared = await this.#readingLanes(topic, () => this.#prepare(topic, plan))
+    await this.#widen(topic, prepared)
+    this.#staged.set(topic.id, { ...prepared, commitId, startedMs })
+    return { ...contentOf(prepared, topic, this.#deps.env), isProgress: hasProgress }
+  }
+
+  async #widen(topic: FlushableTopic, { files }: Prepared): Promise<void> {
+    const fractions = files.flatMap(({ encoded }) => encoded.values?.fractions ?? [])
+    if (fractions.length > 0 && !topic.isClosed) await this.#deps.widen?.(topic, fractions)
+  }
+
   async #prepare(topic: FlushableTopic, plan: FlushPlan): Promise<Prepared> {
     const txns = txnsOf(topic, plan)
     const encoded = (): void => this.#writeAhead(topic, plan)
@@ -195,7 +307,7 @@ export class Flusher {
 
   /** While much is waiting, the next files are written during the commit, so that neither workers nor store wait for each other. */
   #writeAhead(topic: FlushableTopic, plan: FlushPlan): void {
-    if (this.#ahead.has(topic.id) || topic.isClosed || this.#deps.signal.aborted) return
+    if (this.#ahead.has(topic.id) || topic.isClosed || this.#deps.signal.aborted || needsRound(topic)) return
     const bytesMin = commitBytesMax(topic) / 2
     if (unflushedBytes(topic) < bytesMin) return
     const next = planFlush(topic.logs, commitBytesMax(topic), plan)
@@ -240,7 +352,11 @@ export class Flusher {
 
   /** Repeats the same change until its outcome is known. An unknown one may land later, so the change must not be built a second time. */
   #commit(topic: FlushableTopic, change: TableChange): Promise<CommitOutcome> {
-    return this.#insist(topic, 'the commit of a flush is not settled yet and is tried again', () => topic.table.commit(change))
+    return this.#insist(topic, 'the commit of a flush is not settled yet and is tried again', async () => {
+      // Another shard has probably committed, and a read is cheaper than a lost write.
+      if (topic.isSplit) await topic.table.catchUp(0)
+      return await topic.table.commit(change)
+    })
   }
 
   /**
@@ -281,14 +397,23 @@ export class Flusher {
   }
 }
 
-function changeOf({ plan, txns, files }: Prepared, topic: FlushableTopic, env: Env): TableChange {
+function needsRound({ isSplit, logs }: FlushableTopic): boolean {
+  return isSplit && hasCommitMarkers(logs)
+}
+
+function sumOfEnds({ logs }: FlushableTopic): number {
+  return logs.reduce((sum, { tableEnd }) => sum + tableEnd, 0)
+}
+
+function changeOf(prepared: Prepared, topic: FlushableTopic, env: Env): TableChange {
+  const endOffsets = topic.isSplit ? undefined : endOffsetsOf(topic, prepared.plan)
+  return { commitId: env.uuid(), operation: 'STREAMING UPDATE', removes: [], endOffsets, ...contentOf(prepared, topic, env) }
+}
+
+function contentOf({ plan, txns, files }: Prepared, topic: FlushableTopic, env: Env): Pick<TableChange, 'adds' | 'txns' | 'columns'> {
   return {
-    commitId: env.uuid(),
-    operation: 'STREAMING UPDATE',
     adds: addActions(files, env.clock.now()),
-    removes: [],
     txns: Array.from(plan.ends, ([log, to]) => ({ appId: appIdOf(topic, log), from: txns.get(log) ?? null, to })),
-    endOffsets: endOffsetsOf(topic, plan),
     ...columnsOf(files),
   }
 }

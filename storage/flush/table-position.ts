@@ -7,9 +7,13 @@ import type { Offset } from '../types.ts'
 import { completeBelow, logsByPartition } from './flush-plan.ts'
 import type { FlushPlan } from './flush-plan.ts'
 
-/** A topic as flushes see it. */
+/** A topic, or a shard of a split topic, as flushes see it. */
 export interface FlushableTopic {
+  /** That of the shard. */
   readonly id: string
+  readonly topicId: string
+  /** Whether other shards write to the same table. */
+  readonly isSplit: boolean
   readonly name: string
   readonly config: TopicLogConfig
   readonly logs: readonly StoredPartitionLog[]
@@ -51,7 +55,7 @@ const appendedAppIds = new WeakMap<StoredPartitionLog, string>()
 /** `txn.appId` of the flushes of a partition. */
 export function appIdOf(topic: FlushableTopic, log: StoredPartitionLog): string {
   let appId = appIds.get(log)
-  if (appId === undefined) appIds.set(log, (appId = flushAppId(topic.id, log.partition)))
+  if (appId === undefined) appIds.set(log, (appId = flushAppId(topic.topicId, log.partition)))
   return appId
 }
 
@@ -62,7 +66,7 @@ export function txnOf(topic: FlushableTopic, log: StoredPartitionLog): number | 
 /** The end of the last reservation that the table has settled; 0 if there is none. */
 export function settledEnd(topic: FlushableTopic, log: StoredPartitionLog): Offset {
   let appId = appendedAppIds.get(log)
-  if (appId === undefined) appendedAppIds.set(log, (appId = appendedAppId(topic.id, log.partition)))
+  if (appId === undefined) appendedAppIds.set(log, (appId = appendedAppId(topic.topicId, log.partition)))
   return topic.table.snapshot.txn(appId) ?? 0
 }
 

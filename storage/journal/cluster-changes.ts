@@ -3,10 +3,14 @@ import { StoreError } from '../objects/object-store.ts'
 import type { Incarnation, LogVersion } from '../types.ts'
 import type { JsonFields } from './json-fields.ts'
 
-/** The highest level of a cluster that this release understands. At level 1 the newest incarnation leads everything; level 2 has leaders. */
-export const clusterLevel = 2
+/** The highest level of a cluster that this release understands. At level 1 the newest incarnation leads everything. */
+export const clusterLevel = 3
+/** The level at which bundles have leaders. A start raises the cluster to it. */
+export const leadersLevel = 2
+/** The level at which topics may have several shards. The first such topic raises the cluster to it. */
+export const shardsLevel = 3
 
-/** Names topics that always have the same leader: the id of one topic, or {@link internalBundle}. */
+/** Names partitions that always have the same leader: the id of a topic or of one of its shards (`shards.ts`), or {@link internalBundle}. */
 export type BundleId = string
 
 /** The bundle of all internal topics. Its leader is the coordinator of all groups and transactions. */

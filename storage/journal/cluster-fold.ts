@@ -4,11 +4,12 @@
  */
 import { assertNever } from '../types.ts'
 import type { Incarnation, LogVersion } from '../types.ts'
-import { internalBundle } from './cluster-changes.ts'
+import { internalBundle, leadersLevel, shardsLevel } from './cluster-changes.ts'
 import type { BundleId, ClusterChange, FenceReason } from './cluster-changes.ts'
 import { isLive, liveIncarnations, noLeader } from './cluster-state.ts'
 import type { ClusterState, Hop, IncarnationRecord, Leadership } from './cluster-state.ts'
 import type { TopicRecord } from './entries.ts'
+import { shardIdsOf, topicOfShard } from './shards.ts'
 
 type Change<Type> = Extract<ClusterChange, { type: Type }>
 
@@ -59,20 +60,36 @@ export class ClusterFold {
   }
 
   /** The leader of a new topic is `wanted` if that serves, else the leader of the internal topics. */
-  topicCreated({ id, internal }: TopicRecord, wanted: Incarnation = noLeader): void {
+  topicCreated(topic: TopicRecord, wanted: Incarnation = noLeader): void {
     const coordinator = this.#state.leaders.get(internalBundle)
-    if (internal || coordinator === undefined) return
+    if (topic.internal || coordinator === undefined) return
     const leader = this.#isServing(wanted) ? wanted : coordinator.leader
-    this.#draft.leaders().set(id, { leader, epoch: leader, hops: [] })
+    this.#draft.leaders().set(topic.id, { leader, epoch: leader, hops: [] })
+    this.partitionsCreated(topic)
   }
 
-  /** A deleted topic needs no lane, but keeps a leader, which purges it. */
-  topicDeleted(id: string): void {
+  /** Each new shard goes to the serving broker that leads the fewest of the topic; among equals, to the next after the leader of the first. */
+  partitionsCreated(topic: TopicRecord): void {
+    const ids = shardIdsOf(topic)
+    if (ids.length === 1) return
+    const leaderOf = (id: BundleId): Incarnation | undefined => this.#state.leaders.get(id)?.leader
+    const first = leaderOf(topic.id)!
+    const serving = [...this.#state.incarnations.keys()].filter(incarnation => this.#isServing(incarnation))
+    const inTurn = [...serving.filter(one => one > first), ...serving.filter(one => one <= first)]
+    const ledBy = (incarnation: Incarnation): number => ids.filter(id => leaderOf(id) === incarnation).length
+    for (const id of ids.filter(one => leaderOf(one) === undefined)) {
+      const [leader = first] = inTurn.toSorted((a, b) => ledBy(a) - ledBy(b))
+      this.#draft.leaders().set(id, { leader, epoch: leader, hops: [] })
+    }
+  }
+
+  /** The shard of a deleted topic needs no lane, but keeps a leader, which purges it. */
+  shardDeleted(id: BundleId): void {
     if (this.#state.assignments.has(id)) this.#draft.assignments().delete(id)
     if (this.#state.leaders.has(id)) this.#replace([id], leadership => ({ ...leadership, hops: [] }))
   }
 
-  topicPurged(id: string): void {
+  shardPurged(id: BundleId): void {
     if (this.#state.leaders.has(id)) this.#draft.leaders().delete(id)
   }
 
@@ -80,18 +97,23 @@ export class ClusterFold {
     return this.#draft.state()
   }
 
-  /** At level 1 every incarnation led all topics, so each becomes a hop of all bundles. */
   #raiseLevel(version: LogVersion, level: number): boolean {
-    const { incarnations, topics, deletedTopics } = this.#state
-    if (this.#state.level !== 1 || level !== 2) return false
+    if (level !== this.#state.level + 1 || level > shardsLevel) return false
+    if (level === shardsLevel && liveIncarnations(this.#state).some(broker => broker.level < level)) return false
     this.#draft.setLevel(level)
+    if (level === leadersLevel) this.#beginLeaders(version)
+    return true
+  }
+
+  /** At level 1 every incarnation led all topics, so each becomes a hop of all bundles. */
+  #beginLeaders(version: LogVersion): void {
+    const { incarnations, topics, deletedTopics } = this.#state
     const hops = Array.from(incarnations.keys(), incarnation => ({ incarnation, epoch: incarnation }))
     for (const { incarnation } of hops) this.#setStatus(incarnation, 'replaced')
     const leadership = { leader: noLeader, epoch: version, hops }
     const leaders = this.#draft.leaders().set(internalBundle, leadership)
     for (const { id, internal } of [...topics.values(), ...deletedTopics.values()]) if (!internal) leaders.set(id, leadership)
-    for (const id of deletedTopics.keys()) this.topicDeleted(id)
-    return true
+    for (const id of deletedTopics.keys()) this.shardDeleted(id)
   }
 
   #start(version: LogVersion, atMs: number, started: Change<'incarnation-started'>): boolean {
@@ -135,7 +157,7 @@ export class ClusterFold {
   }
 
   #assign({ bundle, brokerId }: Change<'bundle-assigned'>): boolean {
-    if (!this.#state.leaders.has(bundle) || this.#state.deletedTopics.has(bundle)) return false
+    if (!this.#state.leaders.has(bundle) || this.#isDeleted(bundle)) return false
     if (brokerId === undefined) this.#draft.assignments().delete(bundle)
     else this.#draft.assignments().set(bundle, brokerId)
     return true
@@ -144,7 +166,7 @@ export class ClusterFold {
   /** Gives bundles to another leader. `hop` is null if the old one has written nothing. */
   #pass(version: LogVersion, bundles: readonly BundleId[], leader: Incarnation, hop: Omit<Hop, 'epoch'> | null): void {
     this.#replace(bundles, ({ epoch, hops }) => ({ leader, epoch: version, hops: hop === null ? hops : [...hops, { ...hop, epoch }] }))
-    for (const bundle of bundles) if (this.#state.deletedTopics.has(bundle)) this.topicDeleted(bundle)
+    for (const bundle of bundles) if (this.#isDeleted(bundle)) this.shardDeleted(bundle)
   }
 
   #retire(incarnation: Incarnation): boolean {
@@ -170,6 +192,10 @@ export class ClusterFold {
 
   #leadsAll(incarnation: Incarnation, bundles: readonly BundleId[]): boolean {
     return incarnation !== noLeader && bundles.every(bundle => this.#state.leaders.get(bundle)?.leader === incarnation)
+  }
+
+  #isDeleted(bundle: BundleId): boolean {
+    return !this.#state.topics.has(bundle) && topicOfShard(this.#state.deletedTopics, bundle) !== undefined
   }
 
   #isServing(incarnation: Incarnation): boolean {

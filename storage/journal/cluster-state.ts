@@ -1,16 +1,17 @@
 /** The part of the journal's state that says which brokers run and what they lead, and its form in snapshots. */
-import type { Incarnation } from '../types.ts'
+import type { Incarnation, Uuid } from '../types.ts'
 import { decodeLevel, decodeRegistration, decodeTransferRef, fenceReasons, internalBundle } from './cluster-changes.ts'
 import type { BundleId, Registration, TransferRef } from './cluster-changes.ts'
 import type { TopicRecord } from './entries.ts'
 import type { JsonFields } from './json-fields.ts'
+import { shardIdOf, shardIdsOf } from './shards.ts'
 
 export interface ClusterState {
   /** See `clusterLevel`. */
   readonly level: number
   /** Broker processes whose lane has not been retired, the oldest first. */
   readonly incarnations: ReadonlyMap<Incarnation, IncarnationRecord>
-  /** From level 2 on: the internal bundle, and those of all topics that are not purged. */
+  /** From level 2 on: the internal bundle, and all shards that are not purged. */
   readonly leaders: ReadonlyMap<BundleId, Leadership>
   /** The ids of the brokers to which bundles are assigned. */
   readonly assignments: ReadonlyMap<BundleId, number>
@@ -47,8 +48,17 @@ export interface Hop {
 
 export const noLeader: Incarnation = 0
 
-export function bundleOf({ id, internal }: Pick<TopicRecord, 'id' | 'internal'>): BundleId {
-  return internal ? internalBundle : id
+export function bundleOf(topic: TopicRecord, partition: number): BundleId {
+  return topic.internal ? internalBundle : shardIdOf(topic, partition)
+}
+
+/** In the order of their partitions. */
+export function bundlesOf(topic: TopicRecord): readonly BundleId[] {
+  return topic.internal ? [internalBundle] : shardIdsOf(topic)
+}
+
+export function bundleOfShard({ internal }: TopicRecord, shardId: Uuid): BundleId {
+  return internal ? internalBundle : shardId
 }
 
 /** Whether an incarnation still leads a bundle at this epoch. One that has left and returned has a later epoch. */

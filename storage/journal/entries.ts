@@ -27,7 +27,7 @@ export type JournalChange =
   /** If `leader` is absent or does not serve, the leader of the internal topics leads the new one. */
   | { readonly type: 'topic-created'; readonly topic: TopicRecord; readonly leader?: Incarnation }
   | { readonly type: 'topic-deleted'; readonly id: Uuid }
-  /** The data of a deleted topic has been removed from the store. */
+  /** The leader of a shard of a deleted topic has removed the data of the topic from the store. `id` is that of the shard. */
   | { readonly type: 'topic-purged'; readonly id: Uuid }
   /**
    * The table of a topic has another location, because another writer uses the first one. Only possible before the table has its first

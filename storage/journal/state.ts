@@ -4,7 +4,7 @@
  * in one writer cannot make their states differ.
  */
 import type { LogVersion, Uuid } from '../types.ts'
-import { clusterLevel } from './cluster-changes.ts'
+import { leadersLevel, shardsLevel } from './cluster-changes.ts'
 import { ClusterFold } from './cluster-fold.ts'
 import { decodeCluster, encodeCluster } from './cluster-state.ts'
 import type { ClusterState } from './cluster-state.ts'
@@ -13,6 +13,7 @@ import { assertFormat, decodeTopic, resourceKindOf } from './entries.ts'
 import type { JsonFields } from './json-fields.ts'
 import { jsonFields } from './json-fields.ts'
 import { isRemembered, locationKey } from './locations.ts'
+import { shardCount, shardIdsOf, shardsProblem, topicOfShard } from './shards.ts'
 
 /** Number of the first journal entry; 0 stands for "nothing yet", so no incarnation and no epoch is 0. */
 export const firstJournalVersion: LogVersion = 1
@@ -82,9 +83,9 @@ export function applyEntry(state: JournalState, version: LogVersion, entry: Jour
 
 /** The state as it is after a raise of its level, for a process that cannot write one. */
 export function withLeaders(state: JournalState): JournalState {
-  if (state.level === clusterLevel) return state
+  if (state.level >= leadersLevel) return state
   const fold = new JournalFold(state)
-  fold.change(state.version, 0, { type: 'level-raised', level: clusterLevel })
+  fold.change(state.version, 0, { type: 'level-raised', level: leadersLevel })
   return fold.state
 }
 
@@ -162,15 +163,16 @@ export class JournalFold {
           this.#map('topicNamesByCollisionKey').delete(collisionKey(topic.name))
         }
         this.#map('deletedTopics').set(change.id, topic)
-        this.#cluster.topicDeleted(change.id)
+        for (const id of shardIdsOf(topic)) this.#cluster.shardDeleted(id)
         return true
       }
       case 'topic-purged': {
-        const topic = state.deletedTopics.get(change.id)
+        const topic = topicOfShard(state.deletedTopics, change.id)
         if (topic === undefined) return false
+        this.#cluster.shardPurged(change.id)
+        if (shardIdsOf(topic).some(id => this.#state.leaders.has(id))) return true
         if (!isRemembered(topic.location)) this.#forgetLocation(topic.location)
-        this.#cluster.topicPurged(change.id)
-        return this.#map('deletedTopics').delete(change.id)
+        return this.#map('deletedTopics').delete(topic.id)
       }
       case 'topic-moved': {
         const topic = state.topics.get(change.id)
@@ -181,15 +183,16 @@ export class JournalFold {
       }
       case 'topic-configs-set': {
         const topic = state.topics.get(change.id)
-        if (topic === undefined) return false
-        this.#map('topics').set(change.id, { ...topic, configs: change.configs })
+        if (topic === undefined || !this.#reshape(topic, { ...topic, configs: change.configs })) return false
         this.#count(0, lengthOf(change.configs) - lengthOf(topic.configs))
         return true
       }
       case 'partitions-created': {
         const topic = state.topics.get(change.id)
         if (topic === undefined || change.partitions <= topic.partitions) return false
-        this.#map('topics').set(change.id, { ...topic, partitions: change.partitions })
+        const grown = { ...topic, partitions: change.partitions }
+        if (!this.#reshape(topic, grown)) return false
+        this.#cluster.partitionsCreated(grown)
         this.#count(change.partitions - topic.partitions, 0)
         return true
       }
@@ -224,11 +227,18 @@ export class JournalFold {
     const { topics, deletedTopics, topicIdsByName, locations } = this.#state
     if (topics.has(topic.id) || deletedTopics.has(topic.id)) return false
     if (topicIdsByName.has(topic.name) || locations.has(topic.location) || topic.partitions < 1) return false
-    this.#map('topics').set(topic.id, topic)
+    if (!this.#reshape(null, topic)) return false
     this.#count(topic.partitions, lengthOf(topic.configs))
     this.#map('topicIdsByName').set(topic.name, topic.id)
     this.#map('topicNamesByCollisionKey').set(collisionKey(topic.name), topic.name)
     this.#takeLocation(topic.location)
+    return true
+  }
+
+  /** Sets the record of a topic, unless it cannot have these shards. */
+  #reshape(before: TopicRecord | null, after: TopicRecord): boolean {
+    if (shardsProblem(before, after) !== null || (shardCount(after) > 1 && this.#state.level < shardsLevel)) return false
+    this.#map('topics').set(after.id, after)
     return true
   }
 

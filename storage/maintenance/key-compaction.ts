@@ -31,6 +31,7 @@ import { commitFiles, inputsOf, isApplied, newestModifiedMs, removalOf, writeDel
 import type { RewritingDependencies, RewrittenTopic } from './rewriting.ts'
 
 export interface CompactedTopic extends RewrittenTopic {
+  readonly topicId: string
   readonly isClosed: boolean
   /** Undefined if the topic is not compacted. */
   readonly compaction: CompactionConfig | undefined
@@ -115,13 +116,13 @@ export async function compactByKey(topic: CompactedTopic, deps: KeyCompactionDep
  * The transaction with the clean offset of a partition. A RESTORE brings back superseded rows below that offset, which would outlive the
  * tombstones of their keys. Transactions never move back, so a new one begins.
  */
-function appIdOf({ id, table: { snapshot } }: CompactedTopic, { partition }: CompactedLog): string {
+function appIdOf({ topicId: id, table: { snapshot } }: CompactedTopic, { partition }: CompactedLog): string {
   return cleanAppId(id, partition, Math.max(snapshot.foreign.restoredAt, snapshot.txn(restoredAppId(id)) ?? 0))
 }
 
 /** Commits the version of the last RESTORE, which a checkpoint would hide. */
-async function noteRestore({ id, table }: CompactedTopic, { env }: KeyCompactionDependencies): Promise<void> {
-  const appId = restoredAppId(id)
+async function noteRestore({ topicId, table }: CompactedTopic, { env }: KeyCompactionDependencies): Promise<void> {
+  const appId = restoredAppId(topicId)
   const step = { appId, from: table.snapshot.txn(appId) ?? null, to: table.snapshot.foreign.restoredAt }
   if (step.to > (step.from ?? 0)) await table.commit({ commitId: env.uuid(), operation: 'OPTIMIZE', adds: [], removes: [], txns: [step] })
 }

@@ -240,7 +240,7 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner, CachedBatche
     const refusal = this.refusalOf(marker)
     if (refusal !== null) return refusal
     const nowMs = this.#host.env.clock.now()
-    const { baseOffset, lastOffset } = this.#accept(markerBatch(marker, nowMs), nowMs, null, marker)
+    const { baseOffset, lastOffset } = this.#accept(markerBatch(marker, marker.decidedMs ?? nowMs), nowMs, null, marker)
     return { kind: 'appended', baseOffset, lastOffset }
   }
 

@@ -122,6 +122,10 @@ export class PartitionTransactions {
     return this.#open.size === 0 && this.#ended.length === 0
   }
 
+  get openProducers(): Iterable<number> {
+    return this.#open.keys()
+  }
+
   /** First offset of the oldest open transaction; null if none is open. */
   get firstOpenOffset(): Offset | null {
     for (const { firstOffset } of this.#open.values()) return firstOffset

@@ -132,6 +132,11 @@ export interface TransactionMarker {
   readonly bumpsEpoch?: boolean
   /** Within a coordinator epoch it grows with each transaction of the producer. Markers of administrators have none. */
   readonly decision?: number
+  /**
+   * The timestamp of the marker, Unix milliseconds; now if absent. It is the same in all markers of a transaction, also in those of a later
+   * coordinator, and grows with each commit of the producer. The shards of a split topic recognise a transaction by it (`flush/cut.ts`).
+   */
+  readonly decidedMs?: number
 }
 
 export type MarkerAppend =

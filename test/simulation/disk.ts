@@ -185,7 +185,7 @@ export class Disk implements ObjectStore {
   #settling(incarnation: number, bundle: string): void {
     const { topics, leaders, incarnations } = this.journal
     const { epoch } = leaders.get(bundle)!
-    const ids = new Set(topics.values().flatMap(topic => (bundleOf(topic) === bundle ? [topic.id] : [])))
+    const ids = new Set(topics.values().flatMap(topic => (bundleOf(topic, 0) === bundle ? [topic.id] : [])))
     const lane = this.#lane(`${incarnations.get(incarnation)!.brokerId}/${incarnation}`)
     for (const seq of newestTwo(lane)) {
       const checkpoint = new CheckpointReader(lane.checkpoints.get(seq)!)

@@ -33,7 +33,7 @@ export async function handOverScript(world: ClusterWorld, mode: HandOverMode, ru
 
   const victim = mode.endsWith('Source') ? source : target
   victim.process.pauseAfter(Math.floor(run / 3))
-  const bundles = topics.map(({ record }) => bundleOf(record))
+  const bundles = topics.map(({ record }) => bundleOf(record, 0))
   // The source of a take-over is alive, which is the harder case.
   void (mode.startsWith('move') ? move(source, target, bundles) : accuse(target, source, [target]))
   const isOver = (): boolean =>

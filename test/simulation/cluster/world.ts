@@ -52,14 +52,14 @@ export class ClusterWorld extends World {
   /** The broker that the journal names for a topic. Without a topic, any broker: each may change the journal. */
   override leader(topic?: TopicLedger): SimBroker | null {
     if (topic === undefined) return this.pick(this.serving())
-    const leader = this.disk.journal.leaders.get(bundleOf(topic.record))?.leader
+    const leader = this.disk.journal.leaders.get(bundleOf(topic.record, 0))?.leader
     return this.serving().find(({ engine }) => engine!.incarnation === leader) ?? null
   }
 
   /** Asks any broker for the leader, as a client does with Metadata. The answer may be old. */
   override contact(topic: TopicLedger): SimBroker | null {
     const serving = this.serving()
-    const leader = this.pick(serving)?.journal!.state.leaders.get(bundleOf(topic.record))?.leader
+    const leader = this.pick(serving)?.journal!.state.leaders.get(bundleOf(topic.record, 0))?.leader
     return serving.find(({ engine }) => engine!.incarnation === leader) ?? null
   }
 }

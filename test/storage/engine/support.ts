@@ -3,8 +3,11 @@ import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint
 import type { Env } from '../../../storage/env.ts'
 import { StorageEngine } from '../../../storage/engine/engine.ts'
 import type { EngineDependencies, EngineOptions } from '../../../storage/engine/engine-dependencies.ts'
+import type { ShardRequest } from '../../../storage/engine/shard-network.ts'
+import { shardsLevel } from '../../../storage/journal/cluster-changes.ts'
 import { Journal } from '../../../storage/journal/journal.ts'
 import { newLocation } from '../../../storage/journal/locations.ts'
+import { shardConfig } from '../../../storage/journal/shards.ts'
 import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome, StoreOperation } from '../../../storage/objects/object-store.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import type { StoredPartitionLog } from '../../../storage/partition/log.ts'
@@ -130,6 +133,20 @@ export class TestBroker {
     return id
   }
 
+  /** A topic with `width` partitions in each shard. */
+  async createSplitTopic(name: string, partitions: number, width: number): Promise<string> {
+    const id = this.engine.env.uuid()
+    const configs = { [shardConfig]: String(width) }
+    await this.journal.append(state => [
+      ...(state.level < shardsLevel ? [{ type: 'level-raised' as const, level: shardsLevel }] : []),
+      {
+        type: 'topic-created',
+        topic: { id, name, partitions, configs, location: newLocation(state, name, id), createdMs: 0, internal: false },
+      },
+    ])
+    return id
+  }
+
   async deleteTopic(id: string): Promise<void> {
     await this.journal.append(() => [{ type: 'topic-deleted', id }])
     this.engine.syncTopics()
@@ -156,6 +173,23 @@ export class TestBroker {
   async flushed(topicId: string, partition = 0): Promise<void> {
     const log = this.log(topicId, partition)
     while (log.flushedOffset < log.highWatermark) await this.engine.env.clock.sleep(10)
+  }
+}
+
+/** Lets a broker call the shards of others, as JSON. `carry` is called before a request and before its response, and may wait or throw. */
+export function connectShards(
+  { engine }: TestBroker,
+  brokers: () => readonly TestBroker[],
+  carry: (request: ShardRequest, isResponse: boolean) => Promise<void> | void = () => undefined,
+): void {
+  const copy = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T
+  engine.shards.send = async (to, request) => {
+    await carry(request, false)
+    const target = brokers().find(broker => broker.engine.incarnation === to)
+    if (target === undefined) throw new Error('the broker is gone')
+    const response = await target.engine.shards.receive(copy(request))
+    await carry(request, true)
+    return copy(response)
   }
 }
 

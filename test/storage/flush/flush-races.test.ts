@@ -39,6 +39,8 @@ class World {
   readonly commits: { readonly rows: number; readonly atMs: number }[] = []
   readonly topic: FlushableTopic & { isClosed: boolean } = {
     id: topicId,
+    topicId,
+    isSplit: false,
     name: 'orders',
     config: { ...config, flushIntervalMs: 1000, flushBytes: 100_000 },
     logs: this.logs,
@@ -67,6 +69,7 @@ class World {
         },
       },
       readLane: refs => this.host.readLane(refs),
+      shardsOf: () => assert.fail('the topic is not split'),
       options: { parquetCompression: 'none', topicsAtOnce: 1, retryMs: 300 },
       observer: {
         flushed: (_topic, { rows }) => this.commits.push({ rows, atMs: this.env.nowMs }),

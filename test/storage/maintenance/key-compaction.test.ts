@@ -116,7 +116,7 @@ class World {
   topic(): CompactedTopic {
     const log = { partition: 0, logStartOffset: 0, flushedOffset: this.flushed, forgetFlushed: (below: number) => (this.forgotten = below) }
     const { table, compaction, segment } = this
-    return { id: topicId, name: 'orders', table, isClosed: false, compaction, segment, logs: [log] }
+    return { id: topicId, topicId, name: 'orders', table, isClosed: false, compaction, segment, logs: [log] }
   }
 
   clean(store: ObjectStore = this.store): Promise<KeyCompactionResult | null> {

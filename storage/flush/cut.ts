@@ -1,0 +1,131 @@
+/**
+ * Decides how far the table of a split topic may move in a commit of all its shards, so that it gets each transaction whole (P4).
+ *
+ * A *cut* is an end for each partition. It is consistent if the commit markers of each transaction are all below it, or none is. A shard then
+ * needs to know only its own markers to tell what the table has, also after a recovery.
+ *
+ * The markers of a transaction have the same timestamp in all partitions, and it grows from one transaction of a producer to the next.
+ */
+import type { StoredPartitionLog } from '../partition/log.ts'
+import { isComplete } from '../partition/transactions.ts'
+import type { EndedTransaction } from '../partition/transactions.ts'
+import type { Offset } from '../types.ts'
+import { endsWithin } from './flush-plan.ts'
+
+/** For the partitions whose end moves. */
+export type Cut = readonly (readonly [partition: number, end: Offset])[]
+
+export interface Proposal {
+  readonly cut: Cut
+  /** False if a larger limit would move it further. */
+  readonly isAll: boolean
+}
+
+/** What a shard knows of transactions that are not in the table. */
+export interface ShardReport {
+  /** Commit markers below the proposed cut. */
+  readonly markers: readonly (readonly [partition: number, offset: Offset, producerId: number, decidedMs: number])[]
+  /** For each producer, the first committed transaction that has a marker beyond the proposed cut, or lacks one in this shard. */
+  readonly beyond: readonly (readonly [producerId: number, decidedMs: number])[]
+  /** The producers that have a transaction open. */
+  readonly open: readonly number[]
+}
+
+/** Whether a flush of all that is stable would pass a commit marker. */
+export function hasCommitMarkers(logs: readonly StoredPartitionLog[]): boolean {
+  return logs.some(log => log.endedTransactions.some(part => isUnflushed(log, part) && part.lastOffset < log.stableEnd))
+}
+
+/** The ends of a shard's next flush, which has about `bytesMax` and `markersMax` commit markers at most. */
+export function propose(logs: readonly StoredPartitionLog[], bytesMax: number, markersMax: number): Proposal {
+  const ends = [...endsWithin(bytesMax, logs)]
+  const share = Math.ceil(markersMax / ends.length)
+  const limited = ends.map(([log, end]) => [log, Math.min(end, unflushedOf(log)[share]?.lastOffset ?? Infinity)] as const)
+  return { cut: limited.map(([log, end]) => [log.partition, end]), isAll: limited.every(([log, end]) => end === log.stableEnd) }
+}
+
+/**
+ * Must be called after all shards have made their proposals; `proposed` is that of this one. A transaction with a marker below a proposal was
+ * decided before, so each shard that it wrote to now has it as open or ended.
+ */
+export function report(logs: readonly StoredPartitionLog[], proposed: Cut): ShardReport {
+  const ends = new Map(proposed)
+  const markers: ShardReport['markers'][number][] = []
+  const beyond = new Map<number, number>()
+  const open = new Set<number>()
+  for (const log of logs) {
+    for (const producerId of log.transactions?.openProducers ?? []) open.add(producerId)
+    for (const { partition, lastOffset, producerId, whole } of unflushedOf(log)) {
+      const decidedMs = log.batches.maxTimestamp(log.batches.firstAtOrAfter(lastOffset))
+      if (isComplete(whole) && lastOffset < (ends.get(partition) ?? 0)) markers.push([partition, lastOffset, producerId, decidedMs])
+      else lower(beyond, producerId, decidedMs)
+    }
+  }
+  return { markers, beyond: [...beyond], open: [...open] }
+}
+
+/** Returns the greatest consistent cut below the proposed one, as ends by partition. Pure. */
+export function consistentCut(proposed: Cut, reports: readonly ShardReport[]): ReadonlyMap<number, Offset> {
+  const ends = new Map(proposed)
+  const markers = reports.flatMap(({ markers }) => markers)
+  // A transaction that is left out takes the later ones of its producer along, and those behind its markers. Each marker is visited twice.
+  const ofPartition = Map.groupBy(
+    markers.toSorted((a, b) => a[1] - b[1]),
+    ([partition]) => partition,
+  )
+  const ofProducer = Map.groupBy(
+    markers.toSorted((a, b) => a[3] - b[3]),
+    ([, , producerId]) => producerId,
+  )
+  const leftOut = [...reports.flatMap(({ beyond }) => beyond), ...unconfirmed(reports)]
+  for (const [producerId, fromMs] of leftOut) {
+    for (const [partition, offset] of takeLast(ofProducer.get(producerId), marker => marker[3] >= fromMs)) {
+      lower(ends, partition, offset)
+      for (const [, , other, decidedMs] of takeLast(ofPartition.get(partition), marker => marker[1] >= offset))
+        leftOut.push([other, decidedMs])
+    }
+  }
+  return ends
+}
+
+/**
+ * The transactions whose markers may still be on their way. That can only be the newest of a producer below the proposals, if the producer has
+ * a transaction open in a shard. If that shard has a marker of the newest, or of a later one, the open transaction is another one.
+ */
+function unconfirmed(reports: readonly ShardReport[]): (readonly [producerId: number, decidedMs: number])[] {
+  const newest = newestOf(reports.flatMap(({ markers }) => markers))
+  return reports.flatMap(({ markers, beyond, open }) => {
+    const marked = newestOf(markers)
+    for (const [producerId, decidedMs] of beyond) raise(marked, producerId, decidedMs)
+    return open.filter(id => (marked.get(id) ?? -Infinity) < (newest.get(id) ?? -Infinity)).map(id => [id, newest.get(id)!] as const)
+  })
+}
+
+/** By producer. */
+function newestOf(markers: ShardReport['markers']): Map<number, number> {
+  const newest = new Map<number, number>()
+  for (const [, , producerId, decidedMs] of markers) raise(newest, producerId, decidedMs)
+  return newest
+}
+
+/** In the order of their markers. */
+function unflushedOf(log: StoredPartitionLog): EndedTransaction[] {
+  return log.endedTransactions.filter(part => isUnflushed(log, part))
+}
+
+function isUnflushed({ tableEnd }: StoredPartitionLog, { committed, lastOffset }: EndedTransaction): boolean {
+  return committed && lastOffset >= tableEnd
+}
+
+/** Removes the last items of a list as long as they pass the test. */
+function* takeLast<T>(items: T[] | undefined, test: (item: T) => boolean): Generator<T, void> {
+  while (items !== undefined && items.length > 0 && test(items.at(-1)!)) yield items.pop()!
+}
+
+function lower(values: Map<number, number>, key: number, value: number): void {
+  values.set(key, Math.min(value, values.get(key) ?? Infinity))
+}
+
+function raise(values: Map<number, number>, key: number, value: number): void {
+  values.set(key, Math.max(value, values.get(key) ?? -Infinity))
+}

@@ -1,0 +1,142 @@
+/**
+ * Flushes the transactions of split topics. A shard flushes by itself as long as that passes no commit marker. Otherwise it asks the first
+ * shard for a *round*, which ends in one commit for all shards (P4):
+ *
+ *   propose (ends) → report (markers) → a consistent cut (`cut.ts`) → stage (data files) → commit → finish
+ *
+ * Nothing about a round is stored. If it breaks off, the next one begins from what the table has; a late commit is a conflict or has a
+ * consistent cut of its own.
+ */
+import type { TableChange } from '../delta/change.ts'
+import { dataFileKey } from '../delta/snapshot.ts'
+import type { Env } from '../env.ts'
+import { untilAnswered } from '../log/until-answered.ts'
+import type { ObjectStore } from '../objects/object-store.ts'
+import { StoreError } from '../objects/object-store.ts'
+import type { Uuid } from '../types.ts'
+import { fitsInto, joinedFields } from '../values/schema-growth.ts'
+import type { ValueField } from '../values/schema-growth.ts'
+import { consistentCut } from './cut.ts'
+import type { Cut, Proposal, ShardReport } from './cut.ts'
+import type { Shards } from './shard-calls.ts'
+import type { FlushableTopic } from './table-position.ts'
+
+/** A shard's part of the commit of a round. Its files are in the store. */
+export interface StagedPart extends Pick<TableChange, 'adds' | 'txns' | 'columns'> {
+  /** False if it only moves ends past records of transactions that stay left out. */
+  readonly isProgress: boolean
+}
+
+export interface RoundCalls {
+  /** To the first shard: runs a round, or waits for the one that runs. Returns whether it has committed. */
+  round(args: null): boolean
+  /** `scale` multiplies the limits of one commit. The cut is empty if the shard can flush by itself. */
+  propose(args: { readonly scale: number }): Proposal
+  report(args: { readonly proposed: Cut }): ShardReport
+  stage(args: { readonly commitId: string; readonly cut: Cut }): StagedPart
+  /** The commit is in the table. A shard that misses this call finds that out with its next flush. */
+  finish(args: null): null
+}
+
+export interface RoundsDependencies {
+  readonly env: Env
+  readonly store: ObjectStore
+  readonly shardsOf: (topic: FlushableTopic) => Shards<RoundCalls>
+  /** Called after each commit. */
+  readonly committed: (topic: FlushableTopic) => void
+  /** Aborted when failed requests must no longer be repeated. */
+  readonly signal: AbortSignal
+}
+
+export class Rounds {
+  readonly #deps: RoundsDependencies
+  /** By the id of the first shard. */
+  readonly #running = new Map<Uuid, Promise<boolean>>()
+
+  constructor(deps: RoundsDependencies) {
+    this.#deps = deps
+  }
+
+  /** See `RoundCalls.round`. `topic` is the first shard. Throws StoreError and DeltaError. */
+  run(topic: FlushableTopic): Promise<boolean> {
+    let running = this.#running.get(topic.id)
+    if (running === undefined) this.#running.set(topic.id, (running = this.#run(topic).finally(() => this.#running.delete(topic.id))))
+    return running
+  }
+
+  /** Resolves when the round of a topic has ended, or all rounds. */
+  async ended(topicId?: Uuid): Promise<void> {
+    await Promise.allSettled(topicId === undefined ? this.#running.values() : [this.#running.get(topicId)])
+  }
+
+  async #run(topic: FlushableTopic): Promise<boolean> {
+    const shards = this.#deps.shardsOf(topic)
+    const { ids } = shards
+    await topic.ensureTable()
+    for (let scale = 1; !topic.isClosed; scale *= 2) {
+      const proposals = await Promise.all(ids.map(id => shards.call(id, 'propose', { scale })))
+      const proposed = proposals.flatMap(({ cut }) => cut)
+      if (proposed.length === 0) return false
+      const reports = await Promise.all(ids.map((id, i) => shards.call(id, 'report', { proposed: proposals[i]!.cut })))
+      // A leader that was replaced does not know the transactions that have written to its successor.
+      if (!(await shards.areCurrent())) throw new StoreError('unavailable', 'a shard of the topic has another leader')
+      const ends = consistentCut(proposed, reports)
+      const cuts = new Map(ids.map((id, i) => [id, proposals[i]!.cut.map(([partition]) => [partition, ends.get(partition)!] as const)]))
+      if (await this.#flush(topic, shards, new Map([...cuts].filter(([, cut]) => cut.length > 0)))) return true
+      if (proposals.every(({ isAll }) => isAll)) break
+    }
+    return false
+  }
+
+  /** Returns false if the cuts add nothing to the table. */
+  async #flush(topic: FlushableTopic, shards: Shards<RoundCalls>, cuts: ReadonlyMap<Uuid, Cut>): Promise<boolean> {
+    const commitId = this.#deps.env.uuid()
+    const results = await Promise.allSettled(Array.from(cuts, ([id, cut]) => shards.call(id, 'stage', { commitId, cut })))
+    const parts = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []))
+    const failure = results.find(result => result.status === 'rejected')
+    if (failure !== undefined) return await this.#giveUp(topic, parts, failure.reason)
+    if (!parts.some(({ isProgress }) => isProgress)) return false
+    const typed = parts.flatMap(({ columns }) => (columns === undefined ? [] : [columns]))
+    const columns = typed.reduce<readonly ValueField[]>(joinedFields, [])
+    // Shards have found a new column with different types. The table gets one of them, which the files of the next round have.
+    const isMixed = typed.some(fields => !fitsInto(columns, fields))
+    const outcome = await this.#commit(topic, {
+      commitId: isMixed ? this.#deps.env.uuid() : commitId,
+      operation: 'STREAMING UPDATE',
+      adds: isMixed ? [] : parts.flatMap(({ adds }) => adds),
+      removes: [],
+      txns: isMixed ? [] : parts.flatMap(({ txns }) => txns),
+      isJoint: true,
+      ...(typed.length > 0 && { columns }),
+    })
+    if (isMixed || outcome.kind !== 'committed') {
+      const reason = outcome.kind === 'suspended' ? outcome.reason : outcome.kind === 'conflict' ? outcome.detail : 'the table has changed'
+      // After `already-applied`, the commit may be our own.
+      return await this.#giveUp(topic, outcome.kind === 'already-applied' ? [] : parts, new StoreError('unavailable', reason))
+    }
+    this.#deps.committed(topic)
+    await Promise.allSettled(Array.from(cuts.keys(), id => shards.call(id, 'finish', null)))
+    return true
+  }
+
+  /** Repeats the same change until its outcome is known, as long as the topic is led here. */
+  async #commit(topic: FlushableTopic, change: TableChange): ReturnType<FlushableTopic['table']['commit']> {
+    const { env, signal } = this.#deps
+    const onRetry = (error: StoreError): void => {
+      if (topic.isClosed) throw error
+    }
+    const commit = async (): ReturnType<FlushableTopic['table']['commit']> => {
+      // The shards may have seen commits that this one has not read.
+      await topic.table.catchUp(0)
+      return await topic.table.commit(change)
+    }
+    return await untilAnswered(env, commit, { signal, onRetry, delayMs: 100, delayMaxMs: 10_000 })
+  }
+
+  /** Deletes the files of parts that are not committed and never will be. */
+  async #giveUp({ table }: FlushableTopic, parts: readonly StagedPart[], error: unknown): Promise<never> {
+    const keys = parts.flatMap(({ adds }) => adds.flatMap(add => dataFileKey(table.location, add) ?? []))
+    if (keys.length > 0) await this.#deps.store.delete(keys)
+    throw error
+  }
+}

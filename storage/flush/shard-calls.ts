@@ -1,0 +1,23 @@
+/** How the shards of a split topic call each other, whether one broker leads them or several. Arguments and results are JSON values. */
+import type { Uuid } from '../types.ts'
+
+/** `Calls` has a function with one argument for each name. */
+export type CallsOf<Calls> = Record<keyof Calls, (args: never) => unknown>
+
+/** The shards of a topic with the leaders that they had at one version of the journal. */
+export interface Shards<Calls extends CallsOf<Calls>> {
+  /** In the order of their partitions. */
+  readonly ids: readonly Uuid[]
+  /**
+   * Runs a call once at most. Throws StoreError if the leader does not answer, does not flush the shard, or has a later epoch. The call may
+   * have run then, or may still run.
+   */
+  call<Name extends keyof Calls & string>(shardId: Uuid, name: Name, args: Parameters<Calls[Name]>[0]): Promise<ReturnType<Calls[Name]>>
+  /** Reads the journal. Returns false if a shard has another leader by now, or if there are more. Throws StoreError. */
+  areCurrent(): Promise<boolean>
+}
+
+/** What answers the calls for the shards of this process. */
+export type Handlers<Topic, Calls extends CallsOf<Calls>> = {
+  readonly [Name in keyof Calls]: (topic: Topic, args: Parameters<Calls[Name]>[0]) => Promise<ReturnType<Calls[Name]>>
+}
