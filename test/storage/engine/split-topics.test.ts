@@ -1,0 +1,243 @@
+/** Topics with several shards: flushes of each shard by itself, and rounds, which put a transaction into one version of the table (P4). */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { recordsOf } from '../../../protocol/records/record.ts'
+import { readCommit } from '../../../storage/delta/load.ts'
+import type { ShardRequest } from '../../../storage/engine/shard-network.ts'
+import { bundleOf } from '../../../storage/journal/cluster-state.ts'
+import { MemoryStore } from '../../../storage/objects/memory-store.ts'
+import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
+import type { StoredPartitionLog } from '../../../storage/partition/log.ts'
+import { SimEnv } from '../../simulation/sim-env.ts'
+import { batchesOfFile, dataFilesIn } from '../../support/table-rows.ts'
+import { batchOf } from '../partition/support.ts'
+import { Door, TestBroker, connectShards } from './support.ts'
+
+const LOCATION = 'topics/orders'
+const parquet = new InlineParquet()
+
+/** Two brokers, and a topic of two shards: partitions 0 and 1, and partitions 2 and 3. */
+class Scene {
+  readonly env = new SimEnv(1)
+  readonly store = new MemoryStore({ clock: this.env.clock })
+  readonly brokers: TestBroker[] = []
+  readonly calls: string[] = []
+  carry: (request: ShardRequest, isResponse: boolean) => Promise<void> | void = () => undefined
+  settings: Parameters<typeof TestBroker.start>[2] = {}
+  topic = ''
+  readonly #sequences = new Map<string, number>()
+
+  async begin(): Promise<void> {
+    const first = await this.start(1)
+    await this.start(2)
+    this.topic = await first.createSplitTopic('orders', 4, 2)
+    await this.pass()
+    assert.notEqual(this.leaderOf(0), this.leaderOf(2))
+  }
+
+  async start(nodeId: number): Promise<TestBroker> {
+    const broker = await TestBroker.start(this.env, this.store, { ...this.settings, options: { nodeId } })
+    this.brokers.unshift(broker)
+    connectShards(
+      broker,
+      () => this.brokers,
+      (request, isResponse) => {
+        if (!isResponse) this.calls.push(request.name)
+        return this.carry(request, isResponse)
+      },
+    )
+    return broker
+  }
+
+  /** Lets the newest broker of each id read the journal, and all flushes run. */
+  async pass(): Promise<void> {
+    for (const nodeId of [1, 2]) await this.brokers.find(({ engine }) => engine.lane.brokerId === nodeId)!.journal.poll()
+    await this.env.clock.sleep(3000)
+  }
+
+  leaderOf(partition: number): TestBroker {
+    return this.brokers.find(({ engine }) => engine.partition(this.topic, partition) !== null)!
+  }
+
+  log(partition: number): StoredPartitionLog {
+    return this.leaderOf(partition).log(this.topic, partition)
+  }
+
+  async plain(partition: number, value: string): Promise<void> {
+    assert.equal(await this.leaderOf(partition).produce(this.topic, [value], partition), 'durable')
+  }
+
+  /** Writes a record in the open transaction of a producer. */
+  async write(producerId: number, partition: number, value: string): Promise<void> {
+    const key = `${producerId}/${partition}`
+    const baseSequence = this.#sequences.get(key) ?? 0
+    this.#sequences.set(key, baseSequence + 1)
+    this.log(partition).append(batchOf([value], { producerId, producerEpoch: 0, baseSequence, transactional: true }), { origin: 'client' })
+    await this.#durable(partition)
+  }
+
+  async commit(producerId: number, decidedMs: number, ...partitions: number[]): Promise<void> {
+    for (const partition of partitions) {
+      this.log(partition).appendMarker({ producerId, producerEpoch: 0, coordinatorEpoch: 1, committed: true, decidedMs })
+    }
+    await Promise.all(partitions.map(partition => this.#durable(partition)))
+  }
+
+  /** The values that each version adds, for the versions that add any. */
+  async versions(): Promise<string[]> {
+    const versions: string[] = []
+    for (let version = 0; ; version++) {
+      const commit = await readCommit(this.store, LOCATION, version, this.env.clock)
+      if (commit === null) return versions
+      const files = await Promise.all(
+        commit.adds.map(async ({ path }) => batchesOfFile(parquet, (await this.store.get(`${LOCATION}/${path}`))!)),
+      )
+      const values = files.flat().flatMap(batch => recordsOf(batch).map(({ value }) => Buffer.from(value ?? '(typed)').toString()))
+      if (values.length > 0) versions.push(values.sort().join(' '))
+    }
+  }
+
+  async #durable(partition: number): Promise<void> {
+    const log = this.log(partition)
+    assert.equal(await new Promise(resolve => log.whenDurable(log.logEndOffset - 1, resolve)), 'durable')
+  }
+}
+
+function simulated(name: string, body: (scene: Scene) => Promise<void>, settings: Scene['settings'] = {}): void {
+  test(name, () => {
+    const scene = new Scene()
+    scene.settings = settings
+    return scene.env.run(scene.begin().then(() => body(scene)))
+  })
+}
+
+simulated('shards without transactions flush to one table, and do not call each other', async scene => {
+  for (const partition of [0, 1, 2, 3]) await scene.plain(partition, `p${partition}`)
+  await scene.pass()
+  assert.deepEqual((await scene.versions()).sort(), ['p0 p1', 'p2 p3'])
+  assert.deepEqual([scene.calls, scene.brokers.flatMap(({ warnings }) => warnings)], [[], []])
+})
+
+simulated('a transaction waits for its marker in another shard, and is then one version', async scene => {
+  await scene.plain(0, 'before')
+  await scene.write(7, 0, 'a')
+  await scene.write(7, 2, 'b')
+  await scene.commit(7, 1000, 0)
+  await scene.plain(1, 'beside')
+  await scene.pass()
+  assert.equal((await scene.versions()).join(' '), 'before beside')
+  await scene.commit(7, 1000, 2)
+  await scene.pass()
+  assert.equal((await scene.versions()).at(-1), 'a b')
+  for (const partition of [0, 1, 2]) assert.equal(scene.log(partition).unflushedBytes, 0)
+  assert.deepEqual(
+    scene.brokers.flatMap(({ warnings }) => warnings),
+    [],
+  )
+})
+
+simulated('transactions whose markers come in different orders are in the table together', async scene => {
+  for (const producerId of [7, 8]) for (const partition of [0, 2]) await scene.write(producerId, partition, `${producerId}/${partition}`)
+  await scene.commit(7, 1000, 0)
+  await scene.commit(8, 1000, 2)
+  await scene.commit(8, 1000, 0)
+  await scene.pass()
+  assert.deepEqual(await scene.versions(), [])
+  await scene.commit(7, 1000, 2)
+  await scene.pass()
+  assert.deepEqual(await scene.versions(), ['7/0 7/2 8/0 8/2'])
+})
+
+simulated('a transaction does not wait for the next one of its producer in the same shards', async scene => {
+  for (const partition of [0, 2]) await scene.write(7, partition, `first/${partition}`)
+  await scene.commit(7, 1000, 0, 2)
+  await scene.write(7, 3, 'second')
+  await scene.pass()
+  assert.deepEqual(await scene.versions(), ['first/0 first/2'])
+})
+
+simulated(
+  'a transaction that is larger than a commit is one version',
+  async scene => {
+    for (let i = 0; i < 20; i++) await scene.write(7, i === 0 ? 0 : 2, `v${i}`)
+    await scene.commit(7, 1000, 0, 2)
+    await scene.pass()
+    assert.deepEqual(
+      (await scene.versions()).map(values => values.split(' ').length),
+      [20],
+    )
+  },
+  { flushBytes: 100 },
+)
+
+for (const name of ['propose', 'report', 'stage', 'finish']) {
+  simulated(`a round whose response to ${name} is lost is made up for`, async scene => {
+    let lost = 0
+    scene.carry = (request, isResponse) => {
+      if (request.name === name && isResponse && lost++ === 0) throw new Error('lost')
+    }
+    for (const partition of [0, 2]) await scene.write(7, partition, `v${partition}`)
+    await scene.commit(7, 1000, 0, 2)
+    await scene.pass()
+    assert.ok(lost > 0)
+    assert.deepEqual([await scene.versions(), scene.log(2).unflushedBytes], [['v0 v2'], 0])
+  })
+
+  simulated(`a round goes on after a shard's leader was replaced during ${name}`, async scene => {
+    const door = new Door()
+    scene.carry = request => (request.name === name ? door.pass() : undefined)
+    for (const partition of [0, 2]) await scene.write(7, partition, `v${partition}`)
+    await scene.commit(7, 1000, 0, 2)
+    await door.reached
+    await scene.start(scene.leaderOf(2).engine.lane.brokerId)
+    door.open()
+    await scene.pass()
+    assert.deepEqual([await scene.versions(), scene.log(2).unflushedBytes], [['v0 v2'], 0])
+  })
+}
+
+simulated('the report of a leader that was replaced does not count', async scene => {
+  await scene.start(scene.leaderOf(2).engine.lane.brokerId)
+  for (const partition of [0, 2]) await scene.write(7, partition, `v${partition}`)
+  await scene.commit(7, 1000, 0)
+  await scene.env.clock.sleep(3000)
+  assert.deepEqual(await scene.versions(), [])
+})
+
+simulated('one broker leads both shards after a move, and flushes their transactions', async scene => {
+  const [first, second] = [scene.leaderOf(0), scene.leaderOf(2)]
+  for (const partition of [0, 2]) await scene.write(7, partition, `v${partition}`)
+  await second.engine.bundles.move([bundleOf(second.journal.state.topics.get(scene.topic)!, 2)], first.engine.incarnation)
+  await scene.pass()
+  assert.equal(scene.leaderOf(2), first)
+  await scene.commit(7, 1000, 0, 2)
+  await scene.pass()
+  assert.deepEqual([await scene.versions(), scene.calls], [['v0 v2'], []])
+})
+
+simulated(
+  'shards that find a new column with different types agree on one',
+  async scene => {
+    await scene.write(7, 0, '{"x":1}')
+    await scene.write(7, 2, '{"x":"one"}')
+    await scene.commit(7, 1000, 0, 2)
+    await scene.pass()
+    assert.deepEqual(await scene.versions(), ['{"x":"one"} {"x":1}'])
+    assert.equal((await dataFilesIn(scene.store, LOCATION)).length, 2, 'the files with the other type are deleted')
+  },
+  { isJson: true },
+)
+
+simulated('a deleted topic is forgotten when the leaders of all its shards have purged it', async scene => {
+  for (const partition of [0, 2]) await scene.plain(partition, 'v')
+  await scene.pass()
+  const first = scene.leaderOf(0)
+  await first.deleteTopic(scene.topic)
+  await scene.env.clock.sleep(100_000)
+  assert.ok(first.journal.state.deletedTopics.has(scene.topic))
+  await scene.pass()
+  await scene.env.clock.sleep(100_000)
+  await scene.pass()
+  const { deletedTopics, leaders } = first.journal.state
+  assert.deepEqual([deletedTopics.size, [...leaders.keys()], await scene.store.list(`${LOCATION}/`)], [0, ['internal'], []])
+})
