@@ -165,7 +165,7 @@ function deliveryOptions(deps: CoordinatorsConfig): DeliveryOptions {
     config,
     topics,
     isReadOnly: engine.isReadOnly,
-    isElsewhere: topicId => remoteLeaderOf(deps, topicId) !== null,
+    isElsewhere: place => remoteLeaderOf(deps, place) !== null,
     groupConfig: (groupId, name) => resourceConfigs.ofGroup(groupId, name),
     openDeadLetterTopic: name => openDeadLetterTopic(name, { topics, leaders, config, write: leaderWrite(deps, engine) }),
     recordJobs: engine.recordJobs,

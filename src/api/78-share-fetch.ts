@@ -15,6 +15,7 @@ import type { Fetched, Source } from '../share/acquisition.ts'
 import { placeKey } from '../share/records.ts'
 import { CLOSE_EPOCH, OPEN_EPOCH } from '../share/sessions.ts'
 import type { Place, ShareSession } from '../share/sessions.ts'
+import { bundleOfPlace } from '../share/topic-leaders.ts'
 import { NO_LEADER, acknowledge, byTopic, memberOf, namedPlaces, placeCheck } from './share-requests.ts'
 import type { NamedPlace } from './share-requests.ts'
 import type { ApiHandler, Broker } from './services.ts'
@@ -144,7 +145,7 @@ async function deliver(request: ShareFetchRequest, delivery: Delivery, broker: B
 }
 
 /**
- * Returns the partitions of a session that have no error, and adds their topics to `bundles`. The others are added to `results`.
+ * Returns the partitions of a session that have no error, and adds their bundles to `bundles`. The others are added to `results`.
  * `redirects`: one has another leader, and the client was not told yet.
  */
 async function checkPlaces(
@@ -165,7 +166,7 @@ async function checkPlaces(
     place.isRedirected = isElsewhere
     if (errorCode === KafkaError.NONE) {
       places.set(key, place)
-      bundles.add(place.topicId)
+      bundles.add(bundleOfPlace(broker, place)!)
     } else results.set(key, { ...place, errorCode })
   }
   return { places, redirects }

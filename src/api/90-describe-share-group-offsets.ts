@@ -1,6 +1,6 @@
 /**
  * DescribeShareGroupOffsets (key 90, versions 0–1): the start offsets of share groups (KIP-932), from v1 on with the lag (KIP-1226). Both
- * are -1 until a member has fetched from the partition. The lag is also -1 while the leader of the topic does not answer.
+ * are -1 until a member has fetched from the partition. The lag is also -1 while the leader of the partition does not answer.
  */
 import { DescribeShareGroupOffsets } from '../../protocol/messages/90-describe-share-group-offsets.ts'
 import type {

@@ -68,7 +68,7 @@ export function placeCheck(api: string, broker: Broker, context: RequestContext)
       return KafkaError.TOPIC_AUTHORIZATION_FAILED
     }
     if (partition < 0 || partition >= topic.partitions) return KafkaError.UNKNOWN_TOPIC_OR_PARTITION
-    return engine.bundles.statusOf(bundleOf(topic, 0)) === 'elsewhere' ? KafkaError.NOT_LEADER_OR_FOLLOWER : KafkaError.NONE
+    return engine.bundles.statusOf(bundleOf(topic, partition)) === 'elsewhere' ? KafkaError.NOT_LEADER_OR_FOLLOWER : KafkaError.NONE
   }
 }
 

@@ -185,7 +185,7 @@ export class Acquisition {
     if (fetchOffset === null || fetchOffset > log.highWatermark || log.placeOf(fetchOffset, isolation) === 'end') return null
     const partitionMaxBytes = Math.min(READ_BYTES_MAX, READ_BYTES_PER_RECORD * this.#recordsLeft)
     const asked = { partition: log.partition, fetchOffset, partitionMaxBytes, currentLeaderEpoch: -1, lastFetchedEpoch: -1 }
-    const read = new PartitionFetch(key, log.topicId, '', asked)
+    const read = new PartitionFetch(key, partition.key.topicId, '', asked)
     read.begin(log, KafkaError.NONE, isolation)
     return read
   }

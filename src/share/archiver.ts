@@ -74,8 +74,8 @@ export class Archiver {
     try {
       const letters = partition.isClosed ? [] : this.#nextLetters(partition)
       if (letters.length === 0) return void this.#known.delete(partition)
-      // The leader of the topic writes the letters. The job stays, because that may be this broker again.
-      if (this.#options.isElsewhere(partition.key.topicId)) return this.#retryLater(job)
+      // The leader of the partition writes the letters. The job stays, because that may be this broker again.
+      if (this.#options.isElsewhere(partition.key)) return this.#retryLater(job)
       await this.#archive(job, letters)
       this.#queue.add(job)
     } catch (error) {

@@ -1,12 +1,15 @@
 /** The coordinator's side of the requests in `peer-requests.ts`. */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema/api.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
+import { bundleOf } from '../../storage/journal/cluster-state.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { topicOfShard } from '../../storage/journal/shards.ts'
 import type { RecordBytes } from '../internal-topics/record-codec.ts'
 import type { ShareCoordinator } from './coordinator.ts'
 import { NO_CLAIM, NO_START } from './peer-requests.ts'
 import type { ClaimShareState, StoreShareState } from './peer-requests.ts'
 import { decodeStateRecord, placeKey, stateRecord } from './records.ts'
-import { leaderOfTopic } from './topic-leaders.ts'
 import type { ShareCluster } from './topic-leaders.ts'
 
 /** A response takes no further states at this size. */
@@ -22,14 +25,17 @@ export async function claimState(host: Host, request: RequestOf<typeof ClaimShar
   if (host.journal.state.version < journalVersion) await host.leaders.refresh()
   const { shares, env } = host
   const found = await shares.shardToDeliver(groupId)
-  if (found?.kind !== 'ready') return { errorCode: found?.errorCode, topics: [] }
+  if (found?.kind !== 'ready') return { errorCode: found?.errorCode, bundles: [] }
   const { shard } = found
   let bytes = 0
-  const topics = request.topics.map(({ topicId, leaderEpoch, copyId, partitions }) => {
+  const bundles = request.bundles.map(({ bundle, leaderEpoch, copyId, partitions }) => {
     const states: RecordBytes[] = []
     const stateless: number[] = []
-    if (leaderOfTopic(host, topicId)?.epoch !== leaderEpoch)
-      return { errorCode: KafkaError.FENCED_LEADER_EPOCH, claim: NO_CLAIM, states, stateless }
+    const topic = topicLedAt(host, bundle, leaderEpoch)
+    if (topic === null) return { errorCode: KafkaError.FENCED_LEADER_EPOCH, claim: NO_CLAIM, states, stateless }
+    if (partitions.some(({ partition }) => bundleOf(topic, partition) !== bundle))
+      return { errorCode: KafkaError.INVALID_REQUEST, claim: NO_CLAIM, states, stateless }
+    const topicId = topic.id
     for (const { partition, startOffset } of partitions) {
       const key = placeKey(topicId, partition)
       if (startOffset !== NO_START && !shard.of(groupId).has(key)) shard.startAt({ groupId, topicId, partition }, startOffset)
@@ -42,25 +48,31 @@ export async function claimState(host: Host, request: RequestOf<typeof ClaimShar
       states.push(record)
       bytes += record.key.length + record.value!.length
     }
-    if (states.length > 0) shard.claim(groupId, topicId, copyId)
-    const claim = shard.claimOn(groupId, topicId)
+    if (states.length > 0) shard.claim(groupId, topicId, bundle, copyId)
+    const claim = shard.claimOn(groupId, topicId, bundle)
     return { claim: claim?.copyId === copyId ? claim.id : NO_CLAIM, states, stateless }
   })
   const errorCode = bytes > 0 ? await shard.durable() : KafkaError.NONE
-  return errorCode === KafkaError.NONE ? { isFull: !shares.admitsRecords(), topics } : { errorCode, topics: [] }
+  return errorCode === KafkaError.NONE ? { isFull: !shares.admitsRecords(), bundles } : { errorCode, bundles: [] }
 }
 
 /** Answers StoreShareState with an error code. It waits for nothing before it changes the states, so that requests keep their order. */
 export async function storeState(host: Host, request: RequestOf<typeof StoreShareState>): Promise<number> {
-  const { groupId, topicId, leaderEpoch, claim, states } = request
+  const { groupId, bundle, leaderEpoch, claim, states } = request
   const shard = host.shares.loadedShardOf(groupId)
   if (shard === null) return KafkaError.NOT_COORDINATOR
-  if (leaderOfTopic(host, topicId)?.epoch !== leaderEpoch) return KafkaError.FENCED_LEADER_EPOCH
-  if (shard.claimOn(groupId, topicId)?.id !== claim) return KafkaError.FENCED_STATE_EPOCH
+  const topic = topicLedAt(host, bundle, leaderEpoch)
+  if (topic === null) return KafkaError.FENCED_LEADER_EPOCH
+  if (shard.claimOn(groupId, topic.id, bundle)?.id !== claim) return KafkaError.FENCED_STATE_EPOCH
   for (const { key, state } of states.map(decodeStateRecord)) {
-    const partition = shard.of(groupId).get(placeKey(topicId, key.partition))
-    if (partition === undefined || state === null) return KafkaError.INVALID_REQUEST
+    const partition = shard.of(groupId).get(placeKey(topic.id, key.partition))
+    if (partition === undefined || state === null || bundleOf(topic, key.partition) !== bundle) return KafkaError.INVALID_REQUEST
     partition.change(deliveries => deliveries.reset(state.startOffset, state.runs))
   }
   return await shard.durable()
+}
+
+/** Returns the topic of a bundle, or null if the bundle does not exist or has another leader epoch. */
+function topicLedAt({ journal, leaders }: Host, bundle: BundleId, leaderEpoch: number): TopicRecord | null {
+  return leaders.of(bundle)?.epoch === leaderEpoch ? (topicOfShard(journal.state.topics, bundle) ?? null) : null
 }

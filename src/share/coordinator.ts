@@ -66,12 +66,12 @@ export class ShareCoordinator {
     return this.#shards.isStopped || this.#options.statePartitions.exists()
   }
 
-  /** Records that were delivered and are not done, in the shards that are loaded and the topics that are led here. */
+  /** Records that were delivered and are not done, in the shards that are loaded and the partitions that are led here. */
   get inFlight(): number {
     let records = 0
     for (const shard of this.#shards)
       for (const { key, deliveries } of shard)
-        if (deliveries.inFlight > 0 && !this.#options.isElsewhere(key.topicId)) records += deliveries.inFlight
+        if (deliveries.inFlight > 0 && !this.#options.isElsewhere(key)) records += deliveries.inFlight
     return records
   }
 

@@ -1,5 +1,6 @@
 /** The copies of delivery state that a leader has while another broker coordinates (docs/CLUSTER.md, "Share groups"). */
 import { KafkaError } from '../../protocol/errors.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { Turns } from '../../storage/turns.ts'
 import type { Incarnation } from '../../storage/types.ts'
 import { StateSize } from '../internal-topics/state-size.ts'
@@ -11,7 +12,7 @@ import type { DeliveryOptions } from './ports.ts'
 import type { Place, ShareSession } from './sessions.ts'
 import { START_MS_MAX, StartOffsets } from './start-offsets.ts'
 import { TopicCopy } from './topic-copy.ts'
-import { leaderOfTopic } from './topic-leaders.ts'
+import { bundleOfPlace } from './topic-leaders.ts'
 import type { ShareCluster } from './topic-leaders.ts'
 
 interface Wanted extends Place {
@@ -22,16 +23,16 @@ interface Wanted extends Place {
 interface Preparation {
   readonly groupId: string
   readonly coordinator: Incarnation
-  /** The copies whose claims the coordinator has confirmed, by topic id. */
-  readonly confirmed: Map<string, TopicCopy>
+  /** The copies whose claims the coordinator has confirmed, by bundle. */
+  readonly confirmed: Map<BundleId, TopicCopy>
   /** Partitions for which the group has no state. */
   readonly stateless: Place[]
 }
 
 export class Copies {
   readonly #options: DeliveryOptions & ShareCluster
-  /** By group id and topic id. */
-  readonly #groups = new Map<string, Map<string, TopicCopy>>()
+  /** By group id and bundle. */
+  readonly #groups = new Map<string, Map<BundleId, TopicCopy>>()
   readonly #archiver: Archiver
   readonly #startOffsets: StartOffsets
   readonly #size: StateSize
@@ -49,9 +50,15 @@ export class Copies {
     for (const copies of this.#groups.values()) yield* copies.values()
   }
 
-  /** The copies of a group by topic id. */
-  of(groupId: string): ReadonlyMap<string, TopicCopy> | undefined {
+  /** The copies of a group by bundle. */
+  of(groupId: string): ReadonlyMap<BundleId, TopicCopy> | undefined {
     return this.#groups.get(groupId)
+  }
+
+  /** Finds a share partition in the copies of one group. */
+  partitionIn(copies: ReadonlyMap<BundleId, TopicCopy> | undefined, place: Place): SharePartition | undefined {
+    const bundle = bundleOfPlace(this.#options, place)
+    return bundle === null ? undefined : copies?.get(bundle)?.partitions.get(place.partition)
   }
 
   /** Whether there is memory for more records in flight, here and at the coordinator. */
@@ -59,9 +66,9 @@ export class Copies {
     return !this.#isCoordinatorFull && this.#size.admits(1)
   }
 
-  /** Retires the copies of a topic that has left. */
-  retireTopic(topicId: string): void {
-    for (const copies of this.#groups.values()) copies.get(topicId)?.retire()
+  /** Retires the copies of a bundle that has left. */
+  retireBundle(bundle: BundleId): void {
+    for (const copies of this.#groups.values()) copies.get(bundle)?.retire()
   }
 
   /** Retires all copies, and makes no new ones. */
@@ -81,9 +88,9 @@ export class Copies {
     await this.#claim(work, starts)
     const partitions = new Map<string, SharePartition>()
     const turns = new Turns(this.#options.env.clock)
-    for (const [key, { topicId, partition }] of places) {
+    for (const [key, place] of places) {
       if (turns.isOver) await turns.next()
-      const found = work.confirmed.get(topicId)?.partitions.get(partition)
+      const found = this.partitionIn(work.confirmed, place)
       if (found !== undefined) partitions.set(key, found)
     }
     return partitions
@@ -107,58 +114,59 @@ export class Copies {
     const { peers, journal, leaders } = this.#options
     const { groupId, coordinator } = work
     if (this.#isStopped || leaders.coordinator?.broker.incarnation !== coordinator) return null
-    const byTopic = Map.groupBy(wanted, ({ topicId }) => topicId)
-    const copies = [...byTopic.keys()].flatMap(topicId => this.#copyOf(work, topicId) ?? [])
-    const topics = copies.map(({ id: copyId, partitions: known, options: { topicId, leaderEpoch } }) => {
-      const missing = byTopic.get(topicId)!.filter(({ partition }) => !known.has(partition))
-      return { topicId, leaderEpoch, copyId, partitions: missing.map(place => ({ startOffset: NO_START, ...place })) }
+    const byBundle = Map.groupBy(wanted, place => bundleOfPlace(this.#options, place))
+    const copies = [...byBundle.keys()].filter(bundle => bundle !== null).flatMap(bundle => this.#copyOf(work, bundle) ?? [])
+    const bundles = copies.map(({ id: copyId, partitions: known, options: { bundle, leaderEpoch } }) => {
+      const missing = byBundle.get(bundle)!.filter(({ partition }) => !known.has(partition))
+      return { bundle, leaderEpoch, copyId, partitions: missing.map(place => ({ startOffset: NO_START, ...place })) }
     })
-    const request = { journalVersion: journal.state.version, groupId, topics }
+    const request = { journalVersion: journal.state.version, groupId, bundles }
     // `peers` logs the failure. Whatever it is, the copies have to be released.
     const response = await peers.send(coordinator, ClaimShareState, 0, request).catch(() => null)
     const outdated: Wanted[] = []
     for (const [index, copy] of copies.entries()) {
-      const { topicId } = copy.options
-      const result = response?.topics[index]
+      const { bundle } = copy.options
+      const asked = byBundle.get(bundle)!
+      const result = response?.bundles[index]
       if (result?.errorCode !== KafkaError.NONE) continue
       if (copy.accept(result.claim, result.states)) {
-        work.confirmed.set(topicId, copy)
-        for (const partition of result.stateless) work.stateless.push({ topicId, partition })
-      } else outdated.push(...byTopic.get(topicId)!)
+        work.confirmed.set(bundle, copy)
+        for (const partition of result.stateless) work.stateless.push({ topicId: asked[0]!.topicId, partition })
+      } else outdated.push(...asked)
     }
     for (const copy of copies) copy.release()
-    if (response === null || [response, ...response.topics].some(({ errorCode }) => errorCode !== KafkaError.NONE)) await leaders.refresh()
-    if (response === null || response.topics.length < copies.length) return null
+    if (response === null || [response, ...response.bundles].some(({ errorCode }) => errorCode !== KafkaError.NONE)) await leaders.refresh()
+    if (response === null || response.bundles.length < copies.length) return null
     this.#isCoordinatorFull = response.isFull
     return outdated
   }
 
-  /** Returns a copy that the caller has to release, or null if the topic is not led here. */
-  #copyOf({ groupId, coordinator }: Preparation, topicId: string): TopicCopy | null {
-    const { env, peers, observe, isElsewhere } = this.#options
-    const leaderEpoch = leaderOfTopic(this.#options, topicId)?.epoch
-    if (leaderEpoch === undefined || isElsewhere(topicId)) return null
-    const known = this.of(groupId)?.get(topicId)
+  /** Returns a copy that the caller has to release, or null if the bundle is not led here. */
+  #copyOf({ groupId, coordinator }: Preparation, bundle: BundleId): TopicCopy | null {
+    const { env, peers, observe, leaders } = this.#options
+    const leaderEpoch = leaders.of(bundle)?.epoch
+    if (leaderEpoch === undefined || leaders.isElsewhere(bundle)) return null
+    const known = this.of(groupId)?.get(bundle)
     if (known?.options.leaderEpoch === leaderEpoch && known.options.coordinator === coordinator) return known.hold()
     known?.retire()
-    const copies = this.#groups.get(groupId) ?? new Map<string, TopicCopy>()
+    const copies = this.#groups.get(groupId) ?? new Map<BundleId, TopicCopy>()
     const copy = new TopicCopy({
       env,
       peers,
       observe,
       groupId,
-      topicId,
+      bundle,
       leaderEpoch,
       coordinator,
       size: this.#size,
       limitsOf: id => limitsOf(this.#options, id),
       onArchiving: partition => this.#archiver.add(partition),
       onEnded: () => {
-        copies.delete(topicId)
+        copies.delete(bundle)
         if (copies.size === 0) this.#groups.delete(groupId)
       },
     })
-    this.#groups.set(groupId, copies.set(topicId, copy))
+    this.#groups.set(groupId, copies.set(bundle, copy))
     return copy.hold()
   }
 }

@@ -66,7 +66,7 @@ export async function openDeadLetterTopic(
 export function leaderWrite(cluster: ShareCluster, engine: Pick<StorageEngine, 'partition' | 'appends'>): BatchWrite {
   const writeHere = localWrite(engine)
   return async (topicId, index, batch) => {
-    const leader = remoteLeaderOf(cluster, topicId)
+    const leader = remoteLeaderOf(cluster, { topicId, partition: index })
     if (leader === null) return await writeHere(topicId, index, batch)
     const request = { acks: -1, timeoutMs: TIMEOUT_MS, topicData: [{ topicId, partitionData: [{ index, records: [batch] }] }] }
     const response = await cluster.peers.send(leader.broker.incarnation, Produce, 13, request, 2 * TIMEOUT_MS).catch(unanswered)

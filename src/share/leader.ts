@@ -33,7 +33,7 @@ export class ShareLeader {
     this.sessions = new ShareSessions(env.clock, config['group.share.max.share.sessions'], member => this.#release(member))
     this.#unwatch = bundles.watch((bundle, status) => {
       if (bundle === internalBundle) for (const copy of this.#copies) copy.retire()
-      else if (status === 'elsewhere') this.#copies.retireTopic(bundle)
+      else if (status === 'elsewhere') this.#copies.retireBundle(bundle)
     })
   }
 
@@ -43,7 +43,7 @@ export class ShareLeader {
     this.#copies.stop()
   }
 
-  /** Records of the topics that are led here, which were delivered and are not done. */
+  /** Records of the partitions that are led here, which were delivered and are not done. */
   get inFlight(): number {
     let records = this.#options.local().inFlight
     for (const { partitions } of this.#copies) for (const { deliveries } of partitions.values()) records += deliveries.inFlight
@@ -67,7 +67,7 @@ export class ShareLeader {
 
   /** Returns a function that finds the share partitions of a group that are in memory. Others have no locked records. */
   finderOf(groupId: string): (place: Place) => SharePartition | undefined {
-    if (this.#usesCopies) return ({ topicId, partition }) => this.#copies.of(groupId)?.get(topicId)?.partitions.get(partition)
+    if (this.#usesCopies) return place => this.#copies.partitionIn(this.#copies.of(groupId), place)
     const shard = this.#options.local().loadedShardOf(groupId)
     return ({ topicId, partition }) => shard?.of(groupId).get(placeKey(topicId, partition))
   }
@@ -91,8 +91,8 @@ export class ShareLeader {
     const limits = this.limitsOf(groupId)
     for (const partition of this.#partitionsOf(groupId)) {
       if (partition.deliveries.inFlight === 0) continue
-      // The member could not acknowledge the records of a topic that has left, so their attempts do not count.
-      if (this.#options.isElsewhere(partition.key.topicId)) partition.change(deliveries => deliveries.unlock())
+      // The member could not acknowledge the records of a partition that has left, so their attempts do not count.
+      if (this.#options.isElsewhere(partition.key)) partition.change(deliveries => deliveries.unlock())
       else partition.change(deliveries => deliveries.abandon(lock => lock.memberId === memberId, limits))
     }
   }

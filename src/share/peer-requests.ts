@@ -1,8 +1,11 @@
-/** The requests that the leader of a topic sends to the coordinator for share groups (docs/CLUSTER.md, "Share groups"). */
+/**
+ * The requests that a leader sends to the coordinator for share groups (docs/CLUSTER.md, "Share groups"). A bundle is a topic here, or a shard
+ * of a split topic.
+ */
 import { defineApi } from '../../protocol/schema/api.ts'
 import { array, boolean, bytes, int16, int32, int64, nullableBytes, string, struct, uuid } from '../../protocol/schema/field.ts'
 
-/** The claim on a topic for which the group has no state. */
+/** The claim on a bundle for which the group has no state. */
 export const NO_CLAIM = ''
 /** In place of a start offset: a share partition without state is not to be created. */
 export const NO_START = -1
@@ -13,7 +16,7 @@ export const CLAIMED_PARTITIONS_MAX = 1000
 const states = array(struct({ key: bytes, value: nullableBytes }))
 
 /**
- * Makes the sender's copies the only ones that can be written, and reads the partitions that they lack. The response has the topics in the
+ * Makes the sender's copies the only ones that can be written, and reads the partitions that they lack. The response has the bundles in the
  * same order, or none if the group has no members. It leaves partitions out if it gets too large.
  */
 export const ClaimShareState = defineApi({
@@ -24,23 +27,23 @@ export const ClaimShareState = defineApi({
   request: struct({
     journalVersion: int64,
     groupId: string,
-    topics: array(
-      struct({ topicId: uuid, leaderEpoch: int32, copyId: string, partitions: array(struct({ partition: int32, startOffset: int64 })) }),
+    bundles: array(
+      struct({ bundle: uuid, leaderEpoch: int32, copyId: string, partitions: array(struct({ partition: int32, startOffset: int64 })) }),
     ),
   }),
   response: struct({
     errorCode: int16.default(0),
     isFull: boolean.default(false),
-    topics: array(struct({ errorCode: int16.default(0), claim: string, states, stateless: array(int32) })),
+    bundles: array(struct({ errorCode: int16.default(0), claim: string, states, stateless: array(int32) })),
   }),
 })
 
-/** Replaces the states of partitions of one topic. It is answered when they are durable. */
+/** Replaces the states of partitions of one bundle. It is answered when they are durable. */
 export const StoreShareState = defineApi({
   key: 1003,
   name: 'StoreShareState',
   versions: [0, 0],
   flexible: Infinity,
-  request: struct({ groupId: string, topicId: uuid, leaderEpoch: int32, claim: string, states }),
+  request: struct({ groupId: string, bundle: uuid, leaderEpoch: int32, claim: string, states }),
   response: struct({ errorCode: int16 }),
 })

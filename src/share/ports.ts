@@ -7,6 +7,7 @@ import type { Config } from '../config/settings.ts'
 import type { GroupLogger, OffsetsPartitions } from '../groups/ports.ts'
 import type { SnapshotStore } from '../internal-topics/snapshots.ts'
 import type { DeliveryEvent, DeliveryLimits } from './deliveries.ts'
+import type { Place } from './sessions.ts'
 
 /** The configs of one group. */
 export interface ShareLimits extends DeliveryLimits {
@@ -44,8 +45,8 @@ export interface DeliveryOptions {
   readonly isReadOnly: boolean
   /** Returns a config of a group, or its default. */
   readonly groupConfig: (groupId: string, name: string) => string
-  /** Whether another broker leads a topic. */
-  readonly isElsewhere: (topicId: string) => boolean
+  /** Whether another broker leads a partition. */
+  readonly isElsewhere: (place: Place) => boolean
   readonly observe: (event: DeliveryEvent, records: number) => void
 }
 

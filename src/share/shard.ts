@@ -5,6 +5,7 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import type { RecordCursor } from '../../protocol/records/record.ts'
 import { ProtocolError } from '../../protocol/wire/protocol-error.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import type { PartitionLog } from '../../storage/partition/types.ts'
 import type { RecordBytes } from '../internal-topics/record-codec.ts'
 import { PartitionSnapshots } from '../internal-topics/snapshots.ts'
@@ -26,7 +27,7 @@ export interface ShareShardOptions
   readonly onFailed: (reason: string) => void
 }
 
-/** The right of a copy at another broker to replace the states of one group and one topic. It is not stored. */
+/** The right of a copy at another broker to replace the states of one group and one bundle. It is not stored. */
 export interface Claim {
   readonly id: string
   readonly copyId: string
@@ -42,8 +43,8 @@ export class ShareShard {
   readonly #snapshots: PartitionSnapshots
   readonly #host: PartitionHost
   readonly #groups = new Map<string, Map<string, SharePartition>>()
-  /** By the partitions of the group, and by topic id. */
-  readonly #claims = new WeakMap<object, Map<string, Claim>>()
+  /** By the partitions of the group, by topic id, and by bundle. */
+  readonly #claims = new WeakMap<object, Map<string, Map<BundleId, Claim>>>()
   #count = 0
   #recordsSinceSnapshot = 0
   #isClosed = false
@@ -79,7 +80,7 @@ export class ShareShard {
   startAt(key: ShareKey, startOffset: number): boolean {
     const known = this.of(key.groupId).get(placeKey(key.topicId, key.partition))
     if (known !== undefined) {
-      this.#endClaim(key)
+      this.#endClaims(key)
       known.change(deliveries => deliveries.reset(startOffset))
       return true
     }
@@ -94,20 +95,21 @@ export class ShareShard {
 
   delete(partition: SharePartition): void {
     if (partition.isClosed) return
-    this.#endClaim(partition.key)
+    this.#endClaims(partition.key)
     this.#remove(partition.key)
     this.#writer.store(partition)
   }
 
-  /** Assigns the claim to a copy, unless it has it. The group must have state for the topic. A reset or a deletion ends the claim. */
-  claim(groupId: string, topicId: string, copyId: string): void {
-    if (this.claimOn(groupId, topicId)?.copyId === copyId) return
-    const claims = this.#claims.get(this.of(groupId)) ?? new Map<string, Claim>()
-    this.#claims.set(this.of(groupId), claims.set(topicId, { id: this.#options.env.uuid(), copyId }))
+  /** Assigns the claim to a copy, unless it has it. The group must have state for the topic. A reset or a deletion ends all its claims. */
+  claim(groupId: string, topicId: string, bundle: BundleId, copyId: string): void {
+    if (this.claimOn(groupId, topicId, bundle)?.copyId === copyId) return
+    const claims = this.#claims.get(this.of(groupId)) ?? new Map<string, Map<BundleId, Claim>>()
+    const ofTopic = claims.get(topicId) ?? new Map<BundleId, Claim>()
+    this.#claims.set(this.of(groupId), claims.set(topicId, ofTopic.set(bundle, { id: this.#options.env.uuid(), copyId })))
   }
 
-  claimOn(groupId: string, topicId: string): Claim | undefined {
-    return this.#claims.get(this.of(groupId))?.get(topicId)
+  claimOn(groupId: string, topicId: string, bundle: BundleId): Claim | undefined {
+    return this.#claims.get(this.of(groupId))?.get(topicId)?.get(bundle)
   }
 
   /** Resolves with an error code when all changes so far are durable. */
@@ -147,7 +149,7 @@ export class ShareShard {
     this.#groups.clear()
   }
 
-  #endClaim({ groupId, topicId }: ShareKey): void {
+  #endClaims({ groupId, topicId }: ShareKey): void {
     this.#claims.get(this.of(groupId))?.delete(topicId)
   }
 

@@ -1,4 +1,4 @@
-/** Chooses where a share group begins in partitions for which it has no state. Only the leader of a topic can. */
+/** Chooses where a share group begins in partitions for which it has no state. Only the leader of a partition can. */
 import type { PartitionLog } from '../../storage/partition/types.ts'
 import { Turns } from '../../storage/turns.ts'
 import { resetDurationMs } from '../cluster/config-values.ts'
@@ -32,7 +32,7 @@ export class StartOffsets {
       const [log, topic] = [topics.partition(topicId, partition), topics.byId(topicId)]
       const startedMs = env.clock.monotonic()
       if (log === null || topic === null || startedMs < (this.#retryAtMs.get(topic) ?? 0)) continue
-      const startOffset = await this.#startOffset(log, limitsOf(this.#options, groupId))
+      const startOffset = await this.#startOffset(topicId, log, limitsOf(this.#options, groupId))
       if (signal.aborted) return
       if (startOffset !== null) yield { topicId, partition, startOffset }
       // The topic is left alone for as long as its failure took, so that the other topics get their time.
@@ -42,7 +42,7 @@ export class StartOffsets {
   }
 
   /** Returns null if the end of the log is not known, or if its table cannot be read. */
-  async #startOffset(log: PartitionLog, { reset, isolation }: ShareLimits): Promise<number | null> {
+  async #startOffset(topicId: string, log: PartitionLog, { reset, isolation }: ShareLimits): Promise<number | null> {
     if (reset === 'earliest') return log.logStartOffset
     if ((await log.refresh?.()) === false) return null
     const end = isolation === 'readCommitted' ? log.lastStableOffset : log.highWatermark
@@ -54,7 +54,7 @@ export class StartOffsets {
       const admitted = this.#limiter.admit('start')
       if (admitted !== null)
         this.#options.log.warn(
-          { ...admitted, topicId: log.topicId, err: error },
+          { ...admitted, topicId, err: error },
           'the start offset of a share group could not be looked up',
         )
       return null

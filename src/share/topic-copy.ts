@@ -1,9 +1,10 @@
 /**
- * The share partitions of one group and one topic, at a leader that is not the coordinator. Changes are written through to the coordinator.
- * No write is repeated: the first failure closes the copy, and the next fetch makes a new one from what is durable.
+ * The share partitions of one group and one topic, or one shard of a split topic, at a leader that is not the coordinator. Changes are written
+ * through to the coordinator. No write is repeated: the first failure closes the copy, and the next fetch makes a new one from what is durable.
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Timer } from '../../storage/env.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import type { Incarnation } from '../../storage/types.ts'
 import type { RecordBytes } from '../internal-topics/record-codec.ts'
 import { Deliveries } from './deliveries.ts'
@@ -21,7 +22,7 @@ const IDLE_MS = 60_000
 export interface TopicCopyOptions
   extends Pick<ShareCluster, 'env' | 'peers'>, Pick<DeliveryOptions, 'observe'>, Pick<PartitionHost, 'size' | 'limitsOf'> {
   readonly groupId: string
-  readonly topicId: string
+  readonly bundle: BundleId
   readonly leaderEpoch: number
   readonly coordinator: Incarnation
   readonly onArchiving: (partition: SharePartition) => void
@@ -108,8 +109,8 @@ export class TopicCopy {
   }
 
   #write(states: readonly RecordBytes[], done: (failure: string | null) => void): void {
-    const { peers, coordinator, groupId, topicId, leaderEpoch } = this.options
-    peers.send(coordinator, StoreShareState, 0, { groupId, topicId, leaderEpoch, claim: this.#claim, states }, WRITE_TIMEOUT_MS).then(
+    const { peers, coordinator, groupId, bundle, leaderEpoch } = this.options
+    peers.send(coordinator, StoreShareState, 0, { groupId, bundle, leaderEpoch, claim: this.#claim, states }, WRITE_TIMEOUT_MS).then(
       ({ errorCode }) => done(errorCode === KafkaError.NONE ? null : 'refused'),
       () => done('unanswered'),
     )

@@ -1,10 +1,12 @@
 /** What share groups need to know of other brokers. */
 import type { Env } from '../../storage/env.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { bundleOf } from '../../storage/journal/cluster-state.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import type { Leader, Leaders } from '../cluster/leaders.ts'
 import type { Topics } from '../cluster/topics.ts'
 import type { Peers } from '../peers/peers.ts'
+import type { Place } from './sessions.ts'
 
 export interface ShareCluster {
   readonly env: Env
@@ -14,14 +16,14 @@ export interface ShareCluster {
   readonly peers: Pick<Peers, 'send'>
 }
 
-/** Returns null if the topic does not exist or has no leader. */
-export function leaderOfTopic({ topics, leaders }: ShareCluster, topicId: string): Leader | null {
+/** Returns null if the topic does not exist. */
+export function bundleOfPlace({ topics }: Pick<ShareCluster, 'topics'>, { topicId, partition }: Place): BundleId | null {
   const topic = topics.byId(topicId)
-  return topic === null ? null : leaders.of(bundleOf(topic, 0))
+  return topic === null ? null : bundleOf(topic, partition)
 }
 
-/** Returns the leader of a topic if that is another broker. */
-export function remoteLeaderOf({ topics, leaders }: ShareCluster, topicId: string): Leader | null {
-  const topic = topics.byId(topicId)
-  return topic !== null && leaders.isElsewhere(bundleOf(topic, 0)) ? leaders.of(bundleOf(topic, 0)) : null
+/** Returns the leader of a partition if that is another broker. */
+export function remoteLeaderOf(cluster: ShareCluster, place: Place): Leader | null {
+  const bundle = bundleOfPlace(cluster, place)
+  return bundle !== null && cluster.leaders.isElsewhere(bundle) ? cluster.leaders.of(bundle) : null
 }

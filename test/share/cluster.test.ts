@@ -136,14 +136,14 @@ test('a leader neither undoes nor overlooks a reset or a deletion', async () => 
 test('the coordinator refuses the late writes of an earlier copy and of an earlier leader', async () => {
   const { topic, groupId, member } = await scene()
   const { peers, engine, journal } = broker(1).services
-  const led = { groupId, topicId: topic.id, leaderEpoch: engine.bundles.epochOf(topic.id)! }
+  const led = { groupId, bundle: topic.id, leaderEpoch: engine.bundles.epochOf(topic.id)! }
   const claimFor = async (copyId: string) => {
-    const topics = [{ ...led, copyId, partitions: [{ partition: 0, startOffset: 0 }] }]
-    const request = { journalVersion: journal.state.version, groupId, topics }
-    return await eventually('a claim', async () => (await peers.send(broker(0).incarnation, ClaimShareState, 0, request)).topics[0])
+    const bundles = [{ ...led, copyId, partitions: [{ partition: 0, startOffset: 0 }] }]
+    const request = { journalVersion: journal.state.version, groupId, bundles }
+    return await eventually('a claim', async () => (await peers.send(broker(0).incarnation, ClaimShareState, 0, request)).bundles[0])
   }
   const store = async ({ claim }: { claim: string }, first: number): Promise<string> => {
-    const states = [stateRecord({ ...led, partition: 0 }, [available({ first, end: Infinity }, 0)], 0)]
+    const states = [stateRecord({ groupId, topicId: topic.id, partition: 0 }, [available({ first, end: Infinity }, 0)], 0)]
     return errorName((await peers.send(broker(0).incarnation, StoreShareState, 0, { ...led, claim, states })).errorCode)
   }
   const [earlier, later] = [await claimFor('earlier'), await claimFor('later')]
