@@ -12,6 +12,7 @@ import type { TopicLogs } from '../../storage/engine/topic-logs.ts'
 import { bundleOf, noLeader } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
+import { partitionsOf, shardCount, shardIdsOf } from '../../storage/journal/shards.ts'
 import { topicByName } from '../../storage/journal/state.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
@@ -19,7 +20,7 @@ import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import type { WatchedStore } from '../../storage/objects/watched-store.ts'
 import type { Clock } from '../../storage/env.ts'
 import type { FlushTroubles } from './flush-troubles.ts'
-import type { HttpSource, TableStatus, TopicDetail } from './http-source.ts'
+import type { HttpSource, PartitionDetail, TableStatus, TopicDetail, TopicSummary } from './http-source.ts'
 
 /**
  * The broker is not ready if the store is silent or refuses writes for longer, or if a write to the lane takes longer than LANE_STUCK_MS.
@@ -48,15 +49,14 @@ export interface TableAccess {
 const OFFSETS_UNREAD = 'the offsets of the attached table could not be read yet'
 
 export function brokerSource({ store, clock, troubles, state, started }: SourceParts): HttpSource {
-  const topics = (): TopicLogs[] => Array.from(started.engine?.topics() ?? [])
   const locationOf = (record: TopicRecord): string => {
     const address = isAttached(record) ? (record.configs['bayou.attach.table'] ?? '') : record.location
     return isAbsolute(address) ? address : `${storeLocation(store.description)}/${address}`
   }
   const tableStatus = (topic: TopicLogs): TableStatus => {
-    const { name, record, table, logs } = topic
+    const { id, record, table, logs } = topic
     if (isAttached(record)) {
-      const attached = started.tables?.attached.table(topic.id) ?? null
+      const attached = started.tables?.attached.table(id) ?? null
       const version = attached === null || attached.map.table === null ? null : attached.map.tableVersion
       return {
         location: locationOf(record),
@@ -75,7 +75,36 @@ export function brokerSource({ store, clock, troubles, state, started }: SourceP
       flushIntervalMs: Math.round(started.engine?.flushIntervalMs(topic) ?? topic.config.flushIntervalMs),
       unflushedRecords: lag.records,
       lagMs: Math.round(lag.ms),
-      trouble: troubles.of(name) ?? (suspended === null ? null : `flushing is suspended: ${suspended}`),
+      trouble: troubles.of(id) ?? (suspended === null ? null : `flushing is suspended: ${suspended}`),
+    }
+  }
+  const leaderOf = (record: TopicRecord, partition: number): number | null => {
+    const known = started.tables?.journal.state
+    return known?.incarnations.get(known.leaders.get(bundleOf(record, partition))?.leader ?? noLeader)?.brokerId ?? null
+  }
+  const identityOf = (record: TopicRecord): Omit<TopicSummary, 'table'> => {
+    const { name, id, internal, partitions } = record
+    if (shardCount(record) === 1) return { name, id, internal, partitions }
+    const ranges = shardIdsOf(record).map(shardId => partitionsOf(record, shardId))
+    const shards = ranges.map(({ first, end }) => ({ firstPartition: first, lastPartition: end - 1, leader: leaderOf(record, first) }))
+    return { name, id, internal, partitions, shards }
+  }
+  const summaryOf = (shards: readonly TopicLogs[]): TopicSummary => ({
+    ...identityOf(shards[0]!.record),
+    table: shards.map(tableStatus).reduce(joinedStatus),
+  })
+  const partitionDetail = (shard: TopicLogs, partition: number): PartitionDetail => {
+    const log = shard.openPartition(partition)
+    const end = started.tables?.attached.table(shard.id)?.end ?? 0
+    return {
+      partition,
+      leaderEpoch: shard.leaderEpoch,
+      logStartOffset: log?.logStartOffset ?? 0,
+      flushedOffset: log?.flushedOffset ?? end,
+      highWatermark: log?.highWatermark ?? end,
+      lastStableOffset: log?.lastStableOffset ?? end,
+      logEndOffset: log?.logEndOffset ?? end,
+      unflushedRecords: log === null ? 0 : flushLagOf([log], clock.monotonic()).records,
     }
   }
   return {
@@ -94,25 +123,13 @@ export function brokerSource({ store, clock, troubles, state, started }: SourceP
       if (started.member?.isCutOff === true) return 'cut off from the object store: other brokers may have taken over'
       return null
     },
-    topics: () =>
-      topics().map(topic => ({
-        name: topic.name,
-        id: topic.id,
-        internal: topic.record.internal,
-        partitions: topic.record.partitions,
-        table: tableStatus(topic),
-      })),
+    topics: () => Array.from(Map.groupBy(started.engine?.topics() ?? [], ({ topicId }) => topicId).values(), summaryOf),
     elsewhere() {
       const { engine, tables } = started
       if (engine === undefined || tables === undefined) return []
-      const { topics: all, leaders, incarnations } = tables.journal.state
-      return [...all.values()]
-        .filter(({ id }) => engine.topic(id) === null)
-        .map(record => {
-          const { name, id, internal, partitions } = record
-          const leader = incarnations.get(leaders.get(bundleOf(record, 0))?.leader ?? noLeader)?.brokerId ?? null
-          return { name, id, internal, partitions, leader, table: { location: locationOf(record) } }
-        })
+      return [...tables.journal.state.topics.values()]
+        .filter(record => servedShards(record, engine).length === 0)
+        .map(record => ({ ...identityOf(record), leader: leaderOf(record, 0), table: { location: locationOf(record) } }))
     },
     async versions(name) {
       const { engine, tables } = started
@@ -123,40 +140,47 @@ export function brokerSource({ store, clock, troubles, state, started }: SourceP
       return { ...versions, partitions: record.partitions }
     },
     topic(name): TopicDetail | null {
-      const topic = topics().find(candidate => candidate.name === name)
-      if (topic === undefined) return null
-      const end = started.tables?.attached.table(topic.id)?.end ?? 0
-      return {
-        name,
-        id: topic.id,
-        internal: topic.record.internal,
-        partitions: Array.from({ length: topic.record.partitions }, (_, partition) => {
-          const log = topic.openPartition(partition)
-          return {
-            partition,
-            leaderEpoch: topic.leaderEpoch,
-            logStartOffset: log?.logStartOffset ?? 0,
-            flushedOffset: log?.flushedOffset ?? end,
-            highWatermark: log?.highWatermark ?? end,
-            lastStableOffset: log?.lastStableOffset ?? end,
-            logEndOffset: log?.logEndOffset ?? end,
-            unflushedRecords: log === null ? 0 : flushLagOf([log], clock.monotonic()).records,
-          }
-        }),
-        table: tableStatus(topic),
+      const shards = [...(started.engine?.topics() ?? [])].filter(candidate => candidate.name === name)
+      if (shards.length === 0) return null
+      const { record } = shards[0]!
+      const partitions: PartitionDetail[] = []
+      const elsewhere = []
+      for (let partition = 0; partition < record.partitions; partition++) {
+        const shard = shards.find(({ partitions: { first, end } }) => partition >= first && partition < end)
+        if (shard === undefined) elsewhere.push({ partition, leader: leaderOf(record, partition) })
+        else partitions.push(partitionDetail(shard, partition))
       }
+      return { ...summaryOf(shards), partitions, ...(elsewhere.length > 0 && { elsewhere }) }
     },
   }
 }
 
+function servedShards(record: TopicRecord, engine: StorageEngine): TopicLogs[] {
+  return shardIdsOf(record).flatMap(id => engine.topic(id) ?? [])
+}
+
+/** The status of a table that two shards flush to. */
+function joinedStatus(a: TableStatus, b: TableStatus): TableStatus {
+  return {
+    location: a.location,
+    version: (a.version ?? -1) > (b.version ?? -1) ? a.version : b.version,
+    flushIntervalMs: Math.max(a.flushIntervalMs, b.flushIntervalMs),
+    unflushedRecords: a.unflushedRecords + b.unflushedRecords,
+    lagMs: Math.max(a.lagMs, b.lagMs),
+    trouble: a.trouble ?? b.trouble,
+  }
+}
+
 /** The versions of the table that Bayou writes for a topic, whichever broker leads it. */
-async function ownVersions({ id, location }: TopicRecord, engine: StorageEngine, tables: TableAccess): Promise<TableVersions> {
+async function ownVersions(record: TopicRecord, engine: StorageEngine, tables: TableAccess): Promise<TableVersions> {
   const { clock } = engine.env
-  const topic = engine.topic(id)
+  const { id: topicId, location } = record
+  const [topic] = servedShards(record, engine)
   await topic?.ensureTable()
   await topic?.table.catchUp(0)
   const { snapshot } = topic?.table ?? (await loadTable(tables.store, clock, location, tables.checkpoints))
-  return await versionsOfTopic({ ...tables, clock, location: topic?.table.location ?? location, topicId: id }, snapshot.version)
+  const isSplit = shardCount(record) > 1
+  return await versionsOfTopic({ ...tables, clock, location: topic?.table.location ?? location, topicId, isSplit }, snapshot.version)
 }
 
 /** The URL or path of a store, from its description (`s3://bucket/prefix at http://…`, `directory /data`). */

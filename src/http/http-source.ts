@@ -4,7 +4,7 @@ import type { TableVersions } from '../../storage/delta/version-search.ts'
 export interface HttpSource {
   /** Null if clients can be served, else the reason (`recovering`, `the object store has not answered for 7 s`). */
   notReady(): string | null | Promise<string | null>
-  /** The topics that this broker serves. */
+  /** The topics of which this broker serves at least one shard. */
   topics(): readonly TopicSummary[]
   /** All other topics. */
   elsewhere(): readonly TopicElsewhere[]
@@ -33,22 +33,30 @@ export interface TopicSummary {
   readonly internal: boolean
   /** Number of partitions. */
   readonly partitions: number
+  /** Only of a split topic. `table` then describes the flushes of the shards that this broker serves. */
+  readonly shards?: readonly ShardSummary[]
   readonly table: TableStatus
+}
+
+export interface ShardSummary {
+  readonly firstPartition: number
+  readonly lastPartition: number
+  /** The id of the broker; null if none lives. */
+  readonly leader: number | null
 }
 
 /** Only its leader knows the offsets of a topic and the lag of its table. */
 export interface TopicElsewhere extends Omit<TopicSummary, 'table'> {
-  /** The id of the broker; null if none lives. */
+  /** As in `ShardSummary`; of a split topic, that of the first shard. */
   readonly leader: number | null
   readonly table: Pick<TableStatus, 'location'>
 }
 
-export interface TopicDetail {
-  readonly name: string
-  readonly id: string
-  readonly internal: boolean
+export interface TopicDetail extends Omit<TopicSummary, 'partitions'> {
+  /** Those that this broker serves. */
   readonly partitions: readonly PartitionDetail[]
-  readonly table: TableStatus
+  /** The other partitions of a split topic, if there are any. */
+  readonly elsewhere?: readonly (Pick<ShardSummary, 'leader'> & { readonly partition: number })[]
 }
 
 export interface TableStatus {

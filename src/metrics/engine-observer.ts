@@ -19,14 +19,14 @@ export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles
       segmentRetried: () => metrics.segmentRetried(),
     },
     flush: {
-      flushed: (topic, { rows, bytes, millis, version, wholeValues }) => {
+      flushed: ({ id, name: topic }, { rows, bytes, millis, version, wholeValues }) => {
         metrics.flushed(rows, bytes, millis, wholeValues)
-        troubles.flushed(topic)
+        troubles.flushed(id)
         log.debug({ topic, rows, bytes, millis: Math.round(millis), version }, 'flushed')
       },
-      trouble: (topic, message, cause) => {
+      trouble: ({ id, name: topic }, message, cause) => {
         metrics.flushFailed()
-        troubles.failed(topic, message, cause)
+        troubles.failed(id, message, cause)
         const admitted = limiter.admit(`flush ${topic} ${message}`)
         if (admitted !== null) log.warn({ topic, err: cause, suppressed: admitted.suppressed }, message)
       },

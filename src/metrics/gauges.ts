@@ -1,13 +1,14 @@
 /** Gauges: current sizes of caches, queues and backlogs. */
-import type { SnapshotView } from '../../storage/delta/snapshot.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
 import { flushLagOf } from '../../storage/engine/flush-lag.ts'
 import type { FlushLag } from '../../storage/engine/flush-lag.ts'
+import type { TopicLogs } from '../../storage/engine/topic-logs.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { KafkaServer } from '../server/server.ts'
 import type { ShareLeader } from '../share/leader.ts'
 import type { TransactionCoordinator } from '../transactions/coordinator.ts'
 import type { Metrics } from './metrics.ts'
+import { tableSizeOf } from './table-sizes.ts'
 
 /** Registers the gauges, which are computed when metrics are scraped. */
 export function watchGauges(
@@ -18,10 +19,10 @@ export function watchGauges(
   coldCacheBytes: () => number,
 ): void {
   const lag = (): FlushLag => flushLagOf(Array.from(engine.topics(), topic => topic.logs).flat(), engine.env.clock.monotonic())
-  const tables = (): SnapshotView[] => Array.from(engine.topics()).flatMap(({ table }) => (table.isLoaded ? [table.snapshot] : []))
+  const sumOf = (count: (shard: TopicLogs) => number): number => engine.topics().reduce((sum, shard) => sum + count(shard), 0)
   metrics.watch({
-    tableFiles: () => tables().reduce((sum, { fileCount }) => sum + fileCount, 0),
-    tableBytes: () => tables().reduce((sum, { bytes }) => sum + bytes, 0),
+    tableFiles: () => sumOf(shard => tableSizeOf(shard).fileCount),
+    tableBytes: () => sumOf(shard => tableSizeOf(shard).bytes),
     hotCacheBytes: () => engine.cache.bytes,
     coldCacheBytes: () => coldCacheBytes() + (engine.retainedLane?.reads.cachedBytes ?? 0),
     laneBufferBytes: () => engine.pendingBytes,
@@ -33,8 +34,8 @@ export function watchGauges(
     shareSessions: () => broker.shareLeader.sessions.size,
     shareRecordsInFlight: () => broker.shareLeader.inFlight,
     openTransactions: () => broker.transactions.openCount,
-    topics: () => [...engine.topics()].length,
-    partitions: () => [...engine.topics()].reduce((sum, topic) => sum + topic.record.partitions, 0),
+    topics: () => sumOf(({ id, topicId }) => Number(id === topicId)),
+    partitions: () => sumOf(({ partitions: { first, end } }) => end - first),
     flushLagRecords: () => lag().records,
     flushLagSeconds: () => lag().ms / 1000,
   })

@@ -46,7 +46,7 @@ export interface GaugeSource {
 const gauges: Readonly<Record<keyof GaugeSource, readonly [name: string, help: string]>> = {
   liveBrokers: ['bayou_cluster_brokers', 'Brokers that are not fenced, as this one knows them'],
   isCoordinator: ['bayou_cluster_coordinator', '1 if this broker coordinates the groups and transactions, else 0'],
-  bundlesLed: ['bayou_cluster_bundles_led', 'Topics that this broker leads; the internal topics count as one'],
+  bundlesLed: ['bayou_cluster_bundles_led', 'Topics and shards of split topics that this broker leads; the internal topics count as one'],
   bundlesUnsettled: ['bayou_cluster_bundles_unsettled', 'Those of them that still need the write-ahead log of an earlier leader'],
   unsettledSeconds: ['bayou_cluster_unsettled_seconds', 'Time since the oldest unsettled one came to this broker'],
   heldTransfers: ['bayou_cluster_transfers_held', 'Moves for whose targets this broker keeps parts of its write-ahead log'],
@@ -60,7 +60,7 @@ const gauges: Readonly<Record<keyof GaugeSource, readonly [name: string, help: s
     'bayou_lane_retained_bytes',
     'Bytes of the newest segments of the write-ahead log that are kept for consumers (lane.retention.bytes)',
   ],
-  topics: ['bayou_topics', 'Topics that this broker leads'],
+  topics: ['bayou_topics', 'Topics that this broker leads; a split topic counts at the leader of its first shard'],
   partitions: ['bayou_partitions', 'Partitions that this broker leads'],
   tableFiles: ['bayou_table_files', 'Data files of the tables in use since the start'],
   tableBytes: ['bayou_table_bytes', 'Bytes of these files'],

@@ -55,7 +55,9 @@ export class LogBounds {
     const requests = [EARLIEST, LATEST].map(timestamp => {
       const topics = asked.map(([{ name }, ranges]) => ({
         name,
-        partitions: ranges.flatMap(({ first, end }) => Array.from({ length: end - first }, (_, i) => ({ partitionIndex: first + i, timestamp }))),
+        partitions: ranges.flatMap(({ first, end }) =>
+          Array.from({ length: end - first }, (_, i) => ({ partitionIndex: first + i, timestamp })),
+        ),
       }))
       return this.#cluster.peers.send(leader, ListOffsets, 6, { replicaId: -1, topics }, TIMEOUT_MS)
     })
@@ -66,7 +68,8 @@ export class LogBounds {
       const bounds = this.#remote.get(id) ?? new Map<number, Bounds>()
       for (const [i, { partitionIndex, errorCode, offset: highWatermark, leaderEpoch }] of ends!.entries()) {
         const start = starts![i]!
-        if ((errorCode || start.errorCode) === KafkaError.NONE) bounds.set(partitionIndex, { logStartOffset: start.offset, highWatermark, leaderEpoch })
+        if ((errorCode || start.errorCode) === KafkaError.NONE)
+          bounds.set(partitionIndex, { logStartOffset: start.offset, highWatermark, leaderEpoch })
       }
       this.#remote.set(id, bounds)
     }

@@ -53,10 +53,7 @@ export class StartOffsets {
     } catch (error) {
       const admitted = this.#limiter.admit('start')
       if (admitted !== null)
-        this.#options.log.warn(
-          { ...admitted, topicId, err: error },
-          'the start offset of a share group could not be looked up',
-        )
+        this.#options.log.warn({ ...admitted, topicId, err: error }, 'the start offset of a share group could not be looked up')
       return null
     }
   }

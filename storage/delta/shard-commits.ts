@@ -18,7 +18,7 @@ export function shareOf(commit: Commit, shard: TableShard | undefined): Commit |
   if (shard === undefined || commit.protocol !== undefined) return commit
   if (bayouJoint !== true) return bayouShard === shard.first ? commit : null
   const has = (partition: number): boolean => partition >= shard.first && partition < shard.end
-  const txns = commit.txns.filter(({ appId }) => has(Number(appId.slice(appId.lastIndexOf('/') + 1))))
+  const txns = commit.txns.filter(({ appId }) => has(Number(appId.split('/')[2])))
   return txns.length === 0 ? null : { ...commit, txns, adds: commit.adds.filter(add => has(firstPartitionOf(add))) }
 }
 

@@ -9,6 +9,7 @@ import type { Offset, TableVersion } from '../types.ts'
 import type { Commit } from './actions.ts'
 import type { CheckpointEngine } from './checkpoint-engine.ts'
 import { DeltaError } from './errors.ts'
+import { completeEnd } from './gaps.ts'
 import { loadTable, readCommit } from './load.ts'
 import { listLogFiles } from './log-files.ts'
 import { flushAppId } from './table.ts'
@@ -30,6 +31,7 @@ export interface TopicTable {
   readonly checkpoints: CheckpointEngine
   readonly location: string
   readonly topicId: string
+  readonly isSplit: boolean
 }
 
 /** Commits that are searched for the last flush before a version. Beyond them, the transactions of the table answer. */
@@ -68,7 +70,7 @@ export async function commitTime(store: ObjectStore, location: string, version: 
 
 /** The versions of a topic's own table up to `newest`. Throws as `oldestCommit`. */
 export async function versionsOfTopic(table: TopicTable, newest: TableVersion): Promise<TableVersions> {
-  const { store, clock, checkpoints, location, topicId } = table
+  const { store, clock, checkpoints, location, topicId, isSplit } = table
   const oldest = await oldestCommit(store, location)
   return {
     oldest,
@@ -77,13 +79,14 @@ export async function versionsOfTopic(table: TopicTable, newest: TableVersion): 
     async endsOf(version, partitions) {
       const flush = await lastFlush(table, version, Math.max(oldest, version - COMMITS_BACK_MAX))
       const ends: unknown = flush?.commitInfo?.bayouEndOffsets
-      if (Array.isArray(ends) && ends.every(Number.isSafeInteger)) return partitions.map(partition => (ends as Offset[])[partition] ?? 0)
-      const appIds = partitions.map(partition => flushAppId(topicId, partition))
-      const moved = new Map(flush?.txns.map(txn => [txn.appId, txn.version]))
-      const txns = appIds.every(appId => moved.has(appId))
-        ? moved
-        : (await loadTable(store, clock, location, checkpoints, version)).snapshot.txns
-      return appIds.map(appId => txns.get(appId) ?? 0)
+      const listed = Array.isArray(ends) && ends.every(Number.isSafeInteger) ? (ends as Offset[]) : undefined
+      // The first shard lists its ends until it learns that the topic is split. Other shards may have flushed by then.
+      if (listed !== undefined && !isSplit) return partitions.map(partition => listed[partition] ?? 0)
+      const endsIn = (txns: ReadonlyMap<string, number>): (Offset | undefined)[] =>
+        partitions.map(partition => listed?.[partition] ?? completeEnd(txns, flushAppId(topicId, partition)))
+      const moved = endsIn(new Map(flush?.txns.map(txn => [txn.appId, txn.version])))
+      if (moved.every(end => end !== undefined)) return moved
+      return endsIn((await loadTable(store, clock, location, checkpoints, version)).snapshot.txns).map(end => end ?? 0)
     },
   }
 }

@@ -15,6 +15,7 @@ import type { Env, Timer } from '../env.ts'
 import { bodyBytes } from '../objects/keys.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { release } from '../parquet/release.ts'
+import type { FlushObserver } from './flush-observer.ts'
 
 export interface CommittedFile {
   /** Relative to the table, as in the store and not as in the log. */
@@ -26,7 +27,7 @@ export interface CommittedFile {
 export interface CommittedFilesDependencies {
   readonly env: Env
   readonly store: ObjectStore
-  readonly trouble: (topic: string, message: string, cause?: unknown) => void
+  readonly trouble: FlushObserver['trouble']
 }
 
 /** Bytes kept over all tables. A file larger than a quarter of this is not kept. */
@@ -173,7 +174,7 @@ export class CommittedFiles {
     try {
       await state.table.catchUp(0)
     } catch (error) {
-      this.#deps.trouble(state.topic.name, 'the table could not be looked at before the end of this process', error)
+      this.#deps.trouble(state.topic, 'the table could not be looked at before the end of this process', error)
     }
     await state.looking
     if (state.vacuums !== state.table.vacuums) await this.#look(state)
@@ -201,7 +202,7 @@ export class CommittedFiles {
       await state.table.catchUp(LOOK_AFTER_MS / 2)
       await state.table.lookBack()
     } catch (error) {
-      this.#deps.trouble(state.topic.name, 'the table could not be looked at and is looked at again', error)
+      this.#deps.trouble(state.topic, 'the table could not be looked at and is looked at again', error)
     }
     if (state.vacuums !== state.table.vacuums) {
       state.lookAfterMs = LOOK_AFTER_MS
@@ -224,7 +225,7 @@ export class CommittedFiles {
           state.vacuums = vacuums
         }
       } catch (error) {
-        this.#deps.trouble(state.topic.name, 'the files of a table could not be looked at after a VACUUM, and are looked at again', error)
+        this.#deps.trouble(state.topic, 'the files of a table could not be looked at after a VACUUM, and are looked at again', error)
       } finally {
         state.looking = null
       }
@@ -234,10 +235,10 @@ export class CommittedFiles {
 
   /** Writes a file again if the table refers to it and the store does not have it. Throws StoreError. */
   async #writeIfGone(topic: WatchedTopic, file: CommittedFile): Promise<void> {
-    const { table, name } = topic
+    const { table } = topic
     if (!table.snapshot.hasFile(file.path) || (await this.#deps.store.head(`${table.location}/${file.path}`)) !== null) return
     await this.#write(topic, file)
-    this.#deps.trouble(name, `a VACUUM without retention deleted a data file that the table needs; it was written again: ${file.path}`)
+    this.#deps.trouble(topic, `a VACUUM without retention deleted a data file that the table needs; it was written again: ${file.path}`)
   }
 
   async #write({ table }: WatchedTopic, { path, parquet }: CommittedFile): Promise<void> {

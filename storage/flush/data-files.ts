@@ -188,9 +188,7 @@ export class DataFiles {
         if (turns.isOver) await turns.next()
       }
       const layout = { prompt, compression: options.parquetCompression }
-      const { file, left } = await encodeChecked(workers, inputs, isShared, layout, env.clock, problem =>
-        observer.trouble(topic.name, problem),
-      )
+      const { file, left } = await encodeChecked(workers, inputs, isShared, layout, env.clock, problem => observer.trouble(topic, problem))
       for (const [i, lost] of left.entries()) for (const batch of lost) await this.#quarantine(topic, runs[i]!.log, batch)
       return file
     } finally {

@@ -9,13 +9,20 @@ export interface FlushResult {
   readonly wholeValues: number
 }
 
-/** Receives the events of flushes, for metrics and the log. `topic` is the name of a topic, not its id. */
+/** A topic, or a shard of a split topic. */
+export interface ObservedTopic {
+  /** That of the shard. */
+  readonly id: string
+  readonly name: string
+}
+
+/** Receives the events of flushes, for metrics and the log. */
 export interface FlushObserver {
-  flushed(topic: string, result: FlushResult): void
-  trouble(topic: string, message: string, cause?: unknown): void
+  flushed(topic: ObservedTopic, result: FlushResult): void
+  trouble(topic: ObservedTopic, message: string, cause?: unknown): void
   /**
    * A batch was left out of the table because it is damaged. `key`: the object that holds what is left of its bytes, null if nothing is
    * left.
    */
-  quarantined(topic: string, partition: number, baseOffset: Offset, reason: string, key: string | null): void
+  quarantined(topicName: string, partition: number, baseOffset: Offset, reason: string, key: string | null): void
 }

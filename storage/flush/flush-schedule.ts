@@ -275,7 +275,7 @@ export class FlushSchedule {
       restMs = this.#deps.options.retryMs
       if (!topic.isClosed && !this.#stop.signal.aborted) {
         const message = 'the table could not be flushed; its records stay in the lanes and the flush is tried again'
-        this.#deps.observer.trouble(topic.name, message, error)
+        this.#deps.observer.trouble(topic, message, error)
       }
     } finally {
       this.#slots.leave()

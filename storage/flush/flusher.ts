@@ -27,7 +27,17 @@ import type { FlushPlan } from './flush-plan.ts'
 import { Rounds } from './rounds.ts'
 import type { RoundCalls, RoundsDependencies, StagedPart } from './rounds.ts'
 import type { Handlers } from './shard-calls.ts'
-import { adoptFlushed, appIdOf, commitBytesMax, endOffsetsOf, markInTable, txnOf, txnsOf, unflushedBytes } from './table-position.ts'
+import {
+  adoptFlushed,
+  appIdOf,
+  commitBytesMax,
+  endOffsetsOf,
+  gapsOf,
+  markInTable,
+  txnOf,
+  txnsOf,
+  unflushedBytes,
+} from './table-position.ts'
 import type { FlushableTopic, Txns } from './table-position.ts'
 import { columnsOf } from './typed-encoding.ts'
 
@@ -190,7 +200,7 @@ export class Flusher {
     const startedMs = this.#deps.env.clock.monotonic()
     for (let attempt = 0; attempt < REPLANS_MAX; attempt++) {
       if (adoptFlushed(topic) !== null) {
-        observer.trouble(topic.name, 'the table holds more than this process has written: another one has taken over')
+        observer.trouble(topic, 'the table holds more than this process has written: another one has taken over')
         return options.retryMs
       }
       if (topic.table.takeInherited()) await this.#deps.inherited(topic)
@@ -229,7 +239,7 @@ export class Flusher {
           return assertNever(outcome)
       }
     }
-    observer.trouble(topic.name, `the flush lost against other writers of the table ${REPLANS_MAX} times`)
+    observer.trouble(topic, `the flush lost against other writers of the table ${REPLANS_MAX} times`)
     return options.retryMs
   }
 
@@ -298,7 +308,7 @@ export class Flusher {
     const rows = files.reduce((sum, file) => sum + file.rows, 0)
     const bytes = files.reduce((sum, file) => sum + file.bytes, 0)
     const wholeValues = files.reduce((sum, { encoded }) => sum + (encoded.values?.wholeValues ?? 0), 0)
-    observer.flushed(topic.name, { rows, bytes, millis: env.clock.monotonic() - startedMs, version, wholeValues })
+    observer.flushed(topic, { rows, bytes, millis: env.clock.monotonic() - startedMs, version, wholeValues })
     committed(
       topic,
       files.flatMap(({ path, encoded: { parquet } }) => (parquet === null ? [] : [{ path, parquet }])),
@@ -372,7 +382,7 @@ export class Flusher {
       if (missing.length === 0) return
       const lost = missing.join(', ')
       if (attempt > REWRITES_MAX) throw new Error(`data files of commit ${version} are deleted as often as they are written: ${lost}`)
-      this.#deps.observer.trouble(topic.name, `data files of commit ${version} are gone from the store and are written again: ${lost}`)
+      this.#deps.observer.trouble(topic, `data files of commit ${version} are gone from the store and are written again: ${lost}`)
       for (const file of files) {
         if (!missing.includes(encodePath(file.path))) continue
         await this.#insist(topic, 'a data file could not be written again yet', () => this.#files.writeAgain(topic, file))
@@ -385,14 +395,14 @@ export class Flusher {
     const { env, observer, signal } = this.#deps
     const onRetry = (error: StoreError): void => {
       if (topic.isClosed) throw error
-      observer.trouble(topic.name, message, error)
+      observer.trouble(topic, message, error)
     }
     return untilAnswered(env, task, { signal, onRetry, delayMs: 100, delayMaxMs: 10_000 })
   }
 
   async #suspended(topic: FlushableTopic, reason: string, files: readonly WrittenFile[]): Promise<number> {
     await this.#files.discard(topic, files)
-    this.#deps.observer.trouble(topic.name, `flushing is suspended: ${reason}`)
+    this.#deps.observer.trouble(topic, `flushing is suspended: ${reason}`)
     return this.#deps.options.retryMs
   }
 }
@@ -413,7 +423,9 @@ function changeOf(prepared: Prepared, topic: FlushableTopic, env: Env): TableCha
 function contentOf({ plan, txns, files }: Prepared, topic: FlushableTopic, env: Env): Pick<TableChange, 'adds' | 'txns' | 'columns'> {
   return {
     adds: addActions(files, env.clock.now()),
-    txns: Array.from(plan.ends, ([log, to]) => ({ appId: appIdOf(topic, log), from: txns.get(log) ?? null, to })),
+    txns: Array.from(plan.ends, ([log, to]) => ({ appId: appIdOf(topic, log), from: txns.get(log) ?? null, to })).concat(
+      gapsOf(topic, plan),
+    ),
     ...columnsOf(files),
   }
 }

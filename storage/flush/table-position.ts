@@ -1,4 +1,6 @@
 /** Tracks where the table of a topic ends in each partition, and how much of the topic is not in it yet. */
+import type { TxnStep } from '../delta/change.ts'
+import { gapSteps } from '../delta/gaps.ts'
 import { appendedAppId, flushAppId } from '../delta/table.ts'
 import type { DeltaTable } from '../delta/table.ts'
 import type { StoredPartitionLog } from '../partition/log.ts'
@@ -95,6 +97,13 @@ export function endOffsetsOf({ logs }: Pick<FlushableTopic, 'logs'>, { ends }: F
   const offsets = Array.from({ length: count }, () => 0)
   for (const log of logs) offsets[log.partition] = byPartition === null ? endOf(log) : completeBelow(log, byPartition, ends)
   return count > END_OFFSETS_MAX && logs.every(log => offsets[log.partition] === endOf(log)) ? undefined : offsets
+}
+
+/** What a flush of a split topic has in place of `endOffsetsOf`. Empty unless it leaves a transaction of a producer out. */
+export function gapsOf(topic: FlushableTopic, { ends }: FlushPlan): TxnStep[] {
+  if (!topic.isSplit) return []
+  const byPartition = logsByPartition(topic.logs)
+  return [...ends].flatMap(([log, end]) => gapSteps(topic.table.snapshot, appIdOf(topic, log), completeBelow(log, byPartition, ends), end))
 }
 
 /**

@@ -100,7 +100,7 @@ export class MeteredRun {
             lane: { segmentWritten: () => undefined, segmentRetried: () => undefined },
             flush: {
               flushed: () => undefined,
-              trouble: (topic, message) => void troubles.push(`${topic}: ${message}`),
+              trouble: ({ name }, message) => void troubles.push(`${name}: ${message}`),
               quarantined: topic => void troubles.push(`${topic}: quarantined`),
             },
             maintenance: {

@@ -227,13 +227,13 @@ export class SimBroker {
     return {
       lane: { segmentWritten: () => undefined, segmentRetried: () => undefined },
       flush: {
-        flushed: (name, { rows, version }) => {
+        flushed: ({ name }, { rows, version }) => {
           log(`flushed ${rows} rows of ${name} in version ${version}`)
           this.#world.count('flushes')
           const topic = [...(this.engine?.topics() ?? [])].find(candidate => candidate.name === name)
           if (topic !== undefined && topic.table.isLoaded) void this.#maintain(store, topic)
         },
-        trouble: (topic, message, cause) => {
+        trouble: ({ name: topic }, message, cause) => {
           log(`${topic}: ${message} ${cause === undefined ? '' : describe(cause)}`)
           if (cause !== undefined && isBug(cause)) this.#world.fail(`${this.name}: ${topic}: ${message}: ${describe(cause)}`)
         },

@@ -1,0 +1,21 @@
+/** The data files that a broker counts in its gauges. Each file of a split topic counts for one shard, so that sums over brokers are right. */
+import type { SnapshotView } from '../../storage/delta/snapshot.ts'
+import type { TopicLogs } from '../../storage/engine/topic-logs.ts'
+
+type TableSize = Pick<SnapshotView, 'fileCount' | 'bytes'>
+
+/** Zero for a table that was not read. A file belongs to the shard of its first partition, or to the first shard if it has none. */
+export function tableSizeOf({ table, isSplit, partitions, record }: TopicLogs): TableSize {
+  const size = { fileCount: 0, bytes: 0 }
+  if (!table.isLoaded) return size
+  const { snapshot } = table
+  if (!isSplit) return snapshot
+  for (const file of snapshot.allFiles()) {
+    const first = file.partition ?? snapshot.partitionSpan(file)?.first ?? 0
+    const partition = first < record.partitions ? first : 0
+    if (partition < partitions.first || partition >= partitions.end) continue
+    size.fileCount++
+    size.bytes += file.objectBytes
+  }
+  return size
+}
