@@ -18,6 +18,8 @@ export interface Target {
   readonly kafkaVersion?: string
   /** Counters and gauges by name, summed over labels, and by `name{label="value"}`; nothing for a peer. */
   metrics(): Promise<Readonly<Record<string, number>>>
+  /** The lines of Bayou's log with warnings and errors so far. */
+  readonly warnings?: () => readonly string[]
   readonly stop: () => Promise<void>
   /** Ends it with SIGKILL, without an orderly stop. */
   readonly kill: () => Promise<void>
@@ -28,6 +30,8 @@ export interface TargetOptions {
   readonly args?: readonly string[]
   /** Where Bayou leaves CPU profiles. */
   readonly profileDir?: string
+  /** A module that Bayou's process loads first. */
+  readonly preload?: URL
   /** A place in the store that already has data, instead of an empty one. */
   readonly url?: string
 }
@@ -40,13 +44,18 @@ export type StartBroker = (store: BenchStore, options?: TargetOptions) => Promis
 
 export async function startBayou(store: BenchStore, options: TargetOptions = {}): Promise<Target> {
   const url = options.url ?? store.freshUrl()
-  const profile = options.profileDir === undefined ? {} : { NODE_OPTIONS: `--cpu-prof --cpu-prof-dir=${options.profileDir}` }
+  const nodeFlags = [
+    ...(options.profileDir === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${options.profileDir}`]),
+    ...(options.preload === undefined ? [] : [`--import=${options.preload.href}`]),
+  ]
   const broker = await startTestBroker({
     store: url,
     args: ['--log-level', 'info', ...(options.args ?? [])],
-    env: { ...store.env, ...profile },
+    env: { ...store.env, ...(nodeFlags.length > 0 && { NODE_OPTIONS: nodeFlags.join(' ') }) },
     readyMs,
   })
+  const warnings = (): string[] =>
+    broker.log.filter(({ level }) => level === 'warn' || level === 'error' || level === 'fatal').map(line => JSON.stringify(line))
   return {
     subject: 'bayou',
     address: broker.address,
@@ -56,10 +65,10 @@ export async function startBayou(store: BenchStore, options: TargetOptions = {})
       const response = await fetch(`${broker.http}/metrics`, { signal: AbortSignal.timeout(30_000) })
       return parseMetrics(await response.text())
     },
+    warnings,
     async stop() {
       const code = await broker.stop()
-      const warnings = broker.log.filter(line => typeof line['level'] === 'string' && ['warn', 'error', 'fatal'].includes(line['level']))
-      for (const line of warnings.slice(0, 5)) console.error(`broker: ${JSON.stringify(line)}`)
+      for (const line of warnings().slice(0, 5)) console.error(`broker: ${line}`)
       if (code !== 0) throw new Error(`the broker ended with ${code}`)
     },
     kill: () => broker.kill(),
