@@ -18,7 +18,7 @@ const latencies = {
 } as const
 const latencySeed = 1
 /** File system in memory, where minio-memory has its directory. */
-const memoryFolder = '/dev/shm'
+export const memoryFolder = '/dev/shm'
 
 /** In the order in which they are measured and shown. */
 export const storeNames = ['minio', 'minio-memory', 'dir', 's3-standard', 's3-standard-slow', 's3-express'] as const

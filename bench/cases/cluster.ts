@@ -1,6 +1,6 @@
 /** Several brokers on one store: take-over, planned moves, and what a second broker adds. */
 import { execFileSync } from 'node:child_process'
-import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Produce } from '../../protocol/messages/00-produce.ts'
@@ -11,7 +11,10 @@ import { eventually } from '../../test/support/broker.ts'
 import { RawClient } from '../../test/support/raw-client.ts'
 import { runLoad } from '../load.ts'
 import type { LoadResult } from '../load.ts'
-import { quantiles } from '../stats.ts'
+import { scratchFolder } from '../scratch.ts'
+import type { Numbers } from '../stats.ts'
+import { quantiles, spreads } from '../stats.ts'
+import { memoryFolder } from '../stores.ts'
 import type { Target } from '../target.ts'
 import type { Case, CaseContext } from './case.ts'
 import { bayouAlone, p50, p99 } from './case.ts'
@@ -19,6 +22,7 @@ import { flushed, load, secondsOf } from './parts.ts'
 
 const PROBE_MS = 100
 const MOVES = 10
+const SCALE_ROUNDS = 9
 
 export const clusterCases: readonly Case[] = [takeOverCase(10, 10), takeOverCase(200, 100), moveCase(), scaleCase()]
 
@@ -90,55 +94,90 @@ function moveCase(): Case {
   }
 }
 
+/**
+ * The speed of a virtual machine drifts, so short loads alternate between warm brokers, and only the rates of one round are compared: a
+ * lone broker on each core in turn, a cluster of two, and two with a store each, which show what the machine allows. Each broker is loaded
+ * once in a round, so that all are equally warm and rest equally long.
+ */
 function scaleCase(): Case {
   return {
     name: 'cluster-scale',
     theme: 'Several brokers',
-    about: 'unthrottled produce of 1 KiB until all is in the tables; each broker shares one core with its producer (needs taskset)',
+    about:
+      'unthrottled produce of 1 KiB, without merges, to a directory in memory that keeps only the size of large objects; each broker shares one core with its producer (needs taskset)',
     subjects: bayouAlone,
     stores: ['dir'],
     columns: [
       { key: 'ratio', title: 'two over one', unit: '×', better: 'higher' },
+      { key: 'controlRatio', title: 'the same with a store each', unit: '×', better: 'higher' },
       { key: 'one', title: 'one broker', unit: 'MB/s', better: 'higher' },
       { key: 'two', title: 'two brokers', unit: 'MB/s', better: 'higher' },
     ],
     async run(context) {
-      const rateOf = async (count: number): Promise<number> => {
-        const nodes: Target[] = []
-        for (let id = 0; id < count; id++) {
-          const node = await startNode(context, id, nodes[0])
-          nodes.push(node)
-          execFileSync('taskset', ['--all-tasks', '--pid', '--cpu-list', String(id), String(node.pid)])
-          await load(context, node, 'create', { topic: `s-${id}` })
-          await assign(node, { topic: `s-${id}`, partitions: 1 }, id)
-        }
-        const produce = (seconds: number): Promise<number[]> =>
-          Promise.all(nodes.map((node, id) => produceOnCore(context, node, id, seconds)))
-        await produce(3)
-        const rates = await produce(secondsOf(context, 8, 4))
-        for (const node of nodes) await node.kill()
-        // The store may be a folder in memory, which three repeats would fill.
-        if (context.store.name === 'dir') await rm(nodes[0]!.store, { recursive: true })
-        return rates.reduce((sum, rate) => sum + rate)
+      const folder = await scratchFolder('sparse', memoryFolder)
+      const start = (core: number, store: string): Promise<PinnedNode> => startPinned(context, core, join(folder.path, store))
+      const cluster = [await start(0, 'shared'), await start(1, 'shared')]
+      const apart = [await start(0, 'apart-0'), await start(1, 'apart-1')]
+      const lone = [await start(0, 'lone-0'), await start(1, 'lone-1')] as const
+      for (const nodes of [lone, cluster, apart]) await produceRate(context, nodes, 3)
+      const rateOf = (...nodes: PinnedNode[]): Promise<number> => produceRate(context, nodes, secondsOf(context, 2, 2))
+      const rounds: Numbers[] = []
+      while (rounds.length < (context.quick ? 1 : SCALE_ROUNDS)) {
+        const [first, two, control, second] = [
+          await rateOf(lone[0]),
+          await rateOf(...cluster),
+          await rateOf(...apart),
+          await rateOf(lone[1]),
+        ]
+        const one = (first + second) / 2
+        rounds.push({ ratio: two / one, controlRatio: control / one, one, two })
       }
-      const [one, two] = [await rateOf(1), await rateOf(2)]
-      return { ratio: two / one, one, two }
+      const [warning] = [...cluster, ...apart, ...lone].flatMap(node => node.warnings!())
+      if (warning !== undefined) throw new Error(`a broker has logged ${warning}`)
+      for (const node of [...cluster, ...apart, ...lone]) await node.kill()
+      await folder.remove()
+      return Object.fromEntries(Object.entries(spreads(rounds)).map(([name, { median }]) => [name, median]))
     },
   }
 }
 
-/** Returns MB/s. */
-async function produceOnCore({ program }: CaseContext, node: Target, core: number, seconds: number): Promise<number> {
-  const startedAt = performance.now()
-  const flags = { brokers: node.address, topic: `s-${core}`, size: 1024, seconds, warmup: 0 }
-  const { valueBytes } = await runLoad(['taskset', '--cpu-list', String(core), program], 'produce', flags)
-  await flushed(node)
-  return valueBytes! / 1000 / (performance.now() - startedAt)
+interface PinnedNode extends Target {
+  readonly core: number
 }
 
-/** Starts a broker, on the store of `peer` if there is one. Topics stay where the case puts them. */
+/** Starts a broker that runs on one core and leads a topic. Merges are off, because they would read files that the store has dropped. */
+async function startPinned(context: CaseContext, core: number, url: string): Promise<PinnedNode> {
+  const args = [...nodeArgs(core), '--table-compaction-enable', 'false']
+  const node = await context.start({ args, url, preload: new URL('../sparse-store.ts', import.meta.url) })
+  execFileSync('taskset', ['--all-tasks', '--pid', '--cpu-list', String(core), String(node.pid)])
+  await load(context, node, 'create', { topic: `s-${core}` })
+  await assign(node, { topic: `s-${core}`, partitions: 1 }, core)
+  return { ...node, core }
+}
+
+/**
+ * Loads the brokers at the same time, and returns the MB/s that they acknowledge together. Producers wait for the flusher, so this is also
+ * the rate of the tables. The wait for the last flush does not count: it is mostly idle time, which would pull every ratio towards 2.
+ */
+async function produceRate({ program }: CaseContext, nodes: readonly PinnedNode[], seconds: number): Promise<number> {
+  const results = await Promise.all(
+    nodes.map(({ address, core }) => {
+      const flags = { brokers: address, topic: `s-${core}`, size: 1024, seconds, warmup: 0.5 }
+      return runLoad(['taskset', '--cpu-list', String(core), program], 'produce', flags)
+    }),
+  )
+  for (const node of nodes) await flushed(node)
+  return results.reduce((sum, { megabytesPerSecond }) => sum + megabytesPerSecond!, 0)
+}
+
+/** Starts a broker, on the store of `peer` if there is one. */
 function startNode(context: CaseContext, id: number, peer?: Target): Promise<Target> {
-  return context.start({ args: ['--node-id', String(id), '--auto-leader-rebalance-enable', 'false'], ...(peer && { url: peer.store }) })
+  return context.start({ args: nodeArgs(id), ...(peer && { url: peer.store }) })
+}
+
+/** Topics stay where the case puts them. */
+function nodeArgs(id: number): string[] {
+  return ['--node-id', String(id), '--auto-leader-rebalance-enable', 'false']
 }
 
 /** Resolves when the broker leads the topic. */
