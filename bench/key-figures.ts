@@ -90,7 +90,7 @@ const targets: readonly Target[] = [
       ),
   },
   {
-    figure: 'unthrottled produce to two brokers, each on one core',
+    figure: 'unthrottled produce to two brokers, each on one core, with a store that drops large objects',
     target: '≥ 1.8 × one',
     measured: run => checks({ label: '', value: run.get('cluster-scale', 'ratio'), unit: '×', least: 1.8 }),
   },
