@@ -4,6 +4,7 @@
  */
 import { hostname } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
+import { within } from '../storage/cluster/context.ts'
 import type { ClusterMember } from '../storage/cluster/member.ts'
 import { ThreadedCheckpointEngine } from '../storage/delta/checkpoint-engine.ts'
 import { StorageEngine } from '../storage/engine/engine.ts'
@@ -12,6 +13,7 @@ import { SupersededError } from '../storage/engine/recovery.ts'
 import type { Env } from '../storage/env.ts'
 import type { Registration } from '../storage/journal/cluster-changes.ts'
 import { Journal } from '../storage/journal/journal.ts'
+import { topicOfShard } from '../storage/journal/shards.ts'
 import type { ObjectStore, StoreError } from '../storage/objects/object-store.ts'
 import { MeteredStore } from '../storage/objects/metered-store.ts'
 import { WatchedStore } from '../storage/objects/watched-store.ts'
@@ -66,6 +68,7 @@ import { PeerIdentity } from './peers/identity.ts'
 import { sendOffer } from './peers/offer-move.ts'
 import { PeerAcceptor } from './peers/peer-acceptor.ts'
 import { Peers } from './peers/peers.ts'
+import { callShard } from './peers/shard-calls.ts'
 import { AddressQuotas } from './quotas/address-quotas.ts'
 import { ClientQuotas } from './quotas/client-quotas.ts'
 import type { Windows } from './quotas/rates.ts'
@@ -199,6 +202,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
       const leftMs = (): number => Math.max(1000, config['shutdown.timeout.ms'] - (env.clock.monotonic() - startedMs) - 1000)
       await drainBeforeStop(member, env.clock, config)
       broker.coordinators.stop()
+      await within(env.clock, leftMs() / 4, engine.flushShards())
       await server.stop(leftMs() / 2)
       broker.peers.close()
       await engine.close(leftMs())
@@ -285,6 +289,7 @@ async function openStorage(
       refusal === undefined
         ? await unlessRefused(watched, env, signal => member!.join(deps, host, signal))
         : await StorageEngine.startReadOnly(deps)
+    engine.shards.send = (to, request) => callShard(peers, to, request)
     const s3 = { connectionsMax: config['store.connections.max'], deadlineMs: config['store.request.timeout.ms'] }
     attached = new Attachments({
       env,
@@ -519,7 +524,7 @@ function quotaWindows(config: Config): Windows {
 }
 
 /** The codec of batches that are rebuilt from the table: `compression.type` of the topic. */
-function rebuiltCodec(journal: Journal, topicId: string, config: Config): TopicLogConfig['compression'] {
-  const topic = journal.state.topics.get(topicId)
+function rebuiltCodec(journal: Journal, shardId: string, config: Config): TopicLogConfig['compression'] {
+  const topic = topicOfShard(journal.state.topics, shardId)
   return topic === undefined ? 'producer' : logConfigOf(topic.configs, config).compression
 }

@@ -1,7 +1,9 @@
 /** The handlers of requests that only brokers can send (ADR 26). For clients their keys are unknown, and ApiVersions does not list them. */
 import type { RequestOf, ResponseOf } from '../../protocol/schema/api.ts'
+import type { ShardRequest } from '../../storage/engine/shard-network.ts'
 import { NotifyFenced } from '../peers/fence-notice.ts'
 import { OfferMove, decodeEntries, offerOf } from '../peers/offer-move.ts'
+import { CallShard, decodeCall, encodeCall } from '../peers/shard-calls.ts'
 import type { RegisteredHandler } from '../server/dispatch.ts'
 import { claimState, storeState } from '../share/claims.ts'
 import { ClaimShareState, StoreShareState } from '../share/peer-requests.ts'
@@ -22,7 +24,7 @@ const admit: HandlerOf<typeof AdmitWrites> = {
 
 const markers: HandlerOf<typeof DeliverMarkers> = {
   api: DeliverMarkers,
-  versions: [0, 0],
+  versions: [0, 1],
   handle: (request, broker) => receiveMarkers(broker, request),
 }
 
@@ -58,7 +60,16 @@ const fenced: HandlerOf<typeof NotifyFenced> = {
   },
 }
 
-export const peerHandlers: readonly RegisteredHandler[] = [admit, markers, claim, store, offer, fenced, repeatRequest].map(handler => ({
-  ...handler,
-  isForBrokers: true,
-}))
+const shard: HandlerOf<typeof CallShard> = {
+  api: CallShard,
+  versions: [0, 0],
+  handle: async (request, { engine }) => encodeCall(await engine.shards.receive(decodeCall(request) as ShardRequest)),
+  onError: (_request, errorCode) => encodeCall({ error: `its leader has failed with error code ${errorCode}` }),
+}
+
+export const peerHandlers: readonly RegisteredHandler[] = [admit, markers, claim, store, offer, fenced, shard, repeatRequest].map(
+  handler => ({
+    ...handler,
+    isForBrokers: true,
+  }),
+)

@@ -24,8 +24,8 @@ const defaultTimeoutMs = 10_000
 
 export class Peers {
   readonly #options: PeersOptions
-  /** By API key: responses come in order, and a slow API must not delay the others. */
-  readonly #connections = new Map<Incarnation, Map<number, PeerConnection>>()
+  /** By API key and channel: responses come in order, and a slow API must not delay the others. */
+  readonly #connections = new Map<Incarnation, Map<string, PeerConnection>>()
   readonly #logLimiter: RateLimiter
   readonly #unwatch: () => void
   #isClosed = false
@@ -39,8 +39,9 @@ export class Peers {
   }
 
   /**
-   * Sends a request that has a response, once. Requests of one API to one broker arrive in the order of the calls, unless one fails. Rejects
-   * with PeerError after `timeoutMs`, if the connection fails, if too many requests wait, and as soon as the journal says that `to` is dead.
+   * Sends a request that has a response, once. Requests of one API and `channel` to one broker arrive in the order of the calls, unless one
+   * fails. Rejects with PeerError after `timeoutMs`, if the connection fails, if too many requests wait, and as soon as the journal says that
+   * `to` is dead.
    */
   async send<In, Out>(
     to: Incarnation,
@@ -48,9 +49,10 @@ export class Peers {
     version: number,
     request: NoInfer<In>,
     timeoutMs = defaultTimeoutMs,
+    channel = '',
   ): Promise<Out> {
     try {
-      return await this.#connection(to, api.key).send(api, version, request, timeoutMs)
+      return await this.#connection(to, `${api.key}/${channel}`).send(api, version, request, timeoutMs)
     } catch (error) {
       const { journal, log, metrics } = this.#options
       metrics.peerRequestFailed(api.name)
@@ -79,13 +81,13 @@ export class Peers {
     for (const to of this.#connections.keys()) this.#disconnect(to, 'this broker stops')
   }
 
-  #connection(to: Incarnation, apiKey: number): PeerConnection {
-    const known = this.#connections.get(to)?.get(apiKey)
+  #connection(to: Incarnation, name: string): PeerConnection {
+    const known = this.#connections.get(to)?.get(name)
     if (known?.isClosed === false) return known
     const { state } = this.#options.journal
     if (!isLive(state, to)) throw new PeerError('the broker is gone')
     const connection = this.#open(state.incarnations.get(to)!)
-    this.#connections.set(to, (this.#connections.get(to) ?? new Map<number, PeerConnection>()).set(apiKey, connection))
+    this.#connections.set(to, (this.#connections.get(to) ?? new Map<string, PeerConnection>()).set(name, connection))
     return connection
   }
 

@@ -15,7 +15,7 @@ export type MarkerOutcome =
   /** The partition knows a later epoch of the producer, or of its coordinator. If a transaction is open there, it is of that epoch. */
   | { readonly kind: 'refused'; readonly errorCode: number; readonly reason: string }
   | { readonly kind: 'gone' }
-  /** Another broker leads the topic, or it is moving. */
+  /** Another broker leads the partition, or it is moving. */
   | { readonly kind: 'elsewhere' }
   /** This broker cannot coordinate any more. */
   | { readonly kind: 'lost' }

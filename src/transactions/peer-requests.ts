@@ -31,11 +31,14 @@ export const AdmitWrites = defineApi({
   response: struct({ partitions: outcomes }),
 })
 
-/** From the coordinator to a leader: the markers of a transaction whose decision is durable. The response has the topics in the same order. */
+/**
+ * From the coordinator to a leader: the markers of a transaction whose decision is durable. A split topic is named once for each shard. The
+ * response has the topics in the same order. Brokers below `shardsLevel` know only version 0.
+ */
 export const DeliverMarkers = defineApi({
   key: 1001,
   name: 'DeliverMarkers',
-  versions: [0, 0],
+  versions: [0, 1],
   flexible: Infinity,
   request: struct({
     journalVersion: int64,
@@ -45,6 +48,7 @@ export const DeliverMarkers = defineApi({
     decision: int64,
     committed: boolean,
     bumpsEpoch: boolean,
+    decidedMs: int64.since(1).default(-1),
     topics: array(struct({ topicId: uuid, leaderEpoch: int32, partitions: array(int32) })),
   }),
   response: struct({ topics: outcomes }),

@@ -1,10 +1,11 @@
 /**
- * Markers for topics that the coordinator's broker does not serve: both ends of DeliverMarkers. A request can arrive late, twice, or from a
- * coordinator that was replaced, and must never end a later transaction. So it counts only in the leader epoch that its sender saw, and
- * within that epoch a log remembers the last decision of each producer (docs/CLUSTER.md, "Transactions").
+ * Markers for topics and shards that the coordinator's broker does not serve: both ends of DeliverMarkers. A request can arrive late, twice,
+ * or from a coordinator that was replaced, and must never end a later transaction. So it counts only in the leader epoch that its sender
+ * saw, and within that epoch a log remembers the last decision of each producer (docs/CLUSTER.md, "Transactions").
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema/api.ts'
+import { shardsLevel } from '../../storage/journal/cluster-changes.ts'
 import { bundleOf } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
@@ -19,7 +20,12 @@ import type { Partitions } from './transaction.ts'
 
 type Request = RequestOf<typeof DeliverMarkers>
 type Response = ResponseOf<typeof DeliverMarkers>
+/** Partitions of one shard. */
 type AddressedTopic = Request['topics'][number]
+
+interface Delivery extends AddressedTopic {
+  readonly name: string
+}
 
 /** The partitions of all topics, wherever they are led. */
 export function clusterTargets(cluster: ClusterAccess): Omit<MarkerTargets, 'endInOffsets'> {
@@ -34,10 +40,15 @@ export function clusterTargets(cluster: ClusterAccess): Omit<MarkerTargets, 'end
 }
 
 /** Handles DeliverMarkers. Resolves when the markers are durable. */
-export async function receiveMarkers(cluster: ClusterAccess, { journalVersion, topics, ...marker }: Request): Promise<Response> {
+export async function receiveMarkers(cluster: ClusterAccess, { journalVersion, topics, decidedMs, ...rest }: Request): Promise<Response> {
+  const marker = decidedMs < 0 ? rest : { ...rest, decidedMs }
   // From now on this broker asks no earlier coordinator, for which the transaction may still be open.
   if (!(await catchUp(cluster, journalVersion))) return { topics: topics.map(() => ({ errorCode: KafkaError.NOT_LEADER_OR_FOLLOWER })) }
-  await cluster.leaders.whenSteady(topics.map(({ topicId }) => topicId))
+  const bundles = topics.flatMap(({ topicId, partitions: [first = 0] }) => {
+    const topic = cluster.journal.state.topics.get(topicId)
+    return topic === undefined ? [] : [bundleOf(topic, first)]
+  })
+  await cluster.leaders.whenSteady(bundles)
   const turns = new Turns(cluster.env.clock)
   const ended: Promise<boolean>[] = []
   for (const topic of topics) {
@@ -74,44 +85,48 @@ async function deliver(
   marker: Required<TransactionMarker>,
   isWanted: () => boolean,
 ): Promise<boolean> {
-  const left = new Map(partitions)
+  const left = new Map(Array.from(partitions, ([name, ids]) => [name, new Set(ids)]))
   // A coordinator must not address a leader epoch that began after its own has ended: that log may not know the decision.
   for (let attempt = 1; isWanted() && cluster.leaders.coordinator?.epoch === marker.coordinatorEpoch; attempt++) {
     const sent = Array.from(byLeader(cluster, left), async ([leader, topics]) => {
-      const response = await send(cluster, leader, {
-        ...marker,
-        journalVersion: cluster.journal.state.version,
-        topics: [...topics.values()],
-      })
-      for (const [i, name] of [...topics.keys()].entries()) if (response?.topics[i]?.errorCode === KafkaError.NONE) left.delete(name)
+      const response = await send(cluster, leader, { ...marker, journalVersion: cluster.journal.state.version, topics })
+      for (const [i, { name, partitions: ended }] of topics.entries())
+        if (response?.topics[i]?.errorCode === KafkaError.NONE) for (const id of ended) left.get(name)!.delete(id)
     })
     await Promise.all(sent)
-    // The coordinator's journal had a topic before it was added to the transaction, so one that it lacks now was deleted.
-    for (const name of left.keys()) if (writable(cluster, name) === null) left.delete(name)
+    // The coordinator's journal had a partition before it was added to the transaction, so one that it lacks now was deleted.
+    for (const [name, ids] of left) if (existing(writable(cluster, name), ids).length === 0) left.delete(name)
     if (left.size === 0) return true
     await beforeRetry(cluster, attempt)
   }
   return false
 }
 
-/** The topics of each leader by their names. */
-function byLeader(cluster: ClusterAccess, all: Partitions): Map<Incarnation, Map<string, AddressedTopic>> {
-  const found = new Map<Incarnation, Map<string, AddressedTopic>>()
+function byLeader(cluster: ClusterAccess, all: Partitions): Map<Incarnation, Delivery[]> {
+  const found = new Map<Incarnation, Delivery[]>()
   for (const [name, ids] of all) {
     const topic = writable(cluster, name)
-    const leader = topic === null ? null : cluster.leaders.of(bundleOf(topic, 0))
-    if (topic === null || leader === null) continue
-    // The topic may have been created again, with fewer partitions.
-    const partitions = [...ids].filter(id => id < topic.partitions)
-    const topics = found.get(leader.broker.incarnation) ?? new Map<string, AddressedTopic>()
-    found.set(leader.broker.incarnation, topics.set(name, { topicId: topic.id, leaderEpoch: leader.epoch, partitions }))
+    if (topic === null) continue
+    for (const [bundle, partitions] of Map.groupBy(existing(topic, ids), id => bundleOf(topic, id))) {
+      const leader = cluster.leaders.of(bundle)
+      if (leader === null) continue
+      const deliveries = found.get(leader.broker.incarnation) ?? []
+      deliveries.push({ name, topicId: topic.id, leaderEpoch: leader.epoch, partitions })
+      found.set(leader.broker.incarnation, deliveries)
+    }
   }
   return found
 }
 
+/** The topic may have been created again, with fewer partitions. */
+function existing(topic: TopicRecord | null, partitions: ReadonlySet<number>): number[] {
+  return [...partitions].filter(id => id < (topic?.partitions ?? 0))
+}
+
 function send(cluster: ClusterAccess, to: Incarnation, request: Request): Promise<Response | null> {
   if (to === cluster.engine.incarnation) return receiveMarkers(cluster, request)
-  return cluster.peers.send(to, DeliverMarkers, 0, request).catch(unanswered)
+  const level = cluster.journal.state.incarnations.get(to)?.level ?? shardsLevel
+  return cluster.peers.send(to, DeliverMarkers, level < shardsLevel ? 0 : 1, request).catch(unanswered)
 }
 
 function writable({ topics }: ClusterAccess, name: string): TopicRecord | null {

@@ -328,7 +328,7 @@ export class TransactionShard {
     const { transactionalId, partitions } = entry.transaction
     const marker = markerOf(entry.transaction, coordinatorEpoch, this.#log.endOffset)
     const waits: Promise<unknown>[] = []
-    const remote = new Map<string, ReadonlySet<number>>()
+    const remote = new Map<string, Set<number>>()
     let lastInLane: MarkerOutcome | null = null
     entry.busy = true
     // A producer that ends a transaction without partitions only asks for its next epoch.
@@ -341,7 +341,7 @@ export class TransactionShard {
             lastInLane = outcome
             break
           case 'elsewhere':
-            remote.set(topic, ids)
+            remote.set(topic, (remote.get(topic) ?? new Set<number>()).add(partition))
             break
           case 'handedOver':
             if (outcome.appended) lastInLane = outcome

@@ -42,6 +42,10 @@ export interface Transaction {
   readonly partitions: Partitions
   /** -1 if there has been no transaction since InitProducerId. */
   readonly startMs: number
+  /**
+   * Never falls, whatever the clocks of coordinators say, and grows with each decision to commit. That of a decision is the timestamp of its
+   * markers (`TransactionMarker.decidedMs`).
+   */
   readonly updatedMs: number
   /** The protocol version of the producer, a level of `transaction.version`. With 2, the epoch changes with every transaction. */
   readonly clientVersion: number
@@ -221,7 +225,7 @@ export function completed(current: Transaction, nowMs: number): Transaction {
     previousProducerId: producerId,
     nextProducerId: NONE,
     partitions: NO_PARTITIONS,
-    updatedMs: nowMs,
+    updatedMs: Math.max(nowMs, current.updatedMs),
   }
 }
 
@@ -352,7 +356,8 @@ function fresh(transactionalId: string, producerId: number, timeoutMs: number, n
 }
 
 function become(current: Transaction, change: Partial<Transaction>): Decision & { kind: 'become' } {
-  return { kind: 'become', next: { ...current, previousProducerId: current.producerId, ...change } }
+  const updatedMs = Math.max(change.updatedMs ?? -Infinity, current.updatedMs + (change.state === 'PrepareCommit' ? 1 : 0))
+  return { kind: 'become', next: { ...current, previousProducerId: current.producerId, ...change, updatedMs } }
 }
 
 function refuse(errorCode: number): Decision & { kind: 'refuse' } {

@@ -297,6 +297,13 @@ export class StorageEngine implements PartitionHost {
     return this.#work.flushes.intervalMs(topic)
   }
 
+  /** Flushes the shards of split topics once. For a stop: they need other brokers, which cannot call during `close`. Never rejects. */
+  async flushShards(): Promise<void> {
+    if (this.#fenced || this.isReadOnly) return
+    const shards = this.#topics.values().filter(({ isSplit, phase, isClosed }) => isSplit && phase === 'flushing' && !isClosed)
+    await Promise.allSettled(shards.map(shard => this.#work.flushes.flushNow(shard)))
+  }
+
   /** Whether a location for a new topic is free of files. */
   async isVacant(location: string): Promise<boolean> {
     return await this.#topics.isVacant(location)

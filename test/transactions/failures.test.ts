@@ -1,6 +1,7 @@
 /** A transaction over three brokers, with one failure at a chosen moment (the table in docs/CLUSTER.md, "Transactions"). */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
+import { attributes, isControl, iterateBatches, maxTimestamp } from '../../protocol/records/batch.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { SimEnv } from '../simulation/sim-env.ts'
 import { SimProducer, checkTransactions } from './sim-clients.ts'
@@ -263,3 +264,54 @@ scenario('the coordinator has not read that a topic was created again elsewhere'
   await succeeds(producer.write('a'))
   await succeeds(producer.end(true))
 })
+
+/** The timestamps of the markers in a partition. */
+async function markerTimes(cluster: SimCluster, topic: string, partition: number): Promise<number[]> {
+  const log = (await cluster.leaderOf(cluster.bundleOf(topic, partition))).storage.log(cluster.topics.get(topic)!, partition)
+  const read = await log.read({ fromOffset: 0, maxBytes: 1_000_000, atLeastOne: true, isolation: 'readUncommitted' })
+  assert.ok(read.kind === 'records')
+  const bytes = Buffer.concat(read.chunks)
+  return [...iterateBatches(bytes)].flatMap(({ start }) => (isControl(attributes(bytes, start)) ? [maxTimestamp(bytes, start)] : []))
+}
+
+scenario('markers have the time of the decision, which grows also under a coordinator whose clock is behind', async scene => {
+  const { cluster, producer, coordinator, leader, sleep } = scene
+  await cluster.createSplitTopic('split', coordinator, leader)
+  for (const node of cluster.nodes) node.storage.engine.shards.send = never
+  await succeeds(producer.write('split'))
+  const lost = intercept(cluster)
+  const ended = producer.end(true)
+  await lost
+  coordinator.process.kill()
+  await cluster.add(coordinator.id, -3_600_000)
+  await succeeds(ended)
+  for (const isRestarted of [false, true]) {
+    if (isRestarted) await succeeds(producer.init())
+    await succeeds(producer.write('split'))
+    await succeeds(producer.end(true))
+  }
+  await sleep(100)
+  const [local, remote] = [await markerTimes(cluster, 'split', 0), await markerTimes(cluster, 'split', 2)]
+  const [first = 0] = local
+  assert.deepEqual(
+    [[...new Set(local)], remote],
+    [0, 1].map(() => [first, first + 1, first + 2]),
+  )
+  await cluster.add(leader.id)
+})
+
+scenario(
+  'a leader of the previous release gets markers in the version that it knows',
+  async ({ cluster, producer, coordinator, leader }) => {
+    const { incarnations } = coordinator.storage.journal.state
+    Object.assign(incarnations.get(leader.storage.engine.incarnation)!, { level: 2 })
+    await succeeds(producer.write('c'))
+    const send = mock.method(coordinator.services.peers, 'send')
+    await succeeds(producer.end(true))
+    assert.deepEqual(
+      send.mock.calls.map(({ arguments: [, api, version] }) => `${api.name} ${version}`),
+      ['DeliverMarkers 0', 'DeliverMarkers 1'],
+    )
+    assert.ok((await markerTimes(cluster, 'b', 0))[0]! >= (await markerTimes(cluster, 'c', 0))[0]!)
+  },
+)

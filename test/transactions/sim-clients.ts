@@ -63,12 +63,15 @@ export class SimProducer {
   async write(topic: string, partitions: readonly number[] = [0, 1, 2]): Promise<string> {
     const added = await this.add(topic, partitions)
     if (added !== 'NONE') return added
-    const { errorCode } = await this.#ask(this.#cluster.topics.get(topic)!, this.#produce(topic, partitions, 0))
-    for (const place of errorCode === KafkaError.NONE ? partitions.map(partition => `${topic}/${partition}`) : []) {
-      this.#sequences.set(place, (this.#sequences.get(place) ?? 0) + 1)
-      this.transactions.at(-1)!.records.push(place)
+    for (const [bundle, some] of Map.groupBy(partitions, partition => this.#cluster.bundleOf(topic, partition))) {
+      const { errorCode } = await this.#ask(bundle, this.#produce(topic, some, 0))
+      if (errorCode !== KafkaError.NONE) return errorName(errorCode)
+      for (const place of some.map(partition => `${topic}/${partition}`)) {
+        this.#sequences.set(place, (this.#sequences.get(place) ?? 0) + 1)
+        this.transactions.at(-1)!.records.push(place)
+      }
     }
-    return errorName(errorCode)
+    return 'NONE'
   }
 
   async end(committed: boolean): Promise<string> {
@@ -162,7 +165,7 @@ export async function checkTransactions(
     const { storage } = await cluster.leaderOf(id)
     const consumed: string[] = []
     for (let partition = 0; partition < PARTITIONS; partition++) {
-      const log = storage.log(id, partition)
+      const log = (await cluster.leaderOf(cluster.bundleOf(topic, partition))).storage.log(id, partition)
       assert.equal(log.lastStableOffset, log.logEndOffset, `a transaction hangs in ${topic}/${partition}`)
       const { values } = await readCommitted(log)
       for (const name of values) places.set(name, [...(places.get(name) ?? []), `${topic}/${partition}`])

@@ -12,9 +12,12 @@ import { Loggers } from '../../src/loggers.ts'
 import { Metrics } from '../../src/metrics/metrics.ts'
 import { PeerError } from '../../src/peers/peer-connection.ts'
 import type { Peers } from '../../src/peers/peers.ts'
+import { callShard } from '../../src/peers/shard-calls.ts'
 import type { RequestContext } from '../../src/server/handler.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
+import { shardIdOf, shardIdsOf } from '../../storage/journal/shards.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import type { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
 import { TurnAllowance } from '../../storage/turns.ts'
@@ -53,6 +56,8 @@ export class SimCluster {
   /** Ids by name. */
   readonly topics = new Map<string, string>()
   link = reliable
+  /** By name. */
+  readonly #splitTopics = new Map<string, TopicRecord>()
   readonly #started: Node[] = []
   readonly #segmentBytesMax: number
 
@@ -69,10 +74,10 @@ export class SimCluster {
     return cluster
   }
 
-  /** Starts a process, which replaces one with the same id. */
-  async add(id: number): Promise<Node> {
+  /** Starts a process, which replaces one with the same id. `skewMs`: how far its clock is ahead. */
+  async add(id: number, skewMs = 0): Promise<Node> {
     const { env } = this
-    const process = new SimProcess(env)
+    const process = new SimProcess(env, skewMs)
     let node: Node | null = null
     const storage = await TestBroker.start(process, process.store(this.store), {
       parquet: new StandInParquet() as unknown as InlineParquet,
@@ -98,6 +103,26 @@ export class SimCluster {
     const id = await leader.storage.createTopic(name, PARTITIONS)
     this.topics.set(name, id)
     await this.move(id, leader)
+  }
+
+  /** Its shards have the partitions 0 and 1, and 2. */
+  async createSplitTopic(name: string, first: Node, second: Node): Promise<void> {
+    await first.storage.journal.poll()
+    const id = await first.storage.createSplitTopic(name, PARTITIONS, 2)
+    this.topics.set(name, id)
+    this.#splitTopics.set(name, first.storage.journal.state.topics.get(id)!)
+    await this.move(this.bundleOf(name, 0), first)
+    await this.move(this.bundleOf(name, 2), second)
+  }
+
+  bundleOf(topic: string, partition: number): BundleId {
+    const record = this.#splitTopics.get(topic)
+    return record === undefined ? this.topics.get(topic)! : shardIdOf(record, partition)
+  }
+
+  /** Those of all topics but the internal ones. */
+  get bundles(): BundleId[] {
+    return [...new Set([...this.topics.values(), ...this.#splitTopics.values().flatMap(record => shardIdsOf(record))])]
   }
 
   /** The processes that believe that they serve a bundle. */
@@ -157,6 +182,7 @@ export class SimCluster {
       decompression: new TurnAllowance(env.clock),
       peers: this.#peers(env),
     } as unknown as Broker
+    engine.shards.send = (to, request) => callShard(services.peers, to, request)
     const coordinators = new Coordinators({
       watched: { silentMs: 0 },
       member: { isCutOff: false, connected: () => undefined },

@@ -47,11 +47,11 @@ async function runProducer(cluster: SimCluster, producer: SimProducer): Promise<
   }
 }
 
-async function runConsumer(cluster: SimCluster, topicId: string, partition: number, seen: Set<string>): Promise<void> {
+async function runConsumer(cluster: SimCluster, topic: string, partition: number, seen: Set<string>): Promise<void> {
   const { env } = cluster
   for (let offset = 0; env.nowMs < RUN_MS;) {
     const pause = env.clock.sleep(100)
-    const log = cluster.serving(topicId).at(-1)?.storage.log(topicId, partition)
+    const log = cluster.serving(cluster.bundleOf(topic, partition)).at(-1)?.storage.log(cluster.topics.get(topic)!, partition)
     const read = log && (await Promise.race([readCommitted(log, offset), pause]))
     for (const name of read?.values ?? []) seen.add(name)
     offset = read?.next ?? offset
@@ -65,7 +65,7 @@ async function runAccidents(cluster: SimCluster): Promise<void> {
     await env.clock.sleep(env.below(500))
     const node = pick(env, cluster.nodes)
     if (!env.oneIn(3)) {
-      const bundle = pick(env, [internalBundle, ...cluster.topics.values()])
+      const bundle = pick(env, [internalBundle, ...cluster.bundles])
       const { engine, journal } = (await cluster.leaderOf(bundle)).storage
       // Only the target hears of it soon. The next accident may come during the move.
       if (journal !== node.storage.journal)
@@ -82,13 +82,14 @@ async function runAccidents(cluster: SimCluster): Promise<void> {
 
 async function run(env: SimEnv): Promise<number> {
   const cluster = await SimCluster.start(env, pick(env, [100, 300, 10_000]))
+  await cluster.createSplitTopic('split', cluster.nodes[1]!, cluster.nodes[0]!)
   const producers = ([1, 1, 1, 2, 2] as const).map((version, i) => new SimProducer(cluster, `tx${i}`, version))
   const seen = new Set<string>()
   cluster.link = faulty(env)
   await Promise.all([
     runAccidents(cluster),
     ...producers.map(producer => runProducer(cluster, producer)),
-    ...[...cluster.topics.values()].map(id => runConsumer(cluster, id, env.below(PARTITIONS), seen)),
+    ...[...cluster.topics.keys()].map(topic => runConsumer(cluster, topic, env.below(PARTITIONS), seen)),
   ])
   cluster.link = reliable
   await checkTransactions(cluster, producers, seen)
