@@ -1,9 +1,11 @@
 /** Three broker processes, and what their clients are told about them. */
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
 import { AlterPartitionReassignments } from '../../protocol/messages/45-alter-partition-reassignments.ts'
 import { CreateTopics } from '../../protocol/messages/19-create-topics.ts'
 import { Metadata } from '../../protocol/messages/03-metadata.ts'
+import { shardConfig } from '../../storage/journal/shards.ts'
 import { RawClient } from '../support/raw-client.ts'
 import type { AskedApi } from '../support/raw-client.ts'
 import { PARTITIONS } from './history.ts'
@@ -15,7 +17,9 @@ const BROKERS = 3
 export class Cluster {
   readonly brokers: readonly SupervisedBroker[]
   readonly isKafka: boolean
-  readonly #assigned = new Map<string, number>()
+  readonly #split = new Set<string>()
+  /** The leaders of each topic by partition. */
+  readonly #assigned = new Map<string, readonly number[]>()
 
   private constructor(brokers: readonly SupervisedBroker[]) {
     this.brokers = brokers
@@ -47,17 +51,23 @@ export class Cluster {
     return this.brokers.reduce((sum, { fenced }) => sum + fenced, 0)
   }
 
-  async create(names: readonly string[]): Promise<void> {
-    const wanted = names.map(name => ({ name, numPartitions: PARTITIONS, replicationFactor: this.#replicas, assignments: [], configs: [] }))
+  /** Each partition of a topic that `isSplit` gets a leader of its own. */
+  async create(names: readonly string[], isSplit = false): Promise<void> {
+    const configs = isSplit && !this.isKafka ? [{ name: shardConfig, value: '1' }] : []
+    if (isSplit) for (const name of names) this.#split.add(name)
+    const wanted = names.map(name => ({ name, numPartitions: PARTITIONS, replicationFactor: this.#replicas, assignments: [], configs }))
     const { topics } = await ask(this.brokers[0]!, CreateTopics, 7, { topics: wanted, timeoutMs: 30_000 })
     for (const { errorCode, errorMessage } of topics) assert.equal(errorCode, 0, String(errorMessage))
   }
 
-  /** Assigns a topic to a broker, by default the next in turn, to which it goes back after each fault. */
+  /** Assigns a topic to a broker, by default the next in turn, to which it goes back after each fault. Further shards go to the next ones. */
   async assign(name: string, id = this.#assigned.size % BROKERS): Promise<void> {
-    const replicas = Array.from({ length: this.#replicas }, (_, i) => (id + i) % BROKERS)
-    this.#assigned.set(name, id)
-    const partitions = Array.from({ length: PARTITIONS }, (_, partitionIndex) => ({ partitionIndex, replicas }))
+    const leaders = Array.from({ length: PARTITIONS }, (_, partition) => (this.#split.has(name) ? (id + partition) % BROKERS : id))
+    this.#assigned.set(name, leaders)
+    const partitions = leaders.map((leader, partitionIndex) => ({
+      partitionIndex,
+      replicas: Array.from({ length: this.#replicas }, (_, i) => (leader + i) % BROKERS),
+    }))
     await ask(this.brokers[0]!, AlterPartitionReassignments, 0, { topics: [{ name, partitions }], timeoutMs: 30_000 })
   }
 
@@ -66,14 +76,18 @@ export class Cluster {
     for (const broker of this.brokers) {
       await until(`broker ${broker.id} sees the whole cluster`, async () => {
         const view = broker.isReady ? await viewOf(broker).catch(() => null) : null
-        return view?.brokers === BROKERS && view.isInSync && this.#assigned.entries().every(([topic, id]) => view.leaders.get(topic) === id)
+        return (
+          view?.brokers === BROKERS &&
+          view.isInSync &&
+          this.#assigned.entries().every(([topic, ids]) => isDeepStrictEqual(view.leaders.get(topic), ids))
+        )
       })
     }
   }
 
   async coordinator(): Promise<SupervisedBroker> {
     const { leaders } = await Promise.any(this.brokers.map(viewOf))
-    return this.brokers[leaders.get('__consumer_offsets')!]!
+    return this.brokers[leaders.get('__consumer_offsets')![0]!]!
   }
 
   /** A broker that is not the coordinator. */
@@ -85,7 +99,16 @@ export class Cluster {
 async function viewOf(broker: SupervisedBroker) {
   const { brokers, topics } = await ask(broker, Metadata, 12, { topics: null })
   const isInSync = topics.flatMap(({ partitions }) => partitions).every(one => one.isrNodes.length === one.replicaNodes.length)
-  return { brokers: brokers.length, isInSync, leaders: new Map(topics.map(({ name, partitions }) => [name, partitions[0]?.leaderId])) }
+  return {
+    brokers: brokers.length,
+    isInSync,
+    leaders: new Map(
+      topics.map(({ name, partitions }) => [
+        name,
+        partitions.toSorted((a, b) => a.partitionIndex - b.partitionIndex).map(({ leaderId }) => leaderId),
+      ]),
+    ),
+  }
 }
 
 async function ask<Input, Response>(broker: SupervisedBroker, api: AskedApi<Input, Response>, version: number, request: Input) {

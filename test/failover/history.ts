@@ -3,7 +3,8 @@
  *
  * - `producer` is idempotent, and sends the numbers from 0 to the partitions of NAME-in in turn, until its standard input ends.
  * - `copier` consumes NAME-in in a group, and writes `TRANSACTION:NUMBER` to the same partition of NAME-a and NAME-b, with the offsets in
- *   the transaction. It aborts every fifth transaction after the records were acknowledged, and then copies them again.
+ *   the transaction. It aborts every fifth transaction after the records were acknowledged, and then copies them again. NAME-b is split
+ *   over two brokers.
  * - `reader` consumes the three topics in another group, with read_committed.
  *
  * It prints these lines:

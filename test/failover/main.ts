@@ -47,7 +47,9 @@ const minio = options.kafka ? null : await startMinio({ dir: join(folder, 'minio
 const cluster = await Cluster.start(await (minio === null ? kafkaBrokers(folder) : bayouBrokers(minio, folder)))
 const histories = chosenClients.map(({ name }) => new History(name))
 const topics = histories.flatMap(history => history.topics)
-await cluster.create(topics)
+const split = histories.map(({ outputs }) => outputs[1]!)
+await cluster.create(topics.filter(topic => !split.includes(topic)))
+await cluster.create(split, true)
 for (const topic of histories.flatMap(({ outputs }) => outputs)) await cluster.assign(topic)
 const applications = histories.map((one, i) => new Application(one, commands[i]!, cluster.bootstrap, join(folder, `${one.name}.log`)))
 const progress = (isCoordinatorMute = false): Promise<unknown> =>
