@@ -184,7 +184,7 @@ const differences = [
   'A reassignment with several leaders moves the whole topic to one of them, may name a broker twice, and can be cancelled after its end ' +
     '([CLUSTER.md](CLUSTER.md#reassignments)). A broker that does not lead a partition answers WriteTxnMarkers, ShareFetch and ShareAcknowledge ' +
     'with NOT_LEADER_OR_FOLLOWER, and only the coordinator describes the offsets of share groups. `test/cluster/two-brokers.test.ts` compares with two brokers of Kafka.',
-  'All partitions of a topic have one leader, and one broker coordinates all groups and transactions. With several brokers, ' +
+  'All partitions of a topic have one leader, unless `bayou.shard.partitions` splits it, and one broker coordinates all groups and transactions. With several brokers, ' +
     'DescribeQuorum is refused, because there is no quorum ([CLUSTER.md](CLUSTER.md#clients)).',
   'For 30 s after a retriable refusal of a batch with sequence 0, partitions that do not know its producer answer later sequences with NOT_LEADER_OR_FOLLOWER, so that these cannot overtake it.',
   'Timeouts of sessions, rebalances and transactions stand still while the store is away. Requests of transactions that kafkajs would not repeat are passed on to the coordinator instead of being refused ([CLUSTER.md](CLUSTER.md#clients)).',

@@ -274,7 +274,7 @@ function respond(
     session?.parked.served(read)
     const name = topic === '' ? (broker.topics.byId(topicId)?.name ?? '') : topic
     metrics.fetched(name, bytes)
-    broker.topics.fetched(name, bytes)
+    broker.topics.fetched(name, read.partition, bytes)
     metrics.read(source, bytes)
   }
   if (incremental) session!.parked.end(reads)

@@ -13,7 +13,7 @@ import { allOperations, topicOperations } from './authorized-operations.ts'
 import { peerBroker } from '../security/principal.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { inTurns } from './in-turns.ts'
-import { shownLeader } from './partition-leaders.ts'
+import { shownLeaders } from './partition-leaders.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
 type AskedTopic = NonNullable<MetadataRequest['topics']>[number]
@@ -105,20 +105,16 @@ function failed(name: string, errorCode: number): TopicResult {
 }
 
 function describe(topic: TopicRecord, request: MetadataRequest, broker: Broker, context: RequestContext): TopicResult {
-  const { errorCode, leaderId, leaderEpoch, replicas } = shownLeader(topic, broker.leaders, context.endpoint.name)
+  const leaderOf = shownLeaders(topic, broker.leaders, context.endpoint.name)
   return {
     name: topic.name,
     topicId: topic.id,
     isInternal: topic.internal,
-    partitions: Array.from({ length: topic.partitions }, (_, partitionIndex) => ({
-      partitionIndex,
-      errorCode,
-      leaderId,
-      leaderEpoch,
-      replicaNodes: replicas(partitionIndex),
-      isrNodes: replicas(partitionIndex),
-      offlineReplicas: [],
-    })),
+    partitions: Array.from({ length: topic.partitions }, (_, partitionIndex) => {
+      const { errorCode, leaderId, leaderEpoch, replicas } = leaderOf(partitionIndex)
+      const nodes = replicas(partitionIndex)
+      return { partitionIndex, errorCode, leaderId, leaderEpoch, replicaNodes: nodes, isrNodes: nodes, offlineReplicas: [] }
+    }),
     ...(request.includeTopicAuthorizedOperations ? { topicAuthorizedOperations: topicOperations } : {}),
   }
 }

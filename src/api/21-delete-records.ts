@@ -62,7 +62,7 @@ async function remove(
   if (topic === null || engine.partition(topic.id, partition) === null) return missingLogError(topic, partition)
   if (topic.internal) return KafkaError.INVALID_TOPIC_EXCEPTION
   if (isAttached(topic)) return KafkaError.POLICY_VIOLATION
-  if (engine.topic(topic.id)?.config.retention === undefined) return KafkaError.POLICY_VIOLATION
+  if (engine.shardOf(topic.id, partition)?.config.retention === undefined) return KafkaError.POLICY_VIOLATION
   const outcome: DeleteRecordsOutcome = await engine.deleteRecords(topic.id, partition, offset === HIGH_WATERMARK ? null : offset)
   switch (outcome.kind) {
     case 'deleted':

@@ -10,6 +10,8 @@ import { inTurns } from './in-turns.ts'
 import { namedPartitions } from './named-partitions.ts'
 import type { ApiHandler } from './services.ts'
 
+type PartitionResult = DescribeLogDirsResponse['results'][number]['topics'][number]['partitions'][number]
+
 /** The number of tables that one request reads at a time, if they were not read since the start. */
 const TABLES_AT_ONCE = 16
 
@@ -34,22 +36,33 @@ export const describeLogDirs: ApiHandler<DescribeLogDirsRequest, DescribeLogDirs
       if (error instanceof StoreError) return { results: [{ errorCode: KafkaError.KAFKA_STORAGE_ERROR, logDir, topics: [] }] }
       throw error
     }
-    const results = await inTurns(topics, broker.env.clock, topic => ({
-      name: topic.name,
-      partitions: Array.from({ length: topic.record.partitions }, (_, partition) => partition)
-        .filter(partition => asked === null || asked.get(topic.name)?.has(partition) === true)
-        .map(partition => ({
-          partitionIndex: partition,
-          partitionSize: (topic.openPartition(partition)?.unflushedBytes ?? 0) + tableBytes(topic, partition),
-          offsetLag: 0,
-          isFutureKey: false,
-        })),
-    }))
+    const results = await inTurns(
+      Map.groupBy(topics, ({ name }) => name),
+      broker.env.clock,
+      ([name, shards]) => ({
+        name,
+        partitions: shards
+          .toSorted((a, b) => a.partitions.first - b.partitions.first)
+          .flatMap(shard => sizesOf(shard, partition => asked === null || asked.get(name)?.has(partition) === true)),
+      }),
+    )
     return { results: [{ logDir, topics: results.filter(({ partitions }) => partitions.length > 0) }] }
   },
 
   // Before v3 the response has an error code only for each directory.
   onError: (_request, errorCode) => ({ errorCode, results: [{ errorCode, logDir: '', topics: [] }] }),
+}
+
+function sizesOf(shard: TopicLogs, isAsked: (partition: number) => boolean): PartitionResult[] {
+  const { first, end } = shard.partitions
+  return Array.from({ length: end - first }, (_, i) => first + i)
+    .filter(partition => isAsked(partition))
+    .map(partition => ({
+      partitionIndex: partition,
+      partitionSize: (shard.openPartition(partition)?.unflushedBytes ?? 0) + tableBytes(shard, partition),
+      offsetLag: 0,
+      isFutureKey: false,
+    }))
 }
 
 /** Reads a table that has records. Others may not exist yet, and `ensureTable` would create them. */

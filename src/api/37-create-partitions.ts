@@ -1,7 +1,7 @@
 // CreatePartitions (37), v0–3 (KIP-195).
-// The count is the new total and must be larger than the old one. Manual assignments can name this broker only. When the response is sent,
-// the partitions are durable and usable. With a quota on changes of partitions, topics beyond it get THROTTLING_QUOTA_EXCEEDED from v3 on
-// (KIP-599).
+// The count is the new total and must be larger than the old one. Manual assignments choose the leaders of new shards, and must name the
+// leader otherwise. When the response is sent, the partitions are durable and usable. With a quota on changes of partitions, topics beyond
+// it get THROTTLING_QUOTA_EXCEEDED from v3 on (KIP-599).
 import { KafkaError } from '../../protocol/errors.ts'
 import { CreatePartitions } from '../../protocol/messages/37-create-partitions.ts'
 import type { CreatePartitionsRequest, CreatePartitionsResponse } from '../../protocol/messages/37-create-partitions.ts'

@@ -1,13 +1,15 @@
 // ElectLeaders (43), v0–2 (KIP-183, KIP-460).
-// The preferred leader of a topic is the broker to which it is assigned. Leaders move topics there by themselves, so an election only waits
-// for that. An unclean election is never needed. For a request without partitions the response leaves out those that need no election,
-// like in Kafka.
+// The preferred leader of a topic or shard is the broker to which it is assigned. Leaders move it there by themselves, so an election only
+// waits for that. An unclean election is never needed. For a request without partitions the response leaves out those that need no
+// election, like in Kafka.
 import { KafkaError } from '../../protocol/errors.ts'
 import { ElectLeaders } from '../../protocol/messages/43-elect-leaders.ts'
 import type { ElectLeadersRequest, ElectLeadersResponse } from '../../protocol/messages/43-elect-leaders.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
+import { bundleOf, bundlesOf } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { assignmentOf } from '../cluster/assignments.ts'
-import type { TopicAssignment } from '../cluster/assignments.ts'
+import type { Assignment } from '../cluster/assignments.ts'
 import { namedPartitions } from './named-partitions.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
@@ -25,7 +27,7 @@ const LOOK_MS = 200
 
 const NOT_NEEDED: Outcome = { errorCode: KafkaError.ELECTION_NOT_NEEDED, errorMessage: 'Leader election not needed for topic partition.' }
 /** By the status after the wait. */
-const OUTCOMES: Readonly<Record<TopicAssignment['status'], Outcome>> = {
+const OUTCOMES: Readonly<Record<Assignment['status'], Outcome>> = {
   unassigned: NOT_NEEDED,
   fulfilled: { errorCode: KafkaError.NONE, errorMessage: null },
   moving: { errorCode: KafkaError.REQUEST_TIMED_OUT, errorMessage: 'The topic is still on its way to its preferred leader.' },
@@ -46,39 +48,44 @@ export const electLeaders: ApiHandler<ElectLeadersRequest, ElectLeadersResponse>
     const asked = topicPartitions?.map(({ topic, partitions }) => [topic, partitions] as const)
     const named = asked === undefined ? null : namedPartitions(asked, partition => partition, broker)
     const topics = [...broker.topics.all()].filter(({ name }) => named?.has(name) !== false)
-    const outcomes = await elect(electionType === UNCLEAN ? [] : topics, request.timeoutMs, broker, signal)
+    const bundles = topics.flatMap(topic =>
+      named === null ? bundlesOf(topic) : Array.from(named.get(topic.name)!.keys(), partition => bundleOf(topic, partition)),
+    )
+    const outcomes = await elect(new Set(electionType === UNCLEAN ? [] : bundles), request.timeoutMs, broker, signal)
     const resultOf = (name: string, partitions: Iterable<number>): TopicResult => ({
       topic: name,
       partitionResult: Array.from(partitions, partitionId => ({
         partitionId,
-        ...(unknown(name, partitionId, broker) ?? outcomes.get(name) ?? NOT_NEEDED),
+        ...(unknown(name, partitionId, broker) ?? outcomes.get(bundleOf(broker.topics.byName(name)!, partitionId)) ?? NOT_NEEDED),
       })),
     })
     if (named !== null) return { replicaElectionResults: Array.from(named, ([name, partitions]) => resultOf(name, partitions.keys())) }
-    const elected = ({ name, partitions }: TopicRecord): number[] =>
-      Array.from({ length: outcomes.has(name) ? partitions : 0 }, (_, i) => i)
+    const elected = (topic: TopicRecord): number[] =>
+      bundlesOf(topic).some(bundle => outcomes.has(bundle))
+        ? Array.from({ length: topic.partitions }, (_, i) => i).filter(partition => outcomes.has(bundleOf(topic, partition)))
+        : []
     return { replicaElectionResults: topics.map(topic => resultOf(topic.name, elected(topic))) }
   },
 
   onError: (request, errorCode) => refusedWhole(request, errorCode, null),
 }
 
-/** Returns the outcomes of the topics that need an election, by name. */
+/** Returns the outcomes of the bundles that need an election. */
 async function elect(
-  topics: readonly TopicRecord[],
+  bundles: ReadonlySet<BundleId>,
   timeoutMs: number,
   broker: Broker,
   signal: AbortSignal,
-): Promise<Map<string, Outcome>> {
+): Promise<Map<BundleId, Outcome>> {
   const { clock } = broker.env
-  const statusOf = (topic: TopicRecord): TopicAssignment['status'] => assignmentOf(broker.journal.state, topic).status
-  const needed = topics.filter(topic => ['moving', 'unavailable'].includes(statusOf(topic)))
+  const statusOf = (bundle: BundleId): Assignment['status'] => assignmentOf(broker.journal.state, bundle).status
+  const needed = [...bundles].filter(bundle => ['moving', 'unavailable'].includes(statusOf(bundle)))
   const untilMs = clock.monotonic() + Math.min(timeoutMs, WAIT_MAX_MS)
-  while (needed.some(topic => statusOf(topic) === 'moving') && clock.monotonic() < untilMs && !signal.aborted) {
+  while (needed.some(bundle => statusOf(bundle) === 'moving') && clock.monotonic() < untilMs && !signal.aborted) {
     await clock.sleep(LOOK_MS, signal)
     await broker.leaders.refresh()
   }
-  return new Map(needed.map(topic => [topic.name, OUTCOMES[statusOf(topic)]]))
+  return new Map(needed.map(bundle => [bundle, OUTCOMES[statusOf(bundle)]]))
 }
 
 /** Null if the partition exists. */

@@ -1,6 +1,7 @@
 // AlterPartitionReassignments (45), v0–1 (KIP-455, KIP-860).
-// Assigns a whole topic to the broker that fits its plan best, and its leader moves it there; all internal topics move together. The number
-// of replicas becomes the replication factor that clients are shown. `src/cluster/reassignment.ts` has the rules.
+// Assigns a whole topic, or each shard of a split one, to the broker that fits its plan best, and its leader moves it there; all internal
+// topics move together. The number of replicas becomes the replication factor that clients are shown. `src/cluster/reassignment.ts` has the
+// rules.
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/45-alter-partition-reassignments.ts'
 import type {
@@ -10,7 +11,7 @@ import type {
 import { bundleOf } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
-import { assignableBrokers, assignmentOf } from '../cluster/assignments.ts'
+import { assignableBrokers } from '../cluster/assignments.ts'
 import { appendChange, givenUp } from '../cluster/change.ts'
 import { CHANGES_PER_REQUEST_MAX, EXCESSIVE_BATCH } from '../cluster/metadata-limits.ts'
 import { reassigned } from '../cluster/reassignment.ts'
@@ -80,8 +81,8 @@ async function carryOut(topic: TopicRecord, asked: readonly AskedPartition[], ca
   const { journal, env, config } = call.broker
   const plan = {
     lists: new Map(asked.map(({ partitionIndex, replicas }) => [partitionIndex, replicas])),
-    ofBundle: topic.internal ? internalLists(call) : asked.map(({ replicas }) => replicas).filter(list => list !== null),
-    before: assignmentOf(call.before, topic),
+    ...(topic.internal && { ofBundle: internalLists(call) }),
+    before: call.before,
     balances: config['auto.leader.rebalance.enable'],
   }
   const outcome = await appendChange(journal, env.clock, state => {
@@ -111,7 +112,7 @@ function refusalOf({ partitionIndex, replicas }: AskedPartition, topic: TopicRec
     return refused(partitionIndex, KafkaError.UNKNOWN_TOPIC_OR_PARTITION, `Unable to find partition ${topic.name}:${partitionIndex}.`)
   }
   if (replicas === null) {
-    const isAssigned = broker.journal.state.assignments.has(bundleOf(topic, 0))
+    const isAssigned = broker.journal.state.assignments.has(bundleOf(topic, partitionIndex))
     return isAssigned ? null : refused(partitionIndex, KafkaError.NO_REASSIGNMENT_IN_PROGRESS, null)
   }
   const problem = replicasProblem(replicas, brokerIds)

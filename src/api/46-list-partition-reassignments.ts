@@ -1,11 +1,14 @@
 // ListPartitionReassignments (46), v0 (KIP-455).
-// Lists the topics that are assigned to a serving broker which does not lead them yet. A move copies nothing, so that lasts only a moment.
+// Lists the topics and shards that are assigned to a serving broker which does not lead them yet. A move copies nothing, so that is brief.
 import { ListPartitionReassignments } from '../../protocol/messages/46-list-partition-reassignments.ts'
 import type {
   ListPartitionReassignmentsRequest,
   ListPartitionReassignmentsResponse,
 } from '../../protocol/messages/46-list-partition-reassignments.ts'
+import { bundleOfShard } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { partitionsOf, shardIdsOf } from '../../storage/journal/shards.ts'
+import type { Uuid } from '../../storage/types.ts'
 import { assignmentOf } from '../cluster/assignments.ts'
 import { replicasOf } from '../cluster/replicas.ts'
 import { namedPartitions } from './named-partitions.ts'
@@ -22,9 +25,9 @@ export const listPartitionReassignments: ApiHandler<ListPartitionReassignmentsRe
     const named = asked === undefined ? null : namedPartitions(asked, partition => partition, broker)
     const topics = Array.from(broker.topics.all(), topic => ({
       name: topic.name,
-      partitions: ongoing(topic, broker).filter(
-        ({ partitionIndex }) => named === null || named.get(topic.name)?.has(partitionIndex) === true,
-      ),
+      partitions: shardIdsOf(topic)
+        .flatMap(shardId => ongoing(topic, shardId, broker))
+        .filter(({ partitionIndex }) => named === null || named.get(topic.name)?.has(partitionIndex) === true),
     }))
     return { errorMessage: null, topics: topics.filter(({ partitions }) => partitions.length > 0) }
   },
@@ -32,12 +35,14 @@ export const listPartitionReassignments: ApiHandler<ListPartitionReassignmentsRe
   onError: (_request, errorCode) => ({ errorCode, errorMessage: null, topics: [] }),
 }
 
-function ongoing(topic: TopicRecord, { journal, leaders }: Broker): Reassignment[] {
-  const { status, leader, target } = assignmentOf(journal.state, topic)
+function ongoing(topic: TopicRecord, shardId: Uuid, { journal, leaders }: Broker): Reassignment[] {
+  const { status, leader, target } = assignmentOf(journal.state, bundleOfShard(topic, shardId))
   if (status !== 'moving') return []
   const present = replicasOf(topic, leader, leaders.brokers())
   const planned = replicasOf(topic, target, leaders.brokers())
-  return Array.from({ length: topic.partitions }, (_, partitionIndex) => {
+  const { first, end } = partitionsOf(topic, shardId)
+  return Array.from({ length: end - first }, (_, i) => {
+    const partitionIndex = first + i
     const after = planned(partitionIndex)
     const before = present(partitionIndex)
     // Kafka's tool cancels only a reassignment that adds or removes a replica.

@@ -10,7 +10,7 @@ import type {
 import { ZERO_UUID } from '../../protocol/schema/field.ts'
 import { topicNameProblem } from '../cluster/topic-names.ts'
 import { topicOperations } from './authorized-operations.ts'
-import { shownLeader } from './partition-leaders.ts'
+import { shownLeaders } from './partition-leaders.ts'
 import type { ApiHandler } from './services.ts'
 
 type TopicResult = DescribeTopicPartitionsResponse['topics'][number]
@@ -45,22 +45,25 @@ export const describeTopicPartitions: ApiHandler<DescribeTopicPartitionsRequest,
         continue
       }
       const end = Math.min(topic.partitions, from + room)
-      const { errorCode, leaderId, leaderEpoch, replicas } = shownLeader(topic, leaders, endpoint.name)
+      const leaderOf = shownLeaders(topic, leaders, endpoint.name)
       topics.push({
         name,
         topicId: topic.id,
         isInternal: topic.internal,
-        partitions: Array.from({ length: Math.max(0, end - from) }, (_, offset) => ({
-          partitionIndex: from + offset,
-          errorCode,
-          leaderId,
-          leaderEpoch,
-          replicaNodes: replicas(from + offset),
-          isrNodes: replicas(from + offset),
-          eligibleLeaderReplicas: [],
-          lastKnownElr: [],
-          offlineReplicas: [],
-        })),
+        partitions: Array.from({ length: Math.max(0, end - from) }, (_, offset) => {
+          const { errorCode, leaderId, leaderEpoch, replicas } = leaderOf(from + offset)
+          return {
+            partitionIndex: from + offset,
+            errorCode,
+            leaderId,
+            leaderEpoch,
+            replicaNodes: replicas(from + offset),
+            isrNodes: replicas(from + offset),
+            eligibleLeaderReplicas: [],
+            lastKnownElr: [],
+            offlineReplicas: [],
+          }
+        }),
         topicAuthorizedOperations: topicOperations,
       })
       room -= Math.max(0, end - from)

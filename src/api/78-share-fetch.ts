@@ -214,7 +214,7 @@ async function acquire(
     results.set(key, { ...partition.key, ...fetched })
     const topic = broker.topics.byId(partition.key.topicId)?.name ?? ''
     metrics.fetched(topic, fetched.bytes)
-    broker.topics.fetched(topic, fetched.bytes)
+    broker.topics.fetched(topic, partition.key.partition, fetched.bytes)
     metrics.read(fetched.from, fetched.bytes)
   }
 }

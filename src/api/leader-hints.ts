@@ -14,7 +14,8 @@ import type { Broker } from './services.ts'
 const PRODUCE_SINCE = 10
 const FETCH_SINCE = 16
 
-type HintedPartition = Pick<FetchResponse['responses'][number]['partitions'][number], 'errorCode' | 'currentLeader'>
+type HintedPartition = Pick<FetchResponse['responses'][number]['partitions'][number], 'errorCode' | 'currentLeader'> &
+  ({ readonly index: number } | { readonly partitionIndex: number })
 
 /**
  * Changes the partitions of the response in place. If a move began while the request was handled, waits for its end: until then the hint
@@ -27,45 +28,56 @@ export function withProduceHints(
 ): ProduceResponse | Promise<ProduceResponse> {
   const refused = response.responses.filter(({ partitionResponses }) => partitionResponses.some(isMisdirected))
   if (refused.length === 0) return response
-  const bundles = refused.flatMap(({ name, topicId }) => topicOf(name, topicId, broker) ?? []).map(bundleOf)
-  return broker.leaders.whenSteady(bundles).then(() => withPresentLeaders(response, broker, context))
+  const bundles = refused.flatMap(({ name, topicId, partitionResponses }) => {
+    const topic = topicOf(name, topicId, broker)
+    return topic === null ? [] : partitionResponses.filter(isMisdirected).map(({ index }) => bundleOf(topic, index))
+  })
+  return broker.leaders.whenSteady(new Set(bundles)).then(() => withPresentLeaders(response, broker, context))
 }
 
 function withPresentLeaders(response: ProduceResponse, broker: Broker, context: RequestContext): ProduceResponse {
   if (context.apiVersion < PRODUCE_SINCE) return response
-  const nodes = response.responses.map(({ name, topicId, partitionResponses }) => hint(name, topicId, partitionResponses, broker, context))
+  const nodes = response.responses.flatMap(({ name, topicId, partitionResponses }) =>
+    hint(name, topicId, partitionResponses, broker, context),
+  )
   return withEndpoints(response, nodes)
 }
 
 /** Changes the partitions of the response in place. */
 export function withFetchHints(response: FetchResponse, broker: Broker, context: RequestContext): FetchResponse {
   if (context.apiVersion < FETCH_SINCE) return response
-  const nodes = response.responses.map(({ topic, topicId, partitions }) => hint(topic, topicId, partitions, broker, context))
+  const nodes = response.responses.flatMap(({ topic, topicId, partitions }) => hint(topic, topicId, partitions, broker, context))
   return withEndpoints(response, nodes)
 }
 
 /** For ShareFetch and ShareAcknowledge. Changes the partitions of the response in place. */
 export function withShareHints(response: ShareAcknowledgeResponse, broker: Broker, context: RequestContext): ShareAcknowledgeResponse {
-  const nodes = response.responses.map(({ topicId, partitions }) => hint(undefined, topicId, partitions, broker, context))
+  const nodes = response.responses.flatMap(({ topicId, partitions }) => hint(undefined, topicId, partitions, broker, context))
   return withEndpoints(response, nodes)
 }
 
-/** Returns the leader if a partition names it now. */
+/** Returns the leaders that the partitions name now. */
 function hint(
   name: string | undefined,
   id: string | undefined,
   partitions: readonly HintedPartition[],
   broker: Broker,
   { endpoint }: RequestContext,
-): BrokerNode | null {
-  if (!partitions.some(isMisdirected)) return null
+): BrokerNode[] {
+  if (!partitions.some(isMisdirected)) return []
   const topic = topicOf(name, id, broker)
-  const leader = topic === null ? null : broker.leaders.of(bundleOf(topic, 0))
-  const node = leader === null ? null : nodeOf(leader.broker, endpoint.name)
-  if (leader === null || node === null) return null
-  const currentLeader = { leaderId: node.nodeId, leaderEpoch: leader.epoch }
-  for (const partition of partitions) if (isMisdirected(partition)) partition.currentLeader = currentLeader
-  return node
+  if (topic === null) return []
+  const nodes: BrokerNode[] = []
+  const byBundle = Map.groupBy(partitions.filter(isMisdirected), one => bundleOf(topic, 'index' in one ? one.index : one.partitionIndex))
+  for (const [bundle, misdirected] of byBundle) {
+    const leader = broker.leaders.of(bundle)
+    const node = leader === null ? null : nodeOf(leader.broker, endpoint.name)
+    if (leader === null || node === null) continue
+    const currentLeader = { leaderId: node.nodeId, leaderEpoch: leader.epoch }
+    for (const partition of misdirected) partition.currentLeader = currentLeader
+    nodes.push(node)
+  }
+  return nodes
 }
 
 function topicOf(name: string | undefined, id: string | undefined, { topics }: Broker): TopicRecord | null {
@@ -76,7 +88,6 @@ function isMisdirected({ errorCode }: HintedPartition): boolean {
   return errorCode === KafkaError.NOT_LEADER_OR_FOLLOWER || errorCode === KafkaError.FENCED_LEADER_EPOCH
 }
 
-function withEndpoints<Response>(response: Response, nodes: readonly (BrokerNode | null)[]): Response {
-  const named = nodes.filter(node => node !== null)
+function withEndpoints<Response>(response: Response, named: readonly BrokerNode[]): Response {
   return named.length === 0 ? response : { ...response, nodeEndpoints: [...new Map(named.map(node => [node.nodeId, node])).values()] }
 }

@@ -1,12 +1,12 @@
 /** What responses say about the leader of a partition. */
 import { KafkaError } from '../../protocol/errors.ts'
-import { bundleOf } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { nodeOf } from '../cluster/leaders.ts'
-import type { Leaders } from '../cluster/leaders.ts'
+import type { Leader, Leaders } from '../cluster/leaders.ts'
 import { replicasOf } from '../cluster/replicas.ts'
+import { perBundle } from '../cluster/shards.ts'
 
-/** Only the replicas can differ between the partitions of a topic. */
+/** Only the replicas can differ between the partitions of a bundle. */
 export interface ShownLeader {
   readonly errorCode: number
   readonly leaderId: number
@@ -14,9 +14,12 @@ export interface ShownLeader {
   readonly replicas: (partition: number) => readonly number[]
 }
 
-/** The leader of a topic for the clients of a listener. */
-export function shownLeader(topic: TopicRecord, leaders: Leaders, listener: string): ShownLeader {
-  const leader = leaders.of(bundleOf(topic, 0))
+/** The leaders of a topic by partition, for the clients of a listener. */
+export function shownLeaders(topic: TopicRecord, leaders: Leaders, listener: string): (partition: number) => ShownLeader {
+  return perBundle(topic, bundle => shown(topic, leaders.of(bundle), leaders, listener))
+}
+
+function shown(topic: TopicRecord, leader: Leader | null, leaders: Leaders, listener: string): ShownLeader {
   if (leader === null) return { errorCode: KafkaError.LEADER_NOT_AVAILABLE, leaderId: -1, leaderEpoch: -1, replicas: () => [] }
   const { broker, epoch: leaderEpoch } = leader
   const replicas = replicasOf(topic, broker.brokerId, leaders.brokers())

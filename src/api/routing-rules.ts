@@ -25,8 +25,8 @@ export interface Needs {
   journal(): void
   /** That this broker coordinates. */
   coordinator(): void
-  topic(use: TopicUse, name: string, lastPartition: number): void
-  topicById(use: TopicUse, id: string, lastPartition: number): void
+  topic<P>(use: TopicUse, name: string, partitions: readonly P[], numberOf: (partition: P) => number): void
+  topicById<P>(use: TopicUse, id: string, partitions: readonly P[], numberOf: (partition: P) => number): void
 }
 
 export interface RoutingRule {
@@ -36,6 +36,11 @@ export interface RoutingRule {
   /** Adds the present leaders to a response. */
   readonly hint?: (response: never, broker: Broker, context: RequestContext) => unknown
 }
+
+const itself = (partition: number): number => partition
+const byIndex = ({ index }: { readonly index: number }): number => index
+const byPartition = ({ partition }: { readonly partition: number }): number => partition
+const byPartitionIndex = ({ partitionIndex }: { readonly partitionIndex: number }): number => partitionIndex
 
 const nothing: RoutingRule = { needs: () => undefined }
 const journal: RoutingRule = { needs: needs => needs.journal() }
@@ -50,18 +55,18 @@ const administersGroups: RoutingRule = {
 const commitsOffsets: RoutingRule = {
   needs(needs, { topics }: Pick<OffsetCommitRequest, 'topics'>) {
     needs.coordinator()
-    for (const { name, topicId, partitions } of topics) byNameOrId(needs, 'name', name, topicId, last(partitions, 'partitionIndex'))
+    for (const { name, topicId, partitions } of topics) byNameOrId(needs, 'name', name, topicId, partitions, byPartitionIndex)
   },
 }
 const subscribes: RoutingRule = {
   needs(needs, { subscribedTopicNames }: { readonly subscribedTopicNames: readonly string[] | null }) {
     needs.coordinator()
-    for (const name of subscribedTopicNames ?? []) needs.topic('name', name, 0)
+    for (const name of subscribedTopicNames ?? []) needs.topic('name', name, [], itself)
   },
 }
 const readsShares: RoutingRule = {
   needs(needs, { topics }: Pick<ShareFetchRequest, 'topics'>) {
-    for (const { topicId, partitions } of topics) needs.topicById('read', topicId, last(partitions, 'partitionIndex'))
+    for (const { topicId, partitions } of topics) needs.topicById('read', topicId, partitions, byPartitionIndex)
   },
   hint: withShareHints,
 }
@@ -69,42 +74,42 @@ const readsShares: RoutingRule = {
 const rules: Readonly<Record<string, RoutingRule>> = {
   Produce: {
     needs(needs, { topicData }: ProduceRequest) {
-      for (const { name, topicId, partitionData } of topicData) byNameOrId(needs, 'write', name, topicId, last(partitionData, 'index'))
+      for (const { name, topicId, partitionData } of topicData) byNameOrId(needs, 'write', name, topicId, partitionData, byIndex)
     },
     hint: withProduceHints,
   },
   Fetch: {
     needs(needs, { topics }: FetchRequest) {
-      for (const { topic, topicId, partitions } of topics) byNameOrId(needs, 'read', topic, topicId, last(partitions, 'partition'))
+      for (const { topic, topicId, partitions } of topics) byNameOrId(needs, 'read', topic, topicId, partitions, byPartition)
     },
     hint: withFetchHints,
   },
   ListOffsets: {
     needs(needs, { topics }: ListOffsetsRequest) {
       // The next leader may have accepted records before this broker hears that its entry is written.
-      for (const { name, partitions } of topics) needs.topic('write', name, last(partitions, 'partitionIndex'))
+      for (const { name, partitions } of topics) needs.topic('write', name, partitions, byPartitionIndex)
     },
   },
   OffsetForLeaderEpoch: {
     needs(needs, { topics }: OffsetForLeaderEpochRequest) {
-      for (const { topic, partitions } of topics) needs.topic('write', topic, last(partitions, 'partition'))
+      for (const { topic, partitions } of topics) needs.topic('write', topic, partitions, byPartition)
     },
   },
   DeleteRecords: {
     needs(needs, { topics }: DeleteRecordsRequest) {
       needs.journal()
-      for (const { name, partitions } of topics) needs.topic('write', name, last(partitions, 'partitionIndex'))
+      for (const { name, partitions } of topics) needs.topic('write', name, partitions, byPartitionIndex)
     },
   },
   DescribeProducers: {
     needs(needs, { topics }: DescribeProducersRequest) {
-      for (const { name, partitionIndexes } of topics) needs.topic('read', name, largest(partitionIndexes))
+      for (const { name, partitionIndexes } of topics) needs.topic('read', name, partitionIndexes, itself)
     },
   },
   WriteTxnMarkers: {
     needs(needs, { markers }: WriteTxnMarkersRequest) {
       for (const { topics } of markers)
-        for (const { name, partitionIndexes } of topics) needs.topic('write', name, largest(partitionIndexes))
+        for (const { name, partitionIndexes } of topics) needs.topic('write', name, partitionIndexes, itself)
     },
   },
   ShareFetch: readsShares,
@@ -119,7 +124,7 @@ const rules: Readonly<Record<string, RoutingRule>> = {
     needs(needs, { v3AndBelowTopics, transactions }: AddPartitionsToTxnRequest) {
       needs.coordinator()
       for (const topics of [v3AndBelowTopics, ...transactions.map(transaction => transaction.topics)])
-        for (const { name, partitions } of topics) needs.topic('name', name, largest(partitions))
+        for (const { name, partitions } of topics) needs.topic('name', name, partitions, itself)
     },
   },
   AddOffsetsToTxn: coordinator,
@@ -174,17 +179,14 @@ export function routingRuleOf(api: string): RoutingRule {
 }
 
 /** For APIs whose later versions name topics by id. */
-function byNameOrId(needs: Needs, use: TopicUse, name: string, id: string | undefined, lastPartition: number): void {
-  if (id === undefined || id === ZERO_UUID) needs.topic(use, name, lastPartition)
-  else needs.topicById(use, id, lastPartition)
-}
-
-function last<Key extends string>(partitions: readonly Readonly<Record<Key, number>>[], key: Key): number {
-  let found = 0
-  for (const partition of partitions) found = Math.max(found, partition[key])
-  return found
-}
-
-function largest(partitions: readonly number[]): number {
-  return partitions.reduce((a, b) => Math.max(a, b), 0)
+function byNameOrId<P>(
+  needs: Needs,
+  use: TopicUse,
+  name: string,
+  id: string | undefined,
+  partitions: readonly P[],
+  numberOf: (partition: P) => number,
+): void {
+  if (id === undefined || id === ZERO_UUID) needs.topic(use, name, partitions, numberOf)
+  else needs.topicById(use, id, partitions, numberOf)
 }

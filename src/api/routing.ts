@@ -6,6 +6,7 @@ import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { bundleOf } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { shardCount } from '../../storage/journal/shards.ts'
 import type { RegisteredHandler } from '../server/dispatch.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { routingRuleOf } from './routing-rules.ts'
@@ -95,15 +96,15 @@ class UnmetNeeds implements Needs {
     this.#bundle(internalBundle, 'write')
   }
 
-  topic(use: TopicUse, name: string, lastPartition: number): void {
+  topic<P>(use: TopicUse, name: string, partitions: readonly P[], numberOf: (partition: P) => number): void {
     const wasDue = this.isJournalDue
-    this.#topic(use, this.#broker.topics.byName(name), lastPartition)
+    this.#topic(use, this.#broker.topics.byName(name), partitions, numberOf)
     // The time of a read would tell whether a hidden topic exists, and how many partitions it has.
     if (this.isJournalDue && !wasDue) this.isJournalDue = this.#isVisible(name)
   }
 
-  topicById(use: TopicUse, id: string, lastPartition: number): void {
-    this.#topic(use, this.#broker.topics.byId(id), lastPartition)
+  topicById<P>(use: TopicUse, id: string, partitions: readonly P[], numberOf: (partition: P) => number): void {
+    this.#topic(use, this.#broker.topics.byId(id), partitions, numberOf)
   }
 
   #isVisible(name: string): boolean {
@@ -111,9 +112,12 @@ class UnmetNeeds implements Needs {
     return access?.can('DESCRIBE', 'TOPIC', name) ?? true
   }
 
-  #topic(use: TopicUse, topic: TopicRecord | null, lastPartition: number): void {
-    if (topic !== null && use !== 'name') this.#bundle(bundleOf(topic, 0), use)
-    if (topic !== null && lastPartition < topic.partitions) return
+  #topic<P>(use: TopicUse, topic: TopicRecord | null, partitions: readonly P[], numberOf: (partition: P) => number): void {
+    if (topic !== null && use !== 'name') {
+      if (shardCount(topic) === 1) this.#bundle(bundleOf(topic, 0), use)
+      else for (const partition of partitions) this.#bundle(bundleOf(topic, numberOf(partition)), use)
+    }
+    if (topic !== null && partitions.every(partition => numberOf(partition) < topic.partitions)) return
     if (use === 'name') this.journal()
     // Some broker has sent the client here, possibly one that has just joined.
     else this.isJournalDue = true

@@ -1,22 +1,27 @@
-/** Assignments of topics to brokers by administrators. The journal keeps them, and the present leader carries out the move. */
+/** Assignments of topics and shards to brokers by administrators. The journal keeps them, and the present leader carries out the move. */
+import { KafkaError } from '../../protocol/errors.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { bundleOf, liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import type { JournalChange, TopicRecord } from '../../storage/journal/entries.ts'
+import { partitionsOf, shardIdsOf } from '../../storage/journal/shards.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
-import { bestLeader } from './replicas.ts'
+import type { Incarnation } from '../../storage/types.ts'
+import { ONE_LEADER, bestLeader, replicasProblem } from './replicas.ts'
 import type { Replicas } from './replicas.ts'
+import { topicError } from './topic-outcome.ts'
+import type { TopicError } from './topic-outcome.ts'
 
 /** Brokers by their ids. */
-export interface TopicAssignment {
+export interface Assignment {
   /** -1 if no broker lives. */
   readonly leader: number
   /** The leader once a move is over. */
   readonly target: number
-  /** `unavailable`: the broker to which the topic is assigned does not serve. */
+  /** `unavailable`: the broker to which the bundle is assigned does not serve. */
   readonly status: 'unassigned' | 'fulfilled' | 'moving' | 'unavailable'
 }
 
-export function assignmentOf(state: JournalState, topic: TopicRecord): TopicAssignment {
-  const bundle = bundleOf(topic, 0)
+export function assignmentOf(state: JournalState, bundle: BundleId): Assignment {
   const leader = state.incarnations.get(state.leaders.get(bundle)?.leader ?? -1)?.brokerId ?? -1
   const assigned = state.assignments.get(bundle)
   if (assigned === undefined) return { leader, target: leader, status: 'unassigned' }
@@ -30,7 +35,7 @@ export function assignableBrokers(state: JournalState, own: number): ReadonlySet
   return new Set([own, ...liveIncarnations(state).map(({ brokerId }) => brokerId)])
 }
 
-/** The changes that create a topic on a chosen broker. Null without a choice, and naming the only broker is none. */
+/** The changes that create a topic on chosen brokers. Null without a choice, and naming the only broker is none. */
 export function createdOn(
   state: JournalState,
   topic: TopicRecord,
@@ -38,15 +43,59 @@ export function createdOn(
 ): JournalChange[] | null {
   if (named === undefined || named.size === 0 || topic.internal) return null
   const lists = Array.from({ length: topic.partitions }, (_, partition) => named.get(partition)!)
-  const brokerId = bestLeader(lists)
-  const live = liveIncarnations(state)
-  const chosen = live.length > 1 ? live.find(broker => broker.brokerId === brokerId) : undefined
-  if (chosen === undefined) return null
-  const created = { type: 'topic-created', topic: { ...topic, replicas: lists.flat() }, leader: chosen.incarnation } as const
-  return spreadsOverAll(state, lists) ? [created] : [created, { type: 'bundle-assigned', bundle: topic.id, brokerId }]
+  const placed = placedShards(state, topic, lists)
+  if (placed === null) return null
+  const [leader, ...shardLeaders] = placed.leaders
+  const listed = { ...topic, replicas: lists.flat() }
+  return [{ type: 'topic-created', topic: listed, leader: leader!, ...(shardLeaders.length > 0 && { shardLeaders }) }, ...placed.assigned]
 }
 
-/** Whether the lists of a topic ask for no broker in particular: they have different leaders, and name all brokers. */
+/** The changes that add partitions to a topic. `grown` is its record with them, and `lists` are valid ones for each of them, or null. */
+export function addedOn(state: JournalState, grown: TopicRecord, lists: readonly Replicas[] | null): JournalChange[] {
+  const added = { type: 'partitions-created', id: grown.id, partitions: grown.partitions } as const
+  const placed = lists === null ? null : placedShards(state, grown, lists)
+  return placed === null ? [added] : [{ ...added, shardLeaders: placed.leaders }, ...placed.assigned]
+}
+
+/** Checks the lists for the last partitions of `grown`, which are new. Those that join a shard must name its leader. Null if they are valid. */
+export function addedListsProblem(state: JournalState, grown: TopicRecord, lists: readonly Replicas[], own: number): TopicError | null {
+  const known = assignableBrokers(state, own)
+  const first = grown.partitions - lists.length
+  const joined = bundleOf(grown, first - 1)
+  const { target } = assignmentOf(state, joined)
+  for (const [i, brokers] of lists.entries()) {
+    const lacksLeader = known.size > 1 && bundleOf(grown, first + i) === joined && !brokers.includes(target)
+    const problem = replicasProblem(brokers, known) ?? (lacksLeader ? ONE_LEADER : null)
+    if (problem !== null) return topicError(KafkaError.INVALID_REPLICA_ASSIGNMENT, problem)
+  }
+  return null
+}
+
+/** Chooses the leaders of the shards that begin among the last partitions, for which there are `lists`. Null without a choice. */
+function placedShards(
+  state: JournalState,
+  topic: TopicRecord,
+  lists: readonly Replicas[],
+): { readonly leaders: Incarnation[]; readonly assigned: JournalChange[] } | null {
+  const live = liveIncarnations(state)
+  if (live.length <= 1) return null
+  const from = topic.partitions - lists.length
+  const leaders: Incarnation[] = []
+  const assigned: JournalChange[] = []
+  for (const bundle of shardIdsOf(topic)) {
+    const { first, end } = partitionsOf(topic, bundle)
+    if (first < from) continue
+    const own = lists.slice(first - from, end - from)
+    const brokerId = bestLeader(own)
+    const chosen = live.find(broker => broker.brokerId === brokerId)
+    if (chosen === undefined) return null
+    leaders.push(chosen.incarnation)
+    if (!spreadsOverAll(state, own)) assigned.push({ type: 'bundle-assigned', bundle, brokerId })
+  }
+  return leaders.length === 0 ? null : { leaders, assigned }
+}
+
+/** Whether the lists of a bundle ask for no broker in particular: they have different leaders, and name all brokers. */
 export function spreadsOverAll(state: JournalState, lists: readonly Replicas[]): boolean {
   const named = new Set(lists.flat())
   return lists.some(([first]) => first !== lists[0]![0]) && liveIncarnations(state).every(({ brokerId }) => named.has(brokerId))

@@ -1,53 +1,77 @@
-/** Turns a plan for the partitions of a topic into one leader for all of them (docs/CLUSTER.md, "Reassignments"). */
+/** Turns a plan for the partitions of a topic into one leader for all of them, or for each shard (docs/CLUSTER.md, "Reassignments"). */
 import { KafkaError } from '../../protocol/errors.ts'
-import { bundleOf, liveIncarnations } from '../../storage/journal/cluster-state.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
+import { bundleOfShard, liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import type { JournalChange, TopicRecord } from '../../storage/journal/entries.ts'
+import { partitionsOf, shardIdOf } from '../../storage/journal/shards.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
+import type { Uuid } from '../../storage/types.ts'
 import { assignmentOf, spreadsOverAll } from './assignments.ts'
-import type { TopicAssignment } from './assignments.ts'
 import { CHANGES_PER_REQUEST_MAX } from './metadata-limits.ts'
-import { SPLIT_TOPIC, bestLeader, replicasOf, replicationFactorOf } from './replicas.ts'
+import { ONE_LEADER, bestLeader, replicasOf, replicationFactorOf } from './replicas.ts'
 import type { Replicas } from './replicas.ts'
+import { perBundle } from './shards.ts'
 import { topicError } from './topic-outcome.ts'
 import type { TopicError } from './topic-outcome.ts'
 
 export interface Reassignment {
   /** Valid lists by partition; null cancels. */
   readonly lists: ReadonlyMap<number, Replicas | null>
-  /** The lists of the same request for all topics of the bundle. */
-  readonly ofBundle: readonly Replicas[]
+  /** For an internal topic: the lists of the same request for all internal topics. */
+  readonly ofBundle?: readonly Replicas[]
   /** At the start of the request. */
-  readonly before: TopicAssignment
+  readonly before: JournalState
   /** Whether brokers move topics for balance. */
   readonly balances: boolean
 }
 
-/** The changes that carry a reassignment out; none if everything is as it asks. */
+/** The changes that carry a reassignment out; none if everything is as it asks. If one shard refuses it, the topic does. */
 export function reassigned(state: JournalState, topic: TopicRecord, plan: Reassignment): JournalChange[] | TopicError {
-  const { target } = assignmentOf(state, topic)
-  const named = [...plan.lists.values()].filter(list => list !== null)
-  if (named.length === 0) {
-    // A move that has begun cannot be stopped, so the topic is called back.
-    return [
-      ...shown(topic, replicationFactorOf(topic), undefined),
-      ...assigned(state, topic, plan.before.status === 'moving' ? plan.before.leader : undefined),
-    ]
+  const moves: JournalChange[] = []
+  for (const [shardId, asked] of Map.groupBy(plan.lists, ([partition]) => shardIdOf(topic, partition))) {
+    const lists = asked.map(([, list]) => list)
+    const changes = shardReassigned(state, topic, shardId, lists, plan)
+    if ('kind' in changes) return changes
+    moves.push(...changes)
   }
-  const isWhole = named.length === topic.partitions
-  // Naming the only broker is no choice, and must not keep the topic from brokers that join later.
-  const isAlone = liveIncarnations(state).length <= 1
-  if (!isAlone && !isWhole && (named.length < plan.lists.size || named.some(list => !list.includes(target))))
-    return topicError(KafkaError.INVALID_REPLICA_ASSIGNMENT, SPLIT_TOPIC)
-  const factor = named.at(-1)!.length
-  const keepsLists = !isAlone && topic.partitions <= CHANGES_PER_REQUEST_MAX
-  const changes = shown(topic, factor, keepsLists ? allLists(state, topic, plan, factor) : undefined)
-  if (!isWhole) return changes
-  const isFree = isAlone || (plan.balances && spreadsOverAll(state, plan.ofBundle))
-  return [...changes, ...assigned(state, topic, isFree ? undefined : bestLeader(plan.ofBundle))]
+  const factor = [...plan.lists.values()].findLast(list => list !== null)?.length
+  if (factor === undefined) return [...shown(topic, replicationFactorOf(topic), undefined), ...moves]
+  const keepsLists = !isAlone(state) && topic.partitions <= CHANGES_PER_REQUEST_MAX
+  return [...shown(topic, factor, keepsLists ? allLists(state, topic, plan, factor) : undefined), ...moves]
 }
 
-function assigned(state: JournalState, topic: TopicRecord, brokerId: number | undefined): JournalChange[] {
-  const bundle = bundleOf(topic, 0)
+/** `lists` are those of the plan for partitions of the shard. */
+function shardReassigned(
+  state: JournalState,
+  topic: TopicRecord,
+  shardId: Uuid,
+  lists: readonly (Replicas | null)[],
+  plan: Reassignment,
+): JournalChange[] | TopicError {
+  const bundle = bundleOfShard(topic, shardId)
+  const named = lists.filter(list => list !== null)
+  if (named.length === 0) {
+    // A move that has begun cannot be stopped, so the bundle is called back.
+    const { status, leader } = assignmentOf(plan.before, bundle)
+    return assigned(state, bundle, status === 'moving' ? leader : undefined)
+  }
+  const { first, end } = partitionsOf(topic, shardId)
+  if (named.length < end - first) {
+    const { target } = assignmentOf(state, bundle)
+    const keepsLeader = named.length === lists.length && named.every(list => list.includes(target))
+    return keepsLeader || isAlone(state) ? [] : topicError(KafkaError.INVALID_REPLICA_ASSIGNMENT, ONE_LEADER)
+  }
+  const { ofBundle = named } = plan
+  const isFree = isAlone(state) || (plan.balances && spreadsOverAll(state, ofBundle))
+  return assigned(state, bundle, isFree ? undefined : bestLeader(ofBundle))
+}
+
+/** Naming the only broker is no choice, and must not keep a topic from brokers that join later. */
+function isAlone(state: JournalState): boolean {
+  return liveIncarnations(state).length <= 1
+}
+
+function assigned(state: JournalState, bundle: BundleId, brokerId: number | undefined): JournalChange[] {
   return state.assignments.get(bundle) === brokerId
     ? []
     : [{ type: 'bundle-assigned', bundle, ...(brokerId !== undefined && { brokerId }) }]
@@ -62,9 +86,9 @@ function shown(topic: TopicRecord, replicationFactor: number, replicas: readonly
 function allLists(state: JournalState, topic: TopicRecord, { lists }: Reassignment, replicationFactor: number): number[] {
   const brokers = liveIncarnations(state).sort((a, b) => a.brokerId - b.brokerId)
   const kept = replicationFactor === replicationFactorOf(topic) ? topic : { ...topic, replicationFactor, replicas: [] }
-  const present = replicasOf(kept, assignmentOf(state, topic).target, brokers)
+  const present = perBundle(topic, bundle => replicasOf(kept, assignmentOf(state, bundle).target, brokers))
   return Array.from({ length: topic.partitions }, (_, partition) => {
     const list = lists.get(partition)
-    return list?.length === replicationFactor ? list : present(partition)
+    return list?.length === replicationFactor ? list : present(partition)(partition)
   }).flat()
 }

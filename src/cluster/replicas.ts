@@ -9,7 +9,8 @@ import type { TopicRecord } from '../../storage/journal/entries.ts'
 /** Every partition in an answer to Metadata names all of its replicas, so there is a limit. */
 export const REPLICATION_FACTOR_MAX = 16
 
-export const SPLIT_TOPIC = 'All partitions of a topic have one leader: keep it among the replicas, or reassign all partitions at once.'
+export const ONE_LEADER =
+  'All partitions of a topic, or of a shard if it is split, have one leader: keep it among the replicas, or reassign all of them at once.'
 
 /** Ids of brokers. */
 export type Replicas = readonly number[]

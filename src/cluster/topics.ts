@@ -5,22 +5,22 @@ import { KafkaError } from '../../protocol/errors.ts'
 import type { ClusterMember } from '../../storage/cluster/member.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
 import type { Env } from '../../storage/env.ts'
-import type { TopicRecord } from '../../storage/journal/entries.ts'
-import type { Journal, JournalAppendOutcome } from '../../storage/journal/journal.ts'
+import type { JournalChange, TopicRecord } from '../../storage/journal/entries.ts'
+import type { Journal, JournalAppendOutcome, JournalProposal } from '../../storage/journal/journal.ts'
 import { attachedLocation, isAttached, newLocation, ownLocation } from '../../storage/journal/locations.ts'
 import { collisionKey, lengthOf, topicByName } from '../../storage/journal/state.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import type { PartitionLog } from '../../storage/partition/types.ts'
 import type { Config } from '../config/settings.ts'
 import type { Logger } from '../logging.ts'
-import { assignableBrokers, assignmentOf, createdOn } from './assignments.ts'
+import { addedListsProblem, addedOn, assignableBrokers, createdOn } from './assignments.ts'
 import { attaches, changedAttachment } from './attachments.ts'
 import type { Attachments } from './attachments.ts'
 import { appendChange, givenUp } from './change.ts'
 import { CHANGES_PER_REQUEST_MAX, EXCESSIVE_PARTITIONS, configsTotalProblem, partitionCountProblem } from './metadata-limits.ts'
 import { newTopic, usedTopic } from './new-topic.ts'
 import type { TopicSpec } from './new-topic.ts'
-import { SPLIT_TOPIC, replicasProblem } from './replicas.ts'
+import { allowShards } from './shards.ts'
 import { canonicalConfigs, configsWithoutEffect, topicConfigProblem } from './topic-configs.ts'
 import { isInternalTopic, reservedNameProblem, topicNameProblem } from './topic-names.ts'
 import { topicError as error } from './topic-outcome.ts'
@@ -64,9 +64,9 @@ export class Topics {
   }
 
   /** Counts bytes that were sent to a consumer, for the balance between brokers. */
-  fetched(name: string, bytes: number): void {
-    const topic = this.#deps.engine.topic(this.byName(name)?.id ?? '')
-    if (topic !== null) topic.bytesOut += bytes
+  fetched(name: string, partition: number, bytes: number): void {
+    const shard = this.#deps.engine.shardOf(this.byName(name)?.id ?? '', partition)
+    if (shard !== null) shard.bytesOut += bytes
   }
 
   partition(topicId: string, partition: number): PartitionLog | null {
@@ -110,7 +110,9 @@ export class Topics {
     }
     if (options.validateOnly === true) {
       const built = build(journal.state)
-      return 'kind' in built ? built.reason : { kind: 'ok', topic: built }
+      if ('kind' in built) return built.reason
+      const changes = allowShards(journal.state, null, built)
+      return 'kind' in changes ? changes : { kind: 'ok', topic: built }
     }
     const planned = build(journal.state)
     if ('location' in planned && !planned.internal && !isAttaching) isVacant = await this.#deps.engine.isVacant(planned.location)
@@ -121,7 +123,10 @@ export class Topics {
       state => {
         const built = build(state)
         if ('kind' in built) return built
-        return createdOn(state, built, spec.assignments) ?? [{ type: 'topic-created', topic: built, ...this.#deps.member?.place(built) }]
+        const raised = allowShards(state, null, built)
+        if ('kind' in raised) return proposalOf(raised)
+        const chosen = createdOn(state, built, spec.assignments)
+        return [...raised, ...(chosen ?? [{ type: 'topic-created', topic: built, ...this.#deps.member?.place(built) }])]
       },
       options.timeoutMs,
     )
@@ -206,7 +211,7 @@ export class Topics {
       journal,
       env: { clock },
     } = this.#deps
-    const problem = (state: JournalState): TopicError | null => {
+    const build = (state: JournalState): JournalChange[] | TopicError => {
       const topic = topicByName(state, name)
       if (topic === null) return error(KafkaError.UNKNOWN_TOPIC_OR_PARTITION, 'This server does not host this topic-partition.')
       // The partition of a row is computed when it is read, so old records would move.
@@ -221,35 +226,22 @@ export class Topics {
       }
       const tooMany = partitionCountProblem(state, count - topic.partitions, this.#deps.config)
       if (tooMany !== null) return error(KafkaError.POLICY_VIOLATION, tooMany)
-      if (assignments === null) return null
-      if (assignments.length !== count - topic.partitions) {
+      if (assignments !== null && assignments.length !== count - topic.partitions) {
         return error(
           KafkaError.INVALID_REPLICA_ASSIGNMENT,
           `Attempted to add ${count - topic.partitions} additional partition(s), but only ${assignments.length} assignment(s) were specified.`,
         )
       }
-      const known = assignableBrokers(state, this.#deps.engine.lane.brokerId)
-      const { target } = assignmentOf(state, topic)
-      for (const brokers of assignments) {
-        const bad = replicasProblem(brokers, known) ?? (known.size > 1 && !brokers.includes(target) ? SPLIT_TOPIC : null)
-        if (bad !== null) return error(KafkaError.INVALID_REPLICA_ASSIGNMENT, bad)
-      }
-      return null
+      const grown = { ...topic, partitions: count }
+      const raised = allowShards(state, topic, grown)
+      if ('kind' in raised) return raised
+      const badList = assignments === null ? null : addedListsProblem(state, grown, assignments, this.#deps.engine.lane.brokerId)
+      return badList ?? [...raised, ...addedOn(state, grown, assignments)]
     }
-    const early = problem(journal.state)
-    if (early !== null) return early
+    const early = build(journal.state)
+    if ('kind' in early) return early
     if (options.validateOnly) return { kind: 'ok', topic: this.byName(name)! }
-    const outcome = await appendChange(
-      journal,
-      clock,
-      state => {
-        const reason = problem(state)
-        return reason === null
-          ? [{ type: 'partitions-created', id: topicByName(state, name)!.id, partitions: count }]
-          : { kind: 'refused' as const, reason }
-      },
-      options.timeoutMs,
-    )
+    const outcome = await appendChange(journal, clock, state => proposalOf(build(state)), options.timeoutMs)
     return this.#settled(outcome, name)
   }
 
@@ -266,7 +258,7 @@ export class Topics {
     if (name === '') return error(KafkaError.INVALID_REQUEST, 'Default topic resources are not allowed.')
     const badName = topicNameProblem(name)
     if (badName !== null) return error(KafkaError.INVALID_TOPIC_EXCEPTION, badName)
-    const build = (state: JournalState): { id: string; configs: Configs } | TopicError => {
+    const build = (state: JournalState): JournalChange[] | TopicError => {
       const topic = topicByName(state, name)
       if (topic === null) return error(KafkaError.UNKNOWN_TOPIC_OR_PARTITION, `The topic '${name}' does not exist.`)
       const configs = change(topic.configs)
@@ -282,15 +274,14 @@ export class Topics {
           `${fixed} cannot be altered: delete the topic, and attach the table again with another value.`,
         )
       const tooMuch = configsTotalProblem(state, lengthOf(own) - lengthOf(topic.configs))
-      return tooMuch === null ? { id: topic.id, configs: own } : error(KafkaError.POLICY_VIOLATION, tooMuch)
+      if (tooMuch !== null) return error(KafkaError.POLICY_VIOLATION, tooMuch)
+      const raised = allowShards(state, topic, { ...topic, configs: own })
+      return 'kind' in raised ? raised : [...raised, { type: 'topic-configs-set', id: topic.id, configs: own }]
     }
     const early = build(journal.state)
     if ('kind' in early) return early
     if (options.validateOnly) return { kind: 'ok', topic: this.byName(name)! }
-    const outcome = await appendChange(journal, clock, state => {
-      const built = build(state)
-      return 'kind' in built ? { kind: 'refused' as const, reason: built } : [{ type: 'topic-configs-set', ...built }]
-    })
+    const outcome = await appendChange(journal, clock, state => proposalOf(build(state)))
     return this.#settled(outcome, name)
   }
 
@@ -308,6 +299,10 @@ export class Topics {
     const withoutEffect = configsWithoutEffect(configs, this.#deps.config)
     return withoutEffect.length === 0 ? { configs } : { configs, withoutEffect }
   }
+}
+
+function proposalOf(built: JournalChange[] | TopicError): JournalProposal<TopicError> {
+  return 'kind' in built ? { kind: 'refused', reason: built } : built
 }
 
 function nameTaken(state: JournalState, name: string): TopicError | null {

@@ -1,5 +1,6 @@
 /** Asks a broker to give all its bundles away. The broker itself or any other process can do that, because it needs only the journal. */
 import type { Journal } from '../journal/journal.ts'
+import { topicOfShard } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { Incarnation } from '../types.ts'
 import { peersOf } from './context.ts'
@@ -12,7 +13,7 @@ export function hasSuccessor(state: JournalState, incarnation: Incarnation): boo
 /** The number of bundles that an incarnation leads, without deleted topics. */
 export function ledCount({ leaders, deletedTopics }: JournalState, incarnation: Incarnation): number {
   let count = 0
-  for (const [id, { leader }] of leaders) if (leader === incarnation && !deletedTopics.has(id)) count++
+  for (const [id, { leader }] of leaders) if (leader === incarnation && topicOfShard(deletedTopics, id) === undefined) count++
   return count
 }
 

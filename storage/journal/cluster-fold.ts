@@ -60,16 +60,19 @@ export class ClusterFold {
   }
 
   /** The leader of a new topic is `wanted` if that serves, else the leader of the internal topics. */
-  topicCreated(topic: TopicRecord, wanted: Incarnation = noLeader): void {
+  topicCreated(topic: TopicRecord, wanted: Incarnation = noLeader, shardLeaders?: readonly Incarnation[]): void {
     const coordinator = this.#state.leaders.get(internalBundle)
     if (topic.internal || coordinator === undefined) return
     const leader = this.#isServing(wanted) ? wanted : coordinator.leader
     this.#draft.leaders().set(topic.id, { leader, epoch: leader, hops: [] })
-    this.partitionsCreated(topic)
+    this.partitionsCreated(topic, shardLeaders)
   }
 
-  /** Each new shard goes to the serving broker that leads the fewest of the topic; among equals, to the next after the leader of the first. */
-  partitionsCreated(topic: TopicRecord): void {
+  /**
+   * Each new shard goes to its element of `wanted` if that serves. Otherwise it goes to the serving broker that leads the fewest of the topic;
+   * among equals, to the next after the leader of the first.
+   */
+  partitionsCreated(topic: TopicRecord, wanted: readonly Incarnation[] = []): void {
     const ids = shardIdsOf(topic)
     if (ids.length === 1) return
     const leaderOf = (id: BundleId): Incarnation | undefined => this.#state.leaders.get(id)?.leader
@@ -77,8 +80,8 @@ export class ClusterFold {
     const serving = [...this.#state.incarnations.keys()].filter(incarnation => this.#isServing(incarnation))
     const inTurn = [...serving.filter(one => one > first), ...serving.filter(one => one <= first)]
     const ledBy = (incarnation: Incarnation): number => ids.filter(id => leaderOf(id) === incarnation).length
-    for (const id of ids.filter(one => leaderOf(one) === undefined)) {
-      const [leader = first] = inTurn.toSorted((a, b) => ledBy(a) - ledBy(b))
+    for (const [i, id] of ids.filter(one => leaderOf(one) === undefined).entries()) {
+      const leader = serving.find(one => one === wanted[i]) ?? inTurn.toSorted((a, b) => ledBy(a) - ledBy(b))[0] ?? first
       this.#draft.leaders().set(id, { leader, epoch: leader, hops: [] })
     }
   }

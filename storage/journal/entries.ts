@@ -25,7 +25,12 @@ export type JournalChange =
   | { readonly type: 'cluster-created'; readonly clusterId: Uuid }
   | ClusterChange
   /** If `leader` is absent or does not serve, the leader of the internal topics leads the new one. */
-  | { readonly type: 'topic-created'; readonly topic: TopicRecord; readonly leader?: Incarnation }
+  | {
+      readonly type: 'topic-created'
+      readonly topic: TopicRecord
+      readonly leader?: Incarnation
+      readonly shardLeaders?: readonly Incarnation[]
+    }
   | { readonly type: 'topic-deleted'; readonly id: Uuid }
   /** The leader of a shard of a deleted topic has removed the data of the topic from the store. `id` is that of the shard. */
   | { readonly type: 'topic-purged'; readonly id: Uuid }
@@ -36,8 +41,8 @@ export type JournalChange =
   | { readonly type: 'topic-moved'; readonly id: Uuid; readonly location: string }
   /** Replaces all configs that differ from the defaults. */
   | { readonly type: 'topic-configs-set'; readonly id: Uuid; readonly configs: Readonly<Record<string, string>> }
-  /** `partitions` is the new total; it only grows. */
-  | { readonly type: 'partitions-created'; readonly id: Uuid; readonly partitions: number }
+  /** `partitions` is the new total; it only grows. `shardLeaders` are wanted for the shards that are added, as above for those after the first. */
+  | { readonly type: 'partitions-created'; readonly id: Uuid; readonly partitions: number; readonly shardLeaders?: readonly Incarnation[] }
   /** Only shown to clients: the object store replicates. */
   | {
       readonly type: 'replication-factor-set'
@@ -110,7 +115,12 @@ function changeOf(fields: JsonFields, where: string): JournalChange {
     case 'cluster-created':
       return { type, clusterId: fields.string('clusterId') }
     case 'topic-created':
-      return { type, topic: decodeTopic(fields.object('topic')), ...(fields.has('leader') && { leader: fields.count('leader') }) }
+      return {
+        type,
+        topic: decodeTopic(fields.object('topic')),
+        ...(fields.has('leader') && { leader: fields.count('leader') }),
+        ...shardLeadersIn(fields),
+      }
     case 'topic-deleted':
     case 'topic-purged':
       return { type, id: fields.string('id') }
@@ -119,7 +129,7 @@ function changeOf(fields: JsonFields, where: string): JournalChange {
     case 'topic-configs-set':
       return { type, id: fields.string('id'), configs: fields.strings('configs') }
     case 'partitions-created':
-      return { type, id: fields.string('id'), partitions: fields.count('partitions') }
+      return { type, id: fields.string('id'), partitions: fields.count('partitions'), ...shardLeadersIn(fields) }
     case 'replication-factor-set':
       return { type, id: fields.string('id'), replicationFactor: fields.count('replicationFactor'), ...replicasIn(fields) }
     case 'resource-configs-set': {
@@ -142,6 +152,10 @@ export function resourceKindOf(fields: JsonFields, where: string): ResourceKind 
   const known = resourceKindNames.find(name => name === kind)
   if (known !== undefined) return known
   throw new StoreError('unsupported', `${where} configures a resource of the unknown kind ${JSON.stringify(kind)}: use a newer release`)
+}
+
+function shardLeadersIn(fields: JsonFields): { readonly shardLeaders?: readonly Incarnation[] } {
+  return fields.has('shardLeaders') ? { shardLeaders: fields.countList('shardLeaders') } : {}
 }
 
 function replicasIn(fields: JsonFields): Pick<TopicRecord, 'replicas'> {

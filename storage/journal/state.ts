@@ -150,7 +150,7 @@ export class JournalFold {
         return true
       case 'topic-created':
         if (!this.#createTopic(change.topic)) return false
-        this.#cluster.topicCreated(change.topic, change.leader)
+        this.#cluster.topicCreated(change.topic, change.leader, change.shardLeaders)
         return true
       case 'topic-deleted': {
         const topic = state.topics.get(change.id)
@@ -192,7 +192,7 @@ export class JournalFold {
         if (topic === undefined || change.partitions <= topic.partitions) return false
         const grown = { ...topic, partitions: change.partitions }
         if (!this.#reshape(topic, grown)) return false
-        this.#cluster.partitionsCreated(grown)
+        this.#cluster.partitionsCreated(grown, change.shardLeaders)
         this.#count(change.partitions - topic.partitions, 0)
         return true
       }

@@ -60,7 +60,7 @@ async function ongoing() {
   return (await client.send(ListPartitionReassignments, 0, { topics: null })).topics
 }
 
-test('a topic is created on its first replica, and is never split', async () => {
+test('a topic is created on its first replica, and keeps one leader', async () => {
   assert.equal(await create('whole', [7]), 'INVALID_REPLICA_ASSIGNMENT')
   assert.equal(await create('whole', [2, 0], [2, 1]), 'NONE')
   assert.equal(await layoutOf('whole'), '2: 2,0 2,1')
@@ -107,11 +107,10 @@ test('a plan with several leaders moves the topic to the one that fits best, and
 test('a plan over all brokers leaves a topic to the balance again', async () => {
   await create('freed', [1], [1], [1])
   const { journal, topics } = cluster.brokers[0]!.services
-  const assignedBy = (...ofBundle: number[][]) => {
+  const assignedBy = (...lists: number[][]) => {
     const changes = reassigned(journal.state, topics.byName('freed')!, {
-      lists: new Map(ofBundle.entries()),
-      ofBundle,
-      before: { leader: 1, target: 1, status: 'fulfilled' },
+      lists: new Map(lists.entries()),
+      before: journal.state,
       balances: true,
     })
     return [changes].flat().flatMap(change => ('bundle' in change ? [change.brokerId] : []))

@@ -1,0 +1,41 @@
+/** What administrators and clients need of split topics (docs/CLUSTER.md, "Split topics"). */
+import { KafkaError } from '../../protocol/errors.ts'
+import { shardsLevel } from '../../storage/journal/cluster-changes.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
+import { bundleOf, bundlesOf, liveIncarnations } from '../../storage/journal/cluster-state.ts'
+import type { JournalChange, TopicRecord } from '../../storage/journal/entries.ts'
+import { isAttached } from '../../storage/journal/locations.ts'
+import { shardConfig, shardCount, shardWidth, shardsProblem } from '../../storage/journal/shards.ts'
+import type { JournalState } from '../../storage/journal/state.ts'
+import { topicError } from './topic-outcome.ts'
+import type { TopicError } from './topic-outcome.ts'
+
+/** Computes a value once for each bundle of a topic, and returns it by partition. The partition must exist. */
+export function perBundle<T>(topic: TopicRecord, valueOf: (bundle: BundleId) => T): (partition: number) => T {
+  if (shardCount(topic) === 1) {
+    const value = valueOf(bundleOf(topic, 0))
+    return () => value
+  }
+  const values = bundlesOf(topic).map(bundle => valueOf(bundle))
+  const width = shardWidth(topic)
+  return partition => values[Math.floor(partition / width)]!
+}
+
+/**
+ * Returns why a topic cannot have the shards of `after`, or else the changes that must precede its own in the same entry: the raise of the
+ * cluster's level, if that is due. `before` is null for a new topic.
+ */
+export function allowShards(state: JournalState, before: TopicRecord | null, after: TopicRecord): JournalChange[] | TopicError {
+  const hasWidth = shardWidth(after) !== Infinity
+  if (hasWidth && (after.internal || isAttached(after)))
+    return topicError(KafkaError.INVALID_CONFIG, `An ${after.internal ? 'internal' : 'attached'} topic cannot have ${shardConfig}.`)
+  const problem = shardsProblem(before, after)
+  const isGrowing = before !== null && before.partitions < after.partitions
+  if (problem !== null) return topicError(isGrowing ? KafkaError.INVALID_PARTITIONS : KafkaError.INVALID_CONFIG, problem)
+  // Also for a single shard: a broker of an earlier release would add partitions to it.
+  if (!hasWidth || state.level >= shardsLevel) return []
+  const behind = liveIncarnations(state).flatMap(({ brokerId, level }) => (level < shardsLevel ? [brokerId] : []))
+  if (behind.length === 0) return [{ type: 'level-raised', level: shardsLevel }]
+  const reason = `${shardConfig} needs all brokers to run a release that can split topics. Upgrade these brokers: ${behind.join(', ')}.`
+  return topicError(KafkaError.POLICY_VIOLATION, reason)
+}
