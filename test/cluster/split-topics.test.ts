@@ -212,9 +212,6 @@ test('a deletion ends all shards, and a drain does not wait for them', async () 
 
   isError((await client.send(DeleteTopics, 5, { topicNames: ['deleted'], timeoutMs: 0 })).responses[0]!.errorCode, 'NONE')
   isError((await produce(clients[1]!, topic, batchOf(['x']), { partition: 2 })).errorCode, 'UNKNOWN_TOPIC_OR_PARTITION')
-  await eventually('the purge', async () => {
-    await cluster.sync()
-    return !journal.state.deletedTopics.has(topic.id)
-  })
-  assert.deepEqual(await cluster.store.list('topics/deleted/'), [])
+  assert.equal(cluster.brokers[1]!.engine.topic(topic.shards[1]!), null)
+  await eventually('the table is gone', async () => (await cluster.store.list('topics/deleted/')).length === 0)
 })

@@ -1,7 +1,7 @@
 /** A transaction over three brokers, with one failure at a chosen moment (the table in docs/CLUSTER.md, "Transactions"). */
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
-import { attributes, isControl, iterateBatches, maxTimestamp } from '../../protocol/records/batch.ts'
+import { attributes, isControl, maxTimestamp } from '../../protocol/records/batch.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { SimEnv } from '../simulation/sim-env.ts'
 import { SimProducer, checkTransactions } from './sim-clients.ts'
@@ -268,22 +268,28 @@ scenario('the coordinator has not read that a topic was created again elsewhere'
 /** The timestamps of the markers in a partition. */
 async function markerTimes(cluster: SimCluster, topic: string, partition: number): Promise<number[]> {
   const log = (await cluster.leaderOf(cluster.bundleOf(topic, partition))).storage.log(cluster.topics.get(topic)!, partition)
-  const read = await log.read({ fromOffset: 0, maxBytes: 1_000_000, atLeastOne: true, isolation: 'readUncommitted' })
-  assert.ok(read.kind === 'records')
-  const bytes = Buffer.concat(read.chunks)
-  return [...iterateBatches(bytes)].flatMap(({ start }) => (isControl(attributes(bytes, start)) ? [maxTimestamp(bytes, start)] : []))
+  const times: number[] = []
+  for (let fromOffset = 0; fromOffset < log.highWatermark; fromOffset++) {
+    const read = await log.read({ fromOffset, maxBytes: 1, atLeastOne: true, isolation: 'readUncommitted' })
+    assert.ok(read.kind === 'records')
+    const batch = Buffer.concat(read.chunks)
+    if (isControl(attributes(batch, 0))) times.push(maxTimestamp(batch, 0))
+  }
+  return times
 }
 
 scenario('markers have the time of the decision, which grows also under a coordinator whose clock is behind', async scene => {
   const { cluster, producer, coordinator, leader, sleep } = scene
   await cluster.createSplitTopic('split', coordinator, leader)
-  for (const node of cluster.nodes) node.storage.engine.shards.send = never
+  // Tables have no markers.
+  const stopRounds = ({ storage }: Node) => mock.method(storage.engine.shards, 'send', () => Promise.reject(new Error('no connection')))
+  for (const node of cluster.nodes) stopRounds(node)
   await succeeds(producer.write('split'))
   const lost = intercept(cluster)
   const ended = producer.end(true)
   await lost
   coordinator.process.kill()
-  await cluster.add(coordinator.id, -3_600_000)
+  stopRounds(await cluster.add(coordinator.id, -3_600_000))
   await succeeds(ended)
   for (const isRestarted of [false, true]) {
     if (isRestarted) await succeeds(producer.init())
@@ -297,7 +303,7 @@ scenario('markers have the time of the decision, which grows also under a coordi
     [[...new Set(local)], remote],
     [0, 1].map(() => [first, first + 1, first + 2]),
   )
-  await cluster.add(leader.id)
+  mock.restoreAll()
 })
 
 scenario(
