@@ -211,7 +211,7 @@ export class Disk implements ObjectStore {
       if (line === '') continue
       const action = JSON.parse(line) as { txn?: { appId: string; version: number }; add?: { path: string } }
       if (action.txn !== undefined) {
-        const before = table.txns.get(action.txn.appId) ?? 0
+        const before = table.txns.get(action.txn.appId) ?? -1
         if (action.txn.version <= before && !isDead)
           this.#fail(`P4: ${action.txn.appId} went from ${before} to ${action.txn.version} in version ${version}`)
         table.txns.set(action.txn.appId, action.txn.version)
