@@ -96,7 +96,7 @@ export class Producer {
       this.#world.count('request timeouts')
       this.#lose(oldest)
     }
-    const broker = this.#session?.broker ?? this.#world.contact(this.#ledger.topic)
+    const broker = this.#session?.broker ?? this.#world.contact(this.#ledger)
     // Clients ask for metadata first, and a broker that does not know the topic yet gets no batch of it.
     if (broker === null || broker.partition(this.#ledger.topic.record.id, this.#ledger.partition) === null) {
       if (this.#session?.sent === 0) this.#session = null
@@ -170,7 +170,7 @@ export class Consumer {
   async #run(): Promise<void> {
     const { env } = this.#world
     while (!this.#ledger.topic.deleteRequested) {
-      const broker = this.#world.contact(this.#ledger.topic)
+      const broker = this.#world.contact(this.#ledger)
       const maxBytes = env.oneIn(4) ? 1 : 200 + env.below(20_000)
       const reply = broker === null ? null : await fetchFrom(this.#world, broker, this.#ledger, this.#next, maxBytes)
       if (reply?.kind === 'outOfRange' && mayBeGone(this.#ledger, this.#next)) {
@@ -208,7 +208,7 @@ export class Deleter {
     const { env } = this.#world
     while (!this.#world.draining && !this.#ledger.topic.deleteRequested) {
       await env.clock.sleep(env.below(pauseMs))
-      const broker = this.#world.leader(this.#ledger.topic)
+      const broker = this.#world.leader(this.#ledger)
       const below = env.below(this.#ledger.seenEnd + 1)
       if (broker === null || below === 0) continue
       this.#ledger.mayBeginAt = Math.max(this.#ledger.mayBeginAt, below)

@@ -3,9 +3,10 @@
  * commits, lane segments) it knows what may be deleted, and it reports at once if a promise about deletion or overwriting is broken.
  */
 import { CheckpointReader } from '../../storage/engine/checkpoint-codec.ts'
-import { bundleOf, isLive } from '../../storage/journal/cluster-state.ts'
+import { bundleOfShard, isLive } from '../../storage/journal/cluster-state.ts'
 import type { Hop } from '../../storage/journal/cluster-state.ts'
 import { decodeEntry } from '../../storage/journal/entries.ts'
+import { shardIdsOf } from '../../storage/journal/shards.ts'
 import { applyEntry, emptyJournalState } from '../../storage/journal/state.ts'
 import { listSegments } from '../../storage/lane/listing.ts'
 import { readSegmentIndex } from '../../storage/lane/segment.ts'
@@ -61,6 +62,8 @@ export class Disk implements ObjectStore {
   readonly collected = new Set<string>()
   /** Locations of tables whose folder another program has deleted. */
   readonly #removed = new Set<string>()
+  /** By the ids of all shards that there ever were. */
+  readonly #topicsOfShards = new Map<string, TopicBook>()
   readonly #clock: Pick<Clock, 'now'>
   readonly #fail: (what: string) => void
   readonly #note: (line: string) => void
@@ -178,6 +181,8 @@ export class Disk implements ObjectStore {
     }
     this.journal = applyEntry(this.journal, version, entry)
     this.journalStates.set(version, this.journal)
+    for (const topic of this.journal.topics.values())
+      for (const id of shardIdsOf(topic)) this.#topicsOfShards.set(id, this.topics.get(topic.id)!)
     this.#note(`journal ${version} ${JSON.stringify(entry.changes)}`)
   }
 
@@ -185,7 +190,7 @@ export class Disk implements ObjectStore {
   #settling(incarnation: number, bundle: string): void {
     const { topics, leaders, incarnations } = this.journal
     const { epoch } = leaders.get(bundle)!
-    const ids = new Set(topics.values().flatMap(topic => (bundleOf(topic, 0) === bundle ? [topic.id] : [])))
+    const ids = new Set(topics.values().flatMap(topic => shardIdsOf(topic).filter(id => bundleOfShard(topic, id) === bundle)))
     const lane = this.#lane(`${incarnations.get(incarnation)!.brokerId}/${incarnation}`)
     for (const seq of newestTwo(lane)) {
       const checkpoint = new CheckpointReader(lane.checkpoints.get(seq)!)
@@ -247,10 +252,10 @@ export class Disk implements ObjectStore {
     if (seq >= (newestTwo(lane)[0] ?? 0) && this.#isNeeded(lane))
       this.#fail(`P5: segment ${seq} of lane ${lane.name} was deleted, and a recovery from the older checkpoint reads it`)
     for (const row of lane.rows.get(seq) ?? []) {
-      if (this.topics.get(row.topicId)?.deleted === true) continue
-      const flushed = this.flushed(row.topicId, row.partition)
+      const { id = row.topicId, name: topic = id, deleted = false } = this.#topicsOfShards.get(row.topicId) ?? {}
+      if (deleted) continue
+      const flushed = this.flushed(id, row.partition)
       if (row.lastOffset < flushed) continue
-      const topic = this.topics.get(row.topicId)?.name ?? row.topicId
       this.#fail(
         `P5: segment ${seq} of lane ${lane.name} was deleted; it holds ${topic}/${row.partition}@${row.baseOffset}..${row.lastOffset}, the table ends at ${flushed}`,
       )

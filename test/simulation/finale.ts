@@ -39,13 +39,13 @@ export async function finale(world: World, clients: readonly { readonly done: Pr
   await world.until('earlier brokers noticed their end', 60_000, () => world.brokers.every(broker => broker === last || !broker.serving))
 
   const topics = world.topics.filter(topic => !topic.deleteRequested)
-  await compare(world, last, topics, false)
+  await compare(world, topics, false)
   const logs = (): ReturnType<SimBroker['partition']>[] =>
     topics.flatMap(({ record, partitions }) => partitions.map(({ partition }) => last.partition(record.id, partition)))
   const isFlushed = (): boolean =>
     logs().every(log => log !== null && log.flushedOffset === log.highWatermark && log.highWatermark === log.logEndOffset)
   if (!(await world.until('everything was flushed', 60_000, isFlushed))) return
-  await compare(world, last, topics, true)
+  await compare(world, topics, true)
 
   const { checkpointIntervalMs, flushedKeptMs = 0 } = settings.engine
   await world.env.clock.sleep(Math.max(world.topics.length > topics.length ? PURGED_MS : 0, flushedKeptMs + checkpointIntervalMs * 4))
@@ -56,7 +56,7 @@ export async function finale(world: World, clients: readonly { readonly done: Pr
   // Nothing of all this may stand in the way of another start, and everything comes from the tables now.
   const after = await startLast(world, settings)
   if (after === null) return
-  await compare(world, after, topics, true)
+  await compare(world, topics, true)
   after.kill()
 }
 
@@ -71,10 +71,11 @@ export async function startLast(world: World, settings: BrokerSettings): Promise
 }
 
 /** `complete`: everything should be in the tables. */
-export async function compare(world: World, broker: SimBroker, topics: readonly TopicLedger[], complete: boolean): Promise<void> {
+export async function compare(world: World, topics: readonly TopicLedger[], complete: boolean): Promise<void> {
   for (const { partitions } of topics) {
     const readBacks: ReadBack[] = []
     for (const ledger of partitions) {
+      const broker = world.leader(ledger)!
       const read = await readBack(world, broker, ledger)
       if (read === null) continue
       checkDurable(world, read)

@@ -102,8 +102,8 @@ export class PartitionLedger {
 }
 
 export class TopicLedger {
-  readonly record: TopicRecord
-  readonly partitions: readonly PartitionLedger[]
+  record: TopicRecord
+  readonly partitions: PartitionLedger[] = []
   readonly logAppendTime: boolean
   /** Null where offsets have no gaps. */
   readonly compaction: CompactionConfig | null
@@ -111,6 +111,7 @@ export class TopicLedger {
   readonly retentionMs: number
   /** Somebody asked for it; whether it has happened is in the journal. */
   deleteRequested = false
+  readonly #fail: (what: string) => void
 
   constructor(record: TopicRecord, fail: (what: string) => void) {
     this.record = record
@@ -118,6 +119,15 @@ export class TopicLedger {
     this.logAppendTime = timestampType === 'LogAppendTime'
     this.compaction = compaction ?? null
     this.retentionMs = retention?.ms ?? Infinity
-    this.partitions = Array.from({ length: record.partitions }, (_, partition) => new PartitionLedger(this, partition, fail))
+    this.#fail = fail
+    this.growTo(record.partitions)
+  }
+
+  /** Returns the new partitions. */
+  growTo(partitions: number): PartitionLedger[] {
+    const before = this.partitions.length
+    this.record = { ...this.record, partitions }
+    while (this.partitions.length < partitions) this.partitions.push(new PartitionLedger(this, this.partitions.length, this.#fail))
+    return this.partitions.slice(before)
   }
 }

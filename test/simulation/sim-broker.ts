@@ -216,7 +216,7 @@ export class SimBroker {
 
   /** Also by somebody else, of which this broker may not know yet. */
   #isDeleted(topic: TopicLogs): boolean {
-    return this.#world.disk.topics.get(topic.id)?.deleted !== false
+    return this.#world.disk.topics.get(topic.topicId)?.deleted !== false
   }
 
   #observer(store: ObjectStore): EngineObserver {

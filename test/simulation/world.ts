@@ -2,10 +2,13 @@
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { EngineDependencies } from '../../storage/engine/engine-dependencies.ts'
 import type { FaultRule } from '../../storage/objects/faulty-store.ts'
+import { shardsLevel } from '../../storage/journal/cluster-changes.ts'
 import { newLocation } from '../../storage/journal/locations.ts'
+import { shardConfig } from '../../storage/journal/shards.ts'
 import { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
 import { Disk } from './disk.ts'
 import { TopicLedger } from './ledger.ts'
+import type { PartitionLedger } from './ledger.ts'
 import { SimBroker } from './sim-broker.ts'
 import type { BrokerSettings } from './sim-broker.ts'
 import { SimEnv } from './sim-env.ts'
@@ -88,12 +91,12 @@ export class World {
   }
 
   /** The newest broker that serves. */
-  leader(_topic?: TopicLedger): SimBroker | null {
+  leader(_partition?: PartitionLedger): SimBroker | null {
     return this.brokers.findLast(broker => broker.serving) ?? null
   }
 
   /** The broker that a client connects to: the newest one, or sometimes one that has not noticed its end. */
-  contact(_topic: TopicLedger): SimBroker | null {
+  contact(_partition: PartitionLedger): SimBroker | null {
     const open = this.brokers.filter(broker => broker.serving)
     return open[this.env.oneIn(6) ? this.env.below(open.length) : open.length - 1] ?? null
   }
@@ -124,7 +127,8 @@ export class World {
           createdMs: this.env.clock.now(),
           internal,
         }
-        return [{ type: 'topic-created', topic, leader: leader.engine!.incarnation }]
+        const raise = shardConfig in configs && state.level < shardsLevel ? [{ type: 'level-raised', level: shardsLevel } as const] : []
+        return [...raise, { type: 'topic-created', topic, leader: leader.engine!.incarnation }]
       })
       await Promise.race([change, this.env.clock.sleep(200)])
       await this.env.clock.sleep(5)
@@ -134,6 +138,22 @@ export class World {
     const ledger = new TopicLedger(record, what => this.fail(what))
     this.topics.push(ledger)
     return ledger
+  }
+
+  /** Returns the new partitions; none if the topic is deleted first. */
+  async addPartitions(topic: TopicLedger, count: number): Promise<PartitionLedger[]> {
+    const { id } = topic.record
+    const partitions = topic.partitions.length + count
+    while (this.disk.journal.topics.get(id)?.partitions !== partitions) {
+      if (topic.deleteRequested) return []
+      const change = this.leader()?.change(state =>
+        (state.topics.get(id)?.partitions ?? Infinity) < partitions ? [{ type: 'partitions-created', id, partitions }] : [],
+      )
+      await Promise.race([change, this.env.clock.sleep(200)])
+      await this.env.clock.sleep(5)
+    }
+    this.count('topics with added partitions')
+    return topic.growTo(partitions)
   }
 
   async deleteTopic(topic: TopicLedger): Promise<void> {

@@ -4,6 +4,7 @@
  */
 import { attributes, baseOffset, isControl, iterateBatches, lastOffset, producerId } from '../../../protocol/records/batch.ts'
 import { recordsOf } from '../../../protocol/records/record.ts'
+import { shardIndexOf } from '../../../storage/journal/shards.ts'
 import { fetchFrom } from '../clients.ts'
 import type { Transaction } from '../cluster/transactions.ts'
 import type { PartitionLedger, TopicLedger } from '../ledger.ts'
@@ -46,7 +47,7 @@ export class CommittedReader {
   /** Reads the rest, and compares all that it has read with the transactions, which must have ended. */
   async check(transactions: readonly Transaction[]): Promise<void> {
     const { topic, partition, name } = this.#ledger
-    const broker = this.#world.leader(topic)!
+    const broker = this.#world.leader(this.#ledger)!
     const { logEndOffset } = broker.partition(topic.record.id, partition)!
     for (let tries = logEndOffset + 5; tries > 0 && this.#next < logEndOffset; tries--) await this.poll(broker)
     const expected = transactions
@@ -67,6 +68,9 @@ export async function checkTransactionsInTable(world: World, topic: TopicLedger,
   const rowsIn = ({ records }: Transaction): string[] => records.map(({ partition, offset }) => `${partition}@${offset}`)
   let missing = transactions.filter(({ committed, records }) => committed && records.length > 0)
   const expected: string[] = []
+  const spansShards = ({ records }: Transaction): boolean =>
+    new Set(records.map(({ partition }) => shardIndexOf(topic.record, partition))).size > 1
+  if (missing.some(spansShards)) world.counts['runs with transactions over shards'] = 1
   for (const [version, actions] of (await versionsOf(world, topic.record)).entries()) {
     const where = `${name} version ${version}`
     for (const { add, remove } of actions) {

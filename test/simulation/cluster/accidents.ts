@@ -34,6 +34,13 @@ export const accidents = {
   cut: (world, broker) => cut(world, [broker], someTime(world)),
   cutAll: world => cut(world, world.serving(), someTime(world)),
   wrongVerdict: (_, broker, other) => accuse(other, broker),
+  unnoticedVerdict: (world, broker, other) => {
+    const ms = someTime(world)
+    const unaware = world.serving().filter(candidate => candidate !== other)
+    cut(world, unaware, ms, 'meta/journal/')
+    cut(world, [broker], ms)
+    return accuse(other, broker, [other])
+  },
   mutualVerdict: (_, broker, other) => Promise.all([accuse(other, broker), accuse(broker, other)]),
   stop: (world, broker) => broker.perform(() => broker.close(20 + world.env.below(1000))),
   drain: (world, broker) => broker.perform(() => broker.drain(20 + world.env.below(2000))),
@@ -46,12 +53,12 @@ export const accidents = {
 } satisfies Record<string, Accident>
 
 /** Lets any accident happen, mostly to a broker that leads something. */
-export function anyAccident(world: ClusterWorld): void {
+export function anyAccident(world: ClusterWorld, among: Readonly<Record<string, Accident>> = accidents): void {
   const topic = world.env.oneIn(5) ? null : world.pick(world.topics)
-  const broker = (topic === null ? null : world.leader(topic)) ?? world.leader()
+  const broker = (topic === null ? null : world.leader(world.pick(topic.partitions)!)) ?? world.leader()
   if (broker === null) return
   const other = world.pick(world.serving().filter(candidate => candidate !== broker)) ?? broker
-  const [name, accident] = world.pick<[string, Accident]>(Object.entries(accidents))!
+  const [name, accident] = world.pick<[string, Accident]>(Object.entries(among))!
   world.count(name)
   world.note(`accident ${name} ${broker.name} ${other.name}`)
   Promise.resolve(accident(world, broker, other)).catch((error: unknown) => world.fail(`${name} threw: ${describe(error)}`))
@@ -62,9 +69,9 @@ export async function move(from: SimBroker, to: SimBroker, bundles: readonly Bun
   await from.perform(() => from.engine!.bundles.move(bundles, to.engine!.incarnation))
 }
 
-/** The store does not answer these brokers for a while. */
-export function cut({ env }: ClusterWorld, brokers: readonly SimBroker[], ms: number): void {
-  for (const { door } of brokers) door.rules = [downRule(env.nowMs, env.nowMs + ms), ...door.rules]
+/** The store does not answer these brokers for a while, for the keys that begin with `prefix`. */
+export function cut({ env }: ClusterWorld, brokers: readonly SimBroker[], ms: number, prefix = ''): void {
+  for (const { door } of brokers) door.rules = [{ ...downRule(env.nowMs, env.nowMs + ms), prefix }, ...door.rules]
 }
 
 /** One broker declares another one dead, whether it is or not. */

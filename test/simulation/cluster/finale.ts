@@ -71,10 +71,10 @@ function unrest(world: ClusterWorld): string | null {
     if (!isLive(journal, engine!.incarnation)) return `${name} does not know that it is fenced`
     if (known!.state.incarnations.get(engine!.incarnation)!.status !== 'serving') return `${name} drains`
   }
-  for (const topic of existing(world)) {
-    const logs = world.leader(topic)?.engine!.topic(topic.record.id)
-    if (logs?.isClosed !== false) return `${topic.record.name} is not served`
-    if (logs.logs.some(log => log.flushedOffset < log.logEndOffset)) return `${topic.record.name} is not flushed`
+  for (const ledger of existing(world).flatMap(({ partitions }) => partitions)) {
+    const shard = world.leader(ledger)?.engine!.shardOf(ledger.topic.record.id, ledger.partition)
+    if (shard?.isClosed !== false || ledger.partition >= shard.partitions.end) return `${ledger.name} is not served`
+    if (shard.logs.some(log => log.flushedOffset < log.logEndOffset)) return `${ledger.name} is not flushed`
   }
   if (openHops(journal).length > 0) return `hops are left: ${JSON.stringify(openHops(journal))}`
   if (journal.incarnations.size > living.length) return `some of the lanes ${[...journal.incarnations.keys()].join()} are not retired`
@@ -85,7 +85,7 @@ function unrest(world: ClusterWorld): string | null {
 async function compareAll(world: ClusterWorld): Promise<void> {
   for (const topic of existing(world)) {
     const transactions = world.transactions.get(topic)
-    if (transactions === undefined) await compare(world, world.leader(topic)!, [topic], true)
+    if (transactions === undefined) await compare(world, [topic], true)
     else {
       for (const ledger of topic.partitions) await new CommittedReader(world, ledger).check(transactions)
       await checkTransactionsInTable(world, topic, transactions)

@@ -5,12 +5,15 @@ import { DeadLanes } from '../../../storage/engine/dead-lanes.ts'
 import { LaneCheckpoints } from '../../../storage/engine/lane-checkpoints.ts'
 import { MoveOffers } from '../../../storage/engine/move-offers.ts'
 import { Settlement } from '../../../storage/engine/settlement.ts'
+import { ShardNetwork } from '../../../storage/engine/shard-network.ts'
+import type { ShardRequest, ShardResponse } from '../../../storage/engine/shard-network.ts'
 import { TopicLogs } from '../../../storage/engine/topic-logs.ts'
 import { Transfers } from '../../../storage/engine/transfers.ts'
+import type { Proposal, ShardReport } from '../../../storage/flush/cut.ts'
 import { Journal } from '../../../storage/journal/journal.ts'
 import type { PlantedFault } from '../../model/faults.ts'
 import { play } from '../runs.ts'
-import { shortScript } from './random-run.ts'
+import { roundsScript, shortScript } from './random-run.ts'
 import { ClusterWorld } from './world.ts'
 
 Error.stackTraceLimit = 0
@@ -55,15 +58,36 @@ const offerPlants: Record<string, () => unknown> = {
   },
 }
 
-for (const [fault, plant] of Object.entries({ ...plants, ...offerPlants })) {
+/** Nor has it shards. */
+const roundPlants: Record<string, () => unknown> = {
+  'a shard flushes commit markers by itself': () => mock.getter(TopicLogs.prototype, 'isSplit', () => false),
+  'a round ignores open transactions': () => reportWithout({ open: [] }),
+  'a round ignores markers beyond the proposals': () => reportWithout({ beyond: [] }),
+  'a round does not check that its leaders are current': () =>
+    around(ShardNetwork.prototype, 'of', (real, id) => ({ ...(real(id) as object), areCurrent: async () => true })),
+  'reports are taken together with the proposals': () => {
+    const reports = new Map<string, ShardResponse>()
+    aroundCalls(async (real, request) => {
+      const key = `${request.shardId} ${request.leaderEpoch}`
+      if (request.name === 'report') return reports.get(key)!
+      const response = await real(request)
+      if (request.name === 'propose' && 'result' in response)
+        reports.set(key, await real({ ...request, name: 'report', args: { proposed: (response.result as Proposal).cut } }))
+      return response
+    })
+  },
+}
+
+for (const [fault, plant] of Object.entries({ ...plants, ...offerPlants, ...roundPlants })) {
+  const script = fault in roundPlants ? roundsScript : shortScript
   test(`the simulation finds a planted fault: ${fault}`, async t => {
     for (let seed = 1; seed <= SEEDS_MAX; seed++) {
       const world = new ClusterWorld(seed, undefined, true)
       plant(world)
-      await play(world, shortScript).finally(() => mock.reset())
+      await play(world, script).finally(() => mock.reset())
       const [broken] = world.violations
       if (broken === undefined) continue
-      assert.deepEqual((await play(new ClusterWorld(seed, undefined, true), shortScript)).violations, [], 'also without the fault')
+      assert.deepEqual((await play(new ClusterWorld(seed, undefined, true), script)).violations, [], 'also without the fault')
       return t.diagnostic(`seed ${seed}, ${broken}`)
     }
     assert.fail(`${SEEDS_MAX} runs have not found it`)
@@ -78,6 +102,19 @@ function around<T extends object>(prototype: T, name: keyof T & string, instead:
   const real = methods[name]!
   mock.method(methods, name, function (this: T, ...args: unknown[]) {
     return instead(real.bind(this), ...args)
+  })
+}
+
+type Receive = (request: ShardRequest) => Promise<ShardResponse>
+
+function aroundCalls(instead: (real: Receive, request: ShardRequest) => Promise<ShardResponse>): void {
+  around(ShardNetwork.prototype, 'receive', (real, request) => instead(real as Receive, request as ShardRequest))
+}
+
+function reportWithout(emptied: Partial<ShardReport>): void {
+  aroundCalls(async (real, request) => {
+    const response = await real(request)
+    return request.name === 'report' && 'result' in response ? { result: { ...(response.result as ShardReport), ...emptied } } : response
   })
 }
 

@@ -1,7 +1,10 @@
 /** Runs of a cluster in which the seed decides everything: settings, faults of the store, load, and accidents. */
+import { shardConfig } from '../../../storage/journal/shards.ts'
+import type { TopicLedger } from '../ledger.ts'
 import { compacted, faults, settingsOf } from '../random-run.ts'
+import type { BrokerSettings } from '../sim-broker.ts'
 import { skewOf } from '../skewed-store.ts'
-import { anyAccident } from './accidents.ts'
+import { accidents, anyAccident } from './accidents.ts'
 import { clusterFinale } from './finale.ts'
 import { plainTopic, transactionalTopic } from './load.ts'
 import type { Load } from './load.ts'
@@ -23,18 +26,23 @@ export async function longScript(world: ClusterWorld): Promise<void> {
     // With wrong clocks, nobody can say when records may go.
     configs: !base.clocksDiffer && env.oneIn(4) ? compacted(env) : {},
   })
+  const maybeSplit = (whole: Load): Load => (env.oneIn(3) ? whole : split(world, whole, 2000))
+  const plain = (name: string): Promise<TopicLedger> => plainTopic(world, name, maybeSplit(load()))
+  const transactional = (name: string): Promise<TopicLedger> =>
+    transactionalTopic(world, name, maybeSplit({ ...load(), partitions: 2 + env.below(2), configs: {} }))
   const comeAndGo = async (name: string): Promise<void> => {
     await env.clock.sleep(env.below(2000))
-    const topic = await plainTopic(world, name, load())
-    if (!env.oneIn(4)) return
+    const isInternal = name.startsWith('__')
+    const topic = await (isInternal ? plainTopic(world, name, load()) : env.oneIn(3) ? transactional(name) : plain(name))
+    if (!env.oneIn(3)) return
     await env.clock.sleep(env.below(1500))
     await world.deleteTopic(topic)
     if (env.oneIn(2)) await plainTopic(world, name, load())
   }
   const creations = [
-    plainTopic(world, 'plain', load()),
+    plain('plain'),
     plainTopic(world, '__first', load()),
-    transactionalTopic(world, 'transactional', { ...load(), partitions: 2 + env.below(2) }),
+    transactional('transactional'),
     comeAndGo(env.oneIn(3) ? '__second' : 'late'),
   ]
   world.clients.push({ done: Promise.all(creations) })
@@ -42,11 +50,44 @@ export async function longScript(world: ClusterWorld): Promise<void> {
   await clusterFinale(world, true)
 }
 
-/** Three brokers, two bundles, few records, and two to four accidents in quick succession. */
+/** Three brokers, two topics, few records, and two to four accidents in quick succession. */
 export async function shortScript(world: ClusterWorld): Promise<void> {
   const { env } = world
+  world.settings = shortSettings(world)
+  await startBrokers(world, 3)
+  const load = { partitions: 1, batchesMax: 7, pauseMs: 250 }
+  const second = world.pick([
+    () => plainTopic(world, 'second', load),
+    () => plainTopic(world, 'second', split(world, { ...load, batchesMax: 3 }, 200)),
+    () => transactionalTopic(world, 'second', { ...load, partitions: 2 }),
+    ...Array.from(
+      { length: 3 },
+      () => () => transactionalTopic(world, 'second', split(world, { ...load, pauseMs: 10 + env.below(80) }, 100)),
+    ),
+  ])!
+  const [, topic] = await Promise.all([plainTopic(world, env.oneIn(2) ? '__first' : 'first', load), second()])
+  if (env.oneIn(16)) world.clients.push({ done: env.clock.sleep(env.below(300)).then(() => world.deleteTopic(topic)) })
+  beginFaults(world)
+  await strike(world, 2 + env.below(3), 110)
+  await clusterFinale(world, false)
+}
+
+/** One split topic with transactions and rounds in quick succession, of which some take only a batch or two. */
+export async function roundsScript(world: ClusterWorld): Promise<void> {
+  const { env } = world
+  const topic = { flushIntervalMs: 10 + env.below(60), flushBytes: env.oneIn(3) ? 100 : 10_000 }
+  world.settings = { ...shortSettings(world), topic, sessionTimeoutMs: 600 }
+  await startBrokers(world, 3)
+  await transactionalTopic(world, 'split', split(world, { partitions: 2, batchesMax: 24, pauseMs: 5 + env.below(30) }, 200))
+  beginFaults(world)
+  if (env.oneIn(2)) anyAccident(world, { unnoticedVerdict: accidents.unnoticedVerdict })
+  await strike(world, env.below(3), 300)
+  await clusterFinale(world, false)
+}
+
+function shortSettings({ env }: ClusterWorld): BrokerSettings {
   const base = settingsOf(env, false)
-  world.settings = {
+  return {
     ...base,
     engine: { ...base.engine, journalPollMs: 50 + env.below(80), checkpointIntervalMs: 40 + env.below(120), flushedKeptMs: 0 },
     topic: { flushIntervalMs: 40 + env.below(250), flushBytes: 10_000 },
@@ -55,16 +96,21 @@ export async function shortScript(world: ClusterWorld): Promise<void> {
     tableCheckpointEvery: 0,
     sessionTimeoutMs: 300,
   }
-  await startBrokers(world, 3)
-  const load = { partitions: 1, batchesMax: 7, pauseMs: 250 }
-  await Promise.all([
-    plainTopic(world, env.oneIn(2) ? '__first' : 'first', load),
-    env.oneIn(3) ? transactionalTopic(world, 'second', { ...load, partitions: 2 }) : plainTopic(world, 'second', load),
-  ])
+}
+
+function beginFaults(world: ClusterWorld): void {
+  const { env } = world
   world.rules = [{ ...faults(env), lateMs: [1, 120], delayMs: [0.1, 1 + env.below(6)] }]
   for (const { door } of world.brokers) door.rules = world.rules
-  await strike(world, 2 + env.below(3), 110)
-  await clusterFinale(world, false)
+}
+
+/** Two or three shards. Sometimes the topic is whole at first, and gets its other shards within `withinMs`. */
+function split({ env }: ClusterWorld, load: Load, withinMs: number): Load {
+  const width = env.oneIn(3) ? 2 : 1
+  const partitions = width + 1 + env.below(2)
+  const atFirst = env.oneIn(4) ? 1 + env.below(partitions - 1) : partitions
+  const growth = atFirst < partitions && { growth: { partitions: partitions - atFirst, withinMs } }
+  return { ...load, partitions: atFirst, configs: { ...load.configs, [shardConfig]: String(width) }, ...growth }
 }
 
 export async function startBrokers(world: ClusterWorld, count: number): Promise<void> {

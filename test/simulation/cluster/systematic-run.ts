@@ -2,7 +2,8 @@
  * A move or a take-over under load, with one accident at the k-th await point of its source or its target, up to the end of settling and
  * retiring. The number of a run gives both: k is a third of it, and the remainder chooses between a kill, a pause and a cut from the store.
  */
-import { bundleOf, openHops } from '../../../storage/journal/cluster-state.ts'
+import { bundlesOf, openHops } from '../../../storage/journal/cluster-state.ts'
+import { shardConfig } from '../../../storage/journal/shards.ts'
 import type { SimBroker } from '../sim-broker.ts'
 import { calm, calmly } from '../systematic-run.ts'
 import { accuse, cut, killAndDamage, move } from './accidents.ts'
@@ -26,18 +27,21 @@ export async function handOverScript(world: ClusterWorld, mode: HandOverMode, ru
   world.settings = { ...calmly, engine: { ...calmly.engine, journalPollMs: 40 }, skew: null, tableCheckpointEvery: 0, sessionTimeoutMs }
   await startBrokers(world, 1)
   const load = { partitions: 1, batchesMax: 15, pauseMs: 30 }
-  const topics = await Promise.all([plainTopic(world, '__plain', load), transactionalTopic(world, 'parts', { ...load, partitions: 2 })])
+  const topics = await Promise.all([
+    plainTopic(world, '__plain', load),
+    transactionalTopic(world, 'parts', { ...load, partitions: 3, configs: { [shardConfig]: '2' } }),
+  ])
   await startBrokers(world, 2)
   const [source, target] = world.brokers as [SimBroker, SimBroker]
   await source.journal!.poll()
 
   const victim = mode.endsWith('Source') ? source : target
   victim.process.pauseAfter(Math.floor(run / 3))
-  const bundles = topics.map(({ record }) => bundleOf(record, 0))
+  const bundles = topics.flatMap(({ record }) => bundlesOf(record))
   // The source of a take-over is alive, which is the harder case.
   void (mode.startsWith('move') ? move(source, target, bundles) : accuse(target, source, [target]))
   const isOver = (): boolean =>
-    world.leader(topics[0]) === target &&
+    world.leader(topics[0].partitions[0]) === target &&
     openHops(disk.journal).length === 0 &&
     (mode.startsWith('move') ? source.engine!.heldTransfers === 0 : !disk.journal.incarnations.has(source.engine!.incarnation))
   while (!victim.process.paused && !isOver() && env.nowMs < 10_000) await env.clock.sleep(2)

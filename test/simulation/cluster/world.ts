@@ -1,10 +1,11 @@
-/** A world in which several brokers serve at once, and clients look for the leader of their topic. */
+/** A world in which several brokers serve at once, and clients look for the leader of their partition. */
 import { bundleOf } from '../../../storage/journal/cluster-state.ts'
 import type { FaultRule } from '../../../storage/objects/faulty-store.ts'
-import type { TopicLedger } from '../ledger.ts'
+import type { PartitionLedger, TopicLedger } from '../ledger.ts'
 import type { BrokerSettings, SimBroker } from '../sim-broker.ts'
 import { World } from '../world.ts'
 import { connectOffers } from './offers.ts'
+import { connectShards } from './shard-calls.ts'
 import type { Transaction } from './transactions.ts'
 
 export class ClusterWorld extends World {
@@ -24,7 +25,10 @@ export class ClusterWorld extends World {
   /** Starts a broker, by default with a node id that none had before. */
   join(nodeId: number | 'auto' = ++this.#nodeIdMax): SimBroker {
     const broker = this.startBroker({ ...this.settings, engine: { ...this.settings.engine, nodeId } }, this.rules)
-    void broker.started.then(() => connectOffers(this, broker))
+    void broker.started.then(() => {
+      connectOffers(this, broker)
+      connectShards(this, broker)
+    })
     return broker
   }
 
@@ -49,17 +53,17 @@ export class ClusterWorld extends World {
     return items[this.env.below(items.length)] ?? null
   }
 
-  /** The broker that the journal names for a topic. Without a topic, any broker: each may change the journal. */
-  override leader(topic?: TopicLedger): SimBroker | null {
-    if (topic === undefined) return this.pick(this.serving())
-    const leader = this.disk.journal.leaders.get(bundleOf(topic.record, 0))?.leader
+  /** The broker that the journal names for a partition. Without one, any broker: each may change the journal. */
+  override leader(ledger?: PartitionLedger): SimBroker | null {
+    if (ledger === undefined) return this.pick(this.serving())
+    const leader = this.disk.journal.leaders.get(bundleOf(ledger.topic.record, ledger.partition))?.leader
     return this.serving().find(({ engine }) => engine!.incarnation === leader) ?? null
   }
 
   /** Asks any broker for the leader, as a client does with Metadata. The answer may be old. */
-  override contact(topic: TopicLedger): SimBroker | null {
+  override contact(ledger: PartitionLedger): SimBroker | null {
     const serving = this.serving()
-    const leader = this.pick(serving)?.journal!.state.leaders.get(bundleOf(topic.record, 0))?.leader
+    const leader = this.pick(serving)?.journal!.state.leaders.get(bundleOf(ledger.topic.record, ledger.partition))?.leader
     return serving.find(({ engine }) => engine!.incarnation === leader) ?? null
   }
 }
