@@ -1,27 +1,33 @@
 /**
  * Does what commits of other writers call for in the tables of topics: repairs first, because they decide which rows are new, and then
- * hand-overs. One step of a topic runs at a time, and a few over all topics.
+ * hand-overs. One step of a topic runs at a time, and a few over all topics. In a split topic that is the work of the first shard.
  */
 import { atOnce } from '../at-once.ts'
 import { locateFiles } from '../delta/locate-files.ts'
 import { isTableOf } from '../delta/schema.ts'
+import type { Handlers } from '../flush/shard-calls.ts'
 import { Slots } from '../flush/slots.ts'
-import { settledEnd } from '../flush/table-position.ts'
 import { backoffMs } from '../log/create-once.ts'
 import { takeBackRepeating } from '../maintenance/repeated-rows.ts'
 import { rangesOf } from '../maintenance/rewriting.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { Uuid } from '../types.ts'
+import { followFirstShard, lookAt } from './delegated-work.ts'
 import { completeRemoval, findOrigins, restoreOffsets } from './file-history.ts'
-import { HandOver, isUnsettled } from './hand-over.ts'
+import { HandOver } from './hand-over.ts'
+import { isUnsettled } from './reservations.ts'
+import { ShardReservations } from './shard-reservations.ts'
+import { ShardTasks } from './shard-tasks.ts'
 import { DENIED_PAUSE_MS } from './source-files.ts'
-import type { AppendedDependencies, AppendedTopic } from './types.ts'
-import { restoreVacuumed } from './vacuumed-files.ts'
+import type { AppendedCalls, AppendedDependencies, AppendedTopic } from './types.ts'
+import { mayHaveHandedOver, restoreVacuumed } from './vacuumed-files.ts'
 
 const TOPICS_AT_ONCE = 4
 const SETTLED_AT_ONCE = 16
 const RETRY_MS = 100
 const RETRY_MAX_MS = 5000
+/** Steps of a split topic fail while a shard changes its leader. The operator is told if more than so many do in a row. */
+const SPLIT_FAILURES_MAX = 10
 
 interface Work {
   /** The table has changed since the current step began. */
@@ -32,9 +38,22 @@ interface Work {
 }
 
 export class AppendedRows<Topic extends AppendedTopic> {
+  /** What the shards of split topics answer. */
+  readonly handlers: Handlers<Topic, AppendedCalls> = {
+    look: async (topic, sighting) => {
+      const progress = await this.#tasks.add(topic.id, lookAt(topic, sighting))
+      return { ...progress, isWorking: this.#work.has(topic.id) || this.#held.has(topic) }
+    },
+    logEnds: async topic => this.#reservations.logEnds(topic),
+    reserve: (topic, { commitId, wanted }) => this.#reservations.reserve(topic, commitId, wanted),
+    settle: (topic, { commitId }) => this.#tasks.add(topic.id, this.#reservations.settle(topic, commitId)).then(() => null),
+    decide: (topic, question) => this.#tasks.add(topic.id, this.#handOver.decide(topic, question)),
+  }
   readonly #deps: AppendedDependencies
   readonly #committed: (topic: Topic) => void
   readonly #handOver: HandOver
+  readonly #reservations: ShardReservations
+  readonly #tasks = new ShardTasks()
   readonly #slots = new Slots(TOPICS_AT_ONCE)
   readonly #work = new Map<Uuid, Work>()
   /** Topics whose files have not been checked since a VACUUM. */
@@ -50,6 +69,7 @@ export class AppendedRows<Topic extends AppendedTopic> {
     this.#deps = deps
     this.#committed = committed
     this.#handOver = new HandOver(deps)
+    this.#reservations = new ShardReservations(deps, this.#tasks)
   }
 
   /** Leaves topics alone until `start` is called for them. */
@@ -59,7 +79,8 @@ export class AppendedRows<Topic extends AppendedTopic> {
 
   /** To be called after the recovery of topics. Settles what a predecessor has left, or goes on trying. Never rejects. */
   async start(topics: readonly Topic[]): Promise<void> {
-    const unsettled = topics.filter(topic => !topic.isClosed && isUnsettled(topic))
+    for (const topic of topics) if (!isFirst(topic)) this.#reservations.inherit(topic)
+    const unsettled = topics.filter(topic => !topic.isClosed && isFirst(topic) && isUnsettled(topic))
     await atOnce(SETTLED_AT_ONCE, unsettled, topic => this.#handOver.settle(topic).catch(() => undefined))
     this.#isStarted = true
     for (const topic of topics) {
@@ -82,7 +103,7 @@ export class AppendedRows<Topic extends AppendedTopic> {
 
   /** To be called when a VACUUM of another writer may have begun or ended. */
   vacuumed(topic: Topic): void {
-    if (!this.#work.has(topic.id) && !topic.logs.some(log => settledEnd(topic, log) > 0)) return
+    if (!this.#work.has(topic.id) && !mayHaveHandedOver(topic)) return
     this.#vacuumed.add(topic)
     this.changed(topic)
   }
@@ -95,6 +116,7 @@ export class AppendedRows<Topic extends AppendedTopic> {
   /** Resolves when nothing is left to do for the topic, which is soon if it is deleted. */
   async done(topicId: Uuid): Promise<void> {
     await this.#work.get(topicId)?.done
+    await this.#tasks.ended(topicId)
   }
 
   /** Resolves when readers can rely on the snapshot of the table (`SnapshotView.misleadsReaders`), or nothing can be done about it. */
@@ -106,7 +128,7 @@ export class AppendedRows<Topic extends AppendedTopic> {
 
   /** Resolves when no step runs any more; the signal must have been aborted. */
   async close(): Promise<void> {
-    await Promise.all(Array.from(this.#work.values(), ({ done }) => done))
+    await Promise.all([...Array.from(this.#work.values(), ({ done }) => done), this.#tasks.ended()])
   }
 
   #hasWork(topic: Topic): boolean {
@@ -125,17 +147,18 @@ export class AppendedRows<Topic extends AppendedTopic> {
     while (work.isDue && this.#hasWork(topic) && !signal.aborted && !topic.isClosed) {
       work.isDue = false
       try {
-        await this.#handOver.settle(topic)
+        await this.#settle(topic)
         if (failures > 0) await topic.table.catchUp(0)
         if (this.#vacuumed.has(topic)) await this.#checkFiles(topic)
-        if (topic.table.suspended === null && ((await this.#repair(topic)) || (await this.#handOverNext(topic)))) work.isDue = true
+        if (topic.table.suspended === null && (await this.#step(topic))) work.isDue = true
         failures = 0
       } catch (err) {
         if (signal.aborted || topic.isClosed) break
-        warn('rows that another program wrote could not be taken over and are tried again', { topic: topic.name, err })
+        if (!topic.isSplit || !(err instanceof StoreError) || failures >= SPLIT_FAILURES_MAX)
+          warn('rows that another program wrote could not be taken over and are tried again', { topic: topic.name, err })
         work.isDue = true
         // Consumers must not wait for the next try.
-        await this.#handOver.settle(topic).catch(() => undefined)
+        await this.#settle(topic).catch(() => undefined)
         await env.clock.sleep(backoffMs(env, ++failures, RETRY_MS, RETRY_MAX_MS), signal)
       }
       work.step.resolve()
@@ -155,10 +178,20 @@ export class AppendedRows<Topic extends AppendedTopic> {
     if (!signal.aborted && !topic.isClosed) this.changed(topic)
   }
 
+  async #settle(topic: Topic): Promise<void> {
+    if (isFirst(topic)) await this.#handOver.settle(topic)
+  }
+
+  /** Returns whether there may be more to do. */
+  async #step(topic: Topic): Promise<boolean> {
+    await findOrigins(topic, this.#deps)
+    if (!isFirst(topic)) return hasWork(topic) && (await followFirstShard(topic, this.#deps))
+    return (await this.#repair(topic)) || (await this.#handOverNext(topic))
+  }
+
   /** Returns whether there may be more to repair. */
   async #repair(topic: Topic): Promise<boolean> {
     const { table } = topic
-    await findOrigins(topic, this.#deps)
     if (!table.snapshot.foreign.needsHistory && table.snapshot.repeating().length === 0) return false
     // If another writer has replaced a commit of ours, the snapshot shows damage that the table does not have.
     await table.lookBack(0)
@@ -190,9 +223,14 @@ export class AppendedRows<Topic extends AppendedTopic> {
   }
 }
 
+/** Whether it is a whole topic, or the first shard of one. */
+function isFirst({ id, topicId }: AppendedTopic): boolean {
+  return id === topicId
+}
+
 /** Rows of other writers never become records of internal topics, and a table that is not the topic's is left alone. */
 function hasWork(topic: AppendedTopic): boolean {
-  if (isUnsettled(topic)) return true
+  if (isFirst(topic) && isUnsettled(topic)) return true
   if (topic.record.internal || topic.config.pollIntervalMs === undefined || !topic.table.isLoaded) return false
   const { foreign, metadata } = topic.table.snapshot
   return foreign.pending.size + foreign.missed.size > 0 && isTableOf(metadata, topic.topicId)

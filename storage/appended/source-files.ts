@@ -13,6 +13,7 @@ import { messageFieldsOf } from '../delta/message-fields.ts'
 import { hasTemplateColumn } from '../delta/value-columns.ts'
 import type { CommittedFile } from '../flush/committed-files.ts'
 import { addOfFile, fileStats } from '../flush/file-stats.ts'
+import { shardWidth } from '../journal/shards.ts'
 import { timestampMsMax } from '../limits.ts'
 import { inputsOf, rangesOf } from '../maintenance/rewriting.ts'
 import { assertKey, bodyBytes } from '../objects/keys.ts'
@@ -26,6 +27,7 @@ import { FileGoneError } from '../partition/fetch-ahead.ts'
 import { dataFilePath, sharedFilePath } from '../paths.ts'
 import { STEP_ITEMS } from '../turns.ts'
 import type { Offset } from '../types.ts'
+import type { AllPartitions } from './all-partitions.ts'
 import { sourceTag } from './types.ts'
 import type { AppendedDependencies, AppendedTopic } from './types.ts'
 
@@ -43,6 +45,9 @@ export interface NumberedFiles {
   /** Those that are still in memory. */
   readonly held: CommittedFile[]
 }
+
+/** Ends of logs that other shards have, by partition. */
+type RemoteEnds = ReadonlyMap<number, Offset>
 
 /** Limits of one hand-over. A larger file has one for itself. */
 const FILES_MAX = 16
@@ -66,12 +71,14 @@ export class SourceFiles {
   }
 
   /** Returns the oldest files with new rows; empty if there are none. Throws StoreError, FileGoneError, ParquetWorkerError. */
-  async next(topic: AppendedTopic): Promise<SourceFile[]> {
+  async next(topic: AppendedTopic, partitions: AllPartitions): Promise<SourceFile[]> {
     const { clock } = this.#deps.env
     await this.#locate(topic)
     for (;;) {
+      const isNeeded = topic.isSplit && topic.table.snapshot.foreign.pending.values().some(({ kind }) => kind === 'rewritten')
+      const remote: RemoteEnds = isNeeded ? await partitions.logEnds() : new Map()
       const nowMs = clock.monotonic()
-      const candidates = candidatesOf(topic, file => (this.#deniedAt.get(file) ?? -Infinity) + DENIED_PAUSE_MS > nowMs)
+      const candidates = candidatesOf(topic, remote, file => (this.#deniedAt.get(file) ?? -Infinity) + DENIED_PAUSE_MS > nowMs)
       if (candidates === null) {
         await clock.sleep(0)
         continue
@@ -79,7 +86,7 @@ export class SourceFiles {
       if (candidates.length === 0) return []
       const counted = await Promise.all(
         candidates.map(([file, origin], i) => {
-          const count = () => this.#count(topic, file, origin, i === 0 ? Infinity : SMALL_BYTES_MAX)
+          const count = () => this.#count(topic, file, origin, remote, i === 0 ? Infinity : SMALL_BYTES_MAX)
           return this.#trying(topic, file, () => count().catch((error: unknown) => this.#postpone(topic, file, error)))
         }),
       )
@@ -115,7 +122,7 @@ export class SourceFiles {
   async writeAgain(topic: AppendedTopic, appended: AddFile, origin: FileOrigin, results: readonly AddFile[]): Promise<void> {
     const before = new Snapshot()
     before.absorb({ adds: [appended] }, origin.version, origin)
-    const source = await this.#count(topic, before.file(appended.path)!, origin)
+    const source = await this.#count(topic, before.file(appended.path)!, origin, new Map())
     if (source === null) throw new Error('the file has no new rows')
     const ends = new Map<number, Offset>()
     for (const { partition, last } of results.flatMap(spansOf)) ends.set(partition, Math.max(ends.get(partition) ?? 0, last + 1))
@@ -140,10 +147,16 @@ export class SourceFiles {
     }
   }
 
-  async #count(topic: AppendedTopic, file: TableFile, origin: FileOrigin, decodedBytesMax = Infinity): Promise<SourceFile | null> {
+  async #count(
+    topic: AppendedTopic,
+    file: TableFile,
+    origin: FileOrigin,
+    remote: RemoteEnds,
+    decodedBytesMax = Infinity,
+  ): Promise<SourceFile | null> {
     const { env, parquet } = this.#deps
     const { partitions } = topic.record
-    const keptBelow = origin.kind === 'appended' ? new Float64Array(partitions) : assignedEnds(topic)
+    const keptBelow = origin.kind === 'appended' ? new Float64Array(partitions) : assignedEnds(topic, remote)
     const placement = { keptBelow, filePartition: file.partition, defaultPartition: partitionOfKey(Buffer.from(file.key), partitions) }
     const input = await this.#open(topic, file)
     const rows = await parquet.countNewRows({ file: input, ...placement, decodedBytesMax })
@@ -205,6 +218,7 @@ export class SourceFiles {
       const numbered = await parquet.numberRows({
         ...request,
         rowGroup,
+        shardWidth: shardWidth(topic.record),
         nextOffsets,
         hasTemplates: hasTemplateColumn(topic.table.snapshot.metadata),
       })
@@ -251,7 +265,11 @@ export class SourceFiles {
  * The oldest pending files that may have new rows. Those whose statistics exclude that are no longer pending afterwards. Returns null if these
  * are too many for one turn of the event loop.
  */
-function candidatesOf(topic: AppendedTopic, isPostponed: (file: TableFile) => boolean): (readonly [TableFile, FileOrigin])[] | null {
+function candidatesOf(
+  topic: AppendedTopic,
+  remote: RemoteEnds,
+  isPostponed: (file: TableFile) => boolean,
+): (readonly [TableFile, FileOrigin])[] | null {
   const { snapshot } = topic.table
   let ends: Float64Array | undefined
   const { pending } = snapshot.foreign
@@ -264,7 +282,7 @@ function candidatesOf(topic: AppendedTopic, isPostponed: (file: TableFile) => bo
     if (candidates.length >= FILES_MAX && origin.version >= candidates[FILES_MAX - 1]![1].version) continue
     if (origin.kind === 'restored' || origin.kind === 'unknown' || repeating.has(key)) continue
     const file = snapshot.fileByKey(key)!
-    if (origin.kind === 'rewritten' && hasOnlyRecords(topic, file, (ends ??= assignedEnds(topic)))) pending.delete(key)
+    if (origin.kind === 'rewritten' && hasOnlyRecords(topic, file, (ends ??= assignedEnds(topic, remote)))) pending.delete(key)
     else if (!isPostponed(file)) {
       candidates.splice(candidates.findLastIndex(([, { version }]) => version <= origin.version) + 1, 0, [file, origin])
       candidates.splice(FILES_MAX)
@@ -281,10 +299,13 @@ function hasOnlyRecords(topic: AppendedTopic, file: TableFile, ends: Float64Arra
   return parts.every(({ partition, last }) => last < (ends[partition ?? -1] ?? 0))
 }
 
-/** For each partition, the offset below which all are assigned. The table is ahead of the log if a successor has written to it. */
-function assignedEnds({ topicId: id, record, logs, table: { snapshot } }: AppendedTopic): Float64Array {
+/**
+ * For each partition, the offset below which all are assigned. The table is ahead of the log if a successor has written to it, and behind it if
+ * another writer has erased its transactions.
+ */
+function assignedEnds({ topicId: id, record, logs, table: { snapshot } }: AppendedTopic, remote: RemoteEnds): Float64Array {
   const ends = Float64Array.from({ length: record.partitions }, (_, partition) =>
-    Math.max(snapshot.txn(flushAppId(id, partition)) ?? 0, snapshot.txn(appendedAppId(id, partition)) ?? 0),
+    Math.max(remote.get(partition) ?? 0, snapshot.txn(flushAppId(id, partition)) ?? 0, snapshot.txn(appendedAppId(id, partition)) ?? 0),
   )
   for (const { partition, logEndOffset } of logs) ends[partition] = Math.max(ends[partition]!, logEndOffset)
   return ends

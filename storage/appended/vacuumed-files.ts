@@ -25,7 +25,7 @@ type FirstAdds = ReadonlyMap<string, VersionedCommit & { readonly add: AddFile }
  */
 export async function restoreVacuumed(topic: AppendedTopic, undoMerges: boolean, deps: AppendedDependencies): Promise<void> {
   const { table } = topic
-  if (!topic.logs.some(log => settledEnd(topic, log) > 0)) return
+  if (!mayHaveHandedOver(topic)) return
   const missing = new Set((await table.missingFiles(table.recentFiles.map(({ path }) => path))).map(decodePath))
   if (missing.size === 0) return
   const { version } = table.snapshot
@@ -58,6 +58,11 @@ export async function restoreVacuumed(topic: AppendedTopic, undoMerges: boolean,
     [],
     deps,
   )
+}
+
+/** The first shard answers for hand-overs to partitions that it does not have. */
+export function mayHaveHandedOver(topic: AppendedTopic): boolean {
+  return (topic.isSplit && topic.id === topic.topicId) || topic.logs.some(log => settledEnd(topic, log) > 0)
 }
 
 async function writeAgain(topic: AppendedTopic, results: readonly AddFile[], firstAdds: FirstAdds, deps: AppendedDependencies) {

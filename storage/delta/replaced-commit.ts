@@ -8,6 +8,7 @@
 import type { AddFile, Commit, RemoveFile } from './actions.ts'
 import { fileKey } from './actions.ts'
 import type { TableChange } from './change.ts'
+import { appendedSuffix } from './foreign-files.ts'
 import type { VersionedCommit } from './load.ts'
 import type { ReplacedCommit } from './recent-commits.ts'
 import type { Snapshot } from './snapshot.ts'
@@ -93,9 +94,16 @@ function lostResults({ snapshot, replaced, commits }: LaterLog): ReadonlySet<str
   for (const { version, commitId, commit } of replaced) {
     const isTaken = (remove: RemoveFile): boolean =>
       lost.has(fileKey(remove)) || ((takenAt.get(fileKey(remove)) ?? -1) >= version && snapshot.liveFile(remove) === undefined)
-    if (!settled.has(commitId) && commit.removes.some(isTaken)) for (const add of commit.adds) lost.add(fileKey(add))
+    if (!settled.has(commitId) && (commit.removes.some(isTaken) || isAbandoned(commit, commits)))
+      for (const add of commit.adds) lost.add(fileKey(add))
   }
   return lost
+}
+
+/** Whether it is a hand-over whose offsets were declared a gap by a broker that did not know of it. Consumers may have passed them. */
+function isAbandoned({ txns }: Commit, commits: LaterLog['commits']): boolean {
+  const ends = new Map(txns.filter(({ appId }) => appId.endsWith(appendedSuffix)).map(({ appId, version }) => [appId, version]))
+  return commits.some(({ commit }) => commit.adds.length === 0 && commit.txns.some(({ appId, version }) => ends.get(appId) === version))
 }
 
 interface LaterCommits {

@@ -13,7 +13,7 @@ import type { Commit, Metadata } from './actions.ts'
 import { assertChange, commitOf, judge, suspensionOf } from './change.ts'
 import type { CommitOutcome, TableChange } from './change.ts'
 import { DeltaError } from './errors.ts'
-import { isOwnCommit } from './foreign-files.ts'
+import { appendedSuffix, isOwnCommit } from './foreign-files.ts'
 import { readCommit } from './load.ts'
 import type { LoadedTable } from './load.ts'
 import { LogWriter, validityMsDefault } from './log-writer.ts'
@@ -89,7 +89,6 @@ export interface FlushedOffset {
 }
 
 const txnRetentionProperty = 'delta.setTransactionRetentionDuration'
-const appendedSuffix = '/appended'
 const foreignKeptMax = 1000
 const ownIdsKeptMax = 1000
 /** Commits that one poll reads at most. */

@@ -1,6 +1,7 @@
 /** Connects reads of partitions with what follows the commits of other programs: looks for changed rows, polls, and hand-overs. */
 import { AppendedRows } from '../appended/appended-rows.ts'
 import { TablePolls } from '../appended/table-polls.ts'
+import type { AppendedDependencies } from '../appended/types.ts'
 import type { Clock } from '../env.ts'
 import type { CommittedFiles } from '../flush/committed-files.ts'
 import { TableWatcher } from '../maintenance/table-watcher.ts'
@@ -16,7 +17,7 @@ const REFRESH_WAIT_MAX_MS = 500
 const REPAIR_WAIT_MAX_MS = 10_000
 const POLLS_PER_SECOND = 10
 
-export interface OtherWritersConfig {
+export interface OtherWritersConfig extends Pick<AppendedDependencies, 'shardsOf'> {
   readonly topicOf: (topicId: Uuid) => TopicLogs | null
   readonly committedFiles: CommittedFiles
   /** Called after each hand-over. */
@@ -33,7 +34,7 @@ export class OtherWriters extends TableWatcher implements TableLooks {
   readonly #refreshes = new Map<Uuid, Promise<unknown>>()
 
   constructor({ env, store, workers, options, observer }: EngineDependencies, config: OtherWritersConfig) {
-    const { topicOf, committedFiles, committed, signal } = config
+    const { topicOf, shardsOf, committedFiles, committed, signal } = config
     super(env.clock, topicId => topicOf(topicId)?.table ?? null)
     this.#clock = env.clock
     this.#topicOf = topicOf
@@ -41,7 +42,7 @@ export class OtherWriters extends TableWatcher implements TableLooks {
     this.#polls = new TablePolls(env.clock, options.tablePollsPerSecond ?? POLLS_PER_SECOND, signal)
     const warn = observer.warn.bind(observer)
     this.appended = new AppendedRows(
-      { env, store, committedFiles, parquet: workers, options: options.flush, observer: observer.appended, warn, signal },
+      { env, store, shardsOf, committedFiles, parquet: workers, options: options.flush, observer: observer.appended, warn, signal },
       committed,
     )
   }

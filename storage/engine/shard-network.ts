@@ -1,4 +1,5 @@
 /** Carries the calls between the shards of split topics (`flush/shard-calls.ts`), within this process and to other brokers. */
+import type { AppendedCalls } from '../appended/types.ts'
 import type { RoundCalls } from '../flush/rounds.ts'
 import type { Handlers, Shards } from '../flush/shard-calls.ts'
 import { leadsAt } from '../journal/cluster-state.ts'
@@ -8,10 +9,21 @@ import { StoreError } from '../objects/object-store.ts'
 import type { Incarnation, LogVersion, Uuid } from '../types.ts'
 import type { TopicLogs } from './topic-logs.ts'
 
-export type ShardCalls = RoundCalls
+export type ShardCalls = RoundCalls & AppendedCalls
 
 /** A call may wait for calls with later names. So a transport that answers in order needs a connection for each name. */
-export const shardCallNames = ['round', 'propose', 'report', 'stage', 'finish'] as const satisfies readonly (keyof ShardCalls)[]
+export const shardCallNames = [
+  'round',
+  'propose',
+  'report',
+  'stage',
+  'finish',
+  'look',
+  'logEnds',
+  'reserve',
+  'settle',
+  'decide',
+] as const satisfies readonly (keyof ShardCalls)[]
 
 export interface ShardRequest {
   readonly name: keyof ShardCalls

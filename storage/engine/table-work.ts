@@ -65,6 +65,7 @@ export class TableWork {
     })
     this.otherWriters = new OtherWriters(deps, {
       topicOf: topicId => topics.get(topicId),
+      shardsOf: topic => shards.of(topic.topicId),
       committedFiles,
       committed: topic => this.maintenance.committed(topic),
       signal,
@@ -103,7 +104,7 @@ export class TableWork {
       },
     })
     const { lostTables, flushes, maintenance } = this
-    this.handlers = flushes.handlers
+    this.handlers = { ...flushes.handlers, ...appended.handlers }
     const warn = observer.warn.bind(observer)
     this.resumption = new TableResumption({ topics, appended, committedFiles, deletedFiles, lostTables, flushes, maintenance, warn })
   }

@@ -62,6 +62,8 @@ export interface NumberRowsOptions extends RowPlacement {
   readonly timestampMs: number
   /** False if the table is partitioned by `partition`. */
   readonly sharesFiles: boolean
+  /** Only partitions of one shard, which has so many, share a file. By default all do. */
+  readonly shardWidth?: number
   readonly compression: PageCompression
 }
 
@@ -125,7 +127,7 @@ export async function countNewRows(reader: RangeReader, placement: CountOptions 
   return { counts, withoutKey, rowGroups: rowGroups.length, decodedBytes }
 }
 
-/** Writes one row group as one file for each piece, sorted by partition and offset. `columns` is working memory. Throws as `countNewRows`. */
+/** Writes one row group as one file for each piece and shard, sorted by partition and offset. `columns` is working memory. Throws as `countNewRows`. */
 export async function numberRows(reader: RangeReader, options: NumberRowsOptions & Pauses, columns: RowColumns): Promise<NumberedRows> {
   const file = await openFile(reader)
   const group = file.footer.rowGroups[options.rowGroup]!
@@ -139,7 +141,8 @@ export async function numberRows(reader: RangeReader, options: NumberRowsOptions
     const halves = withView(own, span, view => {
       if (options.hasTemplates === true) addTemplates(vectors, view, options.fields)
       const partitions = [...place(view, deletedIn(file, group, span), options)].sort(([a], [b]) => a - b)
-      const parts = options.sharesFiles && partitions.length > 0 ? [partitions] : partitions.map(one => [one])
+      const width = options.sharesFiles ? (options.shardWidth ?? Infinity) : 1
+      const parts = [...Map.groupBy(partitions, ([partition]) => Math.floor(partition / width)).values()]
       return parts.map(part => writeOwnColumns({ view, vectors }, part, nextOffsets, options, columns))
     })
     for (const { written, order } of halves) files.push(withOtherColumns(written, vectors, order, options.compression))

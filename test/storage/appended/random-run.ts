@@ -1,13 +1,50 @@
 /** Producers, transactions, jobs of another writer, faults of the store, moves and crashes, in the order that the seed gives. */
 import assert from 'node:assert/strict'
 import { isOwnCommit } from '../../../storage/delta/foreign-files.ts'
+import { SparkWriter } from '../../support/spark-writer.ts'
+import { engineOptions } from '../engine/support.ts'
 import { append, batchOf } from '../partition/support.ts'
+import { location } from './other-program.ts'
 import type { Job, Row } from './other-program.ts'
-import { PARTITIONS, slowStore } from './scene.ts'
-import type { Scene } from './scene.ts'
+import { slowStore } from './scene.ts'
+import type { Scene, Settings } from './scene.ts'
 
 const ROUNDS = 40
 const faults = { ...slowStore, failBefore: 0.02, loseReply: 0.03, landLate: 0.03, lateMs: [10, 1000] } as const
+
+/** The seeds that BAYOU_APPENDED_SEEDS names, or else these: from-to. */
+export function seedsOr(range: string): number[] {
+  const [first = 1, last = first] = (process.env['BAYOU_APPENDED_SEEDS'] ?? range).split('-').map(Number)
+  return Array.from({ length: last + 1 - first }, (_, i) => first + i)
+}
+
+export function randomSettings(seed: number): Settings {
+  const maintenance = { ...engineOptions.maintenance, compaction: true }
+  const laneRetention = { bytesMax: seed % 4 === 0 ? 1_000_000 : 0, ageMaxMs: 60_000, requestBytesMin: 1, cacheBytes: 100_000 }
+  const options = { laneRetention, cacheBytes: seed % 2 === 0 ? 0 : 100_000, flushedKeptMs: 60_000, maintenance }
+  return { flushIntervalMs: seed % 3 === 0 ? 1000 : 100, options }
+}
+
+/** Appends that replace commits of the brokers. */
+export async function replacingRun(scene: Scene): Promise<void> {
+  const { env, other, store } = scene
+  const spark = new SparkWriter(store, env.clock, location)
+  const ids: string[] = []
+  for (let n = 0; n < 12; n++) {
+    ids.push(`record ${n}`, `row ${n}`)
+    await scene.produce(`record ${n}`, env.below(scene.partitions))
+    scene.choose()
+    if (env.oneIn(4)) scene.process.killAfter(1 + env.below(40))
+    const moving = n % 4 === 1 ? scene.move() : null
+    await spark.commit({ adds: [await other.write([{ id: `row ${n}` }])] }, env.below(400))
+    await moving
+    await scene.pass(env.below(200))
+    scene.disarm()
+    await scene.revive()
+  }
+  await scene.pass(20_000)
+  await scene.check(ids)
+}
 
 export class RandomRun {
   readonly #scene: Scene
@@ -30,8 +67,9 @@ export class RandomRun {
   async run(): Promise<void> {
     const scene = this.#scene
     for (let round = 0; round < ROUNDS; round++) {
-      if (!scene.process.alive) await scene.start()
-      scene.faults.rules = [faults]
+      await scene.revive()
+      scene.choose()
+      for (const node of scene.nodes) node.faults.rules = [faults]
       await this.#step()
       await scene.pass(scene.env.below(60))
     }
@@ -81,7 +119,7 @@ export class RandomRun {
     return Array.from({ length: 1 + env.below(4) }, () => ({
       id: `row ${this.#ids++}`,
       key: env.oneIn(2) ? `key ${env.below(9)}` : null,
-      partition: env.oneIn(2) ? env.below(PARTITIONS + 1) : null,
+      partition: env.oneIn(2) ? env.below(this.#scene.partitions + 1) : null,
     }))
   }
 
@@ -99,7 +137,7 @@ export class RandomRun {
 
   #produce(transactional: boolean): void {
     const { env } = this.#scene
-    const [producerId, partition, committed] = [this.#ids++, env.below(PARTITIONS), !transactional || env.oneIn(2)]
+    const [producerId, partition, committed] = [this.#ids++, env.below(this.#scene.partitions), !transactional || env.oneIn(2)]
     const id = `record ${producerId}`
     const log = this.#scene.log(partition)
     append(log, batchOf([id], { producerId, producerEpoch: 0, baseSequence: 0, transactional }))
@@ -152,10 +190,10 @@ export class RandomRun {
 
   async #calm(): Promise<void> {
     const scene = this.#scene
-    scene.process.disarm()
-    if (!scene.process.alive) await scene.start()
-    scene.faults.rules = [slowStore]
-    await scene.pass(3000)
+    scene.disarm()
+    await scene.revive()
+    for (const node of scene.nodes) node.faults.rules = [slowStore]
+    await scene.pass(scene.restMs)
   }
 
   async #finish(job: Job, gone: readonly Row[] = [], added: readonly Row[] = []): Promise<void> {

@@ -15,13 +15,21 @@ import type { StoredPartitionLog } from '../../../storage/partition/log.ts'
 import type { ReadRequest } from '../../../storage/partition/types.ts'
 import { SimEnv, SimProcess } from '../../simulation/sim-env.ts'
 import { TestBroker } from '../engine/support.ts'
+import type { Gate } from '../engine/support.ts'
+import { append, batchOf } from '../partition/support.ts'
 import { OtherProgram, location } from './other-program.ts'
 import type { Row } from './other-program.ts'
 
 export const PARTITIONS = 2
 export const slowStore: FaultRule = { delayMs: [1, 8] }
 type Isolation = ReadRequest['isolation']
-type Settings = NonNullable<Parameters<typeof TestBroker.start>[2]> & { readonly hasConsumers?: boolean }
+export type Settings = NonNullable<Parameters<typeof TestBroker.start>[2]> & { readonly hasConsumers?: boolean }
+
+export interface Node {
+  readonly broker: TestBroker
+  readonly process: SimProcess
+  readonly faults: FaultyStore
+}
 
 /** Imports nothing on demand, because virtual time would not wait for that. */
 class LoadedParquet extends InlineParquet {
@@ -44,64 +52,108 @@ export class Scene {
   readonly committed: Row[] = []
   /** Ids that a RESTORE has brought back. Consumers may have passed their offsets while they were gone. */
   readonly restored = new Set<string>()
-  broker!: TestBroker
-  process!: SimProcess
-  faults!: FaultyStore
+  readonly partitions: number = PARTITIONS
+  /** Time in which everything comes to rest. */
+  readonly restMs: number = 3000
+  /** The newest process of each broker. */
+  readonly nodes: Node[] = []
+  /** Called before each request to the store. */
+  gate: Gate = () => undefined
   topic = ''
+  protected chosen = 0
   readonly #settings: Settings
   readonly #positions = new Map<string, number>()
-  #nodeId = 1
+  /** By partition. */
+  readonly #followed: StoredPartitionLog[] = []
+  #moves = 0
 
-  private constructor(seed: number, settings: Settings) {
+  constructor(seed: number, settings: Settings) {
     this.env = new SimEnv(seed)
     this.store = new MemoryStore({ clock: this.env.clock })
     this.other = new OtherProgram(this.env, this.store)
-    this.#settings = { pollIntervalMs: 200, parquet: new LoadedParquet(), ...settings }
+    this.#settings = { pollIntervalMs: 200, gate: (...args) => this.gate(...args), parquet: new LoadedParquet(), ...settings }
   }
 
   static async run<T>(seed: number, settings: Settings, body: (scene: Scene) => Promise<T>): Promise<T> {
     const scene = new Scene(seed, settings)
-    return await scene.env.run(
-      scene.start().then(() => body(scene)),
-      3_600_000,
-    )
+    return await scene.play(() => body(scene))
+  }
+
+  get broker(): TestBroker {
+    return this.nodes[this.chosen]!.broker
+  }
+  get process(): SimProcess {
+    return this.nodes[this.chosen]!.process
+  }
+  get faults(): FaultyStore {
+    return this.nodes[this.chosen]!.faults
+  }
+
+  play<T>(body: () => Promise<T>): Promise<T> {
+    return this.env.run(this.start().then(body), 3_600_000)
+  }
+
+  /** Changes `broker`, if there are several. */
+  choose(): void {}
+
+  disarm(): void {
+    for (const { process } of this.nodes) process.disarm()
+  }
+
+  /** Replaces the brokers that are dead. */
+  async revive(): Promise<void> {
+    const { chosen } = this
+    while ((this.chosen = this.nodes.findIndex(({ process }) => !process.alive)) >= 0) await this.start()
+    this.chosen = chosen
   }
 
   /** Starts a broker, which takes over from the one before. */
   async start(): Promise<void> {
-    await this.#startBroker()
+    await this.startBroker()
     if (this.topic === '') {
       this.topic = await this.broker.createTopic('orders', PARTITIONS)
       await this.broker.engine.tableCreated(this.topic, 1000)
     }
-    this.#startConsumers()
+    this.startConsumers()
   }
 
   /** Starts a broker with another node id, to which the present one moves the topic. If that one is paused, it goes on with the move. */
   async move(): Promise<void> {
     const { broker, process } = this
-    this.#nodeId++
+    this.#moves++
     process.disarm()
-    await this.#startBroker()
+    await this.startBroker()
     process.resume()
     await broker.engine.bundles.move([this.topic], this.broker.engine.incarnation)
     await this.broker.journal.poll()
     while (this.broker.engine.topic(this.topic) === null) await this.pass(1)
-    this.#startConsumers()
+    this.startConsumers()
   }
 
-  async #startBroker(): Promise<void> {
-    this.process = new SimProcess(this.env)
-    this.faults = new FaultyStore(this.store, this.env, [slowStore])
-    const options = { ...this.#settings.options, nodeId: this.#nodeId }
-    this.broker = await TestBroker.start(this.process, this.process.store(this.faults), { ...this.#settings, options })
+  protected async startBroker(): Promise<Node> {
+    const process = new SimProcess(this.env)
+    const faults = new FaultyStore(this.store, this.env, [slowStore])
+    const options = { ...this.#settings.options, nodeId: 1 + this.chosen + this.#moves }
+    const broker = await TestBroker.start(process, process.store(faults), { ...this.#settings, options })
+    return (this.nodes[this.chosen] = { broker, process, faults })
   }
 
-  #startConsumers(): void {
-    for (let partition = 0; partition < PARTITIONS && this.#settings.hasConsumers !== false; partition++) {
-      void this.#follow(this.process, this.log(partition), 'readUncommitted', this.consumed)
-      void this.#follow(this.process, this.log(partition), 'readCommitted', this.committed)
+  /** Consumers go on with the present leaders. */
+  protected startConsumers(): void {
+    for (let partition = 0; partition < this.partitions && this.#settings.hasConsumers !== false; partition++) {
+      const log = this.log(partition)
+      if (this.#followed[partition] === log) continue
+      this.#followed[partition] = log
+      void this.#follow(log, 'readUncommitted', this.consumed)
+      void this.#follow(log, 'readCommitted', this.committed)
     }
+  }
+
+  /** Resolves when the record is durable. */
+  async produce(id: string, partition: number): Promise<void> {
+    const log = this.log(partition)
+    append(log, batchOf([id]))
+    assert.equal(await new Promise(resolve => log.whenDurable(log.logEndOffset - 1, resolve)), 'durable')
   }
 
   log(partition = 0): StoredPartitionLog {
@@ -117,11 +169,11 @@ export class Scene {
    * rows; those that followed the topic got them at the same offsets, and no id twice; readers that follow the table see no id twice.
    */
   async check(expected: Iterable<string>, optional: ReadonlySet<string> = new Set()): Promise<void> {
-    await this.pass(3000)
+    await this.pass(this.restMs)
     try {
       await this.#check(expected, optional)
     } catch (error) {
-      console.log([...(await this.other.history()), ...new Set(this.broker.warnings)].join('\n'))
+      console.log([...(await this.other.history()), ...new Set(this.nodes.flatMap(({ broker }) => broker.warnings))].join('\n'))
       throw error
     }
   }
@@ -161,9 +213,9 @@ export class Scene {
     assert.deepEqual(repeated(streamed), [], 'streamed twice')
   }
 
-  async readAll(from = 0): Promise<Row[]> {
+  async readAll(from = 0, partitions = Array.from({ length: this.partitions }, (_, i) => i)): Promise<Row[]> {
     const rows: Row[] = []
-    for (let partition = 0; partition < PARTITIONS; partition++) {
+    for (const partition of partitions) {
       const log = this.log(partition)
       for (let at = from; at < log.highWatermark;) {
         const fetched = await fetch(log, at, 'readCommitted')
@@ -175,11 +227,11 @@ export class Scene {
     return rows
   }
 
-  async #follow(process: SimProcess, log: StoredPartitionLog, isolation: Isolation, got: Row[]): Promise<void> {
+  async #follow(log: StoredPartitionLog, isolation: Isolation, got: Row[]): Promise<void> {
     const name = `${isolation} ${log.partition}`
     for (;;) {
       const { rows, next } = await fetch(log, this.#positions.get(name) ?? 0, isolation)
-      if (process !== this.process) return
+      if (log !== this.#followed[log.partition]) return
       got.push(...rows)
       this.#positions.set(name, next)
       if (next < (isolation === 'readCommitted' ? log.lastStableOffset : log.highWatermark)) await this.pass(1)

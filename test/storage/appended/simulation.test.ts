@@ -4,10 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SparkWriter } from '../../support/spark-writer.ts'
-import { engineOptions } from '../engine/support.ts'
-import { location } from './other-program.ts'
-import { RandomRun } from './random-run.ts'
+import { RandomRun, randomSettings, replacingRun, seedsOr } from './random-run.ts'
 import { Scene, slowStore } from './scene.ts'
 
 for (const how of [
@@ -49,32 +46,8 @@ for (const how of [
   })
 }
 
-const [firstSeed = 1, lastSeed = firstSeed] = (process.env['BAYOU_APPENDED_SEEDS'] ?? '1-12').split('-').map(Number)
-
-for (let seed = firstSeed; seed <= lastSeed; seed++) {
-  const maintenance = { ...engineOptions.maintenance, compaction: true }
-  const laneRetention = { bytesMax: seed % 4 === 0 ? 1_000_000 : 0, ageMaxMs: 60_000, requestBytesMin: 1, cacheBytes: 100_000 }
-  const options = { laneRetention, cacheBytes: seed % 2 === 0 ? 0 : 100_000, flushedKeptMs: 60_000, maintenance }
-  const settings = { flushIntervalMs: seed % 3 === 0 ? 1000 : 100, options }
+for (const seed of seedsOr('1-12')) {
+  const settings = randomSettings(seed)
   test(`producers, jobs, faults and crashes at random, seed ${seed}`, () => Scene.run(seed, settings, scene => new RandomRun(scene).run()))
   test(`appends that replace commits, moves and crashes, seed ${seed}`, () => Scene.run(seed, settings, replacingRun))
-}
-
-async function replacingRun(scene: Scene): Promise<void> {
-  const { env, other, store } = scene
-  const spark = new SparkWriter(store, env.clock, location)
-  const ids: string[] = []
-  for (let n = 0; n < 12; n++) {
-    ids.push(`record ${n}`, `row ${n}`)
-    await scene.broker.produce(scene.topic, [`record ${n}`], env.below(2))
-    if (env.oneIn(4)) scene.process.killAfter(1 + env.below(40))
-    const moving = n % 4 === 1 ? scene.move() : null
-    await spark.commit({ adds: [await other.write([{ id: `row ${n}` }])] }, env.below(400))
-    await moving
-    await scene.pass(env.below(200))
-    scene.process.disarm()
-    if (!scene.process.alive) await scene.start()
-  }
-  await scene.pass(20_000)
-  await scene.check(ids)
 }

@@ -1,0 +1,52 @@
+/**
+ * The first shard of a split topic does all repairs and hand-overs. Another shard whose snapshot calls for these makes the first one look, and
+ * learns from it what is done: much of that ends without a commit.
+ */
+import { StoreError } from '../objects/object-store.ts'
+import { withTimeout } from '../timeout.ts'
+import type { AppendedDependencies, AppendedTopic, Progress, Sighting } from './types.ts'
+
+const FILES_PER_CALL = 1000
+const ASK_AGAIN_MS = 100
+const ANSWER_WAIT_MAX_MS = 10_000
+
+/** For a shard after the first one. Returns whether to ask again. Throws StoreError, DeltaError. */
+export async function followFirstShard(topic: AppendedTopic, { env, shardsOf, signal }: AppendedDependencies): Promise<boolean> {
+  const { table } = topic
+  const { snapshot } = table
+  const { pending, missed } = snapshot.foreign
+  const files = new Map(pending.entries().take(FILES_PER_CALL))
+  const restored = [...pending].filter(([, { kind }]) => kind === 'restored')
+  const removals = [...missed]
+  const hiding = snapshot.repeating().filter(({ hides }) => hides)
+  const sighting = { version: snapshot.version, files: [...files.keys()], misleads: snapshot.misleadsReaders }
+  const progress = await withTimeout(env.clock, ANSWER_WAIT_MAX_MS, shardsOf(topic).call(topic.topicId, 'look', sighting), signal)
+  if (progress === undefined) throw new StoreError('timeout', 'the first shard of the topic does not answer')
+  if (snapshot.version !== progress.version) await table.catchUp(0)
+  // Readers may go on only when this snapshot has the repairs.
+  if (sighting.version <= progress.version && progress.version <= snapshot.version) {
+    for (const key of progress.done) if (pending.get(key) === files.get(key)) pending.delete(key)
+    if (!progress.misleads) {
+      for (const [key, origin] of restored)
+        if (pending.get(key) === origin) pending.set(key, { kind: 'rewritten', version: origin.version })
+      for (const removal of removals) missed.delete(removal)
+      for (const { version } of hiding) snapshot.forgetRepeating(version)
+    }
+    if (progress.done.length > 0 || (sighting.misleads && !progress.misleads)) return true
+    if (!progress.isWorking) return false
+  }
+  await env.clock.sleep(ASK_AGAIN_MS, signal)
+  return true
+}
+
+/** For the first shard: reads what another one has seen, which starts the work on it. Throws StoreError, DeltaError. */
+export async function lookAt(topic: AppendedTopic, { version, files, misleads }: Sighting): Promise<Omit<Progress, 'isWorking'>> {
+  await topic.ensureTable()
+  const { table } = topic
+  if (table.snapshot.version < version) await table.catchUp(0)
+  // What the other shard has seen may have replaced a commit that this snapshot still has.
+  if (misleads || files.some(key => table.snapshot.fileByKey(key) === undefined)) await table.lookBack(0)
+  const { snapshot } = table
+  const done = files.filter(key => snapshot.fileByKey(key) !== undefined && !snapshot.foreign.pending.has(key))
+  return { version: snapshot.version, misleads: snapshot.misleadsReaders, done }
+}

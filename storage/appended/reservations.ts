@@ -1,0 +1,72 @@
+/**
+ * Offsets that are reserved for appended rows. The high watermark of a partition stops before a reservation until it is settled: until the
+ * rows are in the table or never will be. A hand-over moves a transaction of each partition to the end of its reservation, so a commit of
+ * the transactions alone decides it as well.
+ */
+import type { TxnStep } from '../delta/change.ts'
+import { appendedAppId } from '../delta/table.ts'
+import { StoreError } from '../objects/object-store.ts'
+import { Turns } from '../turns.ts'
+import type { AppendedDependencies, AppendedTopic, Offsets, Wanted } from './types.ts'
+
+/** Reserves offsets in logs of this process, which must be settled, and returns the first ones. Throws StoreError if a log is closed. */
+export async function reserve(topic: AppendedTopic, wanted: readonly Wanted[], { env }: AppendedDependencies): Promise<Offsets> {
+  const firstOffsets: [number, number][] = []
+  const turns = new Turns(env.clock)
+  for (const { partition, rows, from } of wanted) {
+    if (turns.isOver) await turns.next()
+    const log = topic.partition(partition)!
+    const first = Math.max(log.logEndOffset, from)
+    if (log.refusal !== null) throw closed()
+    log.reserve(first + rows)
+    firstOffsets.push([partition, first])
+  }
+  return firstOffsets
+}
+
+/** Resolves when all reservations are durable. No commit may name them before, because a successor would assign their offsets again (P2). */
+export async function durable({ logs }: AppendedTopic): Promise<void> {
+  for (const log of logs) {
+    const { unsettled } = log
+    if (unsettled !== null && (await new Promise(resolve => log.whenDurable(unsettled.lastOffset, resolve))) !== 'durable') throw closed()
+  }
+}
+
+/** Whether a reservation holds back the high watermark of a partition. */
+export function isUnsettled({ logs }: AppendedTopic): boolean {
+  return logs.some(({ unsettled }) => unsettled !== null)
+}
+
+export function unsettledEnds({ logs }: AppendedTopic): Offsets {
+  return logs.flatMap(({ partition, unsettled }) => (unsettled === null ? [] : [[partition, unsettled.lastOffset + 1] as const]))
+}
+
+export function logEndsOf({ logs }: AppendedTopic): Offsets {
+  return logs.map(({ partition, logEndOffset }) => [partition, logEndOffset])
+}
+
+/** The steps that decide the reservations with these ends, as far as the table lacks them. */
+export function stepsTo({ topicId, table }: AppendedTopic, ends: Offsets): TxnStep[] {
+  return ends.flatMap(([partition, to]) => {
+    const appId = appendedAppId(topicId, partition)
+    const from = table.snapshot.txn(appId) ?? null
+    return (from ?? 0) >= to ? [] : [{ appId, from, to }]
+  })
+}
+
+/**
+ * Commits the steps that the table lacks for durable reservations. Their hand-over can no longer get there afterwards: the offsets are a gap,
+ * and the rows wait for the next one. Returns false if the table is suspended. Throws StoreError, DeltaError.
+ */
+export async function decide(topic: AppendedTopic, ends: Offsets, { env, committedFiles }: AppendedDependencies): Promise<boolean> {
+  for (let txns = stepsTo(topic, ends); txns.length > 0; txns = stepsTo(topic, ends)) {
+    const outcome = await topic.table.commit({ commitId: env.uuid(), operation: 'STREAMING UPDATE', adds: [], removes: [], txns })
+    if (outcome.kind === 'suspended') break
+  }
+  committedFiles.keep(topic, [])
+  return stepsTo(topic, ends).length === 0
+}
+
+function closed(): StoreError {
+  return new StoreError('unavailable', 'the partition is closed')
+}
