@@ -17,9 +17,12 @@ export type Cut = readonly (readonly [partition: number, end: Offset])[]
 
 export interface Proposal {
   readonly cut: Cut
-  /** False if a larger limit would move it further. */
-  readonly isAll: boolean
+  /** The partitions in which a larger limit would move it further, with the present ends of the table. */
+  readonly limited: Cut
 }
+
+/** Factors for the limits of a commit in single partitions. */
+export type Stretches = readonly (readonly [partition: number, factor: number])[]
 
 /** What a shard knows of transactions that are not in the table. */
 export interface ShardReport {
@@ -37,11 +40,19 @@ export function hasCommitMarkers(logs: readonly StoredPartitionLog[]): boolean {
 }
 
 /** The ends of a shard's next flush, which has about `bytesMax` and `markersMax` commit markers at most. */
-export function propose(logs: readonly StoredPartitionLog[], bytesMax: number, markersMax: number): Proposal {
+export function propose(logs: readonly StoredPartitionLog[], bytesMax: number, markersMax: number, stretches: Stretches): Proposal {
   const ends = [...endsWithin(bytesMax, logs)]
   const share = Math.ceil(markersMax / ends.length)
-  const limited = ends.map(([log, end]) => [log, Math.min(end, unflushedOf(log)[share]?.lastOffset ?? Infinity)] as const)
-  return { cut: limited.map(([log, end]) => [log.partition, end]), isAll: limited.every(([log, end]) => end === log.stableEnd) }
+  const factors = new Map(stretches)
+  const proposed = ends.map(([log, usualEnd]) => {
+    const factor = factors.get(log.partition) ?? 1
+    const end = factor === 1 ? usualEnd : log.flushRun(factor * log.batches.bytesBetween(log.tableEnd, usualEnd))!.endOffset
+    return [log, Math.min(end, unflushedOf(log)[factor * share]?.lastOffset ?? Infinity)] as const
+  })
+  return {
+    cut: proposed.map(([log, end]) => [log.partition, end]),
+    limited: proposed.flatMap(([log, end]) => (end < log.stableEnd ? [[log.partition, log.tableEnd] as const] : [])),
+  }
 }
 
 /**

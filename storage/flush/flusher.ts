@@ -105,10 +105,10 @@ export class Flusher {
   /** What the shards of split topics answer. */
   readonly handlers: Handlers<FlushableTopic, RoundCalls> = {
     round: topic => this.#rounds.run(topic),
-    propose: async (topic, { scale }) => {
-      if (!hasCommitMarkers(topic.logs)) return { cut: [], isAll: true }
+    propose: async (topic, { scale, stretches }) => {
+      if (!hasCommitMarkers(topic.logs)) return { cut: [], limited: [] }
       await this.#inTurn(topic, () => this.#catchUp(topic))
-      return propose(hasCommitMarkers(topic.logs) ? topic.logs : [], scale * commitBytesMax(topic), scale * ROUND_MARKERS_MAX)
+      return propose(hasCommitMarkers(topic.logs) ? topic.logs : [], scale * commitBytesMax(topic), scale * ROUND_MARKERS_MAX, stretches)
     },
     report: async (topic, { proposed }) => report(topic.logs, proposed),
     stage: (topic, { commitId, cut }) => this.#inTurn(topic, () => this.#stage(topic, commitId, cut)),

@@ -17,9 +17,12 @@ import type { Uuid } from '../types.ts'
 import { fitsInto, joinedFields } from '../values/schema-growth.ts'
 import type { ValueField } from '../values/schema-growth.ts'
 import { consistentCut } from './cut.ts'
-import type { Cut, Proposal, ShardReport } from './cut.ts'
+import type { Cut, Proposal, ShardReport, Stretches } from './cut.ts'
 import type { Shards } from './shard-calls.ts'
 import type { FlushableTopic } from './table-position.ts'
+
+/** How much further a partition that cannot move proposes in the next attempt. */
+const STRETCH = 4
 
 /** A shard's part of the commit of a round. Its files are in the store. */
 export interface StagedPart extends Pick<TableChange, 'adds' | 'txns' | 'columns'> {
@@ -31,7 +34,7 @@ export interface RoundCalls {
   /** To the first shard: runs a round, or waits for the one that runs. Returns whether it has committed. */
   round(args: null): boolean
   /** `scale` multiplies the limits of one commit. The cut is empty if the shard can flush by itself. */
-  propose(args: { readonly scale: number }): Proposal
+  propose(args: { readonly scale: number; readonly stretches: Stretches }): Proposal
   report(args: { readonly proposed: Cut }): ShardReport
   stage(args: { readonly commitId: string; readonly cut: Cut }): StagedPart
   /** The commit is in the table. A shard that misses this call finds that out with its next flush. */
@@ -73,17 +76,24 @@ export class Rounds {
     const shards = this.#deps.shardsOf(topic)
     const { ids } = shards
     await topic.ensureTable()
-    for (let scale = 1; !topic.isClosed; scale *= 2) {
-      const proposals = await Promise.all(ids.map(id => shards.call(id, 'propose', { scale })))
+    const stretches = new Map<number, number>()
+    for (let scale = 1; !topic.isClosed;) {
+      const proposals = await Promise.all(ids.map(id => shards.call(id, 'propose', { scale, stretches: [...stretches] })))
       const proposed = proposals.flatMap(({ cut }) => cut)
       if (proposed.length === 0) return false
       const reports = await Promise.all(ids.map((id, i) => shards.call(id, 'report', { proposed: proposals[i]!.cut })))
       // A leader that was replaced does not know the transactions that have written to its successor.
       if (!(await shards.areCurrent())) throw new StoreError('unavailable', 'a shard of the topic has another leader')
       const ends = consistentCut(proposed, reports)
+      const limited = proposals.flatMap(proposal => proposal.limited)
+      // Markers in different orders may wait for each other beyond the limits, and other partitions would hide that by their progress.
+      const stuck = limited.filter(([partition, start]) => ends.get(partition) === start)
+      for (const [partition] of stuck) stretches.set(partition, STRETCH * (stretches.get(partition) ?? 1))
+      if (stuck.length > 0) continue
       const cuts = new Map(ids.map((id, i) => [id, proposals[i]!.cut.map(([partition]) => [partition, ends.get(partition)!] as const)]))
       if (await this.#flush(topic, shards, new Map([...cuts].filter(([, cut]) => cut.length > 0)))) return true
-      if (proposals.every(({ isAll }) => isAll)) break
+      if (limited.length === 0) break
+      scale *= 2
     }
     return false
   }

@@ -170,6 +170,27 @@ simulated(
   { flushBytes: 100 },
 )
 
+simulated(
+  'transactions whose markers are in different orders and far apart do not wait until other partitions are quiet',
+  async scene => {
+    for (const producerId of [7, 8]) for (const partition of [0, 2]) await scene.write(producerId, partition, `${producerId}/${partition}`)
+    await scene.commit(7, 1000, 0)
+    await scene.commit(8, 1000, 2)
+    for (let i = 0; i < 10; i++) await scene.plain(0, 'between')
+    await scene.commit(8, 1000, 0)
+    let rounds = 0
+    scene.carry = async ({ name }, isResponse) => {
+      if (name === 'report' && !isResponse && rounds++ < 100) await scene.plain(1, 'busy')
+    }
+    await Promise.all([scene.plain(1, 'busy'), scene.commit(7, 1000, 2)])
+    await scene.env.clock.sleep(60_000)
+    const versions = await scene.versions()
+    const index = versions.findIndex(values => values.startsWith('7/0 7/2 8/0 8/2'))
+    assert.ok(index >= 0 && index < versions.findLastIndex(values => values.includes('busy')), `version ${index} of ${versions.length}`)
+  },
+  { flushBytes: 100 },
+)
+
 for (const name of ['propose', 'report', 'stage', 'finish']) {
   simulated(`a round whose response to ${name} is lost is made up for`, async scene => {
     let lost = 0
