@@ -21,7 +21,7 @@ export interface FlushOptions extends FlusherOptions {
   readonly intervalMinMs?: number
 }
 
-export interface FlushScheduleDependencies extends Omit<FlusherDependencies, 'signal' | 'flushedInRound'> {
+export interface FlushScheduleDependencies extends Omit<FlusherDependencies, 'signal' | 'flushedInRound' | 'aside'> {
   readonly options: FlushOptions
   /**
    * Called after each flush with the bytes that no flush can take now, because a transaction is open. Infinity if the flush took nothing:
@@ -67,7 +67,12 @@ export class FlushSchedule {
 
   constructor(deps: FlushScheduleDependencies) {
     this.#deps = deps
-    this.#flusher = new Flusher({ ...deps, signal: this.#stop.signal, flushedInRound: topic => this.#flushedInRound(topic) })
+    this.#flusher = new Flusher({
+      ...deps,
+      aside: round => this.#slots.aside(round),
+      signal: this.#stop.signal,
+      flushedInRound: topic => this.#flushedInRound(topic),
+    })
     this.#slots = new Slots(deps.options.topicsAtOnce)
   }
 

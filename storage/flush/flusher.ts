@@ -47,6 +47,8 @@ export interface FlusherDependencies extends DataFilesDependencies, Pick<RoundsD
   readonly committed: (topic: FlushableTopic, files: readonly CommittedFile[]) => void
   /** Called when a round has flushed a shard, which may not have asked for it. */
   readonly flushedInRound: (topic: FlushableTopic) => void
+  /** Lets other topics be flushed while a flush waits for a round, which takes minutes if a broker cannot be reached. */
+  readonly aside: (round: Promise<boolean>) => Promise<boolean>
   /** Called when the table has recent commits of a predecessor. Writes their files again if they are gone. Never rejects. */
   readonly inherited: (topic: FlushableTopic) => Promise<void>
   /** Makes DOUBLE of these BIGINT columns, if possible. Files with the old type then conflict, and are made anew. Never rejects. */
@@ -149,7 +151,7 @@ export class Flusher {
       const restMs = await this.#inTurn(topic, () => this.#readingLanes(topic, () => this.#flush(topic)))
       if (restMs !== 'round') return restMs
       const before = sumOfEnds(topic)
-      const isCommitted = await this.#askForRound(topic)
+      const isCommitted = await this.#deps.aside(this.#askForRound(topic))
       if (sumOfEnds(topic) > before) return 0
       if (!isCommitted || rounds > 0) return Math.min(topic.config.flushIntervalMs, HELD_BACK_MS)
     }

@@ -12,6 +12,12 @@ export class Slots {
     else await new Promise<void>(resolve => this.#waiting.push(resolve))
   }
 
+  /** For a task that has entered: lets another one in while it waits for `work`. Settles as `work` does. */
+  async aside<T>(work: Promise<T>): Promise<T> {
+    this.leave()
+    return await work.finally(() => this.enter())
+  }
+
   /** Lets the next task in. A call without `enter` raises the limit by one. */
   leave(): void {
     const next = this.#waiting.shift()

@@ -69,7 +69,7 @@ class Scene {
 
   /** Writes a record in the open transaction of a producer. */
   async write(producerId: number, partition: number, value: string): Promise<void> {
-    const key = `${producerId}/${partition}`
+    const key = `${this.topic}/${producerId}/${partition}`
     const baseSequence = this.#sequences.get(key) ?? 0
     this.#sequences.set(key, baseSequence + 1)
     this.log(partition).append(batchOf([value], { producerId, producerEpoch: 0, baseSequence, transactional: true }), { origin: 'client' })
@@ -216,6 +216,20 @@ for (const name of ['propose', 'report', 'stage', 'finish']) {
     assert.deepEqual([await scene.versions(), scene.log(2).unflushedBytes], [['v0 v2'], 0])
   })
 }
+
+simulated('shards that wait for their rounds do not keep other topics from being flushed', async scene => {
+  scene.carry = () => new Promise(() => undefined)
+  const broker = scene.leaderOf(0)
+  for (const name of ['second', 'third']) {
+    for (const partition of [0, 2]) await scene.write(7, partition, 'v')
+    await scene.commit(7, 1000, 0, 2)
+    scene.topic = await broker.createSplitTopic(name, 4, 2)
+    await scene.pass()
+  }
+  await scene.plain(0, 'v')
+  await scene.pass()
+  assert.equal(scene.log(0).unflushedBytes, 0)
+})
 
 simulated('the report of a leader that was replaced does not count', async scene => {
   await scene.start(scene.leaderOf(2).engine.lane.brokerId)
