@@ -10,8 +10,9 @@ import { Acknowledge, available } from '../../src/share/deliveries.ts'
 import { ClaimShareState, StoreShareState } from '../../src/share/peer-requests.ts'
 import { stateRecord } from '../../src/share/records.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { shardConfig, shardIdsOf } from '../../storage/journal/shards.ts'
 import { downRule } from '../../storage/objects/faulty-store.ts'
-import { batchOf, freshName, produceOk, readFrom } from '../api/support.ts'
+import { batchOf, fetchOne, freshName, produceOk, readFrom, recordsIn } from '../api/support.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 import type { ClusterBroker } from '../support/cluster.ts'
@@ -169,6 +170,122 @@ test('dead letters go to a topic at a third broker, once', async () => {
     (await readFrom(await broker(2).connect(), { name, id })).map(({ value }) => value),
     ['b', 'd'],
   )
+})
+
+/** A topic with one partition in each shard, at these brokers. Partition 0 has the records a0 and b0, and so on. */
+async function splitTopic(name: string, leaders: readonly number[], configs = {}) {
+  const id = await cluster.createTopic(name, broker(leaders[0]!), leaders.length, { ...configs, [shardConfig]: '1' })
+  const shards = shardIdsOf(broker(leaders[0]!).journal.state.topics.get(id)!)
+  for (const [partition, leader] of leaders.entries()) {
+    await cluster.move(shards[partition]!, broker(leader))
+    await produceOk(await broker(leader).connect(), { name, id }, batchOf([`a${partition}`, `b${partition}`]), { partition })
+  }
+  return { name, id, shards }
+}
+
+/** A new group at broker 0, which leads shard 3 of its topic. Broker 1 leads the shards 0 and 2, and broker 2 leads shard 1. */
+async function splitScene() {
+  await cluster.move(internalBundle, broker(0))
+  const [topic, groupId] = [await splitTopic(freshName(), [1, 2, 1, 0]), freshName('group')]
+  const member = new ShareConsumer(await broker(0).connect(), groupId, topic)
+  await member.configure({ 'auto.offset.reset': 'earliest' })
+  await member.join()
+  await cluster.sync()
+  const sessionAt = async (id: number, ...partitions: number[]): Promise<ShareConsumer> =>
+    Object.assign(new ShareConsumer(await broker(id).connect(), groupId, topic), { partitions })
+  const progress = async (): Promise<string> => (await member.progress([0, 1, 2, 3])).join(' ')
+  return { topic, groupId, member, sessionAt, progress }
+}
+
+/** Fetches until so many records have come, and returns them as `next` does, but sorted. */
+async function take(session: ShareConsumer, count: number): Promise<string> {
+  const records: string[] = []
+  while (records.length < count) records.push(...(await session.next()).split(' '))
+  return records.toSorted().join(' ')
+}
+
+test('the leaders of a split topic deliver side by side, and a move of one shard leaves the locks of the others', async () => {
+  const { topic, groupId, sessionAt, progress } = await splitScene()
+  const [several, single, local] = [await sessionAt(1, 0, 2), await sessionAt(2, 1), await sessionAt(0, 3)]
+  assert.equal(await take(several, 4), 'a0:1 a2:1 b0:1 b2:1')
+  assert.equal(await single.next(), 'a1:1 b1:1')
+  assert.equal(await local.next(), 'a3:1 b3:1')
+  assert.deepEqual((await (await sessionAt(1, 1)).fetch()).errors, ['NOT_LEADER_OR_FOLLOWER'])
+  assert.equal(await several.acknowledge([], [], [[0, 0, ACCEPT]]), 'NONE')
+  assert.equal(await single.acknowledge([], [[0, 1, ACCEPT]]), 'NONE')
+  assert.equal(await progress(), '0,2 2,0 1,1 0,2')
+
+  const waiting = several.fetch({ maxWaitMs: 600_000 })
+  const { listeners } = broker(1).services.shareLeader.finderOf(groupId)({ topicId: topic.id, partition: 2 })!
+  await eventually('the fetch to wait', () => listeners.size > 0)
+  await cluster.move(topic.shards[2]!, broker(2))
+  assert.equal(listeners.size, 0)
+  assert.deepEqual((await waiting).errors, ['NOT_LEADER_OR_FOLLOWER'])
+  const successor = await sessionAt(2, 2)
+  assert.equal(await successor.next(), 'b2:1')
+  assert.equal(await successor.acknowledge([], [], [[1, 1, ACCEPT]]), 'NONE')
+  assert.equal(await several.acknowledge([[0, 1, ACCEPT]]), 'NONE')
+  assert.equal(await progress(), '2,0 2,0 2,0 0,2')
+
+  local.client.close()
+  assert.equal(await (await sessionAt(0, 3)).next(), 'a3:2 b3:2')
+})
+
+test('a reset and a deletion reach all shards of a split topic', async () => {
+  const { topic, groupId, member, sessionAt } = await splitScene()
+  const topics = [{ topicName: topic.name, partitions: [1, 2].map(partitionIndex => ({ partitionIndex, startOffset: 1 })) }]
+  const [one, two] = [await sessionAt(2, 1), await sessionAt(1, 2)]
+  await Promise.all([one.next(), two.next()])
+  for (const [change, expected] of [
+    [() => member.client.send(AlterShareGroupOffsets, 0, { groupId, topics }), ['b1:1', 'b2:1']],
+    [() => member.client.send(DeleteShareGroupOffsets, 0, { groupId, topics }), ['a1:1 b1:1', 'a2:1 b2:1']],
+  ] as const) {
+    await member.heartbeat(-1)
+    await change()
+    assert.equal(await one.acknowledge([], [[1, 1, ACCEPT]]), 'NOT_LEADER_OR_FOLLOWER')
+    assert.equal(await member.heartbeat(0), 'NONE')
+    assert.deepEqual([await one.next(), await two.next()], expected)
+  }
+})
+
+test('the claim on a shard gives no right to the partitions of another one', async () => {
+  const { topic, groupId, sessionAt } = await splitScene()
+  await (await sessionAt(1, 0)).next()
+  const { peers, engine, journal } = broker(2).services
+  const led = { groupId, bundle: topic.shards[1]!, leaderEpoch: engine.bundles.epochOf(topic.shards[1]!)! }
+  const claimOf = async (partition: number) => {
+    const bundles = [{ ...led, copyId: 'copy', partitions: [{ partition, startOffset: 0 }] }]
+    const request = { journalVersion: journal.state.version, groupId, bundles }
+    return (await peers.send(broker(0).incarnation, ClaimShareState, 0, request)).bundles[0]!
+  }
+  assert.equal((await claimOf(0)).errorCode, KafkaError.INVALID_REQUEST)
+  const { claim } = await claimOf(1)
+  const states = [stateRecord({ groupId, topicId: topic.id, partition: 0 }, [available({ first: 2, end: Infinity }, 0)], 0)]
+  assert.equal(
+    (await peers.send(broker(0).incarnation, StoreShareState, 0, { ...led, claim, states })).errorCode,
+    KafkaError.INVALID_REQUEST,
+  )
+})
+
+test('dead letters go from the shards of one topic to those of another', async () => {
+  const { member, sessionAt, progress } = await splitScene()
+  const leaders = [2, 0, 1, 1]
+  const letters = await splitTopic(freshName('dlq.'), leaders, { 'errors.deadletterqueue.group.enable': 'true' })
+  await member.configure({ 'topic.name': letters.name, 'copy.record.enable': 'true' }, 'errors.deadletterqueue.')
+  await cluster.sync()
+  for (const [partition, id] of [1, 2, 1, 0].entries()) {
+    const session = await sessionAt(id, partition)
+    await session.next()
+    assert.equal(await session.acknowledge(...leaders.map(() => [[0, 1, ACCEPT, REJECT]] as const)), 'NONE')
+  }
+  await eventually('no lag', async () => (await progress()) === '2,0 2,0 2,0 2,0')
+  for (const [partition, id] of leaders.entries()) {
+    const fetched = await fetchOne(await broker(id).connect(), letters, 2, { partition })
+    assert.deepEqual(
+      recordsIn(fetched).map(({ value }) => value),
+      [`b${partition}`],
+    )
+  }
 })
 
 test('a leader that does not know of its successor confirms nothing', async () => {

@@ -102,9 +102,10 @@ export class ShareConsumer {
     )
   }
 
-  /** Returns start offset and lag of each partition. */
-  async progress(): Promise<number[][]> {
-    const { groups } = await this.client.send(DescribeShareGroupOffsets, 1, { groups: [{ groupId: this.groupId, topics: null }] })
+  /** Returns start offset and lag of these partitions, or of all that have state. */
+  async progress(asked?: readonly number[]): Promise<number[][]> {
+    const topics = asked === undefined ? null : [{ topicName: this.topic.name, partitions: asked }]
+    const { groups } = await this.client.send(DescribeShareGroupOffsets, 1, { groups: [{ groupId: this.groupId, topics }] })
     return groups[0]!.topics.flatMap(({ partitions }) => partitions.map(({ startOffset, lag }) => [startOffset, lag]))
   }
 
