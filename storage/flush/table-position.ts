@@ -101,9 +101,13 @@ export function endOffsetsOf({ logs }: Pick<FlushableTopic, 'logs'>, { ends }: F
 
 /** What a flush of a split topic has in place of `endOffsetsOf`. Empty unless it leaves a transaction of a producer out. */
 export function gapsOf(topic: FlushableTopic, { ends }: FlushPlan): TxnStep[] {
-  if (!topic.isSplit) return []
+  // Also partitions that the plan does not move: their gap may be from before the topic was split.
+  const logs = topic.isSplit ? topic.logs.filter(({ endedTransactions }) => endedTransactions.length > 0) : []
+  if (logs.length === 0) return []
   const byPartition = logsByPartition(topic.logs)
-  return [...ends].flatMap(([log, end]) => gapSteps(topic.table.snapshot, appIdOf(topic, log), completeBelow(log, byPartition, ends), end))
+  return logs.flatMap(log =>
+    gapSteps(topic.table.snapshot, appIdOf(topic, log), completeBelow(log, byPartition, ends), ends.get(log) ?? log.tableEnd),
+  )
 }
 
 /**

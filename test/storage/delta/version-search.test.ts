@@ -9,11 +9,11 @@ import { SimEnv } from '../../simulation/sim-env.ts'
 import { TestBroker } from '../engine/support.ts'
 import { batchOf } from '../partition/support.ts'
 
-async function scene(env: SimEnv) {
+async function scene(env: SimEnv, partitions: number) {
   const { clock } = env
   const store = new MemoryStore({ clock })
   const broker = await TestBroker.start(env, store)
-  const topicId = await broker.createSplitTopic('orders', 4, 2)
+  const topicId = await broker.createSplitTopic('orders', partitions, 2)
   const table = { store, clock, checkpoints: new InlineCheckpointEngine(), location: 'topics/orders', topicId, isSplit: true }
   const write = (producerId: number, partition: number): void => {
     const batch = batchOf(['t'], { producerId, producerEpoch: 0, baseSequence: 0, transactional: true })
@@ -34,13 +34,13 @@ async function scene(env: SimEnv) {
       for (const [partition, end] of all.entries()) assert.deepEqual(await versions.endsOf(at, [partition]), [end])
     return newest
   }
-  return { write, commit, ends, produce: (partition: number) => broker.produce(topicId, ['x'], partition) }
+  return { broker, topicId, write, commit, ends, produce: (partition: number) => broker.produce(topicId, ['x'], partition) }
 }
 
 test('a shard ends before a transaction that its flush has left out, also after flushes of other shards', () => {
   const env = new SimEnv(1)
   const run = async (): Promise<void> => {
-    const { write, commit, ends, produce } = await scene(env)
+    const { write, commit, ends, produce } = await scene(env, 4)
     await produce(2)
     assert.deepEqual(await ends(), [0, 0, 1, 0])
     // The marker of producer 1 follows a record of an open transaction, so the flush passes its record and not its marker.
@@ -60,6 +60,24 @@ test('a shard ends before a transaction that its flush has left out, also after 
     assert.deepEqual(await ends(), [1, 0, 1, 2])
     commit(3, 2)
     assert.deepEqual(await ends(), [1, 0, 9, 2])
+  }
+  return env.run(run())
+})
+
+test('a transaction that was left out before the topic was split is noted by the next flush of its shard', () => {
+  const env = new SimEnv(1)
+  const run = async (): Promise<void> => {
+    const { broker, topicId, write, commit, ends, produce } = await scene(env, 2)
+    write(1, 0)
+    await produce(0)
+    write(2, 0)
+    commit(1, 0)
+    assert.deepEqual(await ends(), [0, 0, 0, 0])
+    await broker.journal.append(() => [{ type: 'partitions-created', id: topicId, partitions: 4 }])
+    await produce(1)
+    assert.deepEqual(await ends(), [0, 1, 0, 0])
+    commit(2, 0)
+    assert.deepEqual(await ends(), [5, 1, 0, 0])
   }
   return env.run(run())
 })
