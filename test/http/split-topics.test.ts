@@ -77,7 +77,7 @@ test('the gauges of the brokers add up to one topic with its partitions and file
   await eventually('the sums of the table', async () => {
     const [files, bytes] = [await gauges('table_files'), await gauges('table_bytes')]
     await table.poll()
-    return files[0]! + files[1]! === table.snapshot.fileCount && bytes[0]! + bytes[1]! === table.snapshot.bytes
+    return table.snapshot.fileCount === files[0]! + files[1]! && table.snapshot.bytes === bytes[0]! + bytes[1]!
   })
 })
 
