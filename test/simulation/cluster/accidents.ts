@@ -34,13 +34,7 @@ export const accidents = {
   cut: (world, broker) => cut(world, [broker], someTime(world)),
   cutAll: world => cut(world, world.serving(), someTime(world)),
   wrongVerdict: (_, broker, other) => accuse(other, broker),
-  unnoticedVerdict: (world, broker, other) => {
-    const ms = someTime(world)
-    const unaware = world.serving().filter(candidate => candidate !== other)
-    cut(world, unaware, ms, 'meta/journal/')
-    cut(world, [broker], ms)
-    return accuse(other, broker, [other])
-  },
+  unnoticedVerdict: (world, broker, other) => accuseUnnoticed(world, other, broker, someTime(world)),
   mutualVerdict: (_, broker, other) => Promise.all([accuse(other, broker), accuse(broker, other)]),
   stop: (world, broker) => broker.perform(() => broker.close(20 + world.env.below(1000))),
   drain: (world, broker) => broker.perform(() => broker.drain(20 + world.env.below(2000))),
@@ -53,12 +47,12 @@ export const accidents = {
 } satisfies Record<string, Accident>
 
 /** Lets any accident happen, mostly to a broker that leads something. */
-export function anyAccident(world: ClusterWorld, among: Readonly<Record<string, Accident>> = accidents): void {
+export function anyAccident(world: ClusterWorld): void {
   const topic = world.env.oneIn(5) ? null : world.pick(world.topics)
   const broker = (topic === null ? null : world.leader(world.pick(topic.partitions)!)) ?? world.leader()
   if (broker === null) return
   const other = world.pick(world.serving().filter(candidate => candidate !== broker)) ?? broker
-  const [name, accident] = world.pick<[string, Accident]>(Object.entries(among))!
+  const [name, accident] = world.pick<[string, Accident]>(Object.entries(accidents))!
   world.count(name)
   world.note(`accident ${name} ${broker.name} ${other.name}`)
   Promise.resolve(accident(world, broker, other)).catch((error: unknown) => world.fail(`${name} threw: ${describe(error)}`))
@@ -83,6 +77,14 @@ export async function accuse(accuser: SimBroker, accused: SimBroker, successors:
       isLive(state, by) && isLive(state, incarnation) ? [{ type: 'incarnation-fenced', incarnation, by, why: 'silent', to }] : [],
     ),
   )
+}
+
+/** The accuser takes over. For `ms`, the accused cannot reach the store, and no other broker the journal. */
+export function accuseUnnoticed(world: ClusterWorld, accuser: SimBroker, accused: SimBroker, ms: number): Promise<void> {
+  const unaware = world.serving().filter(broker => broker !== accuser)
+  cut(world, unaware, ms, 'meta/journal/')
+  cut(world, [accused], ms)
+  return accuse(accuser, accused, [accuser])
 }
 
 /** The newest checkpoint of its lane becomes unreadable, unless it is the only one. */

@@ -4,7 +4,7 @@ import type { TopicLedger } from '../ledger.ts'
 import { compacted, faults, settingsOf } from '../random-run.ts'
 import type { BrokerSettings } from '../sim-broker.ts'
 import { skewOf } from '../skewed-store.ts'
-import { accidents, anyAccident } from './accidents.ts'
+import { accuseUnnoticed, anyAccident } from './accidents.ts'
 import { clusterFinale } from './finale.ts'
 import { plainTopic, transactionalTopic } from './load.ts'
 import type { Load } from './load.ts'
@@ -78,9 +78,17 @@ export async function roundsScript(world: ClusterWorld): Promise<void> {
   const topic = { flushIntervalMs: 10 + env.below(60), flushBytes: env.oneIn(3) ? 100 : 10_000 }
   world.settings = { ...shortSettings(world), topic, sessionTimeoutMs: 600 }
   await startBrokers(world, 3)
-  await transactionalTopic(world, 'split', split(world, { partitions: 2, batchesMax: 24, pauseMs: 5 + env.below(30) }, 200))
+  const load = split(world, { partitions: 2, batchesMax: 24, pauseMs: 5 + env.below(30) }, 200)
+  const { partitions } = await transactionalTopic(world, 'split', load)
   beginFaults(world)
-  if (env.oneIn(2)) anyAccident(world, { unnoticedVerdict: accidents.unnoticedVerdict })
+  if (env.oneIn(3)) {
+    // The rounds go on with a leader that has been replaced.
+    const [first, last] = [world.leader(partitions[0])!, world.leader(partitions.at(-1))!]
+    const third = world.brokers.find(broker => broker !== first && broker !== last)!
+    await Promise.all(world.brokers.map(({ journal }) => journal!.poll().catch(() => 0)))
+    void accuseUnnoticed(world, third, last, 1000)
+    await env.clock.sleep(700)
+  }
   await strike(world, env.below(3), 300)
   await clusterFinale(world, false)
 }
