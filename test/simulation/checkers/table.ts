@@ -22,7 +22,7 @@ interface Add {
 }
 
 interface Action {
-  readonly commitInfo?: { readonly timestamp: number }
+  readonly commitInfo?: { readonly timestamp: number; readonly bayouEndOffsets?: readonly number[] }
   readonly txn?: { readonly appId: string; readonly version: number }
   readonly add?: Add
   readonly remove?: { readonly path: string; readonly dataChange: boolean }
