@@ -15,7 +15,11 @@ export class Slots {
   /** For a task that has entered: lets another one in while it waits for `work`. Settles as `work` does. */
   async aside<T>(work: Promise<T>): Promise<T> {
     this.leave()
-    return await work.finally(() => this.enter())
+    try {
+      return await work
+    } finally {
+      await this.enter()
+    }
   }
 
   /** Lets the next task in. A call without `enter` raises the limit by one. */
