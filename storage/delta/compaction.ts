@@ -93,10 +93,14 @@ export interface ArrangementPlan extends CompactionPlan {
  * large enough, they become one for each block of partitions, and these in turn files of smaller blocks, until a partition has files of its
  * own. So a byte is rewritten once for each level of blocks, and a table of many partitions never gets many small files at once.
  */
-export function planArrangement(snapshot: SnapshotView, options: CompactionOptions = {}): ArrangementPlan | null {
+export function planArrangement(
+  snapshot: SnapshotView,
+  options: CompactionOptions = {},
+  shared: readonly TableFile[] = snapshot.sharedFiles(),
+): ArrangementPlan | null {
   const targetBytes = options.targetBytes ?? mergedBytesMax
   const byBlock = new Map<string, { readonly size: number; readonly files: TableFile[] }>()
-  for (const file of snapshot.sharedFiles()) {
+  for (const file of shared) {
     const { first, last } = snapshot.partitionSpan(file)!
     const { size, index } = blockOf(first, last)
     const block = byBlock.get(`${size}/${index}`)

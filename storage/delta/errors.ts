@@ -19,3 +19,8 @@ export type DeltaErrorKind =
   | 'unsupported'
   /** A caller broke the contract of the table (a transaction that would go back, an add without a size). */
   | 'invalid'
+
+/** Whether there is no log, or one without a beginning. */
+export function isLogLost(error: unknown): boolean {
+  return error instanceof DeltaError && (error.kind === 'missing' || error.kind === 'truncated')
+}

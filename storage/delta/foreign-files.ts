@@ -26,9 +26,6 @@ export interface MissedRemoval {
   readonly keys: readonly string[]
 }
 
-/** Ends the `txn.appId` of hand-overs. */
-export const appendedSuffix = '/appended'
-
 const REMEMBERED_MAX = 1000
 
 export class ForeignFiles {

@@ -8,14 +8,17 @@ import type { Clock } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey, deltaLogPrefix } from '../paths.ts'
 import { inTurns } from '../turns.ts'
-import type { Commit } from './actions.ts'
+import type { Commit, CommitInfo } from './actions.ts'
 import { decodePath, logFileBytesLimit, parseCommit, parseCommitInTurns } from './actions.ts'
 import { readCheckpointPart } from './checkpoint-engine.ts'
 import type { CheckpointEngine } from './checkpoint-engine.ts'
 import type { LogBytes } from './checkpoint-jobs.ts'
 import { DeltaError } from './errors.ts'
-import { checkpointKey, findTail, lastCheckpointKey, listLog } from './log-files.ts'
+import { readHint } from './checkpoint-hint.ts'
+import { checkpointKey, findTail, listLog } from './log-files.ts'
 import type { CheckpointFiles, LogListing } from './log-files.ts'
+import { shareOf } from './shard-commits.ts'
+import type { TableShard } from './shard-commits.ts'
 import { Snapshot } from './snapshot.ts'
 
 export interface LoadedTable {
@@ -26,8 +29,10 @@ export interface LoadedTable {
   readonly tombstones: number
   /** Commits after the checkpoint, oldest first, as far as they were written by Bayou: version by commit id. */
   readonly commitIds: ReadonlyMap<string, number>
-  /** The last of these commits that each shard has made, and the last joint one. */
+  /** Of those for which the shard answers: the last one that each shard has made, and the last joint one. */
   readonly newestOwn: readonly VersionedCommit[]
+  /** Those for which only other shards answer, oldest first. */
+  readonly others: readonly { readonly version: number; readonly commitInfo: CommitInfo }[]
 }
 
 export interface VersionedCommit {
@@ -38,7 +43,6 @@ export interface VersionedCommit {
 const parallelGets = 32
 /** Larger commits are read one at a time. */
 const parallelBytesLimit = 2 * 1024 * 1024
-const hintBytesMax = 1024 * 1024
 /** Bytes of a checkpoint with all its parts, or of the commits after it, that are in memory together. */
 export const heldBytesMax = 1024 * 1024 * 1024
 /** Most files that are listed from the hinted checkpoint on. Between two checkpoints of ours there are far fewer. */
@@ -57,10 +61,11 @@ export async function loadTable(
   location: string,
   engine: CheckpointEngine,
   toVersion = Infinity,
+  shard?: TableShard,
 ): Promise<LoadedTable> {
   let failure: unknown
   const tried = new Set<string>()
-  const hint = await readHint(store, location)
+  const hint = (await readHint(store, location))?.version ?? null
   if (hint !== null && hint <= toVersion) {
     const listing = await listLog(store, location, hint, { toVersion, filesMax: hintFilesMax })
     // If the hint is far behind, searching for the end of the log is cheaper.
@@ -130,6 +135,7 @@ export async function loadTable(
     }
     const commitIds = new Map<string, number>()
     const newest = new Map<number | 'joint', VersionedCommit>()
+    const others: LoadedTable['others'][number][] = []
     const versions = listing.commits.filter(version => version > snapshot.version)
     for await (const { index, key, bytes } of readInOrder(
       store,
@@ -144,10 +150,12 @@ export async function loadTable(
       const id = commit.commitInfo?.bayouCommitId
       if (typeof id !== 'string') continue
       commitIds.set(id, version)
-      newest.set(commit.commitInfo?.bayouJoint === true ? 'joint' : (commit.commitInfo?.bayouShard ?? 0), { version, commit })
+      const commitInfo = commit.commitInfo!
+      if (shareOf(commit, shard) === null) others.push({ version, commitInfo })
+      else newest.set(commitInfo.bayouJoint === true ? 'joint' : (commitInfo.bayouShard ?? 0), { version, commit })
     }
     if (!snapshot.isComplete) throw new DeltaError('corrupt', `${location}: the log has no protocol or no metadata`)
-    return { snapshot, checkpointVersion: checkpoint?.version ?? -1, tombstones, commitIds, newestOwn: [...newest.values()] }
+    return { snapshot, checkpointVersion: checkpoint?.version ?? -1, tombstones, commitIds, newestOwn: [...newest.values()], others }
   }
 }
 
@@ -258,17 +266,4 @@ export async function readLogBytes(
     commits.push(bytes)
   }
   return { base, parts, commits }
-}
-
-/** The version that `_last_checkpoint` names, or null if it is absent or unreadable. */
-export async function readHint(store: ObjectStore, location: string): Promise<number | null> {
-  const bytes = await store.get(lastCheckpointKey(location), hintBytesMax)
-  if (bytes === null) return null
-  try {
-    const hint = JSON.parse(new TextDecoder().decode(bytes)) as { version?: unknown } | null
-    const version = hint?.version
-    return typeof version === 'number' && Number.isSafeInteger(version) && version >= 0 ? version : null
-  } catch {
-    return null
-  }
 }

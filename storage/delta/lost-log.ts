@@ -25,7 +25,7 @@ export interface Remains extends RemainingFiles {
   /** Number of files that the table had and that are gone from the store. */
   readonly lostFiles: number
   /** Paths, as in the store, of files that had left the table. */
-  readonly removed: ReadonlySet<string>
+  readonly removed: readonly string[]
   /** Keys of what is left of the old log, which must be deleted before a new one begins. */
   readonly logKeys: readonly string[]
 }
@@ -69,7 +69,7 @@ export async function findRemains(
     adds,
     txns: Array.from(txns, ([appId, version]) => ({ appId, version })),
     lostFiles: files.size - adds.length,
-    removed,
+    removed: [...removed],
     logKeys,
   }
 }

@@ -18,15 +18,17 @@ import { atOnce } from '../at-once.ts'
 import type { Clock } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey } from '../paths.ts'
-import type { AddFile, Commit, Txn } from './actions.ts'
+import type { AddFile, Commit, CommitInfo, Txn } from './actions.ts'
 import { encodeCommit, parseCommit } from './actions.ts'
-import { shareOf } from './shard-commits.ts'
+import { filesToCheck, shareOf } from './shard-commits.ts'
 import type { TableShard } from './shard-commits.ts'
 
 /** Far longer than a log store takes from its check to the end of its write. */
 export const REPLACEABLE_MS = 60_000
 /** Commits are read back for the first time when they are at least this old: most that are replaced are replaced by then. */
 const FIRST_LOOK_MS = 1000
+/** A commit was settled when it was read, if it was read less than `REPLACEABLE_MS` ago and its shard has made one so much later. */
+const OUTDATED_MS = 2 * REPLACEABLE_MS
 const READS_AT_ONCE = 8
 /** `commitInfo` is the first line of our commits, with the commit id in it. */
 const COMMIT_INFO_BYTES = 4096
@@ -47,10 +49,12 @@ interface RecentCommit extends CommitCopy {
   isKept: boolean
   /** Another broker made it. */
   isInherited: boolean
-  /** It is inherited, and `takeInherited` has not reported it since it was noticed or doubted. */
+  /** It is inherited, and its files were not checked since it was noticed or doubted. */
   isUnchecked: boolean
   /** `creation` only creates the table, and another shard answers for `other`. The copies of both stay in memory. */
   readonly kind: 'own' | 'creation' | 'other'
+  /** For `other`: the shard that made it, and when by the clock of that shard. */
+  readonly made?: { readonly shard: number; readonly atMs: number }
 }
 
 /** A commit of ours whose version now has another commit, or none. */
@@ -67,9 +71,12 @@ export class RecentCommits {
   /** By commit id, in the order in which they were noticed. */
   readonly #commits = new Map<string, RecentCommit>()
   readonly #shard: () => TableShard | undefined
+  readonly #inherited: () => void
   #wasReplaced = false
 
-  constructor(store: ObjectStore, clock: Clock, location: string, shard: () => TableShard | undefined) {
+  /** `inherited` is called when `hasInherited` may have become true. */
+  constructor(store: ObjectStore, clock: Clock, location: string, shard: () => TableShard | undefined, inherited: () => void) {
+    this.#inherited = inherited
     this.#shard = shard
     this.#store = store
     this.#clock = clock
@@ -94,9 +101,9 @@ export class RecentCommits {
     return this.#commits.values().some(({ kind }) => kind === 'other')
   }
 
-  /** Files that these commits have added. They may have left the table since. */
+  /** Files that these commits have added, as far as this shard answers for them. They may have left the table since. */
   get adds(): readonly AddFile[] {
-    return [...this.#commits.values()].flatMap(commit => commitIn(commit).adds)
+    return this.copies.flatMap(copy => filesToCheck(commitIn(copy), this.#shard()))
   }
 
   /** Copies that would be lost in a crash. */
@@ -124,23 +131,34 @@ export class RecentCommits {
     const commitId = commit.commitInfo?.bayouCommitId
     const isEmpty = commit.adds.length + commit.removes.length + commit.txns.length === 0
     if (commitId === undefined || (isEmpty && commit.metadata === undefined)) return
-    const share = shareOf(commit, this.#shard())
-    const kept = share === commit && lines !== undefined ? lines : encodeCommit(share ?? { commitInfo: commit.commitInfo! })
-    // Copied, because zlib returns a small part of a large buffer.
-    this.#push(
-      { version, commitId, body: new Uint8Array(zstdCompressSync(kept)) },
-      false,
-      share === null ? 'other' : isEmpty ? 'creation' : 'own',
-    )
+    if (shareOf(commit, this.#shard()) === null) this.noticeOther(version, commit.commitInfo!)
+    // A joint commit is kept whole, so that one commit can make it again.
+    else this.#push({ version, commitId, body: compressed(lines ?? encodeCommit(commit)) }, false, isEmpty ? 'creation' : 'own')
+  }
+
+  /** Another shard answers for this commit. Of a long series that is read at once, only the last ones are watched. */
+  noticeOther(version: number, commitInfo: CommitInfo): void {
+    const { bayouCommitId: commitId = '', bayouShard: shard = 0, timestamp: atMs = 0 } = commitInfo
+    if (this.has(commitId)) return
+    const readSinceMs = this.#clock.monotonic() - REPLACEABLE_MS
+    for (const earlier of this.#commits.values()) {
+      if (earlier.made?.shard !== shard || earlier.sinceMs < readSinceMs) continue
+      // Our own clock, too, because the shard may have moved to a broker with another one.
+      if (earlier.made.atMs > Math.min(atMs, this.#clock.now()) - OUTDATED_MS) break
+      this.forget(earlier)
+    }
+    this.#push({ version, commitId, body: compressed(encodeCommit({ commitInfo })) }, false, 'other', { shard, atMs })
   }
 
   /** Another broker made this commit, and may have ended without watching it. */
   notice(version: number, commit: Commit): void {
-    const known = this.#commits.size
-    if (!this.has(commit.commitInfo?.bayouCommitId ?? '')) this.add(version, commit)
-    if (this.#commits.size === known) return
-    const noticed = this.#commits.get(commit.commitInfo!.bayouCommitId!)!
-    noticed.isInherited = noticed.isUnchecked = noticed.kind !== 'other'
+    const commitId = commit.commitInfo?.bayouCommitId ?? ''
+    if (this.has(commitId)) return
+    this.add(version, commit)
+    const noticed = this.#commits.get(commitId)
+    if (noticed?.kind !== 'own') return
+    noticed.isInherited = noticed.isUnchecked = true
+    this.#inherited()
   }
 
   /** This process has written the files of a commit that another shard has made, and checks them itself. */
@@ -149,21 +167,20 @@ export class RecentCommits {
     if (commit !== undefined) commit.isInherited = commit.isUnchecked = false
   }
 
-  /** Lets `takeInherited` report the commits of other brokers once more, if any are still recent. */
+  /** After a VACUUM, the files of other brokers' recent commits must be checked again, because none is in memory here. */
   doubtInherited(): void {
     for (const commit of this.#commits.values()) commit.isUnchecked = commit.isInherited
+    if (this.hasInherited) this.#inherited()
   }
 
-  /** What `takeInherited` would return. */
+  /** Whether commits of other brokers were noticed or doubted since `markChecked`. */
   get hasInherited(): boolean {
     return this.#commits.values().some(({ isUnchecked }) => isUnchecked)
   }
 
-  /** Returns whether commits of other brokers were noticed since the last call. */
-  takeInherited(): boolean {
-    const { hasInherited } = this
+  /** The files of all commits are about to be checked. */
+  markChecked(): void {
     for (const commit of this.#commits.values()) commit.isUnchecked = false
-    return hasInherited
   }
 
   /** Returns whether replaced commits were found since the last call. */
@@ -181,9 +198,9 @@ export class RecentCommits {
     }
   }
 
-  #push(copy: CommitCopy, isKept: boolean, kind: RecentCommit['kind'] = 'own'): void {
+  #push(copy: CommitCopy, isKept: boolean, kind: RecentCommit['kind'] = 'own', made?: RecentCommit['made']): void {
     if (this.has(copy.commitId)) return
-    const flags = { isSeen: false, isKept, isInherited: false, isUnchecked: false, kind }
+    const flags = { isSeen: false, isKept, isInherited: false, isUnchecked: false, kind, ...(made !== undefined && { made }) }
     this.#commits.set(copy.commitId, { ...copy, sinceMs: this.#clock.monotonic(), ...flags })
   }
 
@@ -252,6 +269,11 @@ export class RecentCommits {
     if (bytes === null) return 'gone'
     return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).includes(`"${commitId}"`) ? 'in place' : 'replaced'
   }
+}
+
+/** Copied, because zlib returns a small part of a large buffer. */
+function compressed(lines: Uint8Array): Uint8Array {
+  return new Uint8Array(zstdCompressSync(lines))
 }
 
 function commitIn({ version, body }: CommitCopy): Commit {

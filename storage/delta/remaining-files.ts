@@ -5,27 +5,22 @@
 import { atOnce } from '../at-once.ts'
 import { listPages } from '../objects/list-pages.ts'
 import type { ObjectMeta, ObjectStore } from '../objects/object-store.ts'
-import { decodeSlices, encodeSlices, slicesKey } from '../parquet/file-slices.ts'
+import { encodeSlices, slicesKey } from '../parquet/file-slices.ts'
 import type { OffsetRange as FileRange } from '../parquet/offset-range.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import { isOwnDataFile, sharedFilesFolder } from '../paths.ts'
 import type { AddFile } from './actions.ts'
 import { decodePath, encodePath } from './actions.ts'
+import { flushAppId } from './app-ids.ts'
 import { isLasting } from './locate-files.ts'
 import type { RemainingFiles } from './lost-log.ts'
-import { encodeStats, parseStats } from './stats.ts'
-import { flushAppId } from './table.ts'
+import { Spans, spansOf } from './spans.ts'
+import type { Span } from './spans.ts'
+import { encodeStats } from './stats.ts'
 
 /** Files whose footers are read, at most, and at once. A merged table has far fewer. */
 const FILES_MAX = 50_000
 const READS_AT_ONCE = 16
-
-/** Offsets of one partition in a file. */
-export interface Span {
-  readonly partition: number
-  readonly first: number
-  readonly last: number
-}
 
 interface FoundFile {
   readonly add: AddFile
@@ -126,51 +121,4 @@ async function readFile(
     ...(slices.length < 2 ? {} : { tags: { [slicesKey]: encodeSlices(slices) } }),
   }
   return { add, spans, offsets: spans.reduce((sum, { first, last }) => sum + last - first + 1, 0) }
-}
-
-/** The offsets that a file has of each partition, by its add action; empty if that does not say it. */
-export function spansOf({ partitionValues, stats, tags }: AddFile): readonly Span[] {
-  const { range, partitions } = parseStats(stats)
-  if (range.kind !== 'known') return []
-  const slices = decodeSlices(tags?.[slicesKey] ?? '')
-  if (slices !== null) return slices.map(({ partition, firstOffset, lastOffset }) => ({ partition, first: firstOffset, last: lastOffset }))
-  const partition = Number(partitionValues['partition'] ?? partitions?.min ?? NaN)
-  return Number.isNaN(partition) ? [] : [{ partition, ...range }]
-}
-
-/** Ranges of offsets that do not overlap, in order. */
-export class Spans {
-  readonly #byPartition = new Map<number, Span[]>()
-
-  /** Joins it with those that it overlaps. */
-  add(span: Span): void {
-    const spans = this.#byPartition.get(span.partition) ?? []
-    this.#byPartition.set(span.partition, spans)
-    const at = placeOf(spans, span)
-    let { first, last } = span
-    let end = at
-    for (; end < spans.length && spans[end]!.first <= span.last; end++) {
-      first = Math.min(first, spans[end]!.first)
-      last = Math.max(last, spans[end]!.last)
-    }
-    spans.splice(at, end - at, { partition: span.partition, first, last })
-  }
-
-  overlaps(span: Span): boolean {
-    const spans = this.#byPartition.get(span.partition) ?? []
-    const next = spans[placeOf(spans, span)]
-    return next !== undefined && next.first <= span.last
-  }
-}
-
-/** Position of the first span that ends at or after the beginning of `span`. */
-function placeOf(spans: readonly Span[], { first }: Span): number {
-  let low = 0
-  let high = spans.length
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2)
-    if (spans[middle]!.last < first) low = middle + 1
-    else high = middle
-  }
-  return low
 }

@@ -7,11 +7,13 @@
  */
 import type { AddFile, Commit, RemoveFile } from './actions.ts'
 import { fileKey } from './actions.ts'
+import { appendedSuffix } from './app-ids.ts'
 import type { TableChange } from './change.ts'
-import { appendedSuffix } from './foreign-files.ts'
 import type { VersionedCommit } from './load.ts'
 import type { ReplacedCommit } from './recent-commits.ts'
+import { partitionOfTxn } from './shard-commits.ts'
 import type { Snapshot } from './snapshot.ts'
+import { spansOf } from './spans.ts'
 import { valueFieldsOf } from './value-columns.ts'
 
 /** The log after a replaced commit, as it is now. */
@@ -67,6 +69,22 @@ export function repeatedChange(replaced: ReplacedCommit, log: LaterLog, commitId
   const operationParameters = noted.length === 0 ? {} : { operationParameters: { predicate: '[]', ...parameters } }
   const columns = commit.metadata === undefined ? {} : { columns: valueFieldsOf(commit.metadata), widens: !isGivenUp }
   return { commitId, operation, adds, removes, txns, ...operationParameters, ...columns }
+}
+
+/**
+ * Whether a later commit may have flushed records of a replaced flush once more. A successor does that if it has no copy of the flush, and
+ * finds the table without it.
+ */
+export function isFlushedAgain({ version, commit }: ReplacedCommit, { commits }: LaterLog): boolean {
+  const ends = new Map(commit.txns.map(txn => [txn.appId, txn.version]))
+  const firsts = Map.groupBy(commit.adds.flatMap(spansOf), ({ partition }) => partition)
+  return commits.some(later => {
+    const txns = later.version < version ? [] : later.commit.txns.filter(({ appId }) => ends.has(appId))
+    if (txns.some(txn => txn.version <= ends.get(txn.appId)!)) return true
+    const moved = new Set(txns.map(partitionOfTxn))
+    const spans = moved.size === 0 ? [] : later.commit.adds.flatMap(spansOf).filter(({ partition }) => moved.has(partition))
+    return spans.some(({ partition, first, last }) => firsts.get(partition)?.some(span => span.first >= first && span.first <= last))
+  })
 }
 
 /** Operation parameter with the commit ids of merges that a commit has undone, as a JSON array. */

@@ -2,8 +2,8 @@
  * Which shard of a split topic answers for a commit. Each shard keeps copies of its own commits, checks their files, and makes them again if
  * another writer replaces them. Of the others it only needs to know that they stay in place.
  */
-import type { AddFile, Commit } from './actions.ts'
-import { appendedSuffix } from './foreign-files.ts'
+import type { AddFile, Commit, Txn } from './actions.ts'
+import { appendedSuffix } from './app-ids.ts'
 import { parseStats } from './stats.ts'
 
 /** The partitions of a shard, from `first` up to and without `end`. */
@@ -12,19 +12,39 @@ export interface TableShard {
   readonly end: number
 }
 
+export function hasPartition({ first, end }: TableShard, partition: number): boolean {
+  return partition >= first && partition < end
+}
+
+/** NaN for a transaction that belongs to no partition. */
+export function partitionOfTxn({ appId }: Txn): number {
+  return Number(appId.split('/')[2])
+}
+
 /** The actions of a commit of Bayou for which a shard answers: all, those of its partitions in a joint flush, or null. */
 export function shareOf(commit: Commit, shard: TableShard | undefined): Commit | null {
   const { bayouShard = 0, bayouJoint } = commit.commitInfo ?? {}
   // Any shard may have to put the table back in its place.
   if (shard === undefined || commit.protocol !== undefined) return commit
-  const has = (partition: number): boolean => partition >= shard.first && partition < shard.end
-  const txns = commit.txns.filter(({ appId }) => has(Number(appId.split('/')[2])))
+  const txns = commit.txns.filter(txn => hasPartition(shard, partitionOfTxn(txn)))
   // A hand-over cannot be made again in parts. The first shard and those with new rows answer for all of it.
   if ((shard.first === 0 ? commit.txns : txns).some(({ appId }) => appId.endsWith(appendedSuffix))) return commit
   if (bayouJoint !== true) return bayouShard === shard.first ? commit : null
-  return txns.length === 0 ? null : { ...commit, txns, adds: commit.adds.filter(add => has(firstPartitionOf(add))) }
+  const adds = addsOf(commit, shard)
+  // A commit that repeats a joint one may also undo merges. The shard that has made it answers for that.
+  const removes = bayouShard === shard.first ? commit.removes : []
+  return txns.length + adds.length + removes.length === 0 ? null : { ...commit, txns, adds, removes }
+}
+
+/** The files of a commit that a shard checks. The first commit of a new log has those of all shards. */
+export function filesToCheck(commit: Commit, shard: TableShard | undefined): readonly AddFile[] {
+  return shard !== undefined && commit.protocol !== undefined ? addsOf(commit, shard) : (shareOf(commit, shard)?.adds ?? [])
+}
+
+function addsOf({ adds }: Commit, shard: TableShard): AddFile[] {
+  return adds.filter(add => hasPartition(shard, firstPartitionOf(add)))
 }
 
 function firstPartitionOf({ partitionValues, stats }: AddFile): number {
-  return Number(partitionValues['partition'] ?? parseStats(stats).partitions?.min)
+  return Number(partitionValues['partition'] ?? parseStats(stats).partitions?.min ?? 0)
 }

@@ -6,24 +6,29 @@ import type { Env } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { isOwnDataFile } from '../paths.ts'
+import { eachInSteps, inTurns } from '../turns.ts'
 import type { AddFile, Commit, Txn } from './actions.ts'
 import { decodePath, fileKey } from './actions.ts'
 import { commitOf, suspensionOf } from './change.ts'
 import type { TableChange } from './change.ts'
 import type { CheckpointEngine } from './checkpoint-engine.ts'
 import { DeltaError } from './errors.ts'
+import { isOwnCommit } from './foreign-files.ts'
 import { loadTable, readCommit } from './load.ts'
 import type { LoadedTable, VersionedCommit } from './load.ts'
 import type { LogWriter } from './log-writer.ts'
 import { findRemains } from './lost-log.ts'
-import type { RemainingFiles } from './lost-log.ts'
+import type { Remains, RemainingFiles } from './lost-log.ts'
 import { missingFiles } from './missing-files.ts'
 import type { RecentCommits, ReplacedCommit } from './recent-commits.ts'
-import { repeatedChange } from './replaced-commit.ts'
+import { isFlushedAgain, repeatedChange } from './replaced-commit.ts'
 import type { LaterLog } from './replaced-commit.ts'
 import { logIdProperty, recreation } from './schema.ts'
 import type { TableConfig } from './schema.ts'
+import { shareOf } from './shard-commits.ts'
 import type { TableShard } from './shard-commits.ts'
+import { gatherRemains, withShard } from './shard-remains.ts'
+import type { LogPosition, ShardRemains } from './shard-remains.ts'
 import type { Snapshot } from './snapshot.ts'
 
 export interface TableLoaderOptions {
@@ -45,6 +50,10 @@ export interface TableLoaderOptions {
   readonly isNews?: (txn: Txn) => boolean
   /** The partitions that this process writes. If absent, all. */
   readonly shard?: () => TableShard | undefined
+  /** Whether other shards write to the table. */
+  readonly isSplit?: () => boolean
+  /** For the first shard: the others, unless they cannot have written to the table yet. */
+  readonly otherShards?: () => readonly ShardRemains[]
   /** Nothing may be written, so repairs are made in the snapshot only. */
   readonly isReadOnly?: boolean
 }
@@ -62,6 +71,10 @@ const NOTICED_AGE_MAX_MS = 3_600_000
 
 /** Commits that are searched for statistics. Files whose statistics are not found are read instead, when their offsets are needed. */
 const STATISTICS_COMMITS_MAX = 1000
+
+/** Commits of other shards that are searched for the last one of this shard, and that are read at once. */
+const OTHER_COMMITS_MAX = 1024
+const COMMITS_AT_ONCE = 32
 
 export class TableLoader {
   readonly #store: ObjectStore
@@ -89,8 +102,10 @@ export class TableLoader {
     const loaded = await this.#loadOrRemake(known, config)
     const logId = loaded.snapshot.metadata.configuration[logIdProperty]
     if (logId !== undefined) this.#recent.forgetOtherLogs(logId)
-    const newest = loaded.newestOwn.length === 0 && known === null ? await this.#newsInCheckpoint(loaded) : loaded.newestOwn
-    for (const one of newest) this.#noticeNewest(one)
+    const mayBeBehind = loaded.newestOwn.length === 0 && (known === null || this.#options.isSplit?.() === true)
+    for (const one of mayBeBehind ? await this.#newsInCheckpoint(loaded) : loaded.newestOwn) this.#noticeNewest(one)
+    const noticeOther = ({ version, commitInfo }: LoadedTable['others'][number]): void => this.#recent.noticeOther(version, commitInfo)
+    if (loaded.others.length > 0) await inTurns(this.#env.clock, eachInSteps(loaded.others, noticeOther))
     const isWhole = await this.#repeatAll(loaded.snapshot, await this.#recent.findReplaced(loaded))
     // A checkpoint of another writer may have dropped them.
     for (const txn of this.#recent.transactionsUpTo(loaded.checkpointVersion))
@@ -99,7 +114,8 @@ export class TableLoader {
   }
 
   async #loadOrRemake(known: Snapshot | null, config: TableConfig | null): Promise<LoadedTable> {
-    const load = (): Promise<LoadedTable> => loadTable(this.#store, this.#env.clock, this.#location, this.#options.checkpoints)
+    const { checkpoints, shard } = this.#options
+    const load = (): Promise<LoadedTable> => loadTable(this.#store, this.#env.clock, this.#location, checkpoints, Infinity, shard?.())
     try {
       return await load()
     } catch (error) {
@@ -115,9 +131,7 @@ export class TableLoader {
    * flush.
    */
   async #remake(known: Snapshot | null, config: TableConfig): Promise<void> {
-    const restore = async (path: string): Promise<boolean> => (await this.#options.restoreFile?.(path)) === true
-    const { lostFiles, logKeys, removed, ...left } = await findRemains(this.#store, this.#location, known, restore)
-    const { adds, txns } = known === null ? await this.withRemainingFiles(left, removed) : left
+    const { adds, txns, lostFiles, logKeys } = await this.#gather(known)
     if (logKeys.length > 0) await this.#store.delete(logKeys)
     const commitId = this.#env.uuid()
     const layout = adds[0] === undefined ? {} : { sharesFiles: !('partition' in adds[0].partitionValues) }
@@ -132,19 +146,60 @@ export class TableLoader {
     })
   }
 
+  /** What is left of a table that has no log, and that this process has not read; and whether it may have had one. Throws StoreError. */
+  async remainingFiles(): Promise<RemainingFiles & { readonly hadLog: boolean }> {
+    // Other shards may have copies of commits, which must not count for the new log.
+    if ((this.#options.otherShards?.().length ?? 0) > 0) return { ...(await this.#gather(null)), hadLog: true }
+    const { adds, txns } = await this.#withFound({ adds: [], txns: [] }, [])
+    return { adds, txns, hadLog: adds.length + txns.length + this.#recent.copies.length > 0 }
+  }
+
+  /** What this shard contributes to a new log. `known`: as for `load`. */
+  remainsOf(known: Snapshot | null): ShardRemains {
+    const restore = async (path: string): Promise<boolean> => (await this.#options.restoreFile?.(path)) === true
+    const find = (): Promise<Remains> => findRemains(this.#store, this.#location, known, restore)
+    return {
+      leaveLog: async (): Promise<LogPosition | null> =>
+        known === null ? null : find().then(() => [known.metadata.createdTime ?? 0, known.version]),
+      addRemains: async taken => {
+        const left = taken ?? (await find())
+        if (known === null) return { ...left, ...(await this.#withFound(left, left.removed)) }
+        return taken === null ? left : { ...taken, ...withShard(taken, await find(), this.#options.shard!()!) }
+      },
+    }
+  }
+
+  async #gather(known: Snapshot | null): Promise<Remains> {
+    const others = this.#options.otherShards?.() ?? []
+    const remains = await gatherRemains([this.remainsOf(known), ...others])
+    // The calls may have taken long.
+    if (others.length > 0 && (await this.#options.mayRemake?.()) !== true)
+      throw new StoreError('unavailable', 'the topic has another leader')
+    return remains
+  }
+
   /** Adds what can be found without the log to what is known from it. */
-  async withRemainingFiles({ adds, txns }: RemainingFiles, removed: ReadonlySet<string> = new Set()): Promise<RemainingFiles> {
-    const found = await this.#options.remainingFiles?.({ adds, txns }, removed)
+  async #withFound({ adds, txns }: RemainingFiles, removed: readonly string[]): Promise<RemainingFiles> {
+    const found = await this.#options.remainingFiles?.({ adds, txns }, new Set(removed))
     if (found === undefined) return { adds, txns }
     const known = new Map([...txns, ...found.txns].map(txn => [txn.appId, txn]))
     return { adds: [...adds, ...found.adds], txns: [...known.values()] }
   }
 
-  /** Returns the last commit of the checkpoint if that has a flush of which the lanes do not know. */
+  /** Returns the last commit of this shard in the checkpoint if that has a flush of which the lanes do not know. */
   async #newsInCheckpoint({ snapshot, checkpointVersion: version }: LoadedTable): Promise<VersionedCommit[]> {
     const hasNews = Array.from(snapshot.txns).some(([appId, end]) => this.#options.isNews?.({ appId, version: end }) === true)
-    const commit = hasNews && version >= 0 ? await readCommit(this.#store, this.#location, version, this.#env.clock) : null
-    return commit === null ? [] : [{ version, commit }]
+    const { isSplit, shard } = this.#options
+    const oldest = Math.max(0, isSplit?.() === true ? version + 1 - OTHER_COMMITS_MAX : version)
+    for (let from = version; hasNews && from >= oldest; from -= COMMITS_AT_ONCE) {
+      const versions = Array.from({ length: Math.min(COMMITS_AT_ONCE, from + 1 - oldest) }, (_, i) => from - i)
+      const commits = await Promise.all(versions.map(at => readCommit(this.#store, this.#location, at, this.#env.clock)))
+      for (const [i, commit] of commits.entries()) {
+        if (commit === null) return []
+        if (isOwnCommit(commit) && shareOf(commit, shard?.()) !== null) return [{ version: versions[i]!, commit }]
+      }
+    }
+    return []
   }
 
   /** Watches the newest commit of Bayou in the log: a predecessor may have ended before a copy of its last commit was durable. */
@@ -176,7 +231,7 @@ export class TableLoader {
     const { snapshot, commits } = log
     const winner = commits.find(({ version }) => version === replaced.version)?.commit ?? null
     for (;;) {
-      const repeated = repeatedChange(replaced, log, this.#env.uuid(), this.#env.clock.now())
+      const repeated = await this.#repeatedChange(replaced, log)
       const change = await this.#withoutLostFiles(await this.#withStatistics(repeated, replaced.version))
       if (change === null) break
       const isReadOnly = this.#options.isReadOnly === true
@@ -200,6 +255,22 @@ export class TableLoader {
     }
     this.#recent.forget(replaced)
     return true
+  }
+
+  /**
+   * A joint commit is made again as a whole, so that its transactions stay in one version. If that could repeat rows of other shards, or
+   * files are gone that only their shards can restore, each shard repeats its share.
+   */
+  async #repeatedChange(replaced: ReplacedCommit, log: LaterLog): Promise<TableChange | null> {
+    const changeOf = (commit: Commit): TableChange | null =>
+      repeatedChange({ ...replaced, commit }, log, this.#env.uuid(), this.#env.clock.now())
+    const { commit } = replaced
+    const share = shareOf(commit, this.#options.shard?.()) ?? commit
+    const whole = share === commit || isFlushedAgain(replaced, log) ? null : changeOf(commit)
+    const paths = whole?.adds.map(({ path }) => path) ?? []
+    return whole === null || (await missingFiles(this.#store, this.#location, paths)).length > 0
+      ? changeOf(share)
+      : { ...whole, isJoint: true }
   }
 
   /**

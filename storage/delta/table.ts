@@ -10,24 +10,31 @@ import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey } from '../paths.ts'
 import { assertNever } from '../types.ts'
 import type { Commit, Metadata } from './actions.ts'
+import { appendedSuffix } from './app-ids.ts'
 import { assertChange, commitOf, judge, suspensionOf } from './change.ts'
 import type { CommitOutcome, TableChange } from './change.ts'
-import { DeltaError } from './errors.ts'
-import { appendedSuffix, isOwnCommit } from './foreign-files.ts'
+import { readHint } from './checkpoint-hint.ts'
+import { DeltaError, isLogLost } from './errors.ts'
+import { isOwnCommit } from './foreign-files.ts'
 import { readCommit } from './load.ts'
 import type { LoadedTable } from './load.ts'
 import { LogWriter, validityMsDefault } from './log-writer.ts'
 import type { LogWriterOptions } from './log-writer.ts'
 import { missingFiles } from './missing-files.ts'
+import { foreignCommit } from './poll-result.ts'
+import type { ForeignCommit, PollResult } from './poll-result.ts'
 import { RecentCommits } from './recent-commits.ts'
 import type { CommitCopy } from './recent-commits.ts'
 import { creation, isTableOf, recreation, sharesFiles } from './schema.ts'
 import type { TableConfig } from './schema.ts'
+import type { ShardRemains } from './shard-remains.ts'
 import { Snapshot } from './snapshot.ts'
 import type { FoundInFile, SnapshotView, TableFile } from './snapshot.ts'
 import type { OffsetRange } from './stats.ts'
 import { TableLoader } from './table-loader.ts'
 import type { TableLoaderOptions } from './table-loader.ts'
+
+export { appendedAppId, cleanAppId, flushAppId, restoredAppId } from './app-ids.ts'
 
 export interface TableOptions extends LogWriterOptions, TableLoaderOptions {
   /** Most times that a change is rebased over commits of other writers before it is given up. Default 64. */
@@ -36,6 +43,10 @@ export interface TableOptions extends LogWriterOptions, TableLoaderOptions {
   readonly rowsChanged?: () => void
   /** Called when `vacuums` has increased. */
   readonly vacuumed?: () => void
+  /** Called when `hasInherited` may have become true. */
+  readonly inherited?: () => void
+  /** For shards after the first: resolves when that one has made sure that the table has a log. Rejects with a StoreError. */
+  readonly askForLog?: () => Promise<void>
   /** Called when the table was loaded, and after commits that may have changed `snapshot.foreign`. */
   readonly foreignChanged?: () => void
   /** Resolves when the snapshot no longer misleads readers. Rejects with a StoreError if that takes long. */
@@ -54,30 +65,6 @@ export type CreateTableOutcome =
   | { readonly kind: 'exists' }
   /** Another table is at the location; `by` describes it, for messages. */
   | { readonly kind: 'occupied'; readonly by: string }
-
-/** Summary of a commit that Bayou did not write. */
-export interface ForeignCommit {
-  readonly version: number
-  readonly operation: string
-  readonly adds: number
-  readonly removes: number
-  /** Whether any row may have been added, deleted or changed, as opposed to moved. */
-  readonly dataChange: boolean
-  readonly metadataChanged: boolean
-  readonly protocolChanged: boolean
-}
-
-export interface PollResult {
-  readonly version: number
-  /** Commits of other writers since the last poll, in order. */
-  readonly foreign: readonly ForeignCommit[]
-  /**
-   * True if `foreign` is incomplete, because there were too many commits or the table was loaded anew. The caller must then treat the whole
-   * snapshot as new.
-   */
-  readonly overlooked: boolean
-  readonly suspended: string | null
-}
 
 export interface FlushedOffset {
   readonly offset: number
@@ -129,7 +116,13 @@ export class DeltaTable {
     this.location = location
     this.#options = options
     this.#validityMs = options.validityMs ?? validityMsDefault
-    this.#recent = new RecentCommits(store, env.clock, location, () => options.shard?.())
+    this.#recent = new RecentCommits(
+      store,
+      env.clock,
+      location,
+      () => options.shard?.(),
+      () => options.inherited?.(),
+    )
     this.#writer = new LogWriter(store, env, location, this.#recent, options)
     this.#loader = new TableLoader(store, env, location, this.#recent, this.#writer, options)
   }
@@ -194,12 +187,9 @@ export class DeltaTable {
     return this.#recent.adds.flatMap(add => snapshot.liveFile(add) ?? [])
   }
 
-  /**
-   * Returns whether commits of other brokers were found since the last call. Such a broker may have ended while the commit was on its way, so
-   * that its files have not been checked since.
-   */
-  takeInherited(): boolean {
-    return this.#recent.takeInherited()
+  /** `recentFiles` are about to be checked. */
+  markChecked(): void {
+    this.#recent.markChecked()
   }
 
   /**
@@ -211,12 +201,10 @@ export class DeltaTable {
     return this.#ownIds.get(commitId) ?? null
   }
 
-  /** To be called after a VACUUM: the files of other brokers' recent commits must be checked again, because none is in memory here. */
-  doubtInherited(): void {
-    this.#recent.doubtInherited()
-  }
-
-  /** What `takeInherited` would return. */
+  /**
+   * Whether commits of other brokers were found since `markChecked`, or a VACUUM after them. Such a broker may have ended while the commit was
+   * on its way, so that nobody has checked its files.
+   */
   get hasInherited(): boolean {
     return this.#recent.hasInherited
   }
@@ -251,13 +239,27 @@ export class DeltaTable {
     this.#stale = true
   }
 
+  /** For the first shard, which begins a new log. */
+  get remains(): ShardRemains {
+    const remains = (): ShardRemains => this.#loader.remainsOf(this.#snapshot ?? null)
+    return {
+      leaveLog: () => this.#inTurn(async () => this.invalidate()).then(() => remains().leaveLog()),
+      addRemains: taken => remains().addRemains(taken),
+    }
+  }
+
+  /** As after `create`, a lost log is replaced from now on. */
+  allowRemake(config: TableConfig): void {
+    this.#config = config
+  }
+
   /** Reads the table if there is one. If its log is gone or has no beginning, returns `missing` and leaves the repair to `create`. */
   open(topicId: string): Promise<CreateTableOutcome | { readonly kind: 'missing' }> {
     return this.#exclusive(async () => {
       try {
         await this.#load()
       } catch (error) {
-        if (error instanceof DeltaError && (error.kind === 'missing' || error.kind === 'truncated')) return { kind: 'missing' }
+        if (isLogLost(error)) return { kind: 'missing' }
         throw error
       }
       return this.#compareIdentity(topicId)
@@ -274,16 +276,15 @@ export class DeltaTable {
       // Try to load the table first: in a log that was cleaned up, version 0 is free again.
       if (await this.#tryLoad()) return this.#compareIdentity(config.topicId)
       // The log may have been removed while no process ran.
-      const { adds, txns } = await this.#loader.withRemainingFiles({ adds: [], txns: [] })
+      const { adds, txns, hadLog } = await this.#loader.remainingFiles()
       const layout = adds[0] === undefined ? {} : { sharesFiles: !('partition' in adds[0].partitionValues) }
-      const hadLog = adds.length + txns.length + this.#recent.copies.length > 0
       const commit = { ...(hadLog ? recreation : creation)({ ...config, ...layout }, commitId, this.#env.clock.now()), adds, txns }
       this.#recent.forgetAll()
       const written = await this.#writer.write(0, commit, commitId)
       if (written.kind === 'created') {
         const snapshot = new Snapshot()
         snapshot.apply(0, commit)
-        this.#adopt({ snapshot, checkpointVersion: -1, tombstones: 0, commitIds: new Map([[commitId, 0]]), newestOwn: [] })
+        this.#adopt({ snapshot, checkpointVersion: -1, tombstones: 0, commitIds: new Map([[commitId, 0]]), newestOwn: [], others: [] })
         return { kind: 'created' }
       }
       await this.#load()
@@ -480,13 +481,16 @@ export class DeltaTable {
 
   /**
    * Returns the snapshot if its version is still in the log, and loads the table anew otherwise. While a process sleeps, the log may be
-   * cleaned up past its version, and a commit in that gap would never be seen.
+   * cleaned up past its version, and a commit in that gap would never be seen. A shard that a checkpoint has left behind loads it too:
+   * that spares it many reads, and another shard may be about to clean up the commits between.
    */
   async #fresh(): Promise<Snapshot> {
     const snapshot = this.#snapshot
     if (snapshot === undefined || this.#stale) return this.#load()
     if (this.#env.clock.monotonic() - this.#confirmedAt > this.#validityMs) {
       if ((await this.#store.head(deltaCommitKey(this.location, snapshot.version))) === null) return this.#load()
+      const hint = this.#options.isSplit?.() === true ? await readHint(this.#store, this.location) : null
+      if (hint !== null && hint.version > snapshot.version) return this.#load()
       this.#confirmedAt = this.#env.clock.monotonic()
     }
     return snapshot
@@ -551,6 +555,7 @@ export class DeltaTable {
   #noteVacuum(): void {
     this.#vacuums++
     this.#options.vacuumed?.()
+    this.#recent.doubtInherited()
   }
 
   /** Warns if the table has the property that makes other writers drop old transactions from their checkpoints; see `flushedOffset`. */
@@ -573,41 +578,20 @@ export class DeltaTable {
     return this.#snapshot
   }
 
+  /** A shard asks for a new log between two turns, because the first shard then waits for its `remains`. */
   #exclusive<T>(task: () => Promise<T>): Promise<T> {
+    const { askForLog } = this.#options
+    if (askForLog === undefined) return this.#inTurn(task)
+    return this.#inTurn(task).catch(async (error: unknown) => {
+      if (!isLogLost(error)) throw error
+      await askForLog()
+      return await this.#inTurn(task)
+    })
+  }
+
+  #inTurn<T>(task: () => Promise<T>): Promise<T> {
     const result = this.#tail.then(task)
     this.#tail = result.catch(() => undefined)
     return result
-  }
-}
-
-/** `txn.appId` of the flushes of a partition. */
-export function flushAppId(topicId: string, partition: number): string {
-  return `bayou/${topicId}/${partition}`
-}
-
-/** `txn.appId` of hand-overs of appended rows: all reservations of the partition below the version of the transaction are settled. */
-export function appendedAppId(topicId: string, partition: number): string {
-  return flushAppId(topicId, partition) + appendedSuffix
-}
-
-/** `txn.appId` of compaction by key: below the version of the transaction no two rows of the partition have the same key. */
-export function cleanAppId(topicId: string, partition: number, restoredAt = 0): string {
-  return `bayou/${topicId}/${partition}/compacted${restoredAt === 0 ? '' : `-${restoredAt}`}`
-}
-
-/** `txn.appId` whose version is that of the last RESTORE of the table of a compacted topic. */
-export function restoredAppId(topicId: string): string {
-  return `bayou/${topicId}/restored`
-}
-
-function foreignCommit(version: number, commit: Commit): ForeignCommit {
-  return {
-    version,
-    operation: commit.commitInfo?.operation ?? 'unknown',
-    adds: commit.adds.length,
-    removes: commit.removes.length,
-    dataChange: commit.adds.some(add => add.dataChange) || commit.removes.some(remove => remove.dataChange),
-    metadataChanged: commit.metadata !== undefined,
-    protocolChanged: commit.protocol !== undefined,
   }
 }

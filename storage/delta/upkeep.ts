@@ -1,6 +1,9 @@
 /**
  * Keeps the log and the folder of a table small: writes checkpoints, deletes log entries that they replace, and deletes data files that
  * nothing refers to. Each call does a bounded amount of work, and commits go on meanwhile.
+ *
+ * Any shard of a split topic may do all of this, so none depends on another. To do it once, they read `_last_checkpoint` first: it says which
+ * shard has written the newest checkpoint, and that one also cleans up.
  */
 import type { Env } from '../env.ts'
 import { createOnce } from '../log/create-once.ts'
@@ -9,10 +12,12 @@ import { StoreError } from '../objects/object-store.ts'
 import { encodePath, isAbsolutePath } from './actions.ts'
 import { readCheckpointPart } from './checkpoint-engine.ts'
 import type { CheckpointEngine } from './checkpoint-engine.ts'
+import { readHint, writeHint } from './checkpoint-hint.ts'
+import type { CheckpointHint } from './checkpoint-hint.ts'
 import { DeltaError } from './errors.ts'
-import { heldBytesMax, readHint, readLogBytes } from './load.ts'
+import { heldBytesMax, readLogBytes } from './load.ts'
 import type { LogFile } from './log-files.ts'
-import { checkpointKey, completeCheckpoints, lastCheckpointKey, listLogFiles } from './log-files.ts'
+import { checkpointKey, completeCheckpoints, listLogFiles } from './log-files.ts'
 import { changeDataFolder } from '../paths.ts'
 import { durationProperty } from './schema.ts'
 import type { DeltaTable } from './table.ts'
@@ -28,6 +33,8 @@ export interface UpkeepOptions {
    * commit that is no longer in the log, and hide the one in its place.
    */
   readonly onlySettled?: boolean
+  /** The number of the shard, counted from 0; null or absent if no other shard writes to the table. */
+  readonly shard?: () => number | null
 }
 
 export type CheckpointOutcome =
@@ -52,6 +59,8 @@ const retentionMinMs = 10 * minute
 const orphanRetentionMinMs = day
 const checkpointEveryMin = 100
 const checkpointEveryMax = 5000
+/** Each shard waits so many commits longer than the one before it, so that they do not all build the same checkpoint. */
+const shardDelayCommits = 8
 /** Most commits that are read for one checkpoint. For a longer log, several checkpoints are written one after the other. */
 const buildCommitsMax = 10_000
 const deleteBatch = 1000
@@ -85,6 +94,12 @@ export class TableUpkeep {
   #sweepingAt: number | null = null
   /** The same for the last sweep that reached its end. */
   #sweptAt: number | null = null
+  /** The newest checkpoint of another shard that was taken from the hint. If it cannot be read, it is not taken again. */
+  #learnedVersion = -1
+  /** What the hint named when a clean-up was due last. */
+  #hintAtCleanUp = -1
+  /** Another shard vacuums what was removed up to this version. */
+  #leftUpTo = -1
   #tail: Promise<unknown> = Promise.resolve()
 
   constructor(store: ObjectStore, env: Env, table: DeltaTable, engine: CheckpointEngine, options: UpkeepOptions = {}) {
@@ -100,7 +115,8 @@ export class TableUpkeep {
     const table = this.#table
     if (!table.isLoaded) return false
     const { fileCount } = table.snapshot
-    return this.#lastVersion - table.checkpoint.version >= checkpointEvery(fileCount + table.checkpoint.tombstones)
+    const every = checkpointEvery(fileCount + table.checkpoint.tombstones) + (this.#shard ?? 0) * shardDelayCommits
+    return this.#lastVersion - table.checkpoint.version >= every
   }
 
   /** Whether `cleanLog` probably has something to delete. Costs no request. */
@@ -117,14 +133,44 @@ export class TableUpkeep {
   /** Whether `vacuum` probably has something to delete. Costs no request. */
   get isVacuumDue(): boolean {
     const table = this.#table
-    return table.isLoaded && table.filesRemovedAt > this.#withoutTombstones && this.#mayHaveExpired()
+    return table.isLoaded && table.filesRemovedAt > Math.max(this.#withoutTombstones, this.#leftUpTo) && this.#mayHaveExpired()
   }
 
   /** False if the table is too young for `sweep` to delete anything, or unchanged since a sweep that left nothing. Costs no request. */
   get mayHaveOrphans(): boolean {
     if (!this.#table.isLoaded) return true
     const { version, metadata } = this.#table.snapshot
-    return version !== this.#sweptAt && (metadata.createdTime ?? 0) < this.#orphanedBeforeMs()
+    // Other shards may have written since the snapshot.
+    return (version !== this.#sweptAt || this.#shard !== null) && (metadata.createdTime ?? 0) < this.#orphanedBeforeMs()
+  }
+
+  /** Takes note of the newest checkpoint if another shard has written it, and returns its version; else null. Throws StoreError, DeltaError. */
+  async learnCheckpoint(): Promise<number | null> {
+    if (this.#shard === null) return null
+    const { version, by } = (await this.#readHint()) ?? {}
+    if (version === undefined || by === undefined || by.shard === this.#shard) return null
+    if (version !== this.#learnedVersion) this.#table.noteCheckpoint({ version, tombstones: by.tombstones })
+    return (this.#learnedVersion = version)
+  }
+
+  /** Whether another shard searches for orphans. Throws as `learnCheckpoint`. */
+  async leavesSweep(): Promise<boolean> {
+    return (await this.learnCheckpoint()) !== null
+  }
+
+  /**
+   * Whether another shard cleans the log and vacuums: it has written a checkpoint since the last call, or one after all removals that are
+   * known here. Throws as `learnCheckpoint`.
+   */
+  async leavesCleanUp(): Promise<boolean> {
+    const version = await this.learnCheckpoint()
+    if (version === null) return false
+    const isNew = version !== this.#hintAtCleanUp
+    this.#hintAtCleanUp = version
+    this.#leftUpTo = version
+    this.#logStart = Math.max(this.#logStart, version)
+    this.#nextLogStarts = this.#nextLogStarts.filter(next => next.version > version)
+    return isNew
   }
 
   /**
@@ -215,6 +261,18 @@ export class TableUpkeep {
     return this.#env.clock.now() - Math.max(this.#fileRetentionMs(7 * day), orphanRetentionMinMs)
   }
 
+  get #shard(): number | null {
+    return this.#options.shard?.() ?? null
+  }
+
+  /** Returns null for a hint that lies beyond the end of the log. */
+  async #readHint(): Promise<CheckpointHint | null> {
+    const table = this.#table
+    const hint = await readHint(this.#store, table.location)
+    if (hint !== null && hint.version > table.snapshot.version && this.#shard !== null) await this.#catchUp()
+    return hint !== null && hint.version <= table.snapshot.version ? hint : null
+  }
+
   /** The version of the next checkpoint. */
   get #lastVersion(): number {
     return this.#options.onlySettled === true ? this.#table.settledVersion : this.#table.snapshot.version
@@ -258,6 +316,7 @@ export class TableUpkeep {
       }
       await this.#writeCheckpoint(target, built.parquet)
       await this.#writeHint(target, built)
+      this.#leftUpTo = -1
       table.noteCheckpoint({ version: target, tombstones: built.removes })
       if (target === version) return { kind: 'written', version, actions: built.actions, bytes: built.parquet.byteLength }
     }
@@ -290,12 +349,16 @@ export class TableUpkeep {
   /** Never replaces a hint to a newer checkpoint: other writers make checkpoints too. */
   async #writeHint(
     version: number,
-    built: { readonly actions: number; readonly adds: number; readonly parquet: Uint8Array },
+    built: { readonly actions: number; readonly adds: number; readonly removes: number; readonly parquet: Uint8Array },
   ): Promise<void> {
-    const hint = await readHint(this.#store, this.#table.location)
-    if (hint !== null && hint > version && hint <= this.#table.snapshot.version) return
-    const body = { version, size: built.actions, sizeInBytes: built.parquet.byteLength, numOfAddFiles: built.adds }
-    await this.#store.put(lastCheckpointKey(this.#table.location), [new TextEncoder().encode(JSON.stringify(body))])
+    if (((await this.#readHint())?.version ?? -1) > version) return
+    const shard = this.#shard
+    await writeHint(
+      this.#store,
+      this.#table.location,
+      { version, ...(shard !== null && { by: { shard, tombstones: built.removes } }) },
+      built,
+    )
   }
 
   async #cleanLog(): Promise<CleanedUp> {
@@ -306,7 +369,7 @@ export class TableUpkeep {
     const beforeMs = nowMs - this.#logRetentionMs()
     const hint = await readHint(this.#store, table.location)
     // Once the log is cleaned, readers fail if the hint names a missing checkpoint.
-    const newest = Math.min(table.checkpoint.version, hint ?? table.checkpoint.version)
+    const newest = Math.min(table.checkpoint.version, hint?.version ?? table.checkpoint.version)
     const old: LogFile[] = []
     let pages = 0
     let ended = newest < 1

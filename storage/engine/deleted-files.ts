@@ -1,6 +1,6 @@
 /**
- * Checks whether the data files of a predecessor's recent commits are in the store: after a start, and when a late commit of a predecessor
- * is found. Another program may have deleted them (VACUUM without retention, a rule of the bucket, by hand), and the predecessor, which had a
+ * Checks whether the data files of a predecessor's recent commits are in the store: after a start, and whenever
+ * `inherited-files.ts` says so. Another program may have deleted them (VACUUM without retention, a rule of the bucket, by hand), and the predecessor, which had a
  * copy in memory, is gone. The lanes still have their batches, because flushed segments are kept for a while and nothing of earlier lanes is
  * deleted before the check after the start has ended. The batches are written to new files, and one commit puts these in place of the
  * missing ones.
@@ -79,6 +79,8 @@ export class DeletedFiles {
   readonly #committedFiles: CommittedFiles
   readonly #lanes: () => Promise<readonly SearchedLane[]>
   readonly #signal: AbortSignal
+  /** Paths of the files that were checked. They are checked again until `forget`, although their commits are no longer recent by then. */
+  readonly #checked = new WeakMap<TopicLogs, readonly string[]>()
 
   /** `lanes` returns those that may have flushed batches. `signal` ends the check; the next start begins it again. */
   constructor(deps: Dependencies, committedFiles: CommittedFiles, lanes: () => Promise<readonly SearchedLane[]>, signal: AbortSignal) {
@@ -109,11 +111,16 @@ export class DeletedFiles {
     }
   }
 
+  /** The lanes of earlier leaders are about to be released. */
+  forget(topic: TopicLogs): void {
+    this.#checked.delete(topic)
+  }
+
   async #restore(topics: Iterable<TopicLogs>): Promise<void> {
     const recent: RecentTopic[] = []
     // Without an `await`: a flush would add transactions that the missing files do not have.
     for (const topic of topics) {
-      if (topic.table.recentCommits.length === 0) continue
+      if (topic.table.recentCommits.length === 0 && !this.#checked.has(topic)) continue
       const byPartition = logsByPartition(topic.logs)
       recent.push({ topic, leftOut: new Map(topic.logs.map(log => [log.partition, leftOutOf(log, byPartition)])) })
     }
@@ -134,14 +141,16 @@ export class DeletedFiles {
       return await this.#untilAnswered(async () => {
         await topic.ensureTable()
         const { table } = topic
-        table.takeInherited()
+        table.markChecked()
+        const recent = table.recentFiles.map(({ path }) => path)
         await this.#deps.appended.restoreFiles(topic)
-        const missing = new Set(await table.missingFiles(table.recentFiles.map(({ path }) => path)))
+        const paths = [...new Set([...(this.#checked.get(topic) ?? []), ...recent])].filter(path => table.snapshot.hasFile(path))
+        const missing = await table.missingFiles(paths)
+        this.#checked.set(topic, paths)
+        const files = missing.flatMap(path => table.snapshot.file(path) ?? [])
         return gapsBetween(
           topic.id,
-          table.recentFiles
-            .filter(({ path }) => missing.has(path))
-            .flatMap(file => (file.isShared ? table.snapshot.slicesOf(file) : [file])),
+          files.flatMap(file => (file.isShared ? table.snapshot.slicesOf(file) : [file])),
         )
       })
     } catch (err) {

@@ -151,11 +151,12 @@ export class StorageEngine implements PartitionHost {
       },
       recordsInLanes: (topic, files, endOf) => this.#work.lostTables.recordsInLanes(topic, files, endOf),
       restoreFile: (topicId, path) => this.#work.committedFiles.restore(topicId, path),
-      vacuumed: topicId => {
-        this.tables.vacuumed(topicId)
-        this.#writable(topicId)?.table.doubtInherited()
-        this.#checkInherited(topicId)
+      vacuumed: topicId => this.tables.vacuumed(topicId),
+      inherited: topicId => {
+        const topic = this.#writable(topicId)
+        if (topic !== null && !isReadOnly) this.#work.inheritedFiles.noticed(topic)
       },
+      shardsOf: topicId => this.shards.of(topicId),
       foreignChanged: topicId => this.tables.changed(topicId),
       repaired: topicId => this.tables.repaired(topicId),
       mayRemake: topicId => this.#ownsTopic(topicId),
@@ -184,7 +185,7 @@ export class StorageEngine implements PartitionHost {
     this.offers = new MoveOffers(deps.journal, incarnation)
     const parts = { ...shared, offers: this.offers, topics: this.#topics, checkpoints: this.#checkpoints }
     this.#transfers = new Transfers({ ...parts, writer: this.#writer })
-    this.#settlement = new Settlement({ ...parts, clock: deps.env.clock })
+    this.#settlement = new Settlement({ ...parts, clock: deps.env.clock, checkFiles: topic => this.#work.inheritedFiles.checkLast(topic) })
     this.bundles = new LedBundles({
       ...parts,
       transfers: this.#transfers,
@@ -385,13 +386,6 @@ export class StorageEngine implements PartitionHost {
   readFailed(topicId: Uuid, partition: number, fromOffset: Offset, error: unknown): void {
     const topic = this.#topics.get(topicId)?.name ?? topicId
     this.#deps.observer.warn('records could not be read; the consumer tries again', { topic, partition, fromOffset, err: error })
-    this.#checkInherited(topicId)
-  }
-
-  /** A flush restores the deleted files of a predecessor's commits, and a quiet topic has none scheduled. */
-  #checkInherited(topicId: Uuid): void {
-    const logs = this.#writable(topicId)
-    if (logs?.phase === 'flushing' && logs.table.hasInherited && !this.isReadOnly) this.#work.flushes.touch(logs)
   }
 
   /** The topic if this process may still write to its table. */

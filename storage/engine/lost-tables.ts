@@ -6,7 +6,7 @@
 import { atOnce } from '../at-once.ts'
 import type { AddFile } from '../delta/actions.ts'
 import { listLog, parseLogFile } from '../delta/log-files.ts'
-import { Spans, spansOf } from '../delta/remaining-files.ts'
+import { Spans, spansOf } from '../delta/spans.ts'
 import { DataFiles } from '../flush/data-files.ts'
 import type { PlannedRun } from '../flush/flush-plan.ts'
 import { addActions } from '../flush/flusher.ts'
@@ -70,7 +70,7 @@ export class LostTables {
     let lost: readonly TopicLogs[] = []
     this.#searched = (async () => {
       try {
-        lost = await this.#search([...topics].filter(isFlushed))
+        lost = await this.#search([...topics].filter(({ hasFlushed }) => hasFlushed))
       } catch (err) {
         if (!this.#signal.aborted) observer.warn('lost tables could not be looked for', { err })
       }
@@ -141,10 +141,6 @@ async function hasBeginning(store: ObjectStore, location: string): Promise<boole
   if (parseLogFile(prefix, first)?.version === 0) return true
   const log = await listLog(store, location, 0, { filesMax: 1 })
   return log.hasCheckpointFiles || log.truncated
-}
-
-function isFlushed({ logs }: TopicLogs): boolean {
-  return logs.some(({ flushedOffset }) => flushedOffset > 0)
 }
 
 function partitionsOf(topic: TopicLogs): SearchedPartition[] {

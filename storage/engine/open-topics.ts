@@ -9,6 +9,7 @@ import type { CommitCopy } from '../delta/recent-commits.ts'
 import { remainingFiles } from '../delta/remaining-files.ts'
 import { DeltaTable, flushAppId } from '../delta/table.ts'
 import type { Env } from '../env.ts'
+import type { Shards } from '../flush/shard-calls.ts'
 import { internalBundle } from '../journal/cluster-changes.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { bundleOfShard } from '../journal/cluster-state.ts'
@@ -25,6 +26,8 @@ import { withTimeout } from '../timeout.ts'
 import type { LogVersion, Uuid } from '../types.ts'
 import type { LostTables } from './lost-tables.ts'
 import { purgeTopic } from './purge.ts'
+import { haveOthersFlushed, otherRemains } from './shared-tables.ts'
+import type { TableCalls } from './shared-tables.ts'
 import { TableCreation } from './table-creation.ts'
 import { TablePlaces } from './table-places.ts'
 import { TopicLogs } from './topic-logs.ts'
@@ -53,6 +56,8 @@ export interface OpenTopicsConfig {
   readonly restoreFile: (topicId: Uuid, path: string) => Promise<boolean>
   readonly mayRemake: (topicId: Uuid) => Promise<boolean>
   readonly vacuumed: (topicId: Uuid) => void
+  readonly inherited: (topicId: Uuid) => void
+  readonly shardsOf: (topicId: Uuid) => Shards<TableCalls>
   readonly foreignChanged: (topicId: Uuid) => void
   readonly repaired: (topicId: Uuid) => Promise<void>
   readonly warn: (message: string, fields: Readonly<Record<string, unknown>>) => void
@@ -88,7 +93,7 @@ export class OpenTopics {
       host,
       sharesFiles: deps.sharesFiles,
       warn,
-      tableOf: ({ name, location }, id) =>
+      tableOf: ({ id: topicId, name, location }, id) =>
         new DeltaTable(store, env, location, {
           checkpoints,
           warn: (message, fields) => warn(message, { topic: name, ...fields }),
@@ -99,6 +104,11 @@ export class OpenTopics {
           remainingFiles: (taken, ignored) => this.#remainingFiles(id, location, taken, ignored),
           isReadOnly: host.isReadOnly,
           shard: () => this.get(id)?.partitions,
+          isSplit: () => this.get(id)?.isSplit === true,
+          ...(id === topicId
+            ? { otherShards: () => (this.#mayOthersHaveWritten(id) ? otherRemains(deps.shardsOf(id)) : []) }
+            : !host.isReadOnly && { askForLog: () => this.#askForTable(topicId) }),
+          inherited: () => deps.inherited(id),
           vacuumed: () => deps.vacuumed(id),
           foreignChanged: () => deps.foreignChanged(id),
           repaired: () => deps.repaired(id),
@@ -107,7 +117,23 @@ export class OpenTopics {
           },
         }),
       moveTable: topic => this.#moveTable(topic),
+      askForTable: async topic => {
+        await this.#askForTable(topic.topicId)
+        await deps.journal.poll()
+        topic.record = deps.journal.state.topics.get(topic.topicId) ?? topic.record
+      },
+      haveOthersFlushed: async ({ id }) => this.#mayOthersHaveWritten(id) && (await haveOthersFlushed(deps.shardsOf(id))),
     }
+  }
+
+  async #askForTable(topicId: Uuid): Promise<void> {
+    await this.#deps.shardsOf(topicId).call(topicId, 'provideTable', null)
+  }
+
+  /** No shard writes before the first one has created the table. */
+  #mayOthersHaveWritten(topicId: Uuid): boolean {
+    const first = this.get(topicId)
+    return first !== null && first.isSplit && (!first.isNew || first.table.isLoaded)
   }
 
   #isNews(shardId: Uuid, { appId, version }: Txn): boolean {
@@ -119,8 +145,8 @@ export class OpenTopics {
 
   async #remainingFiles(shardId: Uuid, location: string, taken: RemainingFiles, ignored: ReadonlySet<string>): Promise<RemainingFiles> {
     const topic = this.get(shardId)
-    // The folder of a new topic is empty.
-    if (topic === null || !topic.logs.some(log => log.flushedOffset > 0)) return { adds: [], txns: [] }
+    // The folder of a new topic is empty. Other shards may know of a flush that the lanes do not know of.
+    if (topic === null || (!topic.hasFlushed && taken.txns.length === 0)) return { adds: [], txns: [] }
     const { store, parquet } = this.#deps
     const { topicId } = topic
     const flushedOffset = (partition: number): number => topic.openPartition(partition)?.flushedOffset ?? 0
@@ -171,7 +197,7 @@ export class OpenTopics {
 
   /** Called after a recovery: creates the tables that an earlier leader had no time to create. Resolves when all have been checked. */
   async createMissingTables(topics: readonly TopicLogs[]): Promise<void> {
-    await this.#tables.beginMissing(topics.filter(({ record }) => !record.internal && !isAttached(record)))
+    await this.#tables.beginMissing(topics.filter(isCreatedAhead))
   }
 
   /** See `TableCreation.isVacant`. */
@@ -228,8 +254,8 @@ export class OpenTopics {
     const epoch = this.#deps.epochOf(bundleOfShard(record, id))
     if (epoch === null) return
     const topic = this.#open(id, record, epoch)
-    // The tables of internal topics are created with their first flush: most are never queried. Attached tables belong to other programs.
-    if (!record.internal && !isAttached(record) && !this.#deps.host.isReadOnly) this.#tables.begin(topic)
+    topic.isNew = true
+    if (isCreatedAhead(topic) && !this.#deps.host.isReadOnly) this.#tables.begin(topic)
   }
 
   #update(known: OpenTopic, record: TopicRecord): void {
@@ -277,7 +303,15 @@ export class OpenTopics {
     const { store, env, journal, signal } = this.#deps
     // A running flush could still write files after the removal.
     await this.#leaving.get(id)
-    const done = await purgeTopic(store, env, location, signal)
+    const done = await purgeTopic(store, env, location, signal, id === topicId)
     if (done) await journal.append(state => (state.deletedTopics.has(topicId) ? [{ type: 'topic-purged', id }] : []))
   }
+}
+
+/**
+ * Whether this shard creates the table before the first record. The tables of internal topics are created with their first flush: most are
+ * never queried. Attached tables belong to other programs.
+ */
+function isCreatedAhead({ id, record }: TopicLogs): boolean {
+  return id === record.id && !record.internal && !isAttached(record)
 }

@@ -8,8 +8,15 @@ const PAGE = 1000
 const SECOND_PASS_MS = 60_000
 
 /** Resolves to true when nothing is left, false if the signal came first. Throws StoreErrors that are not retriable. */
-export async function purgeTopic(store: ObjectStore, env: Env, location: string, signal: AbortSignal): Promise<boolean> {
-  await removeAll(store, env, `${location}/`, signal)
+export async function purgeTopic(
+  store: ObjectStore,
+  env: Env,
+  location: string,
+  signal: AbortSignal,
+  isFirstShard = true,
+): Promise<boolean> {
+  // The other shards only remove what they have written meanwhile.
+  if (isFirstShard) await removeAll(store, env, `${location}/`, signal)
   await env.clock.sleep(SECOND_PASS_MS, signal)
   if (signal.aborted) return false
   await removeAll(store, env, `${location}/`, signal)

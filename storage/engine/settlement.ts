@@ -1,13 +1,15 @@
 /**
  * Tells the journal when bundles no longer need the lanes of their earlier leaders. That is so when all inherited batches have been in their
- * tables for a while, and both checkpoints that the own lane keeps were written after their flush.
+ * tables for a while, and both checkpoints that the own lane keeps were written after their flush. Their files are checked a last time before.
  */
+import { atOnce } from '../at-once.ts'
 import type { Clock } from '../env.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { leadsAt } from '../journal/cluster-state.ts'
 import type { Journal } from '../journal/journal.ts'
 import { checkpointsKept } from '../lane/checkpoint-store.ts'
 import type { StoredPartitionLog } from '../partition/log.ts'
+import { withTimeout } from '../timeout.ts'
 import type { Incarnation } from '../types.ts'
 import type { LaneCheckpoints } from './lane-checkpoints.ts'
 import type { TopicLogs } from './topic-logs.ts'
@@ -17,6 +19,8 @@ export interface SettlementConfig {
   readonly journal: Journal
   readonly incarnation: Incarnation
   readonly checkpoints: LaneCheckpoints
+  /** Resolves when no file of the topic's table is missing that the earlier lanes can bring back. Never rejects. */
+  readonly checkFiles: (topic: TopicLogs) => Promise<void>
   readonly signal: AbortSignal
 }
 
@@ -25,7 +29,12 @@ interface Unsettled {
   readonly topics: readonly TopicLogs[]
   /** When it was first seen without inherited batches, and how many checkpoints the lane had then. */
   flushed: { readonly atMs: number; readonly checkpoints: number } | null
+  files: 'unchecked' | 'checking' | 'checked'
 }
+
+const CHECKS_AT_ONCE = 8
+/** A run waits so long for the checks. The checkpoints of the lane must not depend on the tables, so a later run settles the rest. */
+const CHECKS_WAIT_MS = 1000
 
 export class Settlement {
   readonly #deps: SettlementConfig
@@ -37,7 +46,7 @@ export class Settlement {
 
   /** To be called for a recovered bundle when its tables were checked for missing files. */
   add(bundle: BundleId, epoch: number, topics: readonly TopicLogs[]): void {
-    this.#unsettled.set(bundle, { epoch, topics, flushed: null })
+    this.#unsettled.set(bundle, { epoch, topics, flushed: null, files: 'unchecked' })
   }
 
   /** Must be called before a bundle is moved, because its transfer may refer to the earlier lanes. */
@@ -49,15 +58,16 @@ export class Settlement {
   async run(): Promise<void> {
     const { clock, journal, incarnation, checkpoints, signal } = this.#deps
     const due = new Map<BundleId, Unsettled>()
-    let checkpointsMin = 0
     for (const [bundle, one] of this.#unsettled) {
       if (one.flushed === null && one.topics.some(topic => topic.logs.some(hasInherited))) continue
       one.flushed ??= { atMs: clock.monotonic(), checkpoints: checkpoints.count }
       if (clock.monotonic() - one.flushed.atMs < checkpoints.flushedKeptMs) continue
       due.set(bundle, one)
-      checkpointsMin = Math.max(checkpointsMin, one.flushed.checkpoints + checkpointsKept)
     }
+    await this.#checkFiles([...due.values()].filter(({ files }) => files === 'unchecked'))
+    for (const [bundle, one] of due) if (one.files !== 'checked' || this.#unsettled.get(bundle) !== one) due.delete(bundle)
     if (due.size === 0) return
+    const checkpointsMin = due.values().reduce((most, { flushed }) => Math.max(most, flushed!.checkpoints + checkpointsKept), 0)
     while (checkpoints.count < checkpointsMin && !signal.aborted) await checkpoints.force()
     await journal.append(
       ({ leaders }) => {
@@ -67,6 +77,17 @@ export class Settlement {
       { signal },
     )
     for (const [bundle, one] of due) if (this.#unsettled.get(bundle) === one) this.#unsettled.delete(bundle)
+  }
+
+  async #checkFiles(bundles: readonly Unsettled[]): Promise<void> {
+    if (bundles.length === 0) return
+    const { clock, checkFiles, signal } = this.#deps
+    for (const one of bundles) one.files = 'checking'
+    const checks = atOnce(CHECKS_AT_ONCE, bundles, async one => {
+      for (const topic of one.topics) await checkFiles(topic)
+      if (!signal.aborted) one.files = 'checked'
+    })
+    await withTimeout(clock, CHECKS_WAIT_MS, checks, signal)
   }
 }
 

@@ -7,9 +7,11 @@ import type { Journal } from '../journal/journal.ts'
 import { shardCount, shardIdsOf } from '../journal/shards.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { Incarnation, LogVersion, Uuid } from '../types.ts'
+import { tableCallNames } from './shared-tables.ts'
+import type { TableCalls } from './shared-tables.ts'
 import type { TopicLogs } from './topic-logs.ts'
 
-export type ShardCalls = RoundCalls & AppendedCalls
+export type ShardCalls = RoundCalls & AppendedCalls & TableCalls
 
 /** A call may wait for calls with later names. So a transport that answers in order needs a connection for each name. */
 export const shardCallNames = [
@@ -23,6 +25,7 @@ export const shardCallNames = [
   'reserve',
   'settle',
   'decide',
+  ...tableCallNames,
 ] as const satisfies readonly (keyof ShardCalls)[]
 
 export interface ShardRequest {

@@ -48,7 +48,7 @@ export class TableCreation {
    * others cost a request each.
    */
   async beginMissing(topics: readonly TopicLogs[]): Promise<void> {
-    const queue = topics.filter(topic => !topic.logs.some(({ flushedOffset }) => flushedOffset > 0)).values()
+    const queue = topics.filter(topic => !topic.hasFlushed).values()
     const look = async (): Promise<void> => {
       for (const topic of queue) {
         if (this.#deps.signal.aborted) return

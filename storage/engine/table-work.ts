@@ -14,10 +14,12 @@ import type { DeleteRecordsOutcome } from './delete-records.ts'
 import { DeletedFiles } from './deleted-files.ts'
 import type { EngineDependencies, EngineOptions } from './engine-dependencies.ts'
 import type { FlushBacklog } from './flush-backlog.ts'
+import { InheritedFiles } from './inherited-files.ts'
 import { LostTables } from './lost-tables.ts'
 import type { OpenTopics } from './open-topics.ts'
 import { OtherWriters } from './other-writers.ts'
 import type { ShardCalls, ShardNetwork } from './shard-network.ts'
+import { tableHandlers } from './shared-tables.ts'
 import { TableResumption } from './table-resumption.ts'
 import type { TopicLogs } from './topic-logs.ts'
 
@@ -42,6 +44,7 @@ export class TableWork {
   readonly committedFiles: CommittedFiles
   readonly otherWriters: OtherWriters
   readonly lostTables: LostTables
+  readonly inheritedFiles: InheritedFiles
   readonly resumption: TableResumption
   /** What answers the calls of other shards. */
   readonly handlers: Handlers<TopicLogs, ShardCalls>
@@ -88,10 +91,6 @@ export class TableWork {
       readLane: refs => readBatches(store, refs),
       options: options.flush,
       observer: observer.flush,
-      inherited: async ({ id }) => {
-        const topic = topics.get(id)
-        if (topic !== null) await deletedFiles.restore([topic])
-      },
       widen: (topic, columns) => widening.widen(topic, columns),
       ownsTopic,
       shardsOf: topic => shards.of(topic.topicId),
@@ -104,8 +103,9 @@ export class TableWork {
       },
     })
     const { lostTables, flushes, maintenance } = this
-    this.handlers = { ...flushes.handlers, ...appended.handlers }
+    this.handlers = { ...flushes.handlers, ...appended.handlers, ...tableHandlers }
     const warn = observer.warn.bind(observer)
+    this.inheritedFiles = new InheritedFiles({ env, deletedFiles, flushes, warn, signal })
     this.resumption = new TableResumption({ topics, appended, committedFiles, deletedFiles, lostTables, flushes, maintenance, warn })
   }
 

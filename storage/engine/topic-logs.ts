@@ -2,14 +2,16 @@
  * One topic, or one shard of a split topic: its record in the journal, the logs of its partitions, and its table. A log is opened when it is
  * first needed, or when recovery finds records of it, because a topic may have a hundred thousand partitions of which few are ever used.
  */
+import type { TableConfig } from '../delta/schema.ts'
 import type { DeltaTable } from '../delta/table.ts'
 import type { FlushableTopic } from '../flush/table-position.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { bundleOfShard } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
-import { partitionsOf, shardCount } from '../journal/shards.ts'
+import { partitionsOf, shardCount, shardWidth } from '../journal/shards.ts'
 import type { PartitionRange } from '../journal/shards.ts'
 import type { MaintainedTopic } from '../maintenance/table-maintenance.ts'
+import { StoreError } from '../objects/object-store.ts'
 import { StoredPartitionLog } from '../partition/log.ts'
 import type { PartitionHost } from '../partition/log.ts'
 import { TopicTransactions } from '../partition/transactions.ts'
@@ -23,6 +25,10 @@ export interface TopicDependencies {
   readonly sharesFiles?: boolean | undefined
   /** Records another location of the table in the journal and resolves to the new record of the topic; null if the topic was deleted. */
   readonly moveTable: (topic: TopicRecord) => Promise<TopicRecord | null>
+  /** For a shard after the first: resolves when that one has provided the table, and the record of the topic says where. Throws StoreError. */
+  readonly askForTable: (topic: TopicLogs) => Promise<void>
+  /** For the first shard. Throws StoreError. */
+  readonly haveOthersFlushed: (topic: TopicLogs) => Promise<boolean>
   readonly warn: (message: string, fields: Readonly<Record<string, unknown>>) => void
 }
 
@@ -42,6 +48,8 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
   readonly leaderEpoch: number
   /** From `recovered` on it is in checkpoints, from `serving` on clients use it, and from `flushing` on its table is written. */
   phase: 'recovering' | 'recovered' | 'serving' | 'flushing' = 'flushing'
+  /** No other process has led it. */
+  isNew = false
   /** It came by a planned move, and its table was not read for the recovery. */
   isTransferred = false
   /** It is deleted, or on its way to another leader: no work on its table begins any more. */
@@ -90,6 +98,9 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
   get partitions(): PartitionRange {
     return this.#partitions
   }
+  get shardWidth(): number {
+    return shardWidth(this.record)
+  }
   get isSplit(): boolean {
     return shardCount(this.record) > 1
   }
@@ -107,6 +118,11 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
   }
   get retention(): RetentionConfig | undefined {
     return this.config.retention
+  }
+
+  /** Whether the shard has records in the table. */
+  get hasFlushed(): boolean {
+    return this.logs.some(({ flushedOffset }) => flushedOffset > 0)
   }
 
   get isServed(): boolean {
@@ -155,6 +171,7 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
     const outcome = await this.#table.open(this.topicId)
     if (outcome.kind === 'missing') return false
     if (outcome.kind === 'occupied') await this.ensureTable()
+    else if (this.id === this.topicId) this.#table.allowRemake(this.#tableConfig)
     return true
   }
 
@@ -169,13 +186,28 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
     await this.#creating
   }
 
+  get #tableConfig(): TableConfig {
+    return { topicId: this.topicId, name: this.name, sharesFiles: this.sharesNewFiles }
+  }
+
+  /** Reads the table that the first shard provides. */
+  async #join(): Promise<void> {
+    const isThere = async (): Promise<boolean> => {
+      const table = this.#table
+      return (await table.open(this.topicId)).kind === 'exists' && table === this.#table
+    }
+    if (await isThere()) return
+    await this.#deps.askForTable(this)
+    if (!(await isThere())) throw new StoreError('unavailable', `the table of ${this.name} is not at ${this.#table.location}`)
+  }
+
   async #create(): Promise<void> {
     const { host, moveTable, warn } = this.#deps
     if (host.isReadOnly) return void (await this.#table.load())
+    if (this.id !== this.topicId) return await this.#join()
     while (!this.isClosed) {
-      const config = { topicId: this.topicId, name: this.name, sharesFiles: this.sharesNewFiles }
-      const outcome = await this.#table.create(config, host.env.uuid())
-      if (outcome.kind === 'created' && this.logs.some(({ flushedOffset }) => flushedOffset > 0))
+      const outcome = await this.#table.create(this.#tableConfig, host.env.uuid())
+      if (outcome.kind === 'created' && (this.hasFlushed || this.#table.snapshot.fileCount > 0))
         warn('the table of a topic was removed from the store and is made anew with what is left', {
           topic: this.name,
           location: this.#table.location,
@@ -184,7 +216,7 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
         })
       if (outcome.kind !== 'occupied') return
       const { location } = this.#table
-      if (this.logs.some(({ flushedOffset }) => flushedOffset > 0)) {
+      if (this.hasFlushed || (await this.#deps.haveOthersFlushed(this))) {
         throw new Error(`the table of the topic is gone: at ${location} is ${outcome.by}; move that away and restore the table`)
       }
       const moved = await moveTable(this.#record)

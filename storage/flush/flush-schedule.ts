@@ -125,6 +125,11 @@ export class FlushSchedule {
     for (const state of waiting) if (state.bytesSinceStart * 2 * waiting.length >= bytes && state.dueAtMs > this.#now()) this.#arm(state, 0)
   }
 
+  /** See `Flusher.betweenFlushes`. */
+  betweenFlushes(topic: FlushableTopic, task: () => Promise<void>): Promise<void> {
+    return this.#flusher.betweenFlushes(topic, task)
+  }
+
   /** Flushes a topic now, unless nothing waits. Never rejects. */
   async flushNow(topic: FlushableTopic): Promise<void> {
     if (!this.#isClosed && !topic.isClosed && flushableBytes(topic) > 0) await this.#run(this.#stateOf(topic))

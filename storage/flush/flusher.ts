@@ -49,8 +49,6 @@ export interface FlusherDependencies extends DataFilesDependencies, Pick<RoundsD
   readonly flushedInRound: (topic: FlushableTopic) => void
   /** Lets other topics be flushed while a flush waits for a round, which takes minutes if a broker cannot be reached. */
   readonly aside: (round: Promise<boolean>) => Promise<boolean>
-  /** Called when the table has recent commits of a predecessor. Writes their files again if they are gone. Never rejects. */
-  readonly inherited: (topic: FlushableTopic) => Promise<void>
   /** Makes DOUBLE of these BIGINT columns, if possible. Files with the old type then conflict, and are made anew. Never rejects. */
   readonly widen?: (topic: FlushableTopic, columns: readonly ColumnPath[]) => Promise<void>
   /** Reads the journal. Returns false if another broker has taken over or the topic is deleted: then lane objects are gone for a good reason. */
@@ -157,6 +155,11 @@ export class Flusher {
     }
   }
 
+  /** Reads the table, and runs a task while the logs agree with it and no flush runs. Throws StoreError and DeltaError. */
+  betweenFlushes(topic: FlushableTopic, task: () => Promise<void>): Promise<void> {
+    return this.#inTurn(topic, () => this.#catchUp(topic).then(task))
+  }
+
   async #readingLanes<T>(topic: FlushableTopic, task: () => Promise<T>): Promise<T> {
     try {
       const result = await task()
@@ -205,7 +208,6 @@ export class Flusher {
         observer.trouble(topic, 'the table holds more than this process has written: another one has taken over')
         return options.retryMs
       }
-      if (topic.table.takeInherited()) await this.#deps.inherited(topic)
       const ahead = await this.#takeAhead(topic)
       if (ahead === null && needsRound(topic)) return 'round'
       const plan = ahead?.plan ?? planFlush(topic.logs, commitBytesMax(topic))
@@ -277,7 +279,8 @@ export class Flusher {
   async #stage(topic: FlushableTopic, commitId: string, cut: Cut): Promise<StagedPart> {
     const startedMs = this.#deps.env.clock.monotonic()
     if (topic.isClosed || this.#deps.signal.aborted) throw new StoreError('unavailable', 'the shard is closed')
-    await this.#abandonAhead(topic.id)
+    // As before any commit (`LogWriter.keepCopies`).
+    await Promise.all([topic.table.keepCopies(), this.#abandonAhead(topic.id)])
     const byPartition = new Map(cut)
     const ends = new Map(
       topic.logs.flatMap(log => ((byPartition.get(log.partition) ?? 0) > log.tableEnd ? [[log, byPartition.get(log.partition)!]] : [])),

@@ -13,6 +13,8 @@ import type { WrittenFile } from '../parquet/topic-file-writer.ts'
 import { Turns } from '../turns.ts'
 import { commitFiles, isApplied, newestModifiedMs, recentInputsOf, writeFile } from './rewriting.ts'
 import type { NewFile, RewritingDependencies, RewrittenTopic } from './rewriting.ts'
+import { partOf } from './shard-files.ts'
+import type { ShardOfTopic } from './shard-files.ts'
 
 /** Limits of the files that are separated at once. */
 const SEPARATED_BYTES = 16 * 1024 * 1024
@@ -85,6 +87,26 @@ export async function separate(topic: RewrittenTopic, files: readonly TableFile[
       if (!(error instanceof NotMergeableError)) throw error
     }
   }
+}
+
+/**
+ * Splits files of Bayou that have rows of this shard and of others into one for each shard, which can then be merged with their neighbours.
+ * Returns the files that it has replaced. Throws as `arrange`.
+ */
+export async function splitByShard(
+  topic: ShardOfTopic & { readonly isClosed: boolean },
+  deps: ArrangementDependencies,
+): Promise<TableFile[]> {
+  const { table } = topic
+  const replaced: TableFile[] = []
+  const isSpanning = (file: TableFile): boolean => isMergeable(file) && file.objectBytes <= mergedBytesMax && partOf(topic, file) === 'some'
+  for (const file of table.snapshot.sharedFiles().filter(isSpanning)) {
+    // Another shard may have done it.
+    await table.catchUp(0)
+    if (topic.isClosed || table.snapshot.repeating().length > 0) break
+    if (await arrange(topic, planOf([file]), topic.shardWidth, deps)) replaced.push(file)
+  }
+  return replaced
 }
 
 /** Throws unless each partition has as many rows as before, and the same bounds. */

@@ -1,9 +1,11 @@
 /**
  * Makes DOUBLE of BIGINT columns that meet a fraction: JSON does not say that `10` is a price. Readers need one type in all files, so one
- * commit replaces them all and changes the schema. The flush waits for it, so this is done for small tables only.
+ * commit replaces them all and changes the schema. The flush waits for it, so this is done for small tables only. If the
+ * commit loses against the flush of another shard, the next attempt rewrites only the new files, so that it is fast enough to win.
  */
 import { compactionChange, isMergeable, planOf } from '../delta/compaction.ts'
 import { sharesFiles } from '../delta/schema.ts'
+import { dataFileKey } from '../delta/snapshot.ts'
 import type { SnapshotView, TableFile } from '../delta/snapshot.ts'
 import { valueFieldsOf } from '../delta/value-columns.ts'
 import { NotMergeableError } from '../parquet/errors.ts'
@@ -11,19 +13,22 @@ import { fitsInto, pathName, withDoubles } from '../values/schema-growth.ts'
 import type { ColumnPath } from '../values/schema-growth.ts'
 import { assertArrangedFrom, boundsOf } from './arrangement.ts'
 import type { ArrangementDependencies } from './arrangement.ts'
-import { commitFiles, inputsOf, isApplied, writeFile } from './rewriting.ts'
+import { inputsOf, isApplied, settleFiles, writeFile } from './rewriting.ts'
 import type { NewFile, RewrittenTopic } from './rewriting.ts'
 
 const TABLE_BYTES_MAX = 16 * 1024 * 1024
 const TABLE_FILES_MAX = 128
 /** Attempts that may lose against other commits. */
-const ATTEMPTS_MAX = 3
+const ATTEMPTS_MAX = 16
 /** A column that could not be changed is left alone for so long, because an attempt may read the whole table. */
 const REFUSED_MS = 3_600_000
 
 export interface WideningDependencies extends ArrangementDependencies {
   readonly observer: { readonly warn: (message: string, fields: Readonly<Record<string, unknown>>) => void }
 }
+
+/** New files that no commit refers to, by the key of the file that they replace. */
+type Rewritten = Map<string, readonly NewFile[]>
 
 export class ColumnWidening {
   readonly #deps: WideningDependencies
@@ -41,8 +46,9 @@ export class ColumnWidening {
     const nowMs = env.clock.monotonic()
     const paths = columns.filter(path => nowMs - (refused.get(pathName(path)) ?? -Infinity) >= REFUSED_MS)
     if (paths.length === 0) return
+    const unused: Rewritten = new Map()
     try {
-      for (let attempt = 1; !(await this.#rewrite(topic, paths)); attempt++) {
+      for (let attempt = 1; !(await this.#rewrite(topic, paths, unused)); attempt++) {
         if (attempt === ATTEMPTS_MAX) throw new Error('other commits came first')
       }
     } catch (err) {
@@ -51,10 +57,13 @@ export class ColumnWidening {
       const fields = { topic: topic.name, columns: [...new Set(paths.map(path => path.join('.')))], err }
       observer.warn('columns of whole numbers cannot become DOUBLE: they are NULL for messages with fractions', fields)
     }
+    const keys = [...unused.values()].flat().flatMap(({ add }) => dataFileKey(topic.table.location, add) ?? [])
+    // What is left is found by the search for orphans.
+    if (keys.length > 0) await this.#deps.store.delete(keys).catch(() => undefined)
   }
 
   /** Returns false if the table has changed meanwhile. */
-  async #rewrite(topic: RewrittenTopic, doubles: readonly ColumnPath[]): Promise<boolean> {
+  async #rewrite(topic: RewrittenTopic, doubles: readonly ColumnPath[], unused: Rewritten): Promise<boolean> {
     const { env, store, parquet, options } = this.#deps
     const { table } = topic
     const { snapshot } = table
@@ -63,17 +72,24 @@ export class ColumnWidening {
     if (fitsInto(before, columns)) return true
     const files = allFiles(snapshot)
     const slices = files.map(file => snapshot.fileSlices(file))
-    const written: NewFile[] = []
     // File by file, so that each keeps its age and its range of offsets.
     for (const [i, file] of files.entries()) {
+      if (unused.has(file.key)) continue
       const layout = { blockPartitions: Infinity, doubles, compression: options.parquetCompression }
       const merged = await parquet.mergeShared({ files: await inputsOf(table, [file], store), ...layout })
       assertArrangedFrom(boundsOf(slices[i]!), merged)
-      for (const one of merged) written.push((await writeFile(table, 0, one, file.modifiedMs, this.#deps))!)
+      unused.set(file.key, await Promise.all(merged.map(async one => (await writeFile(table, 0, one, file.modifiedMs, this.#deps))!)))
     }
+    const used = files.map(({ key }) => [key, unused.get(key)!] as const)
+    const written = used.flatMap(([, successors]) => successors)
     const adds = written.map(({ add }) => add)
     const change = { ...compactionChange(planOf(files), adds, env.uuid(), env.clock.now()), columns, widens: true, replacesAll: true }
-    return isApplied(await commitFiles(topic, change, written, [], this.#deps))
+    // If the commit throws, it may still land.
+    for (const [key] of used) unused.delete(key)
+    const isDone = isApplied(await table.commit(change))
+    if (isDone) await settleFiles(topic, written, this.#deps)
+    else for (const [key, successors] of used) unused.set(key, successors)
+    return isDone
   }
 }
 

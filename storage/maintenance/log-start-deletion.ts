@@ -2,8 +2,12 @@
  * Removes rows below the log start (moved by DeleteRecords or retention) from the table: whole files, and the lower rows of a file that
  * spans the log start, which is rewritten. A topic whose table keeps rows for longer (`bayou.table.retention.ms`) loses only whole files
  * that are old enough. Commits have dataChange=true, so that readers of the table see the deletion.
+ *
+ * A shard knows only its own log starts. It splits a file that it shares with other shards while it rewrites it. If the file is not
+ * rewritten, each shard publishes its log starts as `txn` actions once they have passed its rows, and the last one removes the file.
  */
-import type { TableChange } from '../delta/change.ts'
+import { flushAppId, logStartAppId } from '../delta/app-ids.ts'
+import type { TableChange, TxnStep } from '../delta/change.ts'
 import { isMergeable, mergedBytesMax } from '../delta/compaction.ts'
 import { isLasting } from '../delta/locate-files.ts'
 import { hasChangeDataFeed, partitionColumnOf } from '../delta/schema.ts'
@@ -16,9 +20,11 @@ import type { RetentionConfig } from '../partition/types.ts'
 import type { Offset } from '../types.ts'
 import { assertMergedFrom } from './merged-bounds.ts'
 import { commitFiles, rangesOf, removalOf, writeDeletedRows, writeFile } from './rewriting.ts'
-import type { NewChangeFile, NewFile, RewritingDependencies, RewrittenTopic } from './rewriting.ts'
+import type { NewChangeFile, NewFile, RewritingDependencies } from './rewriting.ts'
+import { owns, partOf } from './shard-files.ts'
+import type { ShardOfTopic } from './shard-files.ts'
 
-export interface TrimmedTopic extends RewrittenTopic {
+export interface TrimmedTopic extends ShardOfTopic {
   readonly isClosed: boolean
   /** Absent if the cleanup policy lacks `delete`. */
   readonly retention: RetentionConfig | undefined
@@ -34,6 +40,18 @@ export interface DeletionDependencies extends RewritingDependencies {
 
 /** Bytes of files that are rewritten for one commit, roughly: their successors are in memory until then. */
 const COMMIT_BYTES_MAX = 64 * 1024 * 1024
+
+/** Attempts of a shard. DeleteRecords often reaches all shards at once, and one of them wins a file that they share. */
+const SHARD_ATTEMPTS_MAX = 4
+
+class ConflictError extends Error {}
+
+interface Deletion {
+  readonly whole: readonly TableFile[]
+  readonly cut: readonly CutFile[]
+  /** Log starts that other shards need to know. */
+  readonly published: readonly TxnStep[]
+}
 
 /** A file of one partition or several with rows below a log start, and others. */
 interface CutFile {
@@ -60,15 +78,51 @@ export async function deleteBelowLogStarts(
 ): Promise<{ readonly files: number; readonly rewritten: number } | null> {
   if (!topic.logs.some(log => log.logStartOffset > 0 && log.flushedOffset > 0) || topic.retention?.tableMs === -1) return null
   await topic.ensureTable()
-  // Until then, appended rows may seem to be below the log start.
-  if (topic.table.snapshot.misleadsReaders) await topic.table.repaired()
-  const { whole, cut } = filesBelowLogStarts(topic, deps.env.clock.now())
+  const done = { files: 0, rewritten: 0 }
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await carryOut(topic, await planDeletion(topic, deps), done, deps)
+      return done.files === 0 ? null : done
+    } catch (error) {
+      if (!(error instanceof ConflictError) || !topic.isSplit || attempt === SHARD_ATTEMPTS_MAX) throw error
+    }
+  }
+}
+
+/** Publishes log starts if that is due. */
+async function planDeletion(topic: TrimmedTopic, { env }: DeletionDependencies): Promise<Deletion> {
+  const { table } = topic
+  const plan = async (): Promise<Deletion> => {
+    // Until then, appended rows may seem to be below the log start.
+    if (table.snapshot.misleadsReaders) await table.repaired()
+    return filesBelowLogStarts(topic, env.clock.now())
+  }
+  const deletion = await plan()
+  const txns = deletion.published
+  // The commit also reads what other shards have published. Without one, they may have rewritten the same files.
+  if (txns.length > 0) await table.commit({ commitId: env.uuid(), operation: 'OPTIMIZE', adds: [], removes: [], txns })
+  else if (topic.isSplit && deletion.cut.length > 0) await table.catchUp(0)
+  else return deletion
+  return await plan()
+}
+
+/** Counts in `done` what it commits. */
+async function carryOut(
+  topic: TrimmedTopic,
+  { whole, cut }: Deletion,
+  done: { files: number; rewritten: number },
+  deps: DeletionDependencies,
+): Promise<void> {
+  const replace = async (files: readonly TableFile[], successors: readonly Successor[]): Promise<void> => {
+    await commit(topic, files, successors, deps)
+    done.files += files.length
+    done.rewritten += successors.length
+  }
   let removed = whole
-  let rewritten = 0
   // If a commit has change data files, they must contain all its changes. A commit of their own for whole files saves writing their rows
   // once more.
   if (hasChangeDataFeed(topic.table.snapshot.metadata) && whole.length > 0) {
-    await commit(topic, whole, [], deps)
+    await replace(whole, [])
     removed = []
   }
   for (let at = 0; at < cut.length && !topic.isClosed;) {
@@ -79,24 +133,20 @@ export async function deleteBelowLogStarts(
       if (successor !== null) portion.push(successor)
     }
     if (portion.length === 0) continue
-    await commit(topic, [...removed, ...portion.map(({ of }) => of)], portion, deps)
+    await replace([...removed, ...portion.map(({ of }) => of)], portion)
     removed = []
-    rewritten += portion.length
   }
-  if (removed.length > 0) await commit(topic, removed, [], deps)
-  return whole.length + rewritten === 0 ? null : { files: whole.length + rewritten, rewritten }
+  if (removed.length > 0) await replace(removed, [])
 }
 
-function filesBelowLogStarts(
-  topic: TrimmedTopic,
-  nowMs: number,
-): { readonly whole: readonly TableFile[]; readonly cut: readonly CutFile[] } {
+function filesBelowLogStarts(topic: TrimmedTopic, nowMs: number): Deletion {
+  const { snapshot } = topic.table
   const whole: TableFile[] = []
   const cut: CutFile[] = []
   const keptMs = topic.retention?.tableMs
   for (const { partition, logStartOffset } of topic.logs) {
     if (logStartOffset === 0) continue
-    for (const file of topic.table.snapshot.files(partition)) {
+    for (const file of snapshot.files(partition)) {
       if (file.isShared) continue
       // Rows without an offset are not below the log start, and consumers have not seen them.
       if (file.range.kind !== 'known' || file.first >= logStartOffset || (file.nullOffsets ?? 0) > 0) continue
@@ -106,27 +156,39 @@ function filesBelowLogStarts(
     }
   }
   const logStarts = new Map(topic.logs.map(log => [log.partition, log.logStartOffset]))
-  for (const file of topic.table.snapshot.sharedFiles()) {
-    if ((file.nullOffsets ?? 0) > 0) continue
-    const slices = topic.table.snapshot.slicesOf(file)
-    const below = slices.filter(slice => slice.first < (logStarts.get(slice.partition!) ?? 0))
-    if (below.length === 0) continue
-    const isWhole = below.length === slices.length && slices.every(slice => slice.last < logStarts.get(slice.partition!)!)
-    if (keptMs !== undefined && newestRecordMs(file) >= nowMs - keptMs) continue
-    if (isWhole) whole.push(file)
+  const published = new Map<string, TxnStep>()
+  for (const file of snapshot.sharedFiles()) {
+    if ((file.nullOffsets ?? 0) > 0 || partOf(topic, file) === 'none') continue
+    const slices = snapshot.slicesOf(file)
+    const own = slices.filter(slice => owns(topic, slice.partition!))
+    const below = own.filter(slice => slice.first < (logStarts.get(slice.partition!) ?? 0))
+    if (below.length === 0 || (keptMs !== undefined && newestRecordMs(file) >= nowMs - keptMs)) continue
+    const isBelow = ({ partition, last }: TableFile): boolean =>
+      last < ((owns(topic, partition!) ? logStarts.get(partition!) : snapshot.txn(logStartAppId(topic.topicId, partition!))) ?? 0)
+    if (slices.every(isBelow)) whole.push(file)
     else if (keptMs === undefined && canCut(topic, file) && !expiresSoon(file, below, topic.retention, nowMs)) cut.push({ file, logStarts })
+    else if (own.every(isBelow)) {
+      for (const { partition, last } of own) {
+        const appId = logStartAppId(topic.topicId, partition!)
+        const from = snapshot.txn(appId) ?? null
+        if ((from ?? 0) <= last) published.set(appId, { appId, from, to: logStarts.get(partition!)! })
+      }
+    }
   }
-  return { whole, cut }
+  return { whole, cut, published: [...published.values()] }
 }
 
 /** Whether a file may be rewritten without its rows below the log starts. */
-function canCut({ table: { snapshot }, logs }: TrimmedTopic, file: TableFile): boolean {
+function canCut(topic: TrimmedTopic, file: TableFile): boolean {
+  const { snapshot } = topic.table
   if (uncuttable.has(file)) return false
   if (isMergeable(file)) return true
   if (file.deletionVector !== null || file.objectBytes > mergedBytesMax || snapshot.repeating().length > 0) return false
   // Offsets in a file of ours count as flushed, so offsets that another program has made up must not get into one.
-  const flushed = new Map(logs.map(log => [log.partition, log.flushedOffset]))
-  return (file.isShared ? snapshot.slicesOf(file) : [file]).every(slice => slice.last < (flushed.get(slice.partition!) ?? 0))
+  const flushed = new Map(topic.logs.map(log => [log.partition, log.flushedOffset]))
+  const flushedOf = (partition: number): Offset =>
+    (owns(topic, partition) ? flushed.get(partition) : snapshot.txn(flushAppId(topic.topicId, partition))) ?? 0
+  return (file.isShared ? snapshot.slicesOf(file) : [file]).every(slice => slice.last < flushedOf(slice.partition!))
 }
 
 /** Whether the rows below the log starts are there because they are old, and the others of the file are nearly as old. */
@@ -139,8 +201,8 @@ function expiresSoon(file: TableFile, below: readonly TableFile[], retention: Re
 /** The replacement for a file that was cut. */
 interface Successor {
   readonly of: TableFile
-  /** Null if all rows were below the log start. */
-  readonly rest: NewFile | null
+  /** A file for each shard that has rows left. */
+  readonly rest: readonly NewFile[]
   readonly changes: readonly NewChangeFile[]
 }
 
@@ -148,41 +210,38 @@ interface Successor {
  * Returns null for a file that cannot be rewritten, for example because another writer added columns. Its rows stay until all of them are
  * below the log start.
  */
-async function rewrite({ table }: TrimmedTopic, { file, logStarts }: CutFile, deps: DeletionDependencies): Promise<Successor | null> {
+async function rewrite(
+  { table, shardWidth }: TrimmedTopic,
+  { file, logStarts }: CutFile,
+  deps: DeletionDependencies,
+): Promise<Successor | null> {
   const { store, parquet, options } = deps
   const { metadata } = table.snapshot
   const isForeign = !isMergeable(file)
   const compression = options.parquetCompression
   /** The rows from the log starts on, or those below them. */
-  const rewritten = async (which: 'kept' | 'deleted'): Promise<WrittenFile | null> => {
+  const rewritten = async (which: 'kept' | 'deleted'): Promise<readonly WrittenFile[]> => {
     const files = [rangesOf(table, file, store)]
     const change = which === 'kept' ? {} : ({ changeType: 'delete' } as const)
     if (file.isShared) {
-      const limits = { blockPartitions: Infinity, fromOffsets: logStarts, droppedOnly: which === 'deleted' }
-      return (await parquet.mergeShared({ files, compression, ...limits, ...change }))[0] ?? null
+      const limits = { blockPartitions: shardWidth, fromOffsets: logStarts, droppedOnly: which === 'deleted' }
+      return await parquet.mergeShared({ files, compression, ...limits, ...change })
     }
     const [[partition, logStartOffset]] = [...logStarts] as [[number, Offset]]
     const limits = which === 'kept' ? { fromOffset: logStartOffset } : { endOffset: logStartOffset }
-    return await parquet.mergeByOffset({
-      files,
-      compression,
-      partitionColumn: partitionColumnOf(metadata, partition),
-      ...limits,
-      ...change,
-    })
+    const partitionColumn = partitionColumnOf(metadata, partition)
+    return [await parquet.mergeByOffset({ files, compression, partitionColumn, ...limits, ...change })]
   }
   try {
     const kept = await rewritten('kept')
-    if (kept !== null) assertMergedFrom([file], kept, null)
-    const deleted = isForeign || hasChangeDataFeed(metadata) ? await rewritten('deleted') : null
-    if (isForeign && (kept?.rows ?? 0) + (deleted?.rows ?? 0) !== file.records)
+    for (const one of kept) assertMergedFrom([file], one, null)
+    const deleted = isForeign || hasChangeDataFeed(metadata) ? await rewritten('deleted') : []
+    if (isForeign && [...kept, ...deleted].reduce((sum, { rows }) => sum + rows, 0) !== file.records)
       throw new NotMergeableError('rows that have the offsets of others would be lost')
     const partition = file.partition ?? -1
-    return {
-      of: file,
-      rest: kept === null ? null : await writeFile(table, partition, kept, file.modifiedMs, deps),
-      changes: deleted === null || !hasChangeDataFeed(metadata) ? [] : await writeDeletedRows(table, partition, deleted, deps),
-    }
+    const rest = await Promise.all(kept.map(one => writeFile(table, partition, one, file.modifiedMs, deps)))
+    const changes = hasChangeDataFeed(metadata) ? await Promise.all(deleted.map(one => writeDeletedRows(table, partition, one, deps))) : []
+    return { of: file, rest: rest.filter(one => one !== null), changes: changes.flat() }
   } catch (error) {
     const isRefused = isForeign ? isLasting(error) : error instanceof NotMergeableError
     if (!isRefused) throw error
@@ -199,7 +258,7 @@ async function commit(
 ): Promise<void> {
   const { env } = deps
   const nowMs = env.clock.now()
-  const files = successors.flatMap(({ rest }) => rest ?? [])
+  const files = successors.flatMap(({ rest }) => rest)
   const changes = successors.flatMap(successor => successor.changes)
   const change: TableChange = {
     commitId: env.uuid(),
@@ -211,6 +270,6 @@ async function commit(
     ...(changes.length === 0 ? {} : { cdc: changes.map(({ cdc }) => cdc) }),
   }
   const outcome = await commitFiles(topic, change, files, changes, deps)
-  if (outcome.kind === 'conflict') throw new Error(outcome.detail)
+  if (outcome.kind === 'conflict') throw new ConflictError(outcome.detail)
   if (outcome.kind === 'suspended') throw new Error(outcome.reason)
 }

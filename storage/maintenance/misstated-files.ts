@@ -8,7 +8,9 @@ import { partitionColumnOf } from '../delta/schema.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import { assertMergedFrom } from './merged-bounds.ts'
 import { commitFiles, inputsOf, isApplied, writeFile } from './rewriting.ts'
-import type { RewritingDependencies, RewrittenTopic } from './rewriting.ts'
+import type { RewritingDependencies } from './rewriting.ts'
+import { owns } from './shard-files.ts'
+import type { ShardOfTopic } from './shard-files.ts'
 
 export interface RepairDependencies extends RewritingDependencies {
   readonly parquet: Pick<ParquetCodec, 'mergeByOffset'>
@@ -19,13 +21,13 @@ export interface RepairDependencies extends RewritingDependencies {
  * Returns the number of files that were rewritten, null for none. `locateFiles` must have found the offsets of all files before. Throws
  * StoreError, and an Error if a rewritten file differs from the original, which then stays.
  */
-export async function repairMisstated(topic: RewrittenTopic, deps: RepairDependencies): Promise<{ readonly files: number } | null> {
+export async function repairMisstated(topic: ShardOfTopic, deps: RepairDependencies): Promise<{ readonly files: number } | null> {
   const { env, store, parquet, options } = deps
   const { table } = topic
   // A pass over the partitions visits each shared file once for each of them.
   if (!Array.from(table.snapshot.allFiles()).some(({ isMisstated }) => isMisstated)) return null
   let repaired = 0
-  for (const partition of table.snapshot.partitions()) {
+  for (const partition of table.snapshot.partitions().filter(one => owns(topic, one))) {
     for (const file of table.snapshot.files(partition)) {
       if (!file.isMisstated || file.range.kind !== 'known' || file.deletionVector !== null) continue
       const written = await parquet.mergeByOffset({

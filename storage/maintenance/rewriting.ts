@@ -126,21 +126,26 @@ export async function commitFiles(
   changeFiles: readonly NewChangeFile[],
   deps: RewritingDependencies,
 ): Promise<CommitOutcome> {
-  const { store, committedFiles } = deps
+  const { store } = deps
   const keyOfChange = ({ cdc }: NewChangeFile): string => `${topic.table.location}/${decodePath(cdc.path)}`
   const outcome = await topic.table.commit(change)
   if (isApplied(outcome)) {
     // A VACUUM without retention may have deleted them before they were committed.
     for (const file of changeFiles) if ((await store.head(keyOfChange(file))) === null) await store.put(keyOfChange(file), file.parquet)
-    await committedFiles.settle(
-      topic,
-      files.map(({ add, parquet }) => ({ path: decodePath(add.path), parquet })),
-    )
+    await settleFiles(topic, files, deps)
     return outcome
   }
   const keys = files.flatMap(({ add }) => dataFileKey(topic.table.location, add) ?? [])
   if (keys.length + changeFiles.length > 0) await store.delete([...keys, ...changeFiles.map(keyOfChange)])
   return outcome
+}
+
+/** To be called for the files of a commit: see `CommittedFiles.settle`. Throws StoreError. */
+export function settleFiles(topic: RewrittenTopic, files: readonly NewFile[], { committedFiles }: RewritingDependencies): Promise<void> {
+  return committedFiles.settle(
+    topic,
+    files.map(({ add, parquet }) => ({ path: decodePath(add.path), parquet })),
+  )
 }
 
 export function isApplied({ kind }: CommitOutcome): boolean {

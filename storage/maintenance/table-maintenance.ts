@@ -5,16 +5,17 @@
  * worker thread from flushing.
  */
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
-import { compactionChange, mergedBytesMax, planArrangement, planCompaction, quietTable } from '../delta/compaction.ts'
+import { compactionChange, mergedBytesMax, planArrangement, planCompaction, planOf, quietTable } from '../delta/compaction.ts'
 import type { CompactionPlan } from '../delta/compaction.ts'
 import { locateFiles } from '../delta/locate-files.ts'
+import type { DeltaTable } from '../delta/table.ts'
 import { TableUpkeep } from '../delta/upkeep.ts'
 import { partitionColumnOf } from '../delta/schema.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import { FileGoneError } from '../partition/fetch-ahead.ts'
 import type { SegmentConfig } from '../partition/types.ts'
 import { Turns } from '../turns.ts'
-import { arrange } from './arrangement.ts'
+import { arrange, splitByShard } from './arrangement.ts'
 import { compactByKey, isCleaningDue } from './key-compaction.ts'
 import type { CompactedLog, CompactedTopic } from './key-compaction.ts'
 import { deleteBelowLogStarts } from './log-start-deletion.ts'
@@ -24,6 +25,7 @@ import { repairMisstated } from './misstated-files.ts'
 import { takeBackRepeating } from './repeated-rows.ts'
 import { commitFiles, isApplied, newestModifiedMs, rangesOf, recentInputsOf, writeFile } from './rewriting.ts'
 import type { RewritingDependencies } from './rewriting.ts'
+import { owns, partOf } from './shard-files.ts'
 import { SweepSchedule } from './sweep-schedule.ts'
 
 export interface MaintainedTopic extends TrimmedTopic, CompactedTopic {
@@ -159,7 +161,7 @@ export class TableMaintenance {
   checkAll(topics: Iterable<MaintainedTopic>): void {
     if (this.#closed) return
     for (const topic of this.#sweeps?.due(topics) ?? []) {
-      if (topic.isClosed || !topic.logs.some(log => log.flushedOffset > 0)) continue
+      if (topic.isClosed || !(topic.isSplit || topic.logs.some(log => log.flushedOffset > 0))) continue
       const state = this.#stateOf(topic)
       if (state.upkeep.mayHaveOrphans) state.sweep ??= { after: null }
     }
@@ -209,6 +211,7 @@ export class TableMaintenance {
       const { store, env, checkpoints, options } = this.#deps
       const upkeep = new TableUpkeep(store, env, topic.table, checkpoints, {
         onlySettled: true,
+        shard: () => (topic.isSplit ? topic.partitions.first / topic.shardWidth : null),
         logRetentionMs: options.logRetentionMs,
         get deletedFileRetentionMs() {
           return Math.max(options.deletedFileRetentionMs, topic.fileDeleteDelayMs)
@@ -281,7 +284,8 @@ export class TableMaintenance {
     await this.#job(topic, 'repair of statistics', () => repairMisstated(topic, this.#deps))
     if (state.sweep !== null) {
       await this.#job(topic, 'sweep', async () => {
-        const { deleted, after } = await upkeep.sweep(state.sweep?.after)
+        const isLeft = state.sweep?.after === null && (await upkeep.leavesSweep())
+        const { deleted, after } = isLeft ? { deleted: 0, after: null } : await upkeep.sweep(state.sweep?.after)
         state.sweep = after === null ? null : { after }
         return deleted === 0 ? null : { deleted }
       })
@@ -323,12 +327,20 @@ export class TableMaintenance {
     if (isLast) state.awaitsCheckpoint = false
     if (upkeep.checkpointDue || isLast) {
       await this.#job(topic, 'checkpoint', async () => {
+        await upkeep.learnCheckpoint()
+        if (!upkeep.checkpointDue && !(isLast && isWorthCheckpoint(topic.table))) return null
         const outcome = await upkeep.checkpoint()
         return outcome.kind === 'written' ? { ...outcome } : null
       })
     }
     if (!this.#isCleanUpDue(state)) return
     state.cleanedAtMs = env.clock.monotonic()
+    let isLeft = false
+    await this.#job(topic, 'log clean-up', async () => {
+      isLeft = await upkeep.leavesCleanUp()
+      return null
+    })
+    if (isLeft) return
     if (upkeep.isLogCleaningDue) {
       await this.#job(topic, 'log clean-up', async () => {
         const { deleted } = await upkeep.cleanLog()
@@ -381,16 +393,19 @@ export class TableMaintenance {
       else this.#enqueue(state)
       return false
     }
-    let files = 0
-    let bytes = 0
+    const split = topic.isSplit ? await splitByShard(topic, this.#deps) : []
+    let files = split.length
+    let bytes = planOf(split).bytes
     for (let merges = 0; !this.#closed && !topic.isClosed; merges++) {
-      const plan = planArrangement(topic.table.snapshot, limits)
+      const { snapshot } = topic.table
+      const own = snapshot.sharedFiles().filter(file => partOf(topic, file) === 'all')
+      const plan = planArrangement(snapshot, limits, own)
       if (plan === null || !mayRun(plan, merges) || !(await arrange(topic, plan, plan.blockPartitions, this.#deps))) break
       files += plan.files.length
       bytes += plan.bytes
     }
     const turns = new Turns(env.clock)
-    for (const partition of topic.table.snapshot.unsharedPartitions()) {
+    for (const partition of topic.table.snapshot.unsharedPartitions().filter(one => owns(topic, one))) {
       if (turns.isOver) await turns.next()
       for (let merges = 0; !this.#closed && !topic.isClosed; merges++) {
         const plan = planCompaction(topic.table.snapshot, partition, limits)
@@ -421,7 +436,9 @@ function repeatsSince({ topic: { table }, repeatedAt }: TableState): boolean {
 
 /** The checkpoint of a quiet table waits until it can include the commit of the merge. */
 function isLastCheckpointDue({ topic: { table }, awaitsCheckpoint }: TableState): boolean {
-  if (!awaitsCheckpoint || !table.isLoaded) return false
-  const { version } = table.snapshot
-  return table.settledVersion === version && version - table.checkpoint.version >= QUIET_CHECKPOINT_COMMITS
+  return awaitsCheckpoint && table.isLoaded && table.settledVersion === table.snapshot.version && isWorthCheckpoint(table)
+}
+
+function isWorthCheckpoint({ settledVersion, checkpoint }: DeltaTable): boolean {
+  return settledVersion - checkpoint.version >= QUIET_CHECKPOINT_COMMITS
 }

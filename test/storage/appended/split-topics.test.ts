@@ -130,6 +130,7 @@ simulated(
   { hasConsumers: false },
   async scene => {
     const spark = new SparkWriter(scene.store, scene.env.clock, location)
+    for (const partition of [2, 4]) await scene.shard(partition).ensureTable()
     await scene.other.append(spread('a'))
     const replaced = spark.commit({ adds: [await scene.other.write([{ id: 'b', partition: 0 }])] }, 500)
     scene.carry = async ({ name }) => void (name === 'settle' && (await replaced))

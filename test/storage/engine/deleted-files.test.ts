@@ -2,14 +2,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { recordsOf } from '../../../protocol/records/record.ts'
+import { encodeCommit } from '../../../storage/delta/actions.ts'
 import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { addOf } from '../../../storage/delta/lost-log.ts'
 import { partitionColumnOf } from '../../../storage/delta/schema.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
 import type { Env } from '../../../storage/env.ts'
+import { removalOf } from '../../../storage/maintenance/rewriting.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
-import { deltaCommitKey } from '../../../storage/paths.ts'
+import { deltaCommitKey, sharedFilePath } from '../../../storage/paths.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
 import { dataFilesIn } from '../../support/table-rows.ts'
 import { batchOf, textsOf } from '../partition/support.ts'
@@ -258,3 +261,40 @@ simulated('a VACUUM deletes files of a dead broker after its successor has check
   assert.deepEqual(await tableTexts(env, store), ['a', 'b'])
   assert.deepEqual(await textsOf(next.log(topic), 0), ['a', 'b'])
 })
+
+simulated(
+  'files of a dead broker are deleted after the check and without a commit: they return before its lane goes',
+  async (env, store) => {
+    const { broker, kill } = await mortalBroker(env, store)
+    const topic = await broker.createTopic('orders')
+    await broker.produce(topic, ['a', 'b'])
+    await broker.flushed(topic)
+    kill()
+    const next = await TestBroker.start(env, store, settings)
+    await env.clock.sleep(30_000)
+    await deleteDataFiles(store)
+    await env.clock.sleep(120_000)
+    assert.deepEqual([...next.journal.state.incarnations.keys()], [next.engine.incarnation])
+    assert.deepEqual(await tableTexts(env, store), ['a', 'b'])
+  },
+)
+
+for (const isRead of [true, false]) {
+  simulated(`a late commit whose file is gone, on a topic that nobody uses, ${isRead ? 'is read' : 'is not read'}`, async (env, store) => {
+    const { broker, kill } = await mortalBroker(env, store)
+    const topic = await broker.createTopic('orders')
+    await broker.produce(topic, ['a', 'b'])
+    await broker.flushed(topic)
+    kill()
+    const next = await TestBroker.start(env, store, { ...settings, options: { ...settings.options, flushedKeptMs: 600_000 } })
+    await env.clock.sleep(300_000)
+    const { table } = next.engine.topic(topic)!
+    const [file] = table.snapshot.files(0)
+    const adds = [{ ...addOf(file!, table.snapshot.fileSlices(file!)), path: sharedFilePath(env.uuid()), dataChange: false }]
+    const merge = { commitInfo: { bayouCommitId: 'late' }, adds, removes: [removalOf(file!, false, 1)] }
+    await store.put(deltaCommitKey(table.location, 2), [encodeCommit(merge)])
+    if (isRead) await table.poll()
+    await env.clock.sleep(isRead ? 1000 : 400_000)
+    assert.deepEqual(await tableTexts(env, store), ['a', 'b'])
+  })
+}

@@ -76,7 +76,6 @@ class World {
         trouble: (_topic, message) => this.troubles.push(message),
         quarantined: (_topic, partition, baseOffset, _reason, key) => this.quarantined.push(`${partition}@${baseOffset} ${key}`),
       },
-      inherited: async () => undefined,
       ownsTopic: async () => this.isOwner,
       committed: () => assert.ok(logs.length > 0 && topic.table.isLoaded),
     }

@@ -1,0 +1,29 @@
+/** The names of the `txn` actions in which Bayou keeps its positions. */
+
+/** Ends the `txn.appId` of hand-overs. */
+export const appendedSuffix = '/appended'
+
+/** `txn.appId` of the flushes of a partition. */
+export function flushAppId(topicId: string, partition: number): string {
+  return `bayou/${topicId}/${partition}`
+}
+
+/** `txn.appId` of hand-overs of appended rows: all reservations of the partition below the version of the transaction are settled. */
+export function appendedAppId(topicId: string, partition: number): string {
+  return flushAppId(topicId, partition) + appendedSuffix
+}
+
+/** `txn.appId` of compaction by key: below the version of the transaction no two rows of the partition have the same key. */
+export function cleanAppId(topicId: string, partition: number, restoredAt = 0): string {
+  return `bayou/${topicId}/${partition}/compacted${restoredAt === 0 ? '' : `-${restoredAt}`}`
+}
+
+/** `txn.appId` whose version is that of the last RESTORE of the table of a compacted topic. */
+export function restoredAppId(topicId: string): string {
+  return `bayou/${topicId}/restored`
+}
+
+/** `txn.appId` whose version the log start of a partition has reached. Shards publish it for files that they share. */
+export function logStartAppId(topicId: string, partition: number): string {
+  return `${flushAppId(topicId, partition)}/start`
+}

@@ -1,0 +1,54 @@
+/**
+ * Collects what is left of a table whose log is gone, for version 0 of the next log. The first shard of a split topic does this for all. No
+ * shard need have read the whole log, but each has read all commits up to its own last one.
+ */
+import type { AddFile } from './actions.ts'
+import type { Remains, RemainingFiles } from './lost-log.ts'
+import { hasPartition, partitionOfTxn } from './shard-commits.ts'
+import type { TableShard } from './shard-commits.ts'
+import { Spans, spansOf } from './spans.ts'
+
+/** How far a process has read: in the log that began at a time, up to a version. */
+export type LogPosition = readonly [createdMs: number, version: number]
+
+/** Arguments and results are JSON values. The calls throw StoreError. */
+export interface ShardRemains {
+  /**
+   * Ends the commits to the old log, and writes missing files again that are still in memory. Returns null if the shard has not read the
+   * table.
+   */
+  leaveLog(): Promise<LogPosition | null>
+  /** Returns `taken`, with what only this shard knows. */
+  addRemains(taken: Remains | null): Promise<Remains>
+}
+
+/** Begins with the shard that has read furthest. */
+export async function gatherRemains(shards: readonly ShardRemains[]): Promise<Remains> {
+  const positions = shards.length === 1 ? [null] : await Promise.all(shards.map(shard => shard.leaveLog()))
+  const ordered = shards
+    .map((shard, i) => ({ shard, position: positions[i] ?? [-1, -1] }))
+    .sort(({ position: a }, { position: b }) => b[0] - a[0] || b[1] - a[1])
+  let remains: Remains | null = null
+  for (const { shard } of ordered) remains = await shard.addRemains(remains)
+  return remains!
+}
+
+/**
+ * Returns `taken`, with the files and transactions of a shard from `own` if that has flushed further. Until shards notice that the log is
+ * gone, they may commit to versions that others had taken, and so never read these.
+ */
+export function withShard(taken: RemainingFiles, own: RemainingFiles, shard: TableShard): RemainingFiles {
+  const txns = new Map(taken.txns.map(txn => [txn.appId, txn]))
+  const ahead = own.txns.filter(txn => hasPartition(shard, partitionOfTxn(txn)) && txn.version > (txns.get(txn.appId)?.version ?? -1))
+  if (ahead.length === 0) return taken
+  for (const txn of ahead) txns.set(txn.appId, txn)
+  const isOfShard = (add: AddFile): boolean => {
+    const spans = spansOf(add)
+    return spans.length > 0 && spans.every(({ partition }) => hasPartition(shard, partition))
+  }
+  const kept = taken.adds.filter(add => !isOfShard(add))
+  const covered = new Spans()
+  for (const span of kept.flatMap(spansOf)) covered.add(span)
+  const adds = own.adds.filter(add => isOfShard(add) && !spansOf(add).some(span => covered.overlaps(span)))
+  return { adds: [...kept, ...adds], txns: [...txns.values()] }
+}

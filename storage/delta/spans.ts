@@ -1,0 +1,58 @@
+/** The ranges of offsets that data files have, by their add actions. */
+import { decodeSlices, slicesKey } from '../parquet/file-slices.ts'
+import type { AddFile } from './actions.ts'
+import { parseStats } from './stats.ts'
+
+/** Offsets of one partition in a file. */
+export interface Span {
+  readonly partition: number
+  readonly first: number
+  readonly last: number
+}
+
+/** The offsets that a file has of each partition, by its add action; empty if that does not say it. */
+export function spansOf({ partitionValues, stats, tags }: AddFile): readonly Span[] {
+  const { range, partitions } = parseStats(stats)
+  if (range.kind !== 'known') return []
+  const slices = decodeSlices(tags?.[slicesKey] ?? '')
+  if (slices !== null) return slices.map(({ partition, firstOffset, lastOffset }) => ({ partition, first: firstOffset, last: lastOffset }))
+  const partition = Number(partitionValues['partition'] ?? partitions?.min ?? NaN)
+  return Number.isNaN(partition) ? [] : [{ partition, ...range }]
+}
+
+/** Ranges of offsets that do not overlap, in order. */
+export class Spans {
+  readonly #byPartition = new Map<number, Span[]>()
+
+  /** Joins it with those that it overlaps. */
+  add(span: Span): void {
+    const spans = this.#byPartition.get(span.partition) ?? []
+    this.#byPartition.set(span.partition, spans)
+    const at = placeOf(spans, span)
+    let { first, last } = span
+    let end = at
+    for (; end < spans.length && spans[end]!.first <= span.last; end++) {
+      first = Math.min(first, spans[end]!.first)
+      last = Math.max(last, spans[end]!.last)
+    }
+    spans.splice(at, end - at, { partition: span.partition, first, last })
+  }
+
+  overlaps(span: Span): boolean {
+    const spans = this.#byPartition.get(span.partition) ?? []
+    const next = spans[placeOf(spans, span)]
+    return next !== undefined && next.first <= span.last
+  }
+}
+
+/** Position of the first span that ends at or after the beginning of `span`. */
+function placeOf(spans: readonly Span[], { first }: Span): number {
+  let low = 0
+  let high = spans.length
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2)
+    if (spans[middle]!.last < first) low = middle + 1
+    else high = middle
+  }
+  return low
+}

@@ -1,0 +1,43 @@
+/**
+ * The calls with which the shards of a split topic get their table. Only the first shard creates it, moves it to a free folder, or begins a
+ * new log for it (`delta/shard-remains.ts`), so that this happens once, and with what all shards have.
+ */
+import type { Remains } from '../delta/lost-log.ts'
+import type { LogPosition, ShardRemains } from '../delta/shard-remains.ts'
+import type { Handlers, Shards } from '../flush/shard-calls.ts'
+import type { TopicLogs } from './topic-logs.ts'
+
+export interface TableCalls {
+  /** To the first shard: answers when the table is in the store. */
+  provideTable(args: null): null
+  /** Whether the shard has records in the table. */
+  hasFlushed(args: null): boolean
+  leaveLog(args: null): LogPosition | null
+  addRemains(args: { readonly taken: Remains | null }): Remains
+}
+
+/** As in `shardCallNames`. */
+export const tableCallNames = ['provideTable', 'hasFlushed', 'leaveLog', 'addRemains'] as const satisfies readonly (keyof TableCalls)[]
+
+export const tableHandlers: Handlers<TopicLogs, TableCalls> = {
+  provideTable: async topic => {
+    await (topic.table.isLoaded ? topic.table.load() : topic.ensureTable())
+    return null
+  },
+  hasFlushed: async topic => topic.hasFlushed,
+  leaveLog: topic => topic.table.remains.leaveLog(),
+  addRemains: (topic, { taken }) => topic.table.remains.addRemains(taken),
+}
+
+/** The shards after the first. */
+export function otherRemains(shards: Shards<TableCalls>): ShardRemains[] {
+  return shards.ids.slice(1).map(id => ({
+    leaveLog: () => shards.call(id, 'leaveLog', null),
+    addRemains: taken => shards.call(id, 'addRemains', { taken }),
+  }))
+}
+
+/** Whether a shard after the first has records in the table. Throws StoreError. */
+export async function haveOthersFlushed(shards: Shards<TableCalls>): Promise<boolean> {
+  return (await Promise.all(shards.ids.slice(1).map(id => shards.call(id, 'hasFlushed', null)))).includes(true)
+}

@@ -1,0 +1,31 @@
+/**
+ * Which files of its table a shard maintains. Flushes write files of one shard. Other programs may join the rows of several shards in one
+ * file; each of these shards may then split it, and the first commit wins.
+ */
+import type { TableShard } from '../delta/shard-commits.ts'
+import type { TableFile } from '../delta/snapshot.ts'
+import type { RewrittenTopic } from './rewriting.ts'
+
+/** A topic, or a shard of a split topic. */
+export interface ShardOfTopic extends RewrittenTopic {
+  readonly topicId: string
+  /** Whether other shards write to the same table. */
+  readonly isSplit: boolean
+  readonly partitions: TableShard
+  /** The most partitions in one shard; Infinity if there is no limit. */
+  readonly shardWidth: number
+}
+
+/** Whether the shard has this partition, or would have it if it were added. */
+export function owns({ partitions: { first }, shardWidth }: ShardOfTopic, partition: number): boolean {
+  return partition >= first && partition < first + shardWidth
+}
+
+/** Whether all rows of a shared file belong to the shard, none, or some. */
+export function partOf(topic: ShardOfTopic, file: TableFile): 'all' | 'none' | 'some' {
+  const { snapshot } = topic.table
+  const { first, last } = snapshot.partitionSpan(file)!
+  if (owns(topic, first) && owns(topic, last)) return 'all'
+  if (last < topic.partitions.first || first >= topic.partitions.first + topic.shardWidth) return 'none'
+  return snapshot.fileSlices(file).some(({ partition }) => owns(topic, partition)) ? 'some' : 'none'
+}
