@@ -32,7 +32,7 @@ after(async () => {
   await removeStore(location)
 })
 
-/** Each transaction has a record in each of three partitions, and these records are a part of the table that only whole transactions can be. */
+/** The records of a transaction by partition. Parts of fewer than ten transactions cannot add up to a multiple of `ROWS`. */
 const RECORDS = [1, 10, 100]
 const ROWS = 111
 

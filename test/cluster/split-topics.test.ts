@@ -16,6 +16,7 @@ import { ListPartitionReassignments } from '../../protocol/messages/46-list-part
 import { DescribeTopicPartitions } from '../../protocol/messages/75-describe-topic-partitions.ts'
 import { allowShards } from '../../src/cluster/shards.ts'
 import { ledCount } from '../../storage/cluster/drain.ts'
+import type { ShardRequest } from '../../storage/engine/shard-network.ts'
 import { attachedLocation } from '../../storage/journal/locations.ts'
 import { shardConfig, shardIdsOf } from '../../storage/journal/shards.ts'
 import { JournalFold } from '../../storage/journal/state.ts'
@@ -24,6 +25,7 @@ import { batchOf, endOffset, fetchOne, fetchRequest, isError, metadata, produce,
 import type { TestTopic } from '../api/support.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
+import type { ClusterBroker } from '../support/cluster.ts'
 
 const cluster = await TestCluster.start(3, { flags: { '--broker-session-timeout-ms': '600000' } })
 after(() => cluster.stop())
@@ -214,4 +216,20 @@ test('a deletion ends all shards, and a drain does not wait for them', async () 
   isError((await produce(clients[1]!, topic, batchOf(['x']), { partition: 2 })).errorCode, 'UNKNOWN_TOPIC_OR_PARTITION')
   assert.equal(cluster.brokers[1]!.engine.topic(topic.shards[1]!), null)
   await eventually('the table is gone', async () => (await cluster.store.list('topics/deleted/')).length === 0)
+})
+
+test('a call between shards does not wait behind one of another name, and may be large', async t => {
+  const [from, to] = cluster.brokers as [ClusterBroker, ClusterBroker]
+  const answered = Promise.withResolvers<void>()
+  t.mock.method(to.engine.shards, 'receive', async ({ name, args }: ShardRequest) => {
+    if (name === 'round') await answered.promise
+    return { result: args }
+  })
+  const call = (name: ShardRequest['name'], args: unknown) =>
+    from.engine.shards.send(to.incarnation, { name, args, journalVersion: 0, shardId: '', leaderEpoch: 0 })
+  const round = call('round', null)
+  const large = 'x'.repeat(4_000_000)
+  assert.deepEqual(await call('report', large), { result: large })
+  answered.resolve()
+  assert.deepEqual(await round, { result: null })
 })
