@@ -76,7 +76,7 @@ async function runAccidents(cluster: SimCluster): Promise<void> {
     else node.process.pause()
     if (env.oneIn(2)) await cluster.fence(node)
     env.setTimer(env.below(600), () => node.process.resume())
-    await cluster.add(node.id)
+    await cluster.add(node.id, -env.below(3000))
   }
 }
 
