@@ -104,6 +104,7 @@ test('new partitions fill the last shard and form new ones, where their lists sa
   assert.equal(await grow('grown', 3, [[2], [2]]), 'INVALID_REPLICA_ASSIGNMENT')
   assert.equal(await grow('grown', 5, [[1], [1], [1], [0]]), 'NONE')
   assert.deepEqual(await leadersOf('grown'), [1, 1, 1, 1, 0])
+  assert.equal((await partitionsOf('grown'))[2]!.leaderEpoch, cluster.brokers[1]!.incarnation, 'the shard has not moved')
   assert.equal(await grow('grown', 33), 'INVALID_PARTITIONS')
   assert.deepEqual(
     [await alter('grown', 0), await alter('grown', 5), await alter('grown', 2)],
