@@ -93,7 +93,8 @@ async function consume(topic: string, total: number): Promise<number[][]> {
   await consumer.run({
     eachBatch: async ({ batch }) => void values[batch.partition]!.push(...batch.messages.map(({ value }) => Number(String(value)))),
   })
-  await eventually(`${total} records`, () => values.flat().length >= total).finally(() => consumer.disconnect())
+  await eventually(`${total} records`, () => values.flat().length >= total)
+  await consumer.disconnect()
   return values
 }
 
