@@ -87,6 +87,11 @@ export function isFlushedAgain({ version, commit }: ReplacedCommit, { commits }:
   })
 }
 
+/** Whether a commit has made a replaced rewrite again. */
+export function repeats(commit: Commit, { commitId }: ReplacedCommit): boolean {
+  return idsIn(commit, REPEATED).includes(commitId)
+}
+
 /** Operation parameter with the commit ids of merges that a commit has undone, as a JSON array. */
 const UNDONE = 'undone'
 /** Operation parameter with the commit ids of replaced rewrites that a commit has made again, as a JSON array. */

@@ -21,7 +21,7 @@ import { findRemains } from './lost-log.ts'
 import type { Remains, RemainingFiles } from './lost-log.ts'
 import { missingFiles } from './missing-files.ts'
 import type { RecentCommits, ReplacedCommit } from './recent-commits.ts'
-import { isFlushedAgain, repeatedChange } from './replaced-commit.ts'
+import { isFlushedAgain, repeatedChange, repeats } from './replaced-commit.ts'
 import type { LaterLog } from './replaced-commit.ts'
 import { logIdProperty, recreation } from './schema.ts'
 import type { TableConfig } from './schema.ts'
@@ -106,7 +106,7 @@ export class TableLoader {
     for (const one of mayBeBehind ? await this.#newsInCheckpoint(loaded) : loaded.newestOwn) this.#noticeNewest(one)
     const noticeOther = ({ version, commitInfo }: LoadedTable['others'][number]): void => this.#recent.noticeOther(version, commitInfo)
     if (loaded.others.length > 0) await inTurns(this.#env.clock, eachInSteps(loaded.others, noticeOther))
-    const isWhole = await this.#repeatAll(loaded.snapshot, await this.#recent.findReplaced(loaded))
+    const isWhole = await this.#repeatAll(loaded, await this.#recent.findReplaced(loaded))
     // A checkpoint of another writer may have dropped them.
     for (const txn of this.#recent.transactionsUpTo(loaded.checkpointVersion))
       if ((loaded.snapshot.txn(txn.appId) ?? -1) < txn.version) loaded.snapshot.absorb({ txns: [txn] }, 0)
@@ -209,13 +209,17 @@ export class TableLoader {
   }
 
   /** Makes replaced commits again, which are sorted by version. Returns false if one has to be tried again. */
-  async #repeatAll(snapshot: Snapshot, replaced: readonly ReplacedCommit[]): Promise<boolean> {
+  async #repeatAll({ snapshot, commitIds }: LoadedTable, replaced: readonly ReplacedCommit[]): Promise<boolean> {
+    const idsByVersion = new Map(Array.from(commitIds, ([id, version]) => [version, id]))
     const commits: VersionedCommit[] = []
     let isWhole = true
     for (const one of replaced) {
       await this.#recreate(snapshot, one.commit)
       for (let version = (commits.at(-1)?.version ?? one.version - 1) + 1; version <= Math.max(one.version, snapshot.version); version++) {
         const commit = await readCommit(this.#store, this.#location, version, this.#env.clock)
+        // The snapshot may have a repair by another shard that is no longer in the log.
+        if (commit !== null && idsByVersion.has(version) && idsByVersion.get(version) !== commit.commitInfo?.bayouCommitId)
+          throw new StoreError('unavailable', `${this.#location}: commit ${version} was replaced while the log was read`)
         if (commit !== null) commits.push({ version, commit })
       }
       isWhole = (await this.#repeat(one, { snapshot, replaced, commits })) && isWhole
@@ -253,6 +257,8 @@ export class TableLoader {
       this.#recent.notice(version, written.commit)
       commits.push({ version, commit: written.commit })
     }
+    // Another shard may have been faster, and its commit can be replaced as well.
+    for (const { version, commit } of commits) if (repeats(commit, replaced)) this.#recent.notice(version, commit)
     this.#recent.forget(replaced)
     return true
   }

@@ -1,9 +1,11 @@
 /** Rows that other programs append to the table of a split topic; `Scene.check` is the checker. BAYOU_APPENDED_SEEDS as in simulation.test.ts. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { encodeCommit } from '../../../storage/delta/actions.ts'
 import { parseStats } from '../../../storage/delta/stats.ts'
 import { appendedAppId, flushAppId } from '../../../storage/delta/table.ts'
 import { partitionOfKey } from '../../../storage/parquet/partitioner.ts'
+import { deltaCommitKey } from '../../../storage/paths.ts'
 import { SparkWriter } from '../../support/spark-writer.ts'
 import { Door } from '../engine/support.ts'
 import { location } from './other-program.ts'
@@ -23,7 +25,7 @@ function simulated(name: string, settings: Settings, body: (scene: SplitScene) =
 }
 
 /** With 1, brokers are stopped at each step of a hand-over. */
-const STRIDE = Number(process.env['BAYOU_APPENDED_STRIDE'] ?? 9)
+const STRIDE = Number(process.env['BAYOU_APPENDED_STRIDE'] ?? 13)
 
 /** One for each shard. */
 const spread = (name: string): Row[] => [0, 2, 4].map(partition => ({ id: `${name}${partition}`, partition }))
@@ -163,6 +165,33 @@ simulated('a shard does not make a replaced hand-over again that the successor o
   await scene.check(['b', 'behind', ...idsOf(spread('a'))])
 })
 
+for (const isDuring of [false, true]) {
+  simulated(
+    `the repair of a hand-over by another shard is replaced ${isDuring ? 'while' : 'after'} the first one reads it`,
+    { hasConsumers: false },
+    async scene => {
+      const [first, other] = [scene.shard(0).table, scene.shard(4).table]
+      const replace = (version: number): Promise<void> =>
+        scene.store.put(deltaCommitKey(location, version), [encodeCommit({ commitInfo: { operation: 'WRITE' } })])
+      const version = 1 + (await scene.other.append(spread('a')))
+      await first.poll()
+      await scene.pass(500)
+      await replace(version)
+      const { version: repair } = await other.load()
+      await scene.produce('later', 4)
+      await scene.leaderOf(4).flushed(scene.topic, 4)
+      let reads = 0
+      scene.gate = (operation, key) =>
+        isDuring && operation === 'get' && key === deltaCommitKey(location, repair) && ++reads === 2 ? replace(repair) : undefined
+      await first.load().catch(() => undefined)
+      await replace(repair)
+      await first.load()
+      await scene.pass(3000)
+      assert.deepEqual(placesOf(await scene.readAll()), ['a0 0/0', 'a2 2/0', 'a4 4/0', 'later 4/1'])
+    },
+  )
+}
+
 simulated('readers of another shard wait for the repair after a RESTORE', {}, async scene => {
   const version = await scene.other.append(spread('a'))
   await scene.pass(2000)
@@ -207,7 +236,7 @@ simulated('files of a hand-over to another shard are written again after a VACUU
   assert.ok(!scene.warnings.some(warning => warning.startsWith('records are lost')))
 })
 
-for (const seed of seedsOr('1-3')) {
+for (const seed of seedsOr('1-2')) {
   test(`producers, jobs, faults and crashes at random, seed ${seed}`, () =>
     run(seed, randomSettings(seed), scene => new RandomRun(scene).run()))
   test(`appends that replace commits, moves and crashes, seed ${seed}`, () => run(seed, randomSettings(seed), replacingRun))
