@@ -34,21 +34,27 @@ export async function gatherRemains(shards: readonly ShardRemains[]): Promise<Re
 }
 
 /**
- * Returns `taken`, with the files and transactions of a shard from `own` if that has flushed further. Until shards notice that the log is
- * gone, they may commit to versions that others had taken, and so never read these.
+ * Returns `taken`, with the files and transactions of a shard from `own` if `taken` lacks one of its commits. Until shards notice that the log
+ * is gone, they may commit to versions that others had taken, and so never read these. `recent` are the files of the shard's recent commits.
  */
-export function withShard(taken: RemainingFiles, own: RemainingFiles, shard: TableShard): RemainingFiles {
+export function withShard(taken: RemainingFiles, own: RemainingFiles, recent: readonly AddFile[], shard: TableShard): RemainingFiles {
   const txns = new Map(taken.txns.map(txn => [txn.appId, txn]))
   const ahead = own.txns.filter(txn => hasPartition(shard, partitionOfTxn(txn)) && txn.version > (txns.get(txn.appId)?.version ?? -1))
-  if (ahead.length === 0) return taken
+  const missing = new Set(own.adds.map(({ path }) => path))
+  for (const { path } of taken.adds) missing.delete(path)
+  if (ahead.length === 0 && !recent.some(({ path }) => missing.has(path))) return taken
   for (const txn of ahead) txns.set(txn.appId, txn)
   const isOfShard = (add: AddFile): boolean => {
     const spans = spansOf(add)
     return spans.length > 0 && spans.every(({ partition }) => hasPartition(shard, partition))
   }
-  const kept = taken.adds.filter(add => !isOfShard(add))
+  const others = taken.adds.filter(add => !isOfShard(add))
+  return { adds: joined(joined(others, own.adds.filter(isOfShard)), taken.adds.filter(isOfShard)), txns: [...txns.values()] }
+}
+
+/** Returns `files`, and those of `more` that do not overlap them. */
+function joined(files: readonly AddFile[], more: readonly AddFile[]): AddFile[] {
   const covered = new Spans()
-  for (const span of kept.flatMap(spansOf)) covered.add(span)
-  const adds = own.adds.filter(add => isOfShard(add) && !spansOf(add).some(span => covered.overlaps(span)))
-  return { adds: [...kept, ...adds], txns: [...txns.values()] }
+  for (const span of files.flatMap(spansOf)) covered.add(span)
+  return [...files, ...more.filter(add => !spansOf(add).some(span => covered.overlaps(span)))]
 }

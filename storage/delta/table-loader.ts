@@ -164,7 +164,7 @@ export class TableLoader {
       addRemains: async taken => {
         const left = taken ?? (await find())
         if (known === null) return { ...left, ...(await this.#withFound(left, left.removed)) }
-        return taken === null ? left : { ...taken, ...withShard(taken, await find(), this.#options.shard!()!) }
+        return taken === null ? left : { ...taken, ...withShard(taken, await find(), this.#recent.adds, this.#options.shard!()!) }
       },
     }
   }

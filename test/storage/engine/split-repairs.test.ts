@@ -172,6 +172,16 @@ simulated('shards that commit to the same version of a deleted log keep their re
   assert.equal(await scene.values(), 'a2 b0 c2 d2')
 })
 
+simulated('a shard that has missed a commit of a deleted log, and read the next one, does not hide it', async scene => {
+  await scene.flush([0], 'a')
+  await scene.flush([2], 'b')
+  await deleteAll(scene, deltaLogPrefix(LOCATION))
+  await scene.flush([2], 'c')
+  await scene.flush([0], 'd', 'e')
+  await scene.env.clock.sleep(2 * minute)
+  assert.equal(await scene.values(), 'a0 b2 c2 d0 e0')
+})
+
 simulated('a shard without records does not put an empty log in the place of a deleted one', async scene => {
   await scene.flush([0], 'a')
   await scene.env.clock.sleep(5 * minute)
