@@ -52,7 +52,7 @@ export const kinds: readonly TableKind[] = [
   },
   {
     name: 'bytes',
-    title: 'topic of bytes, with change data feed',
+    title: 'split topic of bytes, with change data feed',
     isAttached: false,
     writers: ['delta-rs', 'Spark'],
     readers: ['delta-rs', 'DuckDB', 'Polars'],

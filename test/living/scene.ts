@@ -82,7 +82,9 @@ export class Scene {
     if (name === 'vectors')
       await programs.sql(`CREATE TABLE ${nameOf(table)} (id STRING, note STRING) USING delta TBLPROPERTIES (${features})`)
     const appended = isAttached ? await this.#append(writers[0]!) : []
-    const configs = isAttached ? { 'bayou.attach.table': table.path, 'bayou.attach.key': 'id' } : { 'bayou.value.format': name }
+    const configs = isAttached
+      ? { 'bayou.attach.table': table.path, 'bayou.attach.key': 'id' }
+      : { 'bayou.value.format': name, ...(name === 'bytes' && { 'bayou.shard.partitions': '1' }) }
     await broker.use(client => client.create(this.#topic, partitions.length, configs))
     const rows = [...appended, ...(await this.#produce(AbortSignal.abort()))]
     await this.#flushed()

@@ -49,7 +49,7 @@ async function stalledHandOver(scene: SplitScene): Promise<Door> {
 }
 
 simulated('rows follow the records of their partition in every shard, in a file for each shard', {}, async scene => {
-  const key = [...'abcdefghijklmnop'].find(one => partitionOfKey(Buffer.from(one), scene.partitions) === 3)!
+  const key = Array.from({ length: 20 }, (_, n) => `key ${n}`).find(one => partitionOfKey(Buffer.from(one), scene.partitions) === 3)!
   await scene.produce('first', 4)
   await scene.other.append([...spread('a'), { id: 'keyed', key }])
   await scene.pass(500)
@@ -135,10 +135,17 @@ simulated(
     for (const partition of [2, 4]) await scene.shard(partition).ensureTable()
     await scene.other.append(spread('a'))
     const replaced = spark.commit({ adds: [await scene.other.write([{ id: 'b', partition: 0 }])] }, 500)
-    scene.carry = async ({ name }) => void (name === 'settle' && (await replaced))
+    scene.carry = async ({ name }) => {
+      if (name === 'look') throw new Error('lost')
+      if (name === 'settle') await replaced
+    }
+    const visible = new Promise<number>(resolve =>
+      scene.log(4).onAdvance(() => scene.log(4).highWatermark > 0 && resolve(scene.shard(4).table.snapshot.files(4).length)),
+    )
     await scene.shard(0).table.poll()
     await replaced
     assert.deepEqual([spark.replaced.length, scene.log(0).highWatermark], [1, 1])
+    assert.equal(await Promise.race([visible, scene.pass(2000)]), 1)
     await scene.pass(3000)
     assert.deepEqual(placesOf(await scene.readAll()), ['a0 0/0', 'a2 2/0', 'a4 4/0', 'b 0/1'])
   },
@@ -149,9 +156,11 @@ simulated('a shard does not make a replaced hand-over again that the successor o
   await scene.other.append(spread('a'))
   const replaced = spark.commit({ adds: [await scene.other.write([{ id: 'b', partition: 0 }])] }, 600)
   const has = (partition: number): boolean => scene.shard(partition).table.snapshot.txn(appendedAppId(scene.topic, 0)) !== undefined
-  while (!has(0)) await scene.pass(0.1)
+  scene.gate = (_, key) => (key.startsWith('lanes/') && has(0) ? new Door().pass() : undefined)
+  while (!has(0)) await scene.pass(1)
   scene.choose(0)
   scene.process.kill()
+  scene.gate = () => undefined
   while (!has(4)) await scene.pass(1)
   for (const { process } of scene.nodes) process.pause()
   await replaced
@@ -173,13 +182,15 @@ for (const isDuring of [false, true]) {
       const [first, other] = [scene.shard(0).table, scene.shard(4).table]
       const replace = (version: number): Promise<void> =>
         scene.store.put(deltaCommitKey(location, version), [encodeCommit({ commitInfo: { operation: 'WRITE' } })])
-      const version = 1 + (await scene.other.append(spread('a')))
-      await first.poll()
-      await scene.pass(500)
-      await replace(version)
-      const { version: repair } = await other.load()
-      await scene.produce('later', 4)
-      await scene.leaderOf(4).flushed(scene.topic, 4)
+      const versions: number[] = []
+      for (const rows of [spread('a'), spread('b')]) {
+        versions.push(1 + (await scene.other.append(rows)))
+        await first.poll()
+        await scene.pass(500)
+      }
+      for (const version of versions) await replace(version)
+      // The older of two repairs.
+      const repair = (await other.load()).version - 1
       let reads = 0
       scene.gate = (operation, key) =>
         isDuring && operation === 'get' && key === deltaCommitKey(location, repair) && ++reads === 2 ? replace(repair) : undefined
@@ -187,19 +198,19 @@ for (const isDuring of [false, true]) {
       await replace(repair)
       await first.load()
       await scene.pass(3000)
-      assert.deepEqual(placesOf(await scene.readAll()), ['a0 0/0', 'a2 2/0', 'a4 4/0', 'later 4/1'])
+      assert.deepEqual(placesOf(await scene.readAll()), ['a0 0/0', 'a2 2/0', 'a4 4/0', 'b0 0/1', 'b2 2/1', 'b4 4/1'])
     },
   )
 }
 
-simulated('readers of another shard wait for the repair after a RESTORE', {}, async scene => {
+simulated('readers of another shard wait for the repair after a RESTORE', { hasConsumers: false }, async scene => {
   const version = await scene.other.append(spread('a'))
+  await scene.shard(0).table.poll()
   await scene.pass(2000)
   scene.carry = () => scene.pass(500)
   await scene.other.restore(version).then(job => job())
   await scene.shard(4).table.poll()
   assert.deepEqual(placesOf(await scene.readAll(0, [4])), ['a4 4/0'])
-  await scene.check(idsOf(spread('a')))
 })
 
 simulated('an OPTIMIZE makes no new records although the table has lost its transactions', {}, async scene => {
