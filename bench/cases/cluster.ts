@@ -6,6 +6,8 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { Produce } from '../../protocol/messages/00-produce.ts'
 import { Metadata } from '../../protocol/messages/03-metadata.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/45-alter-partition-reassignments.ts'
+import { shardConfig } from '../../storage/journal/shards.ts'
+import { TopicClient } from '../../test/readers/support.ts'
 import { batchOf } from '../../test/storage/partition/support.ts'
 import { eventually } from '../../test/support/broker.ts'
 import { RawClient } from '../../test/support/raw-client.ts'
@@ -109,6 +111,7 @@ function scaleCase(): Case {
     stores: ['dir'],
     columns: [
       { key: 'ratio', title: 'two over one', unit: '×', better: 'higher' },
+      { key: 'splitRatio', title: 'the same with one split topic', unit: '×', better: 'higher' },
       { key: 'controlRatio', title: 'the same with a store each', unit: '×', better: 'higher' },
       { key: 'one', title: 'one broker', unit: 'MB/s', better: 'higher' },
       { key: 'two', title: 'two brokers', unit: 'MB/s', better: 'higher' },
@@ -119,22 +122,25 @@ function scaleCase(): Case {
       const cluster = [await start(0, 'shared'), await start(1, 'shared')]
       const apart = [await start(0, 'apart-0'), await start(1, 'apart-1')]
       const lone = [await start(0, 'lone-0'), await start(1, 'lone-1')] as const
-      for (const nodes of [lone, cluster, apart]) await produceRate(context, nodes, 3)
+      const split = await withSplitTopic([await start(0, 'split'), await start(1, 'split')])
+      const all = [lone, cluster, split, apart]
+      for (const nodes of all) await produceRate(context, nodes, 3)
       const rateOf = (...nodes: PinnedNode[]): Promise<number> => produceRate(context, nodes, secondsOf(context, 2, 2))
       const rounds: Numbers[] = []
       while (rounds.length < (context.quick ? 1 : SCALE_ROUNDS)) {
-        const [first, two, control, second] = [
+        const [first, two, shards, control, second] = [
           await rateOf(lone[0]),
           await rateOf(...cluster),
+          await rateOf(...split),
           await rateOf(...apart),
           await rateOf(lone[1]),
         ]
         const one = (first + second) / 2
-        rounds.push({ ratio: two / one, controlRatio: control / one, one, two })
+        rounds.push({ ratio: two / one, splitRatio: shards / one, controlRatio: control / one, one, two })
       }
-      const [warning] = [...cluster, ...apart, ...lone].flatMap(node => node.warnings!())
+      const [warning] = all.flat().flatMap(node => node.warnings!())
       if (warning !== undefined) throw new Error(`a broker has logged ${warning}`)
-      for (const node of [...cluster, ...apart, ...lone]) await node.kill()
+      for (const node of all.flat()) await node.kill()
       await folder.remove()
       return Object.fromEntries(Object.entries(spreads(rounds)).map(([name, { median }]) => [name, median]))
     },
@@ -143,6 +149,9 @@ function scaleCase(): Case {
 
 interface PinnedNode extends Target {
   readonly core: number
+  /** What it leads, and its producer writes to. */
+  readonly topic: string
+  readonly partition: number
 }
 
 /** Starts a broker that runs on one core and leads a topic. Merges are off, because they would read files that the store has dropped. */
@@ -152,7 +161,21 @@ async function startPinned(context: CaseContext, core: number, url: string): Pro
   execFileSync('taskset', ['--all-tasks', '--pid', '--cpu-list', String(core), String(node.pid)])
   await load(context, node, 'create', { topic: `s-${core}` })
   await assign(node, { topic: `s-${core}`, partitions: 1 }, core)
-  return { ...node, core }
+  return { ...node, core, topic: `s-${core}`, partition: 0 }
+}
+
+/** Creates one topic, of which each broker leads a shard. */
+async function withSplitTopic(nodes: readonly PinnedNode[]): Promise<PinnedNode[]> {
+  const topic = 'split'
+  const client = await TopicClient.connect(nodes[0]!)
+  await client.create(topic, nodes.length, { [shardConfig]: '1' })
+  const { topics } = await client.raw.send(Metadata, 9, { topics: [{ name: topic }] })
+  client.close()
+  return nodes.map(node => ({
+    ...node,
+    topic,
+    partition: topics[0]!.partitions.find(({ leaderId }) => leaderId === node.core)!.partitionIndex,
+  }))
 }
 
 /**
@@ -161,8 +184,8 @@ async function startPinned(context: CaseContext, core: number, url: string): Pro
  */
 async function produceRate({ program }: CaseContext, nodes: readonly PinnedNode[], seconds: number): Promise<number> {
   const results = await Promise.all(
-    nodes.map(({ address, core }) => {
-      const flags = { brokers: address, topic: `s-${core}`, size: 1024, seconds, warmup: 0.5 }
+    nodes.map(({ address, core, topic, partition }) => {
+      const flags = { brokers: address, topic, 'first-partition': partition, size: 1024, seconds, warmup: 0.5 }
       return runLoad(['taskset', '--cpu-list', String(core), program], 'produce', flags)
     }),
   )

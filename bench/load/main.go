@@ -22,6 +22,7 @@ type options struct {
 	brokers     string
 	topic       string
 	partitions  int
+	first       int
 	seconds     float64
 	warmup      float64
 	timeout     float64
@@ -52,6 +53,7 @@ func main() {
 	flags.StringVar(&o.brokers, "brokers", "127.0.0.1:9092", "host:port")
 	flags.StringVar(&o.topic, "topic", "bench", "topic")
 	flags.IntVar(&o.partitions, "partitions", 1, "partitions of the topic")
+	flags.IntVar(&o.first, "first-partition", 0, "produce: the partitions begin with this one")
 	flags.Float64Var(&o.seconds, "seconds", 5, "how long to produce, warm-up included")
 	flags.Float64Var(&o.warmup, "warmup", 1, "seconds at the start that do not count")
 	flags.Float64Var(&o.timeout, "timeout", 120, "seconds after which it gives up")

@@ -93,7 +93,7 @@ func produce(o options) (map[string]any, error) {
 				chunk := make([]kgo.Record, 512)
 				for j := range chunk {
 					chunk[j].Value = pool[(i+j)%len(pool)]
-					chunk[j].Partition = int32(((i / 512) + offset) % o.partitions)
+					chunk[j].Partition = int32(o.first + ((i/512)+offset)%o.partitions)
 					client.Produce(context.Background(), &chunk[j], promise)
 				}
 				i += len(chunk)
