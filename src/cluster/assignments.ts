@@ -6,7 +6,7 @@ import type { JournalChange, TopicRecord } from '../../storage/journal/entries.t
 import { partitionsOf, shardIdsOf } from '../../storage/journal/shards.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import type { Incarnation } from '../../storage/types.ts'
-import { ONE_LEADER, bestLeader, replicasProblem } from './replicas.ts'
+import { ONE_LEADER, leaderChoice, replicasProblem } from './replicas.ts'
 import type { Replicas } from './replicas.ts'
 import { topicError } from './topic-outcome.ts'
 import type { TopicError } from './topic-outcome.ts'
@@ -82,11 +82,12 @@ function placedShards(
   const from = topic.partitions - lists.length
   const leaders: Incarnation[] = []
   const assigned: JournalChange[] = []
+  const choose = leaderChoice()
   for (const bundle of shardIdsOf(topic)) {
     const { first, end } = partitionsOf(topic, bundle)
     if (first < from) continue
     const own = lists.slice(first - from, end - from)
-    const brokerId = bestLeader(own)
+    const brokerId = choose(own)
     const chosen = live.find(broker => broker.brokerId === brokerId)
     if (chosen === undefined) return null
     leaders.push(chosen.incarnation)

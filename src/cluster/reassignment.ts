@@ -8,8 +8,8 @@ import type { JournalState } from '../../storage/journal/state.ts'
 import type { Uuid } from '../../storage/types.ts'
 import { assignmentOf, spreadsOverAll } from './assignments.ts'
 import { CHANGES_PER_REQUEST_MAX } from './metadata-limits.ts'
-import { ONE_LEADER, bestLeader, replicasOf, replicationFactorOf } from './replicas.ts'
-import type { Replicas } from './replicas.ts'
+import { ONE_LEADER, leaderChoice, replicasOf, replicationFactorOf } from './replicas.ts'
+import type { LeaderChoice, Replicas } from './replicas.ts'
 import { perBundle } from './shards.ts'
 import { topicError } from './topic-outcome.ts'
 import type { TopicError } from './topic-outcome.ts'
@@ -28,9 +28,10 @@ export interface Reassignment {
 /** The changes that carry a reassignment out; none if everything is as it asks. If one shard refuses it, the topic does. */
 export function reassigned(state: JournalState, topic: TopicRecord, plan: Reassignment): JournalChange[] | TopicError {
   const moves: JournalChange[] = []
+  const choose = leaderChoice()
   for (const [shardId, asked] of Map.groupBy(plan.lists, ([partition]) => shardIdOf(topic, partition))) {
     const lists = asked.map(([, list]) => list)
-    const changes = shardReassigned(state, topic, shardId, lists, plan)
+    const changes = shardReassigned(state, topic, shardId, lists, plan, choose)
     if ('kind' in changes) return changes
     moves.push(...changes)
   }
@@ -47,6 +48,7 @@ function shardReassigned(
   shardId: Uuid,
   lists: readonly (Replicas | null)[],
   plan: Reassignment,
+  choose: LeaderChoice,
 ): JournalChange[] | TopicError {
   const bundle = bundleOfShard(topic, shardId)
   const named = lists.filter(list => list !== null)
@@ -63,7 +65,7 @@ function shardReassigned(
   }
   const { ofBundle = named } = plan
   const isFree = isAlone(state) || (plan.balances && spreadsOverAll(state, ofBundle))
-  return assigned(state, bundle, isFree ? undefined : bestLeader(ofBundle))
+  return assigned(state, bundle, isFree ? undefined : choose(ofBundle))
 }
 
 /** Naming the only broker is no choice, and must not keep a topic from brokers that join later. */

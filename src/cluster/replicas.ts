@@ -37,8 +37,21 @@ export function replicasOf(
   }
 }
 
-/** The one leader that fits the lists of all partitions best: it is in most of them, then leads most, then is named first. */
-export function bestLeader(lists: Iterable<Replicas>): number {
+/** Chooses the leader of a bundle from the lists of its partitions. */
+export type LeaderChoice = (lists: Iterable<Replicas>) => number
+
+/** For the shards of one topic, in turn. Of brokers that fit equally well, the one that has got the fewest shards is chosen. */
+export function leaderChoice(): LeaderChoice {
+  const shards = new Map<number, number>()
+  return lists => {
+    const leader = bestLeader(lists, id => shards.get(id) ?? 0)
+    shards.set(leader, (shards.get(leader) ?? 0) + 1)
+    return leader
+  }
+}
+
+/** The broker that is in most lists, then leads most, then has the fewest shards, then is named first. */
+function bestLeader(lists: Iterable<Replicas>, shardsOf: (id: number) => number): number {
   const counts = new Map<number, { readonly named: number; readonly leads: number }>()
   for (const list of lists) {
     for (const id of new Set(list)) {
@@ -46,7 +59,7 @@ export function bestLeader(lists: Iterable<Replicas>): number {
       counts.set(id, { named: named + 1, leads: leads + Number(id === list[0]) })
     }
   }
-  return [...counts].sort(([, a], [, b]) => b.named - a.named || b.leads - a.leads)[0]![0]
+  return [...counts].sort(([idA, a], [idB, b]) => b.named - a.named || b.leads - a.leads || shardsOf(idA) - shardsOf(idB))[0]![0]
 }
 
 /**

@@ -170,6 +170,15 @@ test('a request waits for the shard that arrives', async () => {
   await produceOk(clients[first!]!, record, batchOf(['x']), { partition: 1 })
 })
 
+test('lists that alternate between brokers do not put all shards on the first of them', async () => {
+  assert.equal(await create('alternating', 2, [[0], [1], [0], [1]]), 'NONE')
+  assert.deepEqual(await leadersOf('alternating'), [0, 0, 1, 1])
+  assert.equal(await reassign('alternating', { 0: [2], 1: [1], 2: [2], 3: [1] }), 'NONE')
+  const assigned = shardIdsOf(topics.byName('alternating')!).map(shard => journal.state.assignments.get(shard))
+  assert.deepEqual(assigned, [2, 1])
+  await eventually('the shard has moved', async () => (await leadersOf('alternating')).join() === '2,2,1,1')
+})
+
 test('a plan chooses the leader of each shard', async t => {
   await splitOver('planned', 0, 1, 2)
   assert.equal(await reassign('planned', { 0: [2], 1: [2], 2: [0] }), 'INVALID_REPLICA_ASSIGNMENT')
