@@ -181,7 +181,8 @@ const differences = [
     'The table never has them, so consumers that read from it skip their offsets, like those of compacted records.',
   'The object store replicates. A replication factor from 1 to 16 is accepted and shown: a topic with the factor 3 has the replicas `1,2,0` among three brokers and `0,0,0` with one, all in sync ' +
     '([ADR 13](adr/0013-replication-factors-are-shown.md)). `min.insync.replicas` can have any value.',
-  'A reassignment with several leaders moves the whole topic to one of them, may name a broker twice, and can be cancelled after its end ' +
+  'A reassignment with several leaders moves the whole topic, or each shard of a split one, to one of them, may name a broker twice, ' +
+    'and can be cancelled after its end ' +
     '([CLUSTER.md](CLUSTER.md#reassignments)). A broker that does not lead a partition answers WriteTxnMarkers, ShareFetch and ShareAcknowledge ' +
     'with NOT_LEADER_OR_FOLLOWER, and only the coordinator describes the offsets of share groups. `test/cluster/two-brokers.test.ts` compares with two brokers of Kafka.',
   'All partitions of a topic have one leader, unless `bayou.shard.partitions` splits it, and one broker coordinates all groups and transactions. With several brokers, ' +

@@ -19,6 +19,7 @@ export function configDocument(): string {
     '## Configs of topics',
     '',
     'A topic is created with them (`kafka-topics.sh --create --config …`) and they are altered while it is in use (`kafka-configs.sh --alter`).',
+    '`kafka-topics.sh` itself refuses the names that begin with `bayou.`: set these with `kafka-configs.sh` or an admin client.',
     'All configs of Kafka 4.4 and 3.9 are accepted and shown. Those that nothing acts on here say so, and the broker names them in its log when the topic is created or altered.',
     '',
     '| Config | Default | |',
