@@ -14,12 +14,13 @@ export const CallShard = defineApi({
   response: struct({ json: bytes }),
 })
 
-/** A call may wait for the data files of all shards. The calls to a dead broker end sooner, when it is fenced. */
-const TIMEOUT_MS = 180_000
+/** A call that takes long is answered with a ticket, so this is only for a broker that is paused or cannot be reached. */
+const TIMEOUT_MS = 30_000
 
-/** Each name has a connection of its own, because calls wait for calls of other names. Rejects with PeerError. */
+/** Each name has a connection of its own, because calls wait for calls of other names. Tickets have one more. Rejects with PeerError. */
 export async function callShard(peers: Pick<Peers, 'send'>, to: Incarnation, request: ShardRequest): Promise<ShardResponse> {
-  return decodeCall(await peers.send(to, CallShard, 0, encodeCall(request), TIMEOUT_MS, request.name)) as ShardResponse
+  const channel = request.ticket === undefined ? request.name : 'ticket'
+  return decodeCall(await peers.send(to, CallShard, 0, encodeCall(request), TIMEOUT_MS, channel)) as ShardResponse
 }
 
 /** Returns a request or response of `CallShard`. */

@@ -156,7 +156,7 @@ export class StorageEngine implements PartitionHost {
         const topic = this.#writable(topicId)
         if (topic !== null && !isReadOnly) this.#work.inheritedFiles.noticed(topic)
       },
-      shardsOf: topicId => this.shards.of(topicId),
+      shardsOf: caller => this.shards.of(caller),
       foreignChanged: topicId => this.tables.changed(topicId),
       repaired: topicId => this.tables.repaired(topicId),
       mayRemake: topicId => this.#ownsTopic(topicId),
@@ -170,7 +170,13 @@ export class StorageEngine implements PartitionHost {
     this.appends = new AppendGate(deps.env.clock, this)
     this.cold = deps.coldReads(topicId => this.#tableOf(topicId))
     const topicOf = (shardId: Uuid): TopicLogs | null => this.#topics.get(shardId)
-    this.shards = new ShardNetwork({ journal: deps.journal, incarnation, topicOf, handlers: () => this.#work.handlers })
+    this.shards = new ShardNetwork({
+      clock: deps.env.clock,
+      journal: deps.journal,
+      incarnation,
+      topicOf,
+      handlers: () => this.#work.handlers,
+    })
     this.#work = new TableWork(deps, {
       shards: this.shards,
       topics: this.#topics,

@@ -57,7 +57,7 @@ export interface OpenTopicsConfig {
   readonly mayRemake: (topicId: Uuid) => Promise<boolean>
   readonly vacuumed: (topicId: Uuid) => void
   readonly inherited: (topicId: Uuid) => void
-  readonly shardsOf: (topicId: Uuid) => Shards<TableCalls>
+  readonly shardsOf: (caller: Pick<TopicLogs, 'id' | 'topicId'>) => Shards<TableCalls>
   readonly foreignChanged: (topicId: Uuid) => void
   readonly repaired: (topicId: Uuid) => Promise<void>
   readonly warn: (message: string, fields: Readonly<Record<string, unknown>>) => void
@@ -106,8 +106,8 @@ export class OpenTopics {
           shard: () => this.get(id)?.partitions,
           isSplit: () => this.get(id)?.isSplit === true,
           ...(id === topicId
-            ? { otherShards: () => (this.#mayOthersHaveWritten(id) ? otherRemains(deps.shardsOf(id)) : []) }
-            : !host.isReadOnly && { askForLog: () => this.#askForTable(topicId) }),
+            ? { otherShards: () => (this.#mayOthersHaveWritten(id) ? otherRemains(deps.shardsOf({ id, topicId })) : []) }
+            : !host.isReadOnly && { askForLog: () => this.#askForTable({ id, topicId }) }),
           inherited: () => deps.inherited(id),
           vacuumed: () => deps.vacuumed(id),
           foreignChanged: () => deps.foreignChanged(id),
@@ -118,16 +118,16 @@ export class OpenTopics {
         }),
       moveTable: topic => this.#moveTable(topic),
       askForTable: async topic => {
-        await this.#askForTable(topic.topicId)
+        await this.#askForTable(topic)
         await deps.journal.poll()
         topic.record = deps.journal.state.topics.get(topic.topicId) ?? topic.record
       },
-      haveOthersFlushed: async ({ id }) => this.#mayOthersHaveWritten(id) && (await haveOthersFlushed(deps.shardsOf(id))),
+      haveOthersFlushed: async topic => this.#mayOthersHaveWritten(topic.id) && (await haveOthersFlushed(deps.shardsOf(topic))),
     }
   }
 
-  async #askForTable(topicId: Uuid): Promise<void> {
-    await this.#deps.shardsOf(topicId).call(topicId, 'provideTable', null)
+  async #askForTable(caller: Pick<TopicLogs, 'id' | 'topicId'>): Promise<void> {
+    await this.#deps.shardsOf(caller).call(caller.topicId, 'provideTable', null)
   }
 
   /** No shard writes before the first one has created the table. */

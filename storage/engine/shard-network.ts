@@ -1,19 +1,23 @@
 /** Carries the calls between the shards of split topics (`flush/shard-calls.ts`), within this process and to other brokers. */
 import type { AppendedCalls } from '../appended/types.ts'
+import type { Clock } from '../env.ts'
 import type { RoundCalls } from '../flush/rounds.ts'
 import type { Handlers, Shards } from '../flush/shard-calls.ts'
 import { leadsAt } from '../journal/cluster-state.ts'
 import type { Journal } from '../journal/journal.ts'
 import { shardCount, shardIdsOf } from '../journal/shards.ts'
+import type { JournalState } from '../journal/state.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { Incarnation, LogVersion, Uuid } from '../types.ts'
+import { RunningCalls } from './running-calls.ts'
+import type { Outcome, Ticket } from './running-calls.ts'
 import { tableCallNames } from './shared-tables.ts'
 import type { TableCalls } from './shared-tables.ts'
 import type { TopicLogs } from './topic-logs.ts'
 
 export type ShardCalls = RoundCalls & AppendedCalls & TableCalls
 
-/** A call may wait for calls with later names. So a transport that answers in order needs a connection for each name. */
+/** A call may wait for calls with later names. So a transport that answers in order should have a connection for each name. */
 export const shardCallNames = [
   'round',
   'propose',
@@ -35,11 +39,19 @@ export interface ShardRequest {
   readonly shardId: Uuid
   readonly leaderEpoch: number
   readonly args: unknown
+  /** Asks for the outcome of an earlier request, whose response was this ticket. */
+  readonly ticket?: number
 }
 
-export type ShardResponse = { readonly result: unknown } | { readonly error: string }
+export type ShardResponse = Outcome | Ticket
+
+/** These take as long as the data files of the largest transaction do, and a shard makes one of them at a time. */
+const unlimitedCalls: ReadonlySet<keyof ShardCalls> = new Set(['round', 'stage'])
+/** The time for any other call. */
+const CALL_MS = 180_000
 
 export interface ShardNetworkConfig {
+  readonly clock: Clock
   readonly journal: Journal
   readonly incarnation: Incarnation
   readonly topicOf: (shardId: Uuid) => TopicLogs | null
@@ -50,14 +62,16 @@ export class ShardNetwork {
   /** Set by the owner of the connections. Rejects if no response comes in time. Requests and responses are JSON values. */
   send: (to: Incarnation, request: ShardRequest) => Promise<ShardResponse> = () => Promise.reject(new Error('there is no connection'))
   readonly #deps: ShardNetworkConfig
+  readonly #running: RunningCalls
 
   constructor(deps: ShardNetworkConfig) {
     this.#deps = deps
+    this.#running = new RunningCalls(deps.clock)
   }
 
-  /** The shards of a topic as the journal has them now; none if it is deleted. */
-  of(topicId: Uuid): Shards<ShardCalls> {
-    const { journal } = this.#deps
+  /** The shards of the caller's topic as the journal has them now; none if it is deleted. */
+  of({ id: callerId, topicId }: Pick<TopicLogs, 'id' | 'topicId'>): Shards<ShardCalls> {
+    const { journal, incarnation } = this.#deps
     const { version: journalVersion, topics, leaders } = journal.state
     const topic = topics.get(topicId)
     const ids = topic === undefined ? [] : shardIdsOf(topic)
@@ -67,7 +81,10 @@ export class ShardNetwork {
       call: async (shardId, name, args) => {
         const leadership = known.get(shardId)
         if (leadership === undefined) throw new StoreError('unavailable', 'the topic is deleted')
-        const response = await this.#send(leadership.leader, { name, journalVersion, shardId, leaderEpoch: leadership.epoch, args })
+        const { leader, epoch: leaderEpoch } = leadership
+        const isCurrent = ({ topics: now, leaders: leading }: JournalState): boolean =>
+          now.has(topicId) && leading.get(callerId)?.leader === incarnation && leadsAt(leading, shardId, leader, leaderEpoch)
+        const response = await this.#callWhile(isCurrent, leader, { name, journalVersion, shardId, leaderEpoch, args })
         if ('error' in response) throw new StoreError('unavailable', `shard ${ids.indexOf(shardId)}, ${name}: ${response.error}`)
         return response.result as never
       },
@@ -81,8 +98,12 @@ export class ShardNetwork {
     }
   }
 
-  /** Answers a call. Rejects only for a bug. */
-  async receive({ name, journalVersion, shardId, leaderEpoch, args }: ShardRequest): Promise<ShardResponse> {
+  /** Answers a request within a second. Rejects only for a bug. */
+  receive(request: ShardRequest): Promise<ShardResponse> {
+    return request.ticket === undefined ? this.#running.answer(this.#run(request)) : this.#running.answerAgain(request.ticket)
+  }
+
+  async #run({ name, journalVersion, shardId, leaderEpoch, args }: ShardRequest): Promise<Outcome> {
     const { journal, topicOf, handlers } = this.#deps
     try {
       if (journal.state.version < journalVersion) await journal.poll()
@@ -95,11 +116,35 @@ export class ShardNetwork {
     }
   }
 
-  async #send(to: Incarnation, request: ShardRequest): Promise<ShardResponse> {
-    const { journal, incarnation } = this.#deps
-    const response = await (to === incarnation ? this.receive(request) : this.send(to, request).catch(error => ({ error: String(error) })))
+  /** Stops waiting when the journal changes so that `isCurrent` is false. */
+  async #callWhile(isCurrent: (state: JournalState) => boolean, to: Incarnation, request: ShardRequest): Promise<Outcome> {
+    const { journal } = this.#deps
+    const isOver = (): boolean => !isCurrent(journal.state)
+    const over = Promise.withResolvers<Outcome>()
+    const check = (): void => {
+      if (isOver()) over.resolve({ error: 'it or its caller has another leader' })
+    }
+    const unwatch = journal.watch(check)
+    check()
+    try {
+      return await Promise.race([this.#call(to, request, isOver), over.promise])
+    } finally {
+      unwatch()
+    }
+  }
+
+  async #call(to: Incarnation, request: ShardRequest, isOver: () => boolean): Promise<Outcome> {
+    const { clock, journal, incarnation } = this.#deps
+    const untilMs = clock.monotonic() + (unlimitedCalls.has(request.name) ? Infinity : CALL_MS)
+    const send = (sent: ShardRequest): Promise<ShardResponse> =>
+      to === incarnation ? this.receive(sent) : this.send(to, sent).catch(error => ({ error: String(error) }))
+    let response = await send(request)
+    while ('ticket' in response) {
+      if (isOver() || clock.monotonic() > untilMs) return { error: 'it takes too long' }
+      response = await send({ ...request, args: null, ticket: response.ticket })
+    }
     // The next attempt should reach the present leader.
-    if ('error' in response) await journal.poll()
+    if ('error' in response && !isOver()) await journal.poll()
     return response
   }
 }

@@ -68,7 +68,7 @@ export class TableWork {
     })
     this.otherWriters = new OtherWriters(deps, {
       topicOf: topicId => topics.get(topicId),
-      shardsOf: topic => shards.of(topic.topicId),
+      shardsOf: topic => shards.of(topic),
       committedFiles,
       committed: topic => this.maintenance.committed(topic),
       signal,
@@ -93,7 +93,7 @@ export class TableWork {
       observer: observer.flush,
       widen: (topic, columns) => widening.widen(topic, columns),
       ownsTopic,
-      shardsOf: topic => shards.of(topic.topicId),
+      shardsOf: topic => shards.of(topic),
       heldBack: (topic, bytes) => backlog.setHeldBack(topic.id, bytes),
       committed: (topic, files) => {
         if (topic.isClosed) return

@@ -77,6 +77,21 @@ export function report(logs: readonly StoredPartitionLog[], proposed: Cut): Shar
 
 /** Returns the greatest consistent cut below the proposed one, as ends by partition. Pure. */
 export function consistentCut(proposed: Cut, reports: readonly ShardReport[]): ReadonlyMap<number, Offset> {
+  return cutWithout([...reports.flatMap(({ beyond }) => beyond), ...unconfirmed(reports)], proposed, reports)
+}
+
+/** The partitions that no larger proposal would move further, because they wait for an open transaction. Pure. */
+export function heldPartitions(proposed: Cut, reports: readonly ShardReport[]): ReadonlySet<number> {
+  // A later transaction of the producer would confirm this one.
+  const goOn = new Set(reports.flatMap(({ beyond }) => beyond.map(([producerId]) => producerId)))
+  const waiting = unconfirmed(reports).filter(([producerId]) => !goOn.has(producerId))
+  if (waiting.length === 0) return new Set()
+  const ends = cutWithout(waiting, proposed, reports)
+  return new Set(proposed.flatMap(([partition, end]) => (ends.get(partition)! < end ? [partition] : [])))
+}
+
+/** Adds to `leftOut`. */
+function cutWithout(leftOut: ShardReport['beyond'][number][], proposed: Cut, reports: readonly ShardReport[]): ReadonlyMap<number, Offset> {
   const ends = new Map(proposed)
   const markers = reports.flatMap(({ markers }) => markers)
   // A transaction that is left out takes the later ones of its producer along, and those behind its markers. Each marker is visited twice.
@@ -88,7 +103,6 @@ export function consistentCut(proposed: Cut, reports: readonly ShardReport[]): R
     markers.toSorted((a, b) => a[3] - b[3]),
     ([, , producerId]) => producerId,
   )
-  const leftOut = [...reports.flatMap(({ beyond }) => beyond), ...unconfirmed(reports)]
   for (const [producerId, fromMs] of leftOut) {
     for (const [partition, offset] of takeLast(ofProducer.get(producerId), marker => marker[3] >= fromMs)) {
       lower(ends, partition, offset)

@@ -21,7 +21,7 @@ export interface FlushOptions extends FlusherOptions {
   readonly intervalMinMs?: number
 }
 
-export interface FlushScheduleDependencies extends Omit<FlusherDependencies, 'signal' | 'flushedInRound' | 'aside'> {
+export interface FlushScheduleDependencies extends Omit<FlusherDependencies, 'signal' | 'flushedInRound' | 'aside' | 'inSlot'> {
   readonly options: FlushOptions
   /**
    * Called after each flush with the bytes that no flush can take now, because a transaction is open. Infinity if the flush took nothing:
@@ -70,6 +70,7 @@ export class FlushSchedule {
     this.#flusher = new Flusher({
       ...deps,
       aside: round => this.#slots.aside(round),
+      inSlot: task => this.#slots.run(task),
       signal: this.#stop.signal,
       flushedInRound: topic => this.#flushedInRound(topic),
     })
@@ -183,7 +184,7 @@ export class FlushSchedule {
     state.lastStartMs = this.#now()
     state.bytesSinceStart = 0
     state.isResting = false
-    this.#deps.heldBack?.(topic, unflushedBytes(topic) - flushableBytes(topic))
+    this.#deps.heldBack?.(topic, unflushedBytes(topic) - this.#flusher.readyBytes(topic))
     this.#arm(state, this.#untilNextMs(state))
   }
 
@@ -227,7 +228,7 @@ export class FlushSchedule {
 
   #untilNextMs(state: TopicState): number {
     const { topic, lastStartMs } = state
-    const bytes = flushableBytes(topic)
+    const bytes = this.#flusher.readyBytes(topic)
     if (this.#flusher.hasWrittenAhead(topic) || bytes >= topic.config.flushBytes) return 0
     const intervalMs = bytes >= WORTHWHILE_BYTES ? this.#intervalMinMs(topic) : this.#intervalMs(state)
     return Math.max(0, lastStartMs + intervalMs - this.#now())
@@ -291,7 +292,7 @@ export class FlushSchedule {
       this.#slots.leave()
     }
     // Bytes held back by an open transaction cannot be flushed, however often it is tried.
-    this.#deps.heldBack?.(topic, restMs > 0 ? Infinity : unflushedBytes(topic) - flushableBytes(topic))
+    this.#deps.heldBack?.(topic, restMs > 0 ? Infinity : unflushedBytes(topic) - this.#flusher.readyBytes(topic))
     return restMs
   }
 }

@@ -13,6 +13,7 @@ import type { Env } from '../env.ts'
 import { LaneObjectMissingError } from '../lane/read-batches.ts'
 import { untilAnswered } from '../log/until-answered.ts'
 import { StoreError } from '../objects/object-store.ts'
+import type { StoredPartitionLog } from '../partition/log.ts'
 import { Turns } from '../turns.ts'
 import { assertNever } from '../types.ts'
 import type { ColumnPath } from '../values/schema-growth.ts'
@@ -32,6 +33,7 @@ import {
   appIdOf,
   commitBytesMax,
   endOffsetsOf,
+  flushableBytes,
   gapsOf,
   markInTable,
   txnOf,
@@ -49,6 +51,8 @@ export interface FlusherDependencies extends DataFilesDependencies, Pick<RoundsD
   readonly flushedInRound: (topic: FlushableTopic) => void
   /** Lets other topics be flushed while a flush waits for a round, which takes minutes if a broker cannot be reached. */
   readonly aside: (round: Promise<boolean>) => Promise<boolean>
+  /** Runs a task of a round as one of the flushes that may run at once. */
+  readonly inSlot: (task: () => Promise<StagedPart>) => Promise<StagedPart>
   /** Makes DOUBLE of these BIGINT columns, if possible. Files with the old type then conflict, and are made anew. Never rejects. */
   readonly widen?: (topic: FlushableTopic, columns: readonly ColumnPath[]) => Promise<void>
   /** Reads the journal. Returns false if another broker has taken over or the topic is deleted: then lane objects are gone for a good reason. */
@@ -111,7 +115,7 @@ export class Flusher {
       return propose(hasCommitMarkers(topic.logs) ? topic.logs : [], scale * commitBytesMax(topic), scale * ROUND_MARKERS_MAX, stretches)
     },
     report: async (topic, { proposed }) => report(topic.logs, proposed),
-    stage: (topic, { commitId, cut }) => this.#inTurn(topic, () => this.#stage(topic, commitId, cut)),
+    stage: (topic, { commitId, cut }) => this.#deps.inSlot(() => this.#inTurn(topic, () => this.#stage(topic, commitId, cut))),
     finish: topic => this.#inTurn(topic, () => this.#catchUp(topic)).then(() => null),
   }
   readonly #deps: FlusherDependencies
@@ -126,6 +130,8 @@ export class Flusher {
   readonly #tails = new Map<string, Promise<unknown>>()
   /** Since when all rounds have failed, monotonic milliseconds. */
   readonly #failingSinceMs = new WeakMap<FlushableTopic, number>()
+  /** The logs that the last round could not move. */
+  readonly #held = new WeakMap<FlushableTopic, readonly StoredPartitionLog[]>()
 
   constructor(deps: FlusherDependencies) {
     this.#deps = deps
@@ -136,6 +142,11 @@ export class Flusher {
   /** Whether the next flush of the topic can begin with its commit. */
   hasWrittenAhead({ id }: FlushableTopic): boolean {
     return this.#ahead.has(id)
+  }
+
+  /** Unflushed bytes, without those that open transactions hold back, in this shard or from another one. */
+  readyBytes(topic: FlushableTopic): number {
+    return (this.#held.get(topic) ?? []).reduce((bytes, log) => bytes - log.flushableBytes, flushableBytes(topic))
   }
 
   /**
@@ -273,7 +284,9 @@ export class Flusher {
       this.#deps.flushedInRound(topic)
     }
     if (adoptFlushed(topic) !== null) throw new StoreError('unavailable', 'another process has taken over')
-    if (!needsRound(topic)) this.#staged.delete(topic.id)
+    if (needsRound(topic)) return
+    this.#staged.delete(topic.id)
+    this.#held.delete(topic)
   }
 
   async #stage(topic: FlushableTopic, commitId: string, cut: Cut): Promise<StagedPart> {
@@ -285,6 +298,8 @@ export class Flusher {
     const ends = new Map(
       topic.logs.flatMap(log => ((byPartition.get(log.partition) ?? 0) > log.tableEnd ? [[log, byPartition.get(log.partition)!]] : [])),
     )
+    const held = topic.logs.filter(log => byPartition.has(log.partition) && !ends.has(log))
+    this.#held.set(topic, held)
     const plan = planUpTo(topic.logs, ends, commitBytesMax(topic))
     const hasProgress = isProgress(topic.logs, plan)
     const prepared = await this.#readingLanes(topic, () => this.#prepare(topic, plan))

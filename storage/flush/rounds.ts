@@ -16,7 +16,7 @@ import { StoreError } from '../objects/object-store.ts'
 import type { Uuid } from '../types.ts'
 import { fitsInto, joinedFields } from '../values/schema-growth.ts'
 import type { ValueField } from '../values/schema-growth.ts'
-import { consistentCut } from './cut.ts'
+import { consistentCut, heldPartitions } from './cut.ts'
 import type { Cut, Proposal, ShardReport, Stretches } from './cut.ts'
 import type { Shards } from './shard-calls.ts'
 import type { FlushableTopic } from './table-position.ts'
@@ -85,7 +85,8 @@ export class Rounds {
       // A leader that was replaced does not know the transactions that have written to its successor.
       if (!(await shards.areCurrent())) throw new StoreError('unavailable', 'a shard of the topic has another leader')
       const ends = consistentCut(proposed, reports)
-      const limited = proposals.flatMap(proposal => proposal.limited)
+      const held = heldPartitions(proposed, reports)
+      const limited = proposals.flatMap(proposal => proposal.limited).filter(([partition]) => !held.has(partition))
       // Markers in different orders may wait for each other beyond the limits, and other partitions would hide that by their progress.
       const stuck = limited.filter(([partition, start]) => ends.get(partition) === start)
       for (const [partition] of stuck) stretches.set(partition, STRETCH * (stretches.get(partition) ?? 1))

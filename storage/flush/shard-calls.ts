@@ -9,8 +9,8 @@ export interface Shards<Calls extends CallsOf<Calls>> {
   /** In the order of their partitions. */
   readonly ids: readonly Uuid[]
   /**
-   * Runs a call once at most. Throws StoreError if the leader does not answer, does not flush the shard, or has a later epoch. The call may
-   * have run then, or may still run.
+   * Runs a call once at most. Throws StoreError if the leader does not answer, or does not flush the shard, and as soon as the journal has
+   * another leader for the shard or for the caller. The call may have run then, or may still run.
    */
   call<Name extends keyof Calls & string>(shardId: Uuid, name: Name, args: Parameters<Calls[Name]>[0]): Promise<ReturnType<Calls[Name]>>
   /** Reads the journal. Returns false if a shard has another leader by now, or if there are more. Throws StoreError. */

@@ -12,6 +12,16 @@ export class Slots {
     else await new Promise<void>(resolve => this.#waiting.push(resolve))
   }
 
+  /** Enters, runs the task, and leaves. Settles as the task does. */
+  async run<T>(task: () => Promise<T>): Promise<T> {
+    await this.enter()
+    try {
+      return await task()
+    } finally {
+      this.leave()
+    }
+  }
+
   /** For a task that has entered: lets another one in while it waits for `work`. Settles as `work` does. */
   async aside<T>(work: Promise<T>): Promise<T> {
     this.leave()

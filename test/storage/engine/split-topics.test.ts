@@ -170,3 +170,85 @@ simulated('a deleted topic is forgotten when the leaders of all its shards have 
   const { deletedTopics, leaders } = first.journal.state
   assert.deepEqual([deletedTopics.size, [...leaders.keys()], await scene.store.list(`${LOCATION}/`)], [0, ['internal'], []])
 })
+
+simulated('a shard that moves away and back does not wait for a call that hangs', async scene => {
+  scene.carry = () => new Promise(() => undefined)
+  const [first, second] = [scene.leaderOf(0), scene.leaderOf(2)]
+  for (const partition of [0, 2]) await scene.write(7, partition, `v${partition}`)
+  await scene.commit(7, 1000, 0, 2)
+  await scene.pass()
+  scene.carry = () => undefined
+  const bundle = bundleOf(second.journal.state.topics.get(scene.topic)!, 2)
+  await second.engine.bundles.move([bundle], first.engine.incarnation)
+  await scene.pass()
+  assert.deepEqual(await scene.versions(), ['v0 v2'], 'the round does not wait for the earlier leader')
+  await first.engine.bundles.move([bundle], second.engine.incarnation)
+  await scene.pass()
+  assert.equal(scene.leaderOf(2), second)
+})
+
+simulated('a shard may stage for minutes, and no response is outstanding for long meanwhile', async scene => {
+  const { clock } = scene.env
+  let [askedMs, longestMs, files] = [0, 0, 0]
+  scene.carry = ({ name }, isResponse) => {
+    if (name === 'stage' && isResponse) longestMs = Math.max(longestMs, clock.monotonic() - askedMs)
+    else if (name === 'stage') askedMs = clock.monotonic()
+  }
+  const door = new Door()
+  scene.gate = (_, operation, key) => (isDataFile(operation, key) && ++files ? door.pass() : undefined)
+  for (const partition of [0, 2]) await scene.write(7, partition, `v${partition}`)
+  await scene.commit(7, 1000, 0, 2)
+  await clock.sleep(200_000)
+  door.open()
+  await scene.pass()
+  assert.deepEqual([await scene.versions(), files], [['v0 v2'], 2])
+  assert.ok(longestMs <= 1000, `${longestMs} ms`)
+})
+
+simulated('no more shards stage at once than topics are flushed', async scene => {
+  const broker = scene.leaderOf(0)
+  const door = new Door()
+  let files = 0
+  scene.gate = (_, operation, key) => (isDataFile(operation, key) && ++files ? door.pass() : undefined)
+  for (let i = 0; i < 6; i++) scene.topic = await broker.createSplitTopic(`topic-${i}`, 4, 2)
+  await scene.pass()
+  const topics = [...broker.journal.state.topics.keys()]
+  for (scene.topic of topics) {
+    await scene.write(7, 2, 'v')
+    await scene.commit(7, 1000, 2)
+  }
+  await scene.pass()
+  assert.ok(files <= 2, `${files} files`)
+  door.open()
+  await scene.pass()
+  for (scene.topic of topics) assert.equal(scene.log(2).unflushedBytes, 0)
+})
+
+simulated(
+  'records that wait for a transaction in another shard enlarge no round, and do not make other producers wait',
+  async scene => {
+    await scene.write(7, 0, 'first')
+    await scene.write(7, 2, 'first')
+    await scene.commit(7, 1000, 0)
+    for (let i = 0; i < 30; i++) await scene.plain(0, 'behind')
+    await scene.plain(1, 'beside')
+    await scene.pass()
+    const { engine } = scene.leaderOf(0)
+    let [withoutRoom, stretched] = [0, 0]
+    scene.carry = ({ name, args }) => {
+      if (name === 'propose' && JSON.stringify(args) !== '{"scale":1,"stretches":[]}') stretched++
+      if (!engine.hasRoom) withoutRoom++
+    }
+    for (let i = 0; i < 2; i++) {
+      await scene.plain(1, 'beside')
+      await scene.pass()
+    }
+    assert.equal(scene.log(1).unflushedBytes, 0)
+    assert.deepEqual({ withoutRoom, stretched }, { withoutRoom: 0, stretched: 0 })
+  },
+  { flushBytes: 200, options: { backlogBytesMax: 2000 } },
+)
+
+function isDataFile(operation: string, key: string): boolean {
+  return operation.startsWith('put') && key.endsWith('.parquet')
+}
