@@ -15,7 +15,7 @@ import type { TableFile } from '../delta/snapshot.ts'
 import type { CommittedFiles } from '../flush/committed-files.ts'
 import { DataFiles } from '../flush/data-files.ts'
 import type { DataFilesDependencies, WrittenFile } from '../flush/data-files.ts'
-import { leftOutOf, logsByPartition } from '../flush/flush-plan.ts'
+import { leftOutOf } from '../flush/flush-plan.ts'
 import type { PlannedRun } from '../flush/flush-plan.ts'
 import { addActions } from '../flush/flusher.ts'
 import { commitBytesMax } from '../flush/table-position.ts'
@@ -121,8 +121,7 @@ export class DeletedFiles {
     // Without an `await`: a flush would add transactions that the missing files do not have.
     for (const topic of topics) {
       if (topic.table.recentCommits.length === 0 && !this.#checked.has(topic)) continue
-      const byPartition = logsByPartition(topic.logs)
-      recent.push({ topic, leftOut: new Map(topic.logs.map(log => [log.partition, leftOutOf(log, byPartition)])) })
+      recent.push({ topic, leftOut: leftOutOf(topic.logs) })
     }
     const gaps = new Map<RecentTopic, readonly Gap[]>()
     await atOnce(CHECKS_AT_ONCE, recent, async one => {

@@ -34,8 +34,8 @@ export interface FlushPlan {
 
 /** Where the table ends in a partition. */
 type Ends = (partition: number) => Offset
-/** Logs by the number of their partition. */
-export type LogsByPartition = ReadonlyMap<number, StoredPartitionLog>
+/** Whether the table has a transaction. */
+type Membership = (transaction: TopicTransaction) => boolean
 
 const NOTHING: FlushPlan = { runs: [], ends: new Map(), starts: new Map(), bytes: 0 }
 
@@ -69,15 +69,19 @@ export function planUpTo(
   const byPartition = logsByPartition(logs)
   const before: Ends = partition => starts.get(byPartition.get(partition)!)!
   const after: Ends = partition => ends.get(byPartition.get(partition)!) ?? before(partition)
-  const runs = logs.filter(log => log.unflushedBytes > 0).flatMap(log => pieces(log, picked(log, before, after), fileBytesMax))
+  const [wasIn, isIn] = [membership(before), membership(after)]
+  const isAdded: Membership = transaction => isIn(transaction) && !wasIn(transaction)
+  const runs = logs
+    .filter(log => log.unflushedBytes > 0)
+    .flatMap(log => pieces(log, picked(log, before(log.partition), after(log.partition), isAdded), fileBytesMax))
   return { runs, ends, starts, bytes: bytesOf(runs) }
 }
 
 /** Whether a plan adds rows to the table, or lets the lanes release batches. */
 export function isProgress(logs: readonly StoredPartitionLog[], { runs, ends }: FlushPlan): boolean {
   if (runs.length > 0) return true
-  const byPartition = logsByPartition(logs)
-  return logs.some(log => completeBelow(log, byPartition, ends) > log.flushedOffset)
+  const completeIn = completeBelow(logs, ends)
+  return logs.some(log => completeIn(log) > log.flushedOffset)
 }
 
 function planWithin(bytes: number, logs: readonly StoredPartitionLog[], fileBytesMax: number, previous: FlushPlan | null): FlushPlan {
@@ -108,55 +112,59 @@ function runsWithin(bytes: number, logs: readonly StoredPartitionLog[], startOf:
   return runs.filter(run => run !== null)
 }
 
-export function logsByPartition(logs: readonly StoredPartitionLog[]): LogsByPartition {
+function logsByPartition(logs: readonly StoredPartitionLog[]): ReadonlyMap<number, StoredPartitionLog> {
   return new Map(logs.map(log => [log.partition, log]))
 }
 
 /**
- * The offset below which the table has everything if it ends at `ends`: the first offset of a committed transaction that it lacks, or its
- * end. Partitions that are not in `ends` stay where they are.
+ * Returns, for each of the logs, the offset below which the table has everything if it ends at `ends`: the first offset of a committed
+ * transaction that it lacks, or its end. Partitions that are not in `ends` stay where they are.
  */
-export function completeBelow(log: StoredPartitionLog, logs: LogsByPartition, ends: ReadonlyMap<StoredPartitionLog, Offset>): Offset {
-  const endOf: Ends = partition => {
-    const other = logs.get(partition)!
-    return Math.max(other.tableEnd, ends.get(other) ?? 0)
+export function completeBelow(logs: readonly StoredPartitionLog[], ends: FlushPlan['ends']): (log: StoredPartitionLog) => Offset {
+  const byPartition = logsByPartition(logs)
+  const endOf = (log: StoredPartitionLog): Offset => Math.max(log.tableEnd, ends.get(log) ?? 0)
+  const isIn = membership(partition => endOf(byPartition.get(partition)!))
+  return log => {
+    // A successor may have flushed transactions that are still open for this process.
+    let offset = Math.min(endOf(log), log.stableEnd)
+    for (const part of log.endedTransactions)
+      if (part.committed && part.firstOffset < offset && !isIn(part.whole)) offset = part.firstOffset
+    return offset
   }
-  // A successor may have flushed transactions that are still open for this process.
-  let offset = Math.min(endOf(log.partition), log.stableEnd)
-  const isIn = membership(endOf)
-  for (const part of log.endedTransactions) if (part.committed && part.firstOffset < offset && !isIn(part.whole)) offset = part.firstOffset
-  return offset
 }
 
-/** Parts of committed transactions that the table does not have although they ended in this partition. */
-export function leftOutOf(log: StoredPartitionLog, logs: LogsByPartition): readonly EndedTransaction[] {
-  if (log.endedTransactions.length === 0) return []
-  const isIn = membership(partition => logs.get(partition)!.tableEnd)
-  return log.endedTransactions.filter(({ committed, whole }) => committed && !isIn(whole))
+/** By partition, the parts of committed transactions that the table does not have although they ended there. */
+export function leftOutOf(logs: readonly StoredPartitionLog[]): Map<number, readonly EndedTransaction[]> {
+  const byPartition = logsByPartition(logs)
+  const isIn = membership(partition => byPartition.get(partition)!.tableEnd)
+  return new Map(logs.map(log => [log.partition, log.endedTransactions.filter(({ committed, whole }) => committed && !isIn(whole))]))
 }
 
 /**
- * Batches that the table lacks if it ends at `before` and has if it ends at `after`. `picks` are their positions in `all`, the unflushed
+ * Batches that the table lacks if it ends at `start` and has if it ends at `end`. `picks` are their positions in `all`, the unflushed
  * batches.
  */
-function picked(log: StoredPartitionLog, before: Ends, after: Ends): { readonly all: BatchRun; readonly picks: number[] } {
-  const all = log.unflushed(after(log.partition))
-  const start = before(log.partition)
-  const [wasIn, isIn] = [membership(before), membership(after)]
+function picked(
+  log: StoredPartitionLog,
+  start: Offset,
+  end: Offset,
+  isAdded: Membership,
+): { readonly all: BatchRun; readonly picks: number[] } {
+  const all = log.unflushed(end)
   const picks: number[] = []
   const ended = new EndedByProducer(log.endedTransactions)
   for (let i = 0; i < all.length; i++) {
     const attributes = all.attributes(i)
     if (isControl(attributes)) continue
     const part = isTransactional(attributes) ? ended.of(all.producerId(i), all.baseOffset(i)) : null
-    const isPicked = part === null ? all.baseOffset(i) >= start : part.committed && isIn(part.whole) && !wasIn(part.whole)
+    const isPicked = part === null ? all.baseOffset(i) >= start : part.committed && isAdded(part.whole)
     if (isPicked) picks.push(i)
   }
   return { all, picks }
 }
 
-/** Returns a test for whether the table has a transaction if it ends at `ends`. */
-function membership(ends: Ends): (transaction: TopicTransaction) => boolean {
+/** For a table that ends at `ends`. All partitions must share the result, because a transaction may have a part in each of thousands. */
+function membership(ends: Ends): Membership {
   const known = new Map<TopicTransaction, boolean>()
   return transaction => {
     let isIn = known.get(transaction)
@@ -170,11 +178,12 @@ function membership(ends: Ends): (transaction: TopicTransaction) => boolean {
 
 /** Finds the transactions of a partition's batches, which must be asked for in the order of their offsets. */
 class EndedByProducer {
+  /** The newest first. */
   readonly #parts = new Map<number, EndedTransaction[]>()
 
   /** `ended`: in the order of their markers. */
   constructor(ended: readonly EndedTransaction[]) {
-    for (const part of ended) {
+    for (const part of ended.toReversed()) {
       const known = this.#parts.get(part.producerId)
       if (known === undefined) this.#parts.set(part.producerId, [part])
       else known.push(part)
@@ -184,8 +193,8 @@ class EndedByProducer {
   /** Returns the ended transaction that a batch of a producer belongs to. Null if it is no longer in memory, because it is flushed. */
   of(producerId: number, offset: Offset): EndedTransaction | null {
     const parts = this.#parts.get(producerId) ?? []
-    while (parts[0] !== undefined && parts[0].lastOffset < offset) parts.shift()
-    return parts[0] ?? null
+    while (parts.length > 0 && parts.at(-1)!.lastOffset < offset) parts.pop()
+    return parts.at(-1) ?? null
   }
 }
 

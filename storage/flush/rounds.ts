@@ -69,7 +69,7 @@ export class Rounds {
 
   /** Resolves when the round of a topic has ended, or all rounds. */
   async ended(topicId?: Uuid): Promise<void> {
-    await Promise.allSettled(topicId === undefined ? this.#running.values() : [this.#running.get(topicId)])
+    await Promise.allSettled(topicId === undefined ? this.#running.values() : [Promise.resolve(this.#running.get(topicId))])
   }
 
   async #run(topic: FlushableTopic): Promise<boolean> {

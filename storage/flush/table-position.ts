@@ -6,7 +6,7 @@ import type { DeltaTable } from '../delta/table.ts'
 import type { StoredPartitionLog } from '../partition/log.ts'
 import type { TopicLogConfig } from '../partition/types.ts'
 import type { Offset } from '../types.ts'
-import { completeBelow, logsByPartition } from './flush-plan.ts'
+import { completeBelow } from './flush-plan.ts'
 import type { FlushPlan } from './flush-plan.ts'
 
 /** A topic, or a shard of a split topic, as flushes see it. */
@@ -91,11 +91,11 @@ export function txnsOf(topic: FlushableTopic, { ends }: FlushPlan, previous: Flu
  */
 export function endOffsetsOf({ logs }: Pick<FlushableTopic, 'logs'>, { ends }: FlushPlan): readonly Offset[] | undefined {
   const count = logs.reduce((greatest, { partition }) => Math.max(greatest, partition + 1), 0)
-  const byPartition = logs.some(({ endedTransactions }) => endedTransactions.length > 0) ? logsByPartition(logs) : null
-  if (byPartition === null && count > END_OFFSETS_MAX) return undefined
+  const completeIn = logs.some(({ endedTransactions }) => endedTransactions.length > 0) ? completeBelow(logs, ends) : null
+  if (completeIn === null && count > END_OFFSETS_MAX) return undefined
   const endOf = (log: StoredPartitionLog): Offset => ends.get(log) ?? log.tableEnd
   const offsets = Array.from({ length: count }, () => 0)
-  for (const log of logs) offsets[log.partition] = byPartition === null ? endOf(log) : completeBelow(log, byPartition, ends)
+  for (const log of logs) offsets[log.partition] = (completeIn ?? endOf)(log)
   return count > END_OFFSETS_MAX && logs.every(log => offsets[log.partition] === endOf(log)) ? undefined : offsets
 }
 
@@ -104,10 +104,8 @@ export function gapsOf(topic: FlushableTopic, { ends }: FlushPlan): TxnStep[] {
   // Also partitions that the plan does not move: their gap may be from before the topic was split.
   const logs = topic.isSplit ? topic.logs.filter(({ endedTransactions }) => endedTransactions.length > 0) : []
   if (logs.length === 0) return []
-  const byPartition = logsByPartition(topic.logs)
-  return logs.flatMap(log =>
-    gapSteps(topic.table.snapshot, appIdOf(topic, log), completeBelow(log, byPartition, ends), ends.get(log) ?? log.tableEnd),
-  )
+  const completeIn = completeBelow(topic.logs, ends)
+  return logs.flatMap(log => gapSteps(topic.table.snapshot, appIdOf(topic, log), completeIn(log), ends.get(log) ?? log.tableEnd))
 }
 
 /**
@@ -130,10 +128,10 @@ export function adoptFlushed(topic: FlushableTopic): StoredPartitionLog | null {
 /** Moves the end of the table to `ends` and marks as flushed what is complete then, one partition per step. */
 export function* markInTable(topic: FlushableTopic, ends: ReadonlyMap<StoredPartitionLog, Offset>): Generator<void, void> {
   const hasTransactions = topic.logs.some(({ endedTransactions }) => endedTransactions.length > 0)
-  const byPartition = hasTransactions ? logsByPartition(topic.logs) : null
-  for (const log of byPartition === null ? ends.keys() : topic.logs) {
+  const completeIn = hasTransactions ? completeBelow(topic.logs, ends) : null
+  for (const log of completeIn === null ? ends.keys() : topic.logs) {
     const end = Math.max(ends.get(log) ?? 0, log.tableEnd)
-    log.markFlushed(byPartition === null ? end : completeBelow(log, byPartition, ends), end)
+    log.markFlushed(completeIn?.(log) ?? end, end)
     yield
   }
 }

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { recordsOf } from '../../../protocol/records/record.ts'
 import { encodeCheckpoint, encodePartition } from '../../../storage/engine/checkpoint-codec.ts'
-import { completeBelow, logsByPartition, planFlush } from '../../../storage/flush/flush-plan.ts'
+import { completeBelow, planFlush, planUpTo } from '../../../storage/flush/flush-plan.ts'
 import type { FlushPlan } from '../../../storage/flush/flush-plan.ts'
 import { endOffsetsOf } from '../../../storage/flush/table-position.ts'
 import { StoredPartitionLog } from '../../../storage/partition/log.ts'
@@ -55,7 +55,7 @@ class Topic {
         added.push(...recordsOf(run.batches.bytes(i)!).map(({ offset }) => `${log.partition}:${offset}`))
     }
     this.commits.push(added)
-    const complete = this.logs.map(log => completeBelow(log, logsByPartition(this.logs), plan.ends))
+    const complete = this.logs.map(completeBelow(this.logs, plan.ends))
     for (const [p, log] of this.logs.entries()) log.markFlushed(complete[p]!, plan.ends.get(log) ?? log.tableEnd)
     return { added, flushed: this.logs.map(({ flushedOffset }) => flushedOffset) }
   }
@@ -70,7 +70,7 @@ class Topic {
     this.logs = states.map((state, p) => new StoredPartitionLog(this.host, topicId, p, 4, config, transactions))
     for (const [p, log] of this.logs.entries()) log.restore(states[p]!)
     const map = new Map(this.logs.map((log, p) => [log, ends[p]!]))
-    const complete = this.logs.map(log => completeBelow(log, logsByPartition(this.logs), map))
+    const complete = this.logs.map(completeBelow(this.logs, map))
     for (const [p, log] of this.logs.entries()) log.markFlushed(complete[p]!, ends[p])
   }
 }
@@ -101,6 +101,15 @@ describe('a flush', () => {
     assert.deepEqual(topic.commit(), { added: ['0:1'], flushed: [0, 0] })
     await topic.do('c2.1')
     assert.deepEqual(topic.commit(), { added: ['0:0', '1:0', '1:1', '1:3'], flushed: [3, 5] })
+  })
+
+  it('looks at a transaction over many partitions once, not once for each', async t => {
+    const topic = new Topic(100)
+    for (const kind of 'wc') await topic.do(topic.logs.map(({ partition }) => `${kind}1.${partition}`).join(' '))
+    const ends = new Map(topic.logs.map(log => [log, log.stableEnd]))
+    const { mock } = t.mock.method(ends, 'get')
+    assert.equal(topic.commit(planUpTo(topic.logs, ends, ALL)).added.length, 100)
+    assert.ok(mock.callCount() < 1000, `${mock.callCount()} lookups`)
   })
 
   it('states ends before a transaction that it leaves out, also for many partitions', async () => {
