@@ -86,7 +86,8 @@ function waitForRoom(call: Call, timeoutMs: number): Promise<ProduceResponse | n
   const { promise, resolve, reject } = Promise.withResolvers<ProduceResponse | null>()
   engine.appends.wait(timeoutMs, context.signal, hasRoom => {
     if (!hasRoom) {
-      for (const { partitionData } of request.topicData) for (const { records } of partitionData) engine.refusedStarts.refused(records?.[0])
+      for (const { partitionData } of request.topicData)
+        for (const { records } of partitionData) engine.refusedBatches.refused(records?.[0])
       return resolve(allFailed(request, KafkaError.REQUEST_TIMED_OUT, context, 'the broker waits for its object store'))
     }
     context.whenNotHeld(() => {
@@ -245,7 +246,7 @@ async function appendRest(parts: readonly Part[], turns: Turns, call: Call, time
 function admittedBatch({ topic, log, records, result }: Part, call: Call): Uint8Array | null {
   const { apiVersion, clientId } = call.context
   if (topic === null || log === null) {
-    call.broker.engine.refusedStarts.refused(records?.[0])
+    call.broker.engine.refusedBatches.refused(records?.[0])
     const unknownId = topic === null && apiVersion >= TOPIC_IDS_SINCE
     return fail(result, unknownId ? KafkaError.UNKNOWN_TOPIC_ID : missingLogError(topic, result.index), null)
   }
@@ -269,8 +270,8 @@ function admittedBatch({ topic, log, records, result }: Part, call: Call): Uint8
 }
 
 function appendOptions({ isConverted }: Part, { broker, context: { memory, apiVersion } }: Call): AppendOptions {
-  const { refusedStarts } = broker.engine
-  return { origin: 'client', memory: isConverted ? null : memory, beginsWithZero: apiVersion >= ADDS_SINCE, refusedStarts }
+  const { refusedBatches } = broker.engine
+  return { origin: 'client', memory: isConverted ? null : memory, beginsWithZero: apiVersion >= ADDS_SINCE, refusedBatches }
 }
 
 /** Writes the outcome of an append into the result of its partition. */
@@ -286,7 +287,7 @@ function settle(part: Part, batch: Uint8Array, outcome: AppendOutcome, { broker,
     part.lastOffset = outcome.lastOffset
     return
   }
-  if (outcome.kind === 'notLeader' || outcome.kind === 'readOnly') broker.engine.refusedStarts.refused(batch)
+  if (outcome.kind === 'notLeader' || outcome.kind === 'readOnly') broker.engine.refusedBatches.refused(batch)
   const isUnknownError = outcome.kind === 'readOnly' && context.apiVersion < STORAGE_ERROR_SINCE
   fail(result, isUnknownError ? KafkaError.NOT_LEADER_OR_FOLLOWER : errorOf(outcome), 'reason' in outcome ? outcome.reason : null)
   if (!('records' in outcome) || outcome.records === undefined) return

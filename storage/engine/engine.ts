@@ -17,7 +17,7 @@ import type { PartitionHost, StoredPartitionLog } from '../partition/log.ts'
 import type { ColdReads } from '../partition/log-reads.ts'
 import type { PendingBatch } from '../partition/pending-batch.ts'
 import type { RecordJobs } from '../partition/record-jobs.ts'
-import { RefusedStarts } from '../partition/refused-starts.ts'
+import { RefusedBatches } from '../partition/refused-batches.ts'
 import type { Incarnation, LogVersion, Offset, Uuid } from '../types.ts'
 import { AppendGate } from './append-gate.ts'
 import { BackgroundLoops } from './background-loops.ts'
@@ -56,7 +56,7 @@ export class StorageEngine implements PartitionHost {
   readonly lane: LaneId
   /** Producers wait here while the lane is full. */
   readonly appends: AppendGate
-  readonly refusedStarts: RefusedStarts
+  readonly refusedBatches: RefusedBatches
   readonly #deps: EngineDependencies
   readonly #topics: OpenTopics
   readonly #backlog: FlushBacklog
@@ -165,7 +165,7 @@ export class StorageEngine implements PartitionHost {
     })
     this.cache = new HotCache(deps.options.cacheBytes)
     const backlogBytesMax = deps.options.backlogBytesMax ?? Math.max(backlogBytesMin, deps.options.cacheBytes * backlogOfCache)
-    this.refusedStarts = new RefusedStarts(deps.env.clock)
+    this.refusedBatches = new RefusedBatches(deps.env.clock)
     this.#backlog = new FlushBacklog(backlogBytesMax, () => this.#work.flushes.hurry(), deps.options.heldBackBatchesMax)
     this.appends = new AppendGate(deps.env.clock, this)
     this.cold = deps.coldReads(topicId => this.#tableOf(topicId))

@@ -37,7 +37,7 @@ export class PartitionProducers {
   /** Whether the producer may write this batch next. */
   judge(
     batch: AcceptedBatch['header'],
-    { beginsWithZero = false, refusedStarts }: AppendOptions,
+    { beginsWithZero = false, refusedBatches }: AppendOptions,
   ): ProducerVerdict | { readonly kind: 'notLeader' } {
     const { producerId, producerEpoch, baseSequence, isTransactional: transactional } = batch
     const currentEpoch = this.#state.epochOf(producerId)
@@ -48,6 +48,7 @@ export class PartitionProducers {
       return { kind: 'invalidTransactionState', reason }
     }
     const verdict = this.#state.check(batch)
+    if (verdict.kind === 'outOfOrderSequence' && this.#followsRefused(batch, refusedBatches)) return { kind: 'notLeader' }
     if (verdict.kind !== 'next') return verdict
     if (open && !transactional) {
       return {
@@ -59,7 +60,12 @@ export class PartitionProducers {
       const reason = `producer ${producerId} begins a transaction with sequence ${baseSequence} instead of 0`
       return { kind: 'outOfOrderSequence', reason }
     }
-    return currentEpoch < 0 && baseSequence > 0 && refusedStarts?.has(producerId) === true ? { kind: 'notLeader' } : verdict
+    return currentEpoch < 0 && this.#followsRefused(batch, refusedBatches) ? { kind: 'notLeader' } : verdict
+  }
+
+  #followsRefused(batch: AcceptedBatch['header'], refused: AppendOptions['refusedBatches']): boolean {
+    const expected = this.#state.expectedSequence(batch)
+    return batch.baseSequence > expected && refused?.has(batch.producerId, expected) === true
   }
 
   /** Why a marker must not be appended; null if it may be. */

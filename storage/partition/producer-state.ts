@@ -94,6 +94,12 @@ export class ProducerState {
     return row === undefined ? NONE : this.#producers.int(row, COORDINATOR_EPOCH)
   }
 
+  /** The sequence that follows the last batch of a producer with this epoch; 0 if none is known. */
+  expectedSequence({ producerId, producerEpoch }: Pick<ProducerBatch, 'producerId' | 'producerEpoch'>): number {
+    const row = this.#rows.get(producerId)
+    return row === undefined ? 0 : this.#sequenceAfter(this.#producers.int(row, NEWEST), producerEpoch)
+  }
+
   /** Judges a batch of a producer, without remembering it. */
   check({ producerId, producerEpoch, baseSequence, recordCount }: ProducerBatch): SequenceVerdict {
     const row = this.#rows.get(producerId)
@@ -119,7 +125,7 @@ export class ProducerState {
       }
       at = batches.int(at, OLDER)
     }
-    const expected = isBatchOf(this.#batches, newest, epoch) ? nextSequence(this.#lastSequence(newest)) : 0
+    const expected = this.#sequenceAfter(newest, epoch)
     if (baseSequence === expected) return NEXT
     // A sequence before those that are remembered is not called a duplicate: it may never have been written. A producer without state
     // begins with any sequence, so an earlier batch may have been refused (KIP-360), and would be lost.
@@ -257,6 +263,10 @@ export class ProducerState {
       this.#batches.remove(at)
       at = older
     }
+  }
+
+  #sequenceAfter(at: number, epoch: number): number {
+    return isBatchOf(this.#batches, at, epoch) ? nextSequence(this.#lastSequence(at)) : 0
   }
 
   #lastSequence(at: number): number {

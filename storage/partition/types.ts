@@ -75,8 +75,8 @@ export interface AppendOptions {
    * The producer has a new epoch for each transaction (KIP-890), so its first batch in a partition that does not know it has sequence 0.
    */
   readonly beginsWithZero?: boolean
-  /** If the partition does not know one of these producers, its batches are refused as `notLeader` until that with sequence 0 comes. */
-  readonly refusedStarts?: { has(producerId: number): boolean }
+  /** If the batch that the partition expects of a producer is one of these, later ones are refused as `notLeader`. */
+  readonly refusedBatches?: { has(producerId: number, baseSequence: number): boolean }
 }
 
 export type AppendOutcome =

@@ -231,6 +231,18 @@ test('HTTP names the leader of a topic, and finds versions on any broker', async
   await eventually('a version', async () => JSON.stringify((await httpOfC(`/${topic.name}/versions/latest`))['endOffsets']) === '[2]')
 })
 
+test('a batch is not out of order if the one before it came too early for the new leader', async () => {
+  const topic = await topicOn(a)
+  const send = (client: RawClient, baseSequence: number) =>
+    produce(client, topic, batchOf(['x'], { producerId: 4711, producerEpoch: 0, baseSequence }))
+  isError((await send(atA, 0)).errorCode, 'NONE')
+  isError((await send(atB, 1)).errorCode, 'NOT_LEADER_OR_FOLLOWER')
+  await cluster.move(topic.id, b)
+  isError((await send(atB, 2)).errorCode, 'NOT_LEADER_OR_FOLLOWER')
+  assert.deepEqual([(await send(atB, 1)).baseOffset, (await send(atB, 2)).baseOffset], [1, 2])
+  isError((await send(atB, 4)).errorCode, 'OUT_OF_ORDER_SEQUENCE_NUMBER')
+})
+
 test('a topic that cannot be recovered does not hold up the others', async t => {
   t.mock.method(b.engine.offers, 'take', () => null)
   const [stuck, other] = [await topicOn(a), await topicOn(b)]

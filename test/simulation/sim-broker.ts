@@ -287,10 +287,10 @@ export class SimBroker {
       if (!this.serving) return answer({ kind: 'failed', why: 'notServing' })
       const log = this.partition(topicId, partition)
       // As src/api/00-produce.ts does it.
-      const { refusedStarts } = this.engine!
-      if (log?.refusal !== null) refusedStarts.refused(batch)
+      const { refusedBatches } = this.engine!
+      if (log?.refusal !== null) refusedBatches.refused(batch)
       if (log === null) return answer({ kind: 'failed', why: 'noTopic' })
-      const outcome = log.append(batch, { origin: 'client', refusedStarts })
+      const outcome = log.append(batch, { origin: 'client', refusedBatches })
       if (outcome.kind === 'outOfOrderSequence') {
         // As src/api/verdicts.ts does it.
         void this.engine!.confirmLeadership().then(

@@ -1,0 +1,34 @@
+/**
+ * Batches that were refused a moment ago, and that their producers will send again. If a partition arrives at this broker between two
+ * requests in flight, the second batch must be refused in the same way. A partition that does not know the producer would accept it
+ * (KIP-360), so it would overtake the first. One that does would call it out of order. librdkafka then takes a new epoch and repeats all
+ * batches without a response with it, in all partitions, so that those which were written are there twice.
+ */
+import { BATCH_HEADER_SIZE, baseSequence, producerId } from '../../protocol/records/batch.ts'
+import type { Clock } from '../env.ts'
+
+/** The default request timeout of clients. A producer that has given up a batch can go on after this time. */
+const REMEMBERED_MS = 30_000
+/** Beyond this number, all are forgotten (P8). */
+const BATCHES_MAX = 100_000
+
+export class RefusedBatches {
+  readonly #clock: Pick<Clock, 'monotonic'>
+  /** By producer id and base sequence, of any partition. */
+  readonly #untilMs = new Map<string, number>()
+
+  constructor(clock: Pick<Clock, 'monotonic'>) {
+    this.#clock = clock
+  }
+
+  /** To be called for each batch that gets a retriable error. The batch need not be valid. */
+  refused(batch: Uint8Array | undefined): void {
+    if (batch === undefined || batch.length < BATCH_HEADER_SIZE || baseSequence(batch, 0) < 0) return
+    if (this.#untilMs.size >= BATCHES_MAX) this.#untilMs.clear()
+    this.#untilMs.set(`${producerId(batch, 0)}/${baseSequence(batch, 0)}`, this.#clock.monotonic() + REMEMBERED_MS)
+  }
+
+  has(id: number, sequence: number): boolean {
+    return this.#clock.monotonic() < (this.#untilMs.get(`${id}/${sequence}`) ?? -Infinity)
+  }
+}
