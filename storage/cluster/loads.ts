@@ -2,7 +2,8 @@
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { liveIncarnations } from '../journal/cluster-state.ts'
 import type { IncarnationRecord } from '../journal/cluster-state.ts'
-import { partitionsOf, topicOfShard } from '../journal/shards.ts'
+import type { TopicRecord } from '../journal/entries.ts'
+import { partitionsOf, shardConfig, shardIdsOf } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { Incarnation } from '../types.ts'
 import type { Traffic } from './heartbeat-object.ts'
@@ -26,6 +27,8 @@ export class Loads {
   readonly targets: readonly BrokerLoad[]
   readonly #brokers: ReadonlyMap<Incarnation, BrokerLoad>
   readonly #rates = new Map<BundleId, number>()
+  /** The split topics by shard. `topicOfShard` would be too slow for tens of thousands after each entry. */
+  readonly #split = new Map<BundleId, TopicRecord>()
 
   /** The `excluded` brokers are no targets. */
   constructor(state: JournalState, reports: ReadonlyMap<Incarnation, Traffic>, excluded: ReadonlySet<Incarnation>) {
@@ -39,12 +42,19 @@ export class Loads {
     this.targets = brokers.filter(({ status, incarnation }) => status === 'serving' && !excluded.has(incarnation))
     // After a move, the average of the old leader falls as that of the new one rises. Their sum is right at all times.
     for (const { bundles } of reports.values()) for (const [id, rate] of bundles) this.#rates.set(id, (this.#rates.get(id) ?? 0) + rate)
+    for (const topic of state.topics.values())
+      if (topic.configs[shardConfig] !== undefined) for (const id of shardIdsOf(topic)) this.#split.set(id, topic)
     for (const [id, { leader }] of state.leaders) this.shift(this.#bundle(id), undefined, this.of(leader))
   }
 
   /** Undefined unless the incarnation is live. */
   of(incarnation: Incarnation): BrokerLoad | undefined {
     return this.#brokers.get(incarnation)
+  }
+
+  /** Undefined for the internal bundle and for a deleted topic. */
+  topicOf(id: BundleId): TopicRecord | undefined {
+    return this.state.topics.get(id) ?? this.#split.get(id)
   }
 
   /** What an incarnation leads according to the journal, deleted topics included. The heaviest bundle is the first. */
@@ -78,7 +88,7 @@ export class Loads {
 
   /** The partitions of internal topics do not count: they are many, whether they are used or not. */
   #bundle(id: BundleId): BundleLoad {
-    const topic = topicOfShard(this.state.topics, id)
+    const topic = this.topicOf(id)
     const { first, end } = topic === undefined ? { first: 0, end: 0 } : partitionsOf(topic, id)
     return { id, partitions: end - first, traffic: this.#rates.get(id) ?? 0, rack: topic?.configs[rackConfig] }
   }

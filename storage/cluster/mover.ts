@@ -117,9 +117,7 @@ export class Mover {
     if (own === undefined || signal.aborted) return []
     const served = loads
       .bundlesOf(incarnation)
-      .filter(
-        ({ id }) => bundles.statusOf(id) === 'serving' && (id === internalBundle || topicOfShard(journal.state.topics, id) !== undefined),
-      )
+      .filter(({ id }) => bundles.statusOf(id) === 'serving' && (id === internalBundle || loads.topicOf(id) !== undefined))
     const required = requiredMoves(loads, own, served)
     if (required.length > 0 || !balances) return required
     const restedMs = env.clock.monotonic() - RESTING_CHECKS * options.balanceIntervalMs!
