@@ -1,5 +1,5 @@
 /** The state of the model of a cluster: the real journal, and lanes, brokers and tables reduced to what decides where a record is. */
-import { clusterLevel, internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { leadersLevel, internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { encodeCluster } from '../../storage/journal/cluster-state.ts'
 import type { JournalChange } from '../../storage/journal/entries.ts'
 import { emptyJournalState, JournalFold } from '../../storage/journal/state.ts'
@@ -64,7 +64,7 @@ export interface State {
 
 /** The first broker leads all bundles, and its checkpoint is older than they are. */
 export function initialState(scope: Scope): State {
-  let journal = appended(emptyJournalState, { type: 'level-raised', level: clusterLevel })!
+  let journal = appended(emptyJournalState, { type: 'level-raised', level: leadersLevel })!
   const brokers: Broker[] = []
   for (let brokerId = 1; brokerId <= scope.brokers; brokerId++) {
     journal = appended(journal, started(brokerId))!
@@ -84,7 +84,7 @@ export function newBroker(incarnation: number): Broker {
 }
 
 export function started(brokerId: number): JournalChange {
-  return { type: 'incarnation-started', brokerId, host: {}, level: clusterLevel }
+  return { type: 'incarnation-started', brokerId, host: {}, level: leadersLevel }
 }
 
 /** The journal after one more entry; null if the fold says that the change is void. */

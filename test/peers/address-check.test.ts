@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 import { checkAddresses } from '../../src/peers/address-check.ts'
 import { realEnv } from '../../src/real-env.ts'
 import { announceServing, announceStop } from '../../storage/engine/membership.ts'
-import { clusterLevel as level } from '../../storage/journal/cluster-changes.ts'
+import { leadersLevel as level } from '../../storage/journal/cluster-changes.ts'
 import { Journal } from '../../storage/journal/journal.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 
