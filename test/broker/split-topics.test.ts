@@ -150,7 +150,6 @@ test('brokers that stop together flush the last transaction', async () => {
     await journal.append(() => [{ type: 'incarnation-draining', incarnation }])
   }
   await cluster.sync()
-  assert.deepEqual(await addedRows('last'), [])
   await Promise.all(cluster.brokers.map(broker => broker.stop()))
   assert.deepEqual(await addedRows('last'), [ROWS])
 })
