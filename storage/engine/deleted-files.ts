@@ -141,8 +141,10 @@ export class DeletedFiles {
         await topic.ensureTable()
         const { table } = topic
         table.markChecked()
-        const recent = table.recentFiles.map(({ path }) => path)
+        const before = table.recentFiles
+        // This may bring files of flushes back into the table, and its commit may end the watch over old commits.
         await this.#deps.appended.restoreFiles(topic)
+        const recent = [...before, ...table.recentFiles].map(({ path }) => path)
         const paths = [...new Set([...(this.#checked.get(topic) ?? []), ...recent])].filter(path => table.snapshot.hasFile(path))
         const missing = await table.missingFiles(paths)
         this.#checked.set(topic, paths)
