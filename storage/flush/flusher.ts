@@ -281,6 +281,7 @@ export class Flusher {
     if (staged !== undefined && version !== null) {
       await this.#finish(topic, staged, version, staged.startedMs)
       this.#staged.delete(topic.id)
+      this.#failingSinceMs.delete(topic)
       this.#deps.flushedInRound(topic)
     }
     if (adoptFlushed(topic) !== null) throw new StoreError('unavailable', 'another process has taken over')
