@@ -57,6 +57,10 @@ export function checkpointKey(location: string, version: number): string {
   return `${deltaLogPrefix(location)}${digits20(version)}.checkpoint.parquet`
 }
 
+export function checksumKey(location: string, version: number): string {
+  return `${deltaLogPrefix(location)}${digits20(version)}.crc`
+}
+
 /** Parses the key of a file in the log. Returns null if the file is not numbered. */
 export function parseLogFile(
   prefix: string,

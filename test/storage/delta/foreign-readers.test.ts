@@ -8,6 +8,7 @@ import type { RecordToEncode } from '../../../protocol/records/encoder.ts'
 import type { AddFile } from '../../../storage/delta/actions.ts'
 import { compactionChange, planCompaction } from '../../../storage/delta/compaction.ts'
 import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { checksumKey } from '../../../storage/delta/log-files.ts'
 import { DeltaTable, flushAppId } from '../../../storage/delta/table.ts'
 import { TableUpkeep } from '../../../storage/delta/upkeep.ts'
 import { fileStats } from '../../../storage/flush/file-stats.ts'
@@ -165,7 +166,11 @@ for (const place of places)
         const version = await topic.flush(n % 2 === 0 ? [0, 1] : [0], 10)
         history[version] = { 0: topic.next(0), ...(topic.next(1) > 0 ? { 1: topic.next(1) } : {}) }
         await agree(history[version])
-        if (n === 1 || n === 3) assert.equal((await topic.upkeep.checkpoint()).kind, 'written')
+        if (n !== 1 && n !== 3) continue
+        assert.equal((await topic.upkeep.checkpoint()).kind, 'written')
+        const { bytes, fileCount, metadata, protocol } = topic.table.snapshot
+        const checksum: unknown = JSON.parse(Buffer.from((await topic.store.get(checksumKey(location, version)))!).toString())
+        assert.deepEqual(checksum, { tableSizeBytes: bytes, numFiles: fileCount, numMetadata: 1, numProtocol: 1, metadata, protocol })
       }
       for (const [version, expected] of history.entries()) await agree(expected, version)
       await topic.store.delete([0, 1, 2, 3].map(version => deltaCommitKey(location, version)))
