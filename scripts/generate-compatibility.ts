@@ -187,7 +187,7 @@ const differences = [
     'with NOT_LEADER_OR_FOLLOWER, and only the coordinator describes the offsets of share groups. `test/cluster/two-brokers.test.ts` compares with two brokers of Kafka.',
   'All partitions of a topic have one leader, unless `bayou.shard.partitions` splits it, and one broker coordinates all groups and transactions. With several brokers, ' +
     'DescribeQuorum is refused, because there is no quorum ([CLUSTER.md](CLUSTER.md#clients)).',
-  'For 30 s after a retriable refusal of a batch with sequence 0, partitions that do not know its producer answer later sequences with NOT_LEADER_OR_FOLLOWER, so that these cannot overtake it.',
+  'For 30 s after a retriable refusal of a batch, partitions that expect its sequence answer later ones with NOT_LEADER_OR_FOLLOWER. So these cannot overtake a first batch, and librdkafka gets no OUT_OF_ORDER_SEQUENCE_NUMBER, after which it may write batches twice.',
   'Timeouts of sessions, rebalances and transactions stand still while the store is away. Requests of transactions that kafkajs would not repeat are passed on to the coordinator instead of being refused ([CLUSTER.md](CLUSTER.md#clients)).',
   'All topic configs of Kafka 4.4 and 3.9 are accepted, kept and shown. [CONFIG.md](CONFIG.md#configs-of-topics) says which of them have no effect here, such as those for index files and tiered storage. Regular expressions of client-metrics ' +
     'subscriptions have the syntax of RE2.',
