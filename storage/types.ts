@@ -14,6 +14,16 @@ export type Incarnation = number
 /** A Kafka UUID: 22 characters of base64url, as Kafka's tools print it. */
 export type Uuid = string
 
+/** The partitions from `first` up to and without `end`. */
+export interface PartitionRange {
+  readonly first: number
+  readonly end: number
+}
+
+export function hasPartition({ first, end }: PartitionRange, partition: number): boolean {
+  return partition >= first && partition < end
+}
+
 /** Makes a switch exhaustive: a new kind that is not handled is a type error. */
 export function assertNever(value: never): never {
   throw new Error(`unexpected value: ${JSON.stringify(value)}`)

@@ -67,7 +67,7 @@ function sizesOf(shard: TopicLogs, isAsked: (partition: number) => boolean): Par
 
 /** Reads a table that has records. Others may not exist yet, and `ensureTable` would create them. */
 async function readTable(topic: TopicLogs): Promise<void> {
-  if (topic.logs.some(({ flushedOffset }) => flushedOffset > 0)) await topic.ensureTable()
+  if (topic.hasFlushed) await topic.ensureTable()
 }
 
 function tableBytes({ table }: TopicLogs, partition: number): number {

@@ -19,6 +19,7 @@ import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import type { WatchedStore } from '../../storage/objects/watched-store.ts'
 import type { Clock } from '../../storage/env.ts'
+import { hasPartition } from '../../storage/types.ts'
 import type { FlushTroubles } from './flush-troubles.ts'
 import type { HttpSource, PartitionDetail, TableStatus, TopicDetail, TopicSummary } from './http-source.ts'
 
@@ -146,7 +147,7 @@ export function brokerSource({ store, clock, troubles, state, started }: SourceP
       const partitions: PartitionDetail[] = []
       const elsewhere = []
       for (let partition = 0; partition < record.partitions; partition++) {
-        const shard = shards.find(({ partitions: { first, end } }) => partition >= first && partition < end)
+        const shard = shards.find(candidate => hasPartition(candidate.partitions, partition))
         if (shard === undefined) elsewhere.push({ partition, leader: leaderOf(record, partition) })
         else partitions.push(partitionDetail(shard, partition))
       }

@@ -1,6 +1,7 @@
 /** The data files that a broker counts in its gauges. Each file of a split topic counts for one shard, so that sums over brokers are right. */
 import type { SnapshotView } from '../../storage/delta/snapshot.ts'
 import type { TopicLogs } from '../../storage/engine/topic-logs.ts'
+import { hasPartition } from '../../storage/types.ts'
 
 type TableSize = Pick<SnapshotView, 'fileCount' | 'bytes'>
 
@@ -13,7 +14,7 @@ export function tableSizeOf({ table, isSplit, partitions, record }: TopicLogs): 
   for (const file of snapshot.allFiles()) {
     const first = file.partition ?? snapshot.partitionSpan(file)?.first ?? 0
     const partition = first < record.partitions ? first : 0
-    if (partition < partitions.first || partition >= partitions.end) continue
+    if (!hasPartition(partitions, partition)) continue
     size.fileCount++
     size.bytes += file.objectBytes
   }

@@ -2,13 +2,10 @@
 import type { Shards } from '../flush/shard-calls.ts'
 import { shardIndexOf } from '../journal/shards.ts'
 import { StoreError } from '../objects/object-store.ts'
-import { withTimeout } from '../timeout.ts'
 import type { Offset, Uuid } from '../types.ts'
+import { inTime } from './call-timeout.ts'
 import { logEndsOf, reserve } from './reservations.ts'
 import type { AppendedCalls, AppendedDependencies, AppendedTopic, Offsets, Wanted } from './types.ts'
-
-/** Consumers of other shards may be waiting meanwhile. */
-const CALL_WAIT_MAX_MS = 10_000
 
 export class AllPartitions {
   readonly #topic: AppendedTopic
@@ -72,9 +69,7 @@ export class AllPartitions {
     return id
   }
 
-  async #inTime<T>(call: Promise<T>): Promise<T> {
-    const result = await withTimeout(this.#deps.env.clock, CALL_WAIT_MAX_MS, call, this.#deps.signal)
-    if (result === undefined) throw new StoreError('timeout', 'a shard of the topic does not answer')
-    return result
+  #inTime<T>(call: Promise<T>): Promise<T> {
+    return inTime(this.#deps, 'a shard of the topic', call)
   }
 }

@@ -212,12 +212,7 @@ export class AppendedRows<Topic extends AppendedTopic> {
   }
 
   async #handOverNext(topic: Topic): Promise<boolean> {
-    await this.#slots.enter()
-    try {
-      if (!(await this.#handOver.run(topic))) return false
-    } finally {
-      this.#slots.leave()
-    }
+    if (!(await this.#slots.run(() => this.#handOver.run(topic)))) return false
     if (!topic.isClosed) this.#committed(topic)
     return true
   }

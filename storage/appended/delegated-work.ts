@@ -2,13 +2,11 @@
  * The first shard of a split topic does all repairs and hand-overs. Another shard whose snapshot calls for these makes the first one look, and
  * learns from it what is done: much of that ends without a commit.
  */
-import { StoreError } from '../objects/object-store.ts'
-import { withTimeout } from '../timeout.ts'
+import { inTime } from './call-timeout.ts'
 import type { AppendedDependencies, AppendedTopic, Progress, Sighting } from './types.ts'
 
 const FILES_PER_CALL = 1000
 const ASK_AGAIN_MS = 100
-const ANSWER_WAIT_MAX_MS = 10_000
 
 /** For a shard after the first one. Returns whether to ask again. Throws StoreError, DeltaError. */
 export async function followFirstShard(topic: AppendedTopic, { env, shardsOf, signal }: AppendedDependencies): Promise<boolean> {
@@ -20,8 +18,7 @@ export async function followFirstShard(topic: AppendedTopic, { env, shardsOf, si
   const removals = [...missed]
   const hiding = snapshot.repeating().filter(({ hides }) => hides)
   const sighting = { version: snapshot.version, files: [...files.keys()], misleads: snapshot.misleadsReaders }
-  const progress = await withTimeout(env.clock, ANSWER_WAIT_MAX_MS, shardsOf(topic).call(topic.topicId, 'look', sighting), signal)
-  if (progress === undefined) throw new StoreError('timeout', 'the first shard of the topic does not answer')
+  const progress = await inTime({ env, signal }, 'the first shard of the topic', shardsOf(topic).call(topic.topicId, 'look', sighting))
   if (snapshot.version !== progress.version) await table.catchUp(0)
   // Readers may go on only when this snapshot has the repairs.
   if (sighting.version <= progress.version && progress.version <= snapshot.version) {

@@ -7,6 +7,7 @@
  */
 import type { CommitOutcome, TableChange } from '../delta/change.ts'
 import { dataFileKey } from '../delta/snapshot.ts'
+import { commitTo } from '../flush/table-position.ts'
 import { untilAnswered } from '../log/until-answered.ts'
 import { removalOf } from '../maintenance/rewriting.ts'
 import type { StoreError } from '../objects/object-store.ts'
@@ -123,7 +124,7 @@ export class HandOver {
     observer?.numbered(topic.name, rows, env.clock.monotonic() - reservedMs)
   }
 
-  /** Settles the reservations of other shards, whatever has become of the hand-over. Never rejects: a shard that hears nothing asks. */
+  /** Settles the reservations of other shards, also after a failed hand-over. Never rejects: a shard that misses the call asks for the outcome. */
   async #settleOthers(topic: AppendedTopic, { commitId, partitions }: Plan): Promise<void> {
     const ends = partitions.remoteEnds
     if (ends.length === 0 || topic.isClosed) return
@@ -154,11 +155,7 @@ export class HandOver {
   }
 
   #commit(topic: AppendedTopic, change: TableChange): Promise<CommitOutcome> {
-    return this.#insist(topic, async () => {
-      // Another shard has probably committed, and a read is cheaper than a lost write.
-      if (topic.isSplit) await topic.table.catchUp(0)
-      return await topic.table.commit(change)
-    })
+    return this.#insist(topic, () => commitTo(topic, change))
   }
 
   /** Repeats the task until the store answers, as long as the topic exists. */

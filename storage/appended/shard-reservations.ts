@@ -5,14 +5,13 @@
 import { REPLACEABLE_MS } from '../delta/recent-commits.ts'
 import { backoffMs } from '../log/create-once.ts'
 import { StoreError } from '../objects/object-store.ts'
-import { withTimeout } from '../timeout.ts'
+import { inTime } from './call-timeout.ts'
 import { decide, durable, isUnsettled, logEndsOf, reserve, stepsTo, unsettledEnds } from './reservations.ts'
 import type { ShardTasks } from './shard-tasks.ts'
 import type { AppendedDependencies, AppendedTopic, Offsets, Wanted } from './types.ts'
 
 const ASK_AFTER_MS = 1000
 const RETRY_MS = 100
-const ANSWER_WAIT_MAX_MS = 10_000
 /** Without an answer for so long, a shard decides by itself. No commit of the hand-over is replaced any more by then. */
 const SILENCE_MAX_MS = 2 * REPLACEABLE_MS
 
@@ -105,8 +104,7 @@ export class ShardReservations {
     const { commitId, isMissing } = reservation
     const ends = unsettledEnds(topic)
     const call = shardsOf(topic).call(topic.topicId, 'decide', { commitId, ends, isMissing })
-    const answer = await withTimeout(env.clock, ANSWER_WAIT_MAX_MS, call, signal)
-    if (answer === undefined) throw new StoreError('timeout', 'the first shard does not answer')
+    const answer = await inTime({ env, signal }, 'the first shard', call)
     if (answer === 'running') return
     await this.#reload(topic)
     reservation.isMissing = answer === 'decided' && stepsTo(topic, ends).length > 0

@@ -8,6 +8,7 @@ import type { Clock } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey, deltaLogPrefix } from '../paths.ts'
 import { inTurns } from '../turns.ts'
+import type { PartitionRange } from '../types.ts'
 import type { Commit, CommitInfo } from './actions.ts'
 import { decodePath, logFileBytesLimit, parseCommit, parseCommitInTurns } from './actions.ts'
 import { readCheckpointPart } from './checkpoint-engine.ts'
@@ -18,7 +19,6 @@ import { readHint } from './checkpoint-hint.ts'
 import { checkpointKey, findTail, listLog } from './log-files.ts'
 import type { CheckpointFiles, LogListing } from './log-files.ts'
 import { shareOf } from './shard-commits.ts'
-import type { TableShard } from './shard-commits.ts'
 import { Snapshot } from './snapshot.ts'
 
 export interface LoadedTable {
@@ -61,7 +61,7 @@ export async function loadTable(
   location: string,
   engine: CheckpointEngine,
   toVersion = Infinity,
-  shard?: TableShard,
+  shard?: PartitionRange,
 ): Promise<LoadedTable> {
   let failure: unknown
   const tried = new Set<string>()

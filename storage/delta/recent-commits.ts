@@ -18,10 +18,10 @@ import { atOnce } from '../at-once.ts'
 import type { Clock } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey } from '../paths.ts'
+import type { PartitionRange } from '../types.ts'
 import type { AddFile, Commit, CommitInfo, Txn } from './actions.ts'
 import { encodeCommit, parseCommit } from './actions.ts'
 import { filesToCheck, shareOf } from './shard-commits.ts'
-import type { TableShard } from './shard-commits.ts'
 
 /** Far longer than a log store takes from its check to the end of its write. */
 export const REPLACEABLE_MS = 60_000
@@ -70,12 +70,12 @@ export class RecentCommits {
   readonly #location: string
   /** By commit id, in the order in which they were noticed. */
   readonly #commits = new Map<string, RecentCommit>()
-  readonly #shard: () => TableShard | undefined
+  readonly #shard: () => PartitionRange | undefined
   readonly #inherited: () => void
   #wasReplaced = false
 
   /** `inherited` is called when `hasInherited` may have become true. */
-  constructor(store: ObjectStore, clock: Clock, location: string, shard: () => TableShard | undefined, inherited: () => void) {
+  constructor(store: ObjectStore, clock: Clock, location: string, shard: () => PartitionRange | undefined, inherited: () => void) {
     this.#inherited = inherited
     this.#shard = shard
     this.#store = store

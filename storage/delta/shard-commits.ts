@@ -2,19 +2,11 @@
  * Which shard of a split topic answers for a commit. Each shard keeps copies of its own commits, checks their files, and makes them again if
  * another writer replaces them. Of the others it only needs to know that they stay in place.
  */
+import { hasPartition } from '../types.ts'
+import type { PartitionRange } from '../types.ts'
 import type { AddFile, Commit, Txn } from './actions.ts'
 import { appendedSuffix } from './app-ids.ts'
 import { parseStats } from './stats.ts'
-
-/** The partitions of a shard, from `first` up to and without `end`. */
-export interface TableShard {
-  readonly first: number
-  readonly end: number
-}
-
-export function hasPartition({ first, end }: TableShard, partition: number): boolean {
-  return partition >= first && partition < end
-}
 
 /** NaN for a transaction that belongs to no partition. */
 export function partitionOfTxn({ appId }: Txn): number {
@@ -22,7 +14,7 @@ export function partitionOfTxn({ appId }: Txn): number {
 }
 
 /** The actions of a commit of Bayou for which a shard answers: all, those of its partitions in a joint flush, or null. */
-export function shareOf(commit: Commit, shard: TableShard | undefined): Commit | null {
+export function shareOf(commit: Commit, shard: PartitionRange | undefined): Commit | null {
   const { bayouShard = 0, bayouJoint } = commit.commitInfo ?? {}
   // Any shard may have to put the table back in its place.
   if (shard === undefined || commit.protocol !== undefined) return commit
@@ -37,11 +29,11 @@ export function shareOf(commit: Commit, shard: TableShard | undefined): Commit |
 }
 
 /** The files of a commit that a shard checks. The first commit of a new log has those of all shards. */
-export function filesToCheck(commit: Commit, shard: TableShard | undefined): readonly AddFile[] {
+export function filesToCheck(commit: Commit, shard: PartitionRange | undefined): readonly AddFile[] {
   return shard !== undefined && commit.protocol !== undefined ? addsOf(commit, shard) : (shareOf(commit, shard)?.adds ?? [])
 }
 
-function addsOf({ adds }: Commit, shard: TableShard): AddFile[] {
+function addsOf({ adds }: Commit, shard: PartitionRange): AddFile[] {
   return adds.filter(add => hasPartition(shard, firstPartitionOf(add)))
 }
 

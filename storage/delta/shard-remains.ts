@@ -2,10 +2,11 @@
  * Collects what is left of a table whose log is gone, for version 0 of the next log. The first shard of a split topic does this for all. No
  * shard need have read the whole log, but each has read all commits up to its own last one.
  */
+import { hasPartition } from '../types.ts'
+import type { PartitionRange } from '../types.ts'
 import type { AddFile } from './actions.ts'
 import type { Remains, RemainingFiles } from './lost-log.ts'
-import { hasPartition, partitionOfTxn } from './shard-commits.ts'
-import type { TableShard } from './shard-commits.ts'
+import { partitionOfTxn } from './shard-commits.ts'
 import { Spans, spansOf } from './spans.ts'
 
 /** How far a process has read: in the log that began at a time, up to a version. */
@@ -37,7 +38,7 @@ export async function gatherRemains(shards: readonly ShardRemains[]): Promise<Re
  * Returns `taken`, with the files and transactions of a shard from `own` if `taken` lacks one of its commits. Until shards notice that the log
  * is gone, they may commit to versions that others had taken, and so never read these. `recent` are the files of the shard's recent commits.
  */
-export function withShard(taken: RemainingFiles, own: RemainingFiles, recent: readonly AddFile[], shard: TableShard): RemainingFiles {
+export function withShard(taken: RemainingFiles, own: RemainingFiles, recent: readonly AddFile[], shard: PartitionRange): RemainingFiles {
   const txns = new Map(taken.txns.map(txn => [txn.appId, txn]))
   const ahead = own.txns.filter(txn => hasPartition(shard, partitionOfTxn(txn)) && txn.version > (txns.get(txn.appId)?.version ?? -1))
   const missing = new Set(own.adds.map(({ path }) => path))

@@ -7,6 +7,7 @@ import type { ObjectStore } from '../objects/object-store.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { isOwnDataFile } from '../paths.ts'
 import { eachInSteps, inTurns } from '../turns.ts'
+import type { PartitionRange } from '../types.ts'
 import type { AddFile, Commit, Txn } from './actions.ts'
 import { decodePath, fileKey } from './actions.ts'
 import { commitOf, suspensionOf } from './change.ts'
@@ -26,7 +27,6 @@ import type { LaterLog } from './replaced-commit.ts'
 import { logIdProperty, recreation } from './schema.ts'
 import type { TableConfig } from './schema.ts'
 import { shareOf } from './shard-commits.ts'
-import type { TableShard } from './shard-commits.ts'
 import { gatherRemains, withShard } from './shard-remains.ts'
 import type { LogPosition, ShardRemains } from './shard-remains.ts'
 import type { Snapshot } from './snapshot.ts'
@@ -49,7 +49,7 @@ export interface TableLoaderOptions {
   /** Whether the lanes know less of a flush than this transaction says, so that a predecessor has ended right after it. */
   readonly isNews?: (txn: Txn) => boolean
   /** The partitions that this process writes. If absent, all. */
-  readonly shard?: () => TableShard | undefined
+  readonly shard?: () => PartitionRange | undefined
   /** Whether other shards write to the table. */
   readonly isSplit?: () => boolean
   /** For the first shard: the others, unless they cannot have written to the table yet. */

@@ -203,7 +203,7 @@ export class DeltaTable {
 
   /**
    * Whether commits of other brokers were found since `markChecked`, or a VACUUM after them. Such a broker may have ended while the commit was
-   * on its way, so that nobody has checked its files.
+   * in flight, and then it has not checked the files.
    */
   get hasInherited(): boolean {
     return this.#recent.hasInherited

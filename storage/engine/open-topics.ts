@@ -7,6 +7,7 @@ import type { Txn } from '../delta/actions.ts'
 import type { RemainingFiles } from '../delta/lost-log.ts'
 import type { CommitCopy } from '../delta/recent-commits.ts'
 import { remainingFiles } from '../delta/remaining-files.ts'
+import { partitionOfTxn } from '../delta/shard-commits.ts'
 import { DeltaTable, flushAppId } from '../delta/table.ts'
 import type { Env } from '../env.ts'
 import type { Shards } from '../flush/shard-calls.ts'
@@ -136,11 +137,11 @@ export class OpenTopics {
     return first !== null && first.isSplit && (!first.isNew || first.table.isLoaded)
   }
 
-  #isNews(shardId: Uuid, { appId, version }: Txn): boolean {
-    const partition = Number(appId.slice(appId.lastIndexOf('/') + 1))
+  #isNews(shardId: Uuid, txn: Txn): boolean {
+    const partition = partitionOfTxn(txn)
     const topic = this.get(shardId)
     const log = topic?.openPartition(partition) ?? null
-    return log !== null && log.tableEnd < version && appId === flushAppId(topic!.topicId, partition)
+    return log !== null && log.tableEnd < txn.version && txn.appId === flushAppId(topic!.topicId, partition)
   }
 
   async #remainingFiles(shardId: Uuid, location: string, taken: RemainingFiles, ignored: ReadonlySet<string>): Promise<RemainingFiles> {

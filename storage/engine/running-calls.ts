@@ -12,7 +12,7 @@ export interface Ticket {
 }
 
 const WAIT_MS = 500
-/** A ticket that nobody has used for so long is forgotten. */
+/** A ticket expires after this time without use. */
 const KEPT_MS = 60_000
 
 export class RunningCalls {

@@ -11,26 +11,10 @@ import { StoreError } from '../objects/object-store.ts'
 import type { Incarnation, LogVersion, Uuid } from '../types.ts'
 import { RunningCalls } from './running-calls.ts'
 import type { Outcome, Ticket } from './running-calls.ts'
-import { tableCallNames } from './shared-tables.ts'
 import type { TableCalls } from './shared-tables.ts'
 import type { TopicLogs } from './topic-logs.ts'
 
 export type ShardCalls = RoundCalls & AppendedCalls & TableCalls
-
-/** A call may wait for calls with later names. So a transport that answers in order should have a connection for each name. */
-export const shardCallNames = [
-  'round',
-  'propose',
-  'report',
-  'stage',
-  'finish',
-  'look',
-  'logEnds',
-  'reserve',
-  'settle',
-  'decide',
-  ...tableCallNames,
-] as const satisfies readonly (keyof ShardCalls)[]
 
 export interface ShardRequest {
   readonly name: keyof ShardCalls

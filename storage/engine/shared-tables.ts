@@ -16,9 +16,6 @@ export interface TableCalls {
   addRemains(args: { readonly taken: Remains | null }): Remains
 }
 
-/** As in `shardCallNames`. */
-export const tableCallNames = ['provideTable', 'hasFlushed', 'leaveLog', 'addRemains'] as const satisfies readonly (keyof TableCalls)[]
-
 export const tableHandlers: Handlers<TopicLogs, TableCalls> = {
   provideTable: async topic => {
     await (topic.table.isLoaded ? topic.table.load() : topic.ensureTable())

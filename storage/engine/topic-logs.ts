@@ -9,14 +9,13 @@ import type { BundleId } from '../journal/cluster-changes.ts'
 import { bundleOfShard } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
 import { partitionsOf, shardCount, shardWidth } from '../journal/shards.ts'
-import type { PartitionRange } from '../journal/shards.ts'
 import type { MaintainedTopic } from '../maintenance/table-maintenance.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { StoredPartitionLog } from '../partition/log.ts'
 import type { PartitionHost } from '../partition/log.ts'
 import { TopicTransactions } from '../partition/transactions.ts'
 import type { CompactionConfig, RetentionConfig, SegmentConfig, TopicLogConfig } from '../partition/types.ts'
-import type { Uuid } from '../types.ts'
+import type { PartitionRange, Uuid } from '../types.ts'
 
 export interface TopicDependencies {
   readonly host: PartitionHost

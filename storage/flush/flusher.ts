@@ -32,6 +32,7 @@ import {
   adoptFlushed,
   appIdOf,
   commitBytesMax,
+  commitTo,
   endOffsetsOf,
   flushableBytes,
   gapsOf,
@@ -272,7 +273,7 @@ export class Flusher {
     }
   }
 
-  /** Reads the table of a split topic, and finishes the flush of the last round if its commit is there. */
+  /** Reads the table. For a split topic, also finishes the flush of the last round if its commit is there. */
   async #catchUp(topic: FlushableTopic): Promise<void> {
     await topic.ensureTable()
     await topic.table.poll()
@@ -383,11 +384,7 @@ export class Flusher {
 
   /** Repeats the same change until its outcome is known. An unknown one may land later, so the change must not be built a second time. */
   #commit(topic: FlushableTopic, change: TableChange): Promise<CommitOutcome> {
-    return this.#insist(topic, 'the commit of a flush is not settled yet and is tried again', async () => {
-      // Another shard has probably committed, and a read is cheaper than a lost write.
-      if (topic.isSplit) await topic.table.catchUp(0)
-      return await topic.table.commit(change)
-    })
+    return this.#insist(topic, 'the commit of a flush is not settled yet and is tried again', () => commitTo(topic, change))
   }
 
   /**

@@ -1,5 +1,5 @@
 /** Tracks where the table of a topic ends in each partition, and how much of the topic is not in it yet. */
-import type { TxnStep } from '../delta/change.ts'
+import type { CommitOutcome, TableChange, TxnStep } from '../delta/change.ts'
 import { gapSteps } from '../delta/gaps.ts'
 import { appendedAppId, flushAppId } from '../delta/table.ts'
 import type { DeltaTable } from '../delta/table.ts'
@@ -32,6 +32,13 @@ export type Txns = ReadonlyMap<StoredPartitionLog, number | null>
 const COMMIT_BYTES_MAX = 32 * 1024 * 1024
 /** Partitions up to which every flush lists the ends of all. */
 const END_OFFSETS_MAX = 100
+
+/** Commits to the table of a topic, as `DeltaTable.commit` does. Throws StoreError and DeltaError. */
+export async function commitTo({ table, isSplit }: FlushableTopic, change: TableChange): Promise<CommitOutcome> {
+  // Another shard has probably committed, and a read is cheaper than a lost write.
+  if (isSplit) await table.catchUp(0)
+  return await table.commit(change)
+}
 
 export function commitBytesMax(topic: FlushableTopic): number {
   return Math.max(Math.min(topic.config.flushBytes, COMMIT_BYTES_MAX), 1)

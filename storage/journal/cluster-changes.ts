@@ -7,7 +7,7 @@ import type { JsonFields } from './json-fields.ts'
 export const clusterLevel = 3
 /** The level at which bundles have leaders. A start raises the cluster to it. */
 export const leadersLevel = 2
-/** The level at which topics may have several shards. The first such topic raises the cluster to it. */
+/** The level at which topics may have several shards. The first topic with `bayou.shard.partitions` raises the cluster to it. */
 export const shardsLevel = 3
 
 /** Names partitions that always have the same leader: the id of a topic or of one of its shards (`shards.ts`), or {@link internalBundle}. */

@@ -4,7 +4,7 @@
  * The first shard has the id of the topic, and the others have ids that follow from it. Lanes, checkpoints and the bundles of the journal know
  * a shard by its id, and treat it like a topic of its own. Only the table is shared.
  */
-import type { Uuid } from '../types.ts'
+import type { PartitionRange, Uuid } from '../types.ts'
 import type { TopicRecord } from './entries.ts'
 
 /** The topic config with the number of consecutive partitions in a shard. Without it, a topic is one shard. */
@@ -12,12 +12,6 @@ export const shardConfig = 'bayou.shard.partitions'
 
 /** Each shard commits to the table, and a Delta log on S3 takes fewer than ten commits a second. A power of two, for `variantOf`. */
 export const SHARDS_MAX = 16
-
-/** The partitions from `first` up to and without `end`. */
-export interface PartitionRange {
-  readonly first: number
-  readonly end: number
-}
 
 type Shape = Pick<TopicRecord, 'partitions' | 'configs'>
 

@@ -2,8 +2,8 @@
  * Which files of its table a shard maintains. Flushes write files of one shard. Other programs may join the rows of several shards in one
  * file; each of these shards may then split it, and the first commit wins.
  */
-import type { TableShard } from '../delta/shard-commits.ts'
 import type { TableFile } from '../delta/snapshot.ts'
+import type { PartitionRange } from '../types.ts'
 import type { RewrittenTopic } from './rewriting.ts'
 
 /** A topic, or a shard of a split topic. */
@@ -11,7 +11,7 @@ export interface ShardOfTopic extends RewrittenTopic {
   readonly topicId: string
   /** Whether other shards write to the same table. */
   readonly isSplit: boolean
-  readonly partitions: TableShard
+  readonly partitions: PartitionRange
   /** The most partitions in one shard; Infinity if there is no limit. */
   readonly shardWidth: number
 }

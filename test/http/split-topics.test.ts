@@ -13,7 +13,7 @@ const { brokers } = cluster
 const topic = { name: 'orders', id: await cluster.createTopic('orders', brokers[0]!, 5, { [shardConfig]: '2' }) }
 const shards = shardIdsOf(brokers[0]!.journal.state.topics.get(topic.id)!)
 
-/** Gives the shards, which have the partitions 0-1, 2-3 and 4, to these brokers. */
+/** Assigns the three shards (partitions 0-1, 2-3 and 4) to these brokers. */
 async function place(...leaders: number[]): Promise<void> {
   for (const [index, id] of leaders.entries()) await cluster.move(shards[index]!, brokers[id]!)
 }

@@ -49,7 +49,17 @@ async function deleteDataFiles(store: ObjectStore): Promise<void> {
   await store.delete(files.map(({ key }) => key))
 }
 
-/** Values in the table, as somebody finds them who reads it for the first time. */
+/** Starts a broker, flushes 'a' and 'b' to the new topic 'orders', and kills the broker. Returns the topic's id. */
+async function flushAndKill(env: Env, store: ObjectStore): Promise<string> {
+  const { broker, kill } = await mortalBroker(env, store)
+  const topic = await broker.createTopic('orders')
+  await broker.produce(topic, ['a', 'b'])
+  await broker.flushed(topic)
+  kill()
+  return topic
+}
+
+/** Values in the table, as a new reader sees them. */
 async function tableTexts(env: SimEnv, store: MemoryStore): Promise<string[]> {
   const table = new DeltaTable(store, env, 'topics/orders', { checkpoints: new InlineCheckpointEngine() })
   await table.load()
@@ -245,11 +255,7 @@ simulated('a commit that only a consumer finds has lost its file: the records re
 })
 
 simulated('a VACUUM deletes files of a dead broker after its successor has checked them: the records return', async (env, store) => {
-  const { broker, kill } = await mortalBroker(env, store)
-  const topic = await broker.createTopic('orders')
-  await broker.produce(topic, ['a', 'b'])
-  await broker.flushed(topic)
-  kill()
+  const topic = await flushAndKill(env, store)
   const next = await TestBroker.start(env, store, settings)
   await env.clock.sleep(2000)
   await deleteDataFiles(store)
@@ -265,11 +271,7 @@ simulated('a VACUUM deletes files of a dead broker after its successor has check
 simulated(
   'files of a dead broker are deleted after the check and without a commit: they return before its lane goes',
   async (env, store) => {
-    const { broker, kill } = await mortalBroker(env, store)
-    const topic = await broker.createTopic('orders')
-    await broker.produce(topic, ['a', 'b'])
-    await broker.flushed(topic)
-    kill()
+    await flushAndKill(env, store)
     const next = await TestBroker.start(env, store, settings)
     await env.clock.sleep(30_000)
     await deleteDataFiles(store)
@@ -280,12 +282,8 @@ simulated(
 )
 
 for (const isRead of [true, false]) {
-  simulated(`a late commit whose file is gone, on a topic that nobody uses, ${isRead ? 'is read' : 'is not read'}`, async (env, store) => {
-    const { broker, kill } = await mortalBroker(env, store)
-    const topic = await broker.createTopic('orders')
-    await broker.produce(topic, ['a', 'b'])
-    await broker.flushed(topic)
-    kill()
+  simulated(`a late commit whose file is gone, on an idle topic, ${isRead ? 'is read' : 'is not read'}`, async (env, store) => {
+    const topic = await flushAndKill(env, store)
     const next = await TestBroker.start(env, store, { ...settings, options: { ...settings.options, flushedKeptMs: 600_000 } })
     await env.clock.sleep(300_000)
     const { table } = next.engine.topic(topic)!

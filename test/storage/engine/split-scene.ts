@@ -71,7 +71,7 @@ export class Scene {
     return this.brokers.flatMap(({ warnings }) => warnings)
   }
 
-  /** The table as somebody finds it who reads it for the first time. */
+  /** The table as a new reader sees it. */
   async snapshot(location = LOCATION): Promise<Snapshot> {
     return (await loadTable(this.store, this.env.clock, location, new InlineCheckpointEngine())).snapshot
   }

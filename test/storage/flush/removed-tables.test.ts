@@ -21,7 +21,7 @@ function simulated(name: string, body: (env: SimEnv, store: MemoryStore) => Prom
   })
 }
 
-/** Values in the table, as somebody finds them who reads it for the first time. */
+/** Values in the table, as a new reader sees them. */
 async function tableTexts(env: SimEnv, store: MemoryStore, sharesFiles = false): Promise<string[]> {
   const table = new DeltaTable(store, env, 'topics/orders', { checkpoints: new InlineCheckpointEngine() })
   await table.load()

@@ -41,7 +41,7 @@ function simulated(name: string, body: (env: SimEnv, store: MemoryStore) => Prom
   })
 }
 
-/** Offsets of partition 0 in the table, as somebody finds them who reads it for the first time. */
+/** Offsets of partition 0 in the table, as a new reader sees them. */
 async function offsetsInTable(env: SimEnv, store: MemoryStore, location: string): Promise<number[]> {
   const table = new DeltaTable(store, env, location, { checkpoints: new InlineCheckpointEngine() })
   await table.load()

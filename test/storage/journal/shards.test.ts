@@ -1,4 +1,4 @@
-/** How the fold gives the shards of a topic to brokers, and which shapes of a topic it refuses. */
+/** How the fold assigns the shards of a topic to brokers, and which shapes of a topic it refuses. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { JournalChange, TopicRecord } from '../../../storage/journal/entries.ts'
