@@ -20,6 +20,7 @@ export interface BatchRows {
   readonly length: number
   /** Index of the topic in the table of the segment. */
   topic(row: number): number
+  /** The 32 bits of the partition, signed or unsigned. */
   partition(row: number): number
   bytes(row: number): number
 }
@@ -33,7 +34,7 @@ export function placeBatches(rows: BatchRows, from: number): BatchPlaces {
   const counts: number[] = []
   let isOrdered = true
   for (let row = 0, before = -1, group = 0; row < count; row++) {
-    const partition = rows.topic(row) * PARTITIONS + rows.partition(row)
+    const partition = rows.topic(row) * PARTITIONS + (rows.partition(row) >>> 0)
     if (partition !== before) {
       const known = groups.get(partition)
       group = known ?? groups.size

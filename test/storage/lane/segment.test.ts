@@ -185,6 +185,14 @@ test('what is written is read, from the head alone', () => {
   assert.equal(commitIdOf(bytes.subarray(0, segmentHeaderBytes)), commitId)
 })
 
+test('a negative partition has its own place, also in the first row', () => {
+  const entries = [-1, 0, -1, -2].map((partition, n) => new TestEntry(n, { topicId: n < 3 ? topicA : topicB, partition, payloadBytes: n }))
+  const bytes = bytesOf({ ...content(), entries, controls: [] })
+  const index = readSegmentIndex(bytes)
+  assert(index.kind === 'segment')
+  for (const [i, { start, end }] of index.rows.entries()) assert.deepEqual(bytes.subarray(start, end), Buffer.from(entries[i]!.bytes))
+})
+
 test('batches are not copied', () => {
   const segment = content()
   assert.equal(encodeSegment(segment).chunks[1], segment.entries[0]!.bytes)
