@@ -80,7 +80,8 @@ const MERGED_SPAN_MS_MIN = 60_000
 interface TableState {
   readonly topic: MaintainedTopic
   readonly upkeep: TableUpkeep
-  commits: number
+  /** Since the last look. Before the first, all versions of the table count, because earlier leaders may have left before their look. */
+  commits: number | null
   /** Monotonic time of our last commit; null once the table was merged as a quiet one. */
   committedAtMs: number | null
   /** The table is quiet and merged, and its log has not been given a last checkpoint. */
@@ -117,7 +118,7 @@ export class TableMaintenance {
   committed(topic: MaintainedTopic): void {
     if (this.#closed) return
     const state = this.#stateOf(topic)
-    state.commits++
+    state.commits = state.commits === null ? topic.table.snapshot.version : state.commits + 1
     state.awaitsCheckpoint = false
     state.committedAtMs = this.#deps.env.clock.monotonic()
     if (state.trimDue || state.commits >= LOOK_EVERY_COMMITS || state.upkeep.checkpointDue || repeatsSince(state)) this.#enqueue(state)
@@ -221,7 +222,7 @@ export class TableMaintenance {
       state = {
         topic,
         upkeep,
-        commits: 0,
+        commits: null,
         committedAtMs: null,
         awaitsCheckpoint: false,
         merges: 'done',
