@@ -1,9 +1,10 @@
 /** What each broker carries: partitions according to the journal, and traffic according to heartbeats. Plans change it as they grow. */
+import { internalBundle } from '../journal/cluster-changes.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { liveIncarnations } from '../journal/cluster-state.ts'
 import type { IncarnationRecord } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
-import { partitionsOf, shardConfig, shardIdsOf } from '../journal/shards.ts'
+import { partitionsOf, shardIdsOf } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { Incarnation } from '../types.ts'
 import type { Traffic } from './heartbeat-object.ts'
@@ -12,14 +13,20 @@ import type { Traffic } from './heartbeat-object.ts'
 export const rackConfig = 'bayou.rack'
 
 /** `traffic` is in bytes per second. */
-export type Measure = 'partitions' | 'traffic'
+const measures = ['partitions', 'traffic'] as const
+export type Measure = (typeof measures)[number]
 
 export interface BundleLoad extends Readonly<Record<Measure, number>> {
   readonly id: BundleId
   readonly rack: string | undefined
+  /** It only waits to be purged. */
+  readonly isDeleted?: true
 }
 
 export interface BrokerLoad extends IncarnationRecord, Record<Measure, number> {}
+
+/** Kept between entries of the journal, because the loads of tens of thousands of shards are summed up after each. */
+const idleBundles = new WeakMap<TopicRecord, readonly BundleLoad[]>()
 
 export class Loads {
   readonly state: JournalState
@@ -27,8 +34,7 @@ export class Loads {
   readonly targets: readonly BrokerLoad[]
   readonly #brokers: ReadonlyMap<Incarnation, BrokerLoad>
   readonly #rates = new Map<BundleId, number>()
-  /** The split topics by shard. `topicOfShard` would be too slow for tens of thousands after each entry. */
-  readonly #split = new Map<BundleId, TopicRecord>()
+  readonly #led = new Map<Incarnation, BundleLoad[]>()
 
   /** The `excluded` brokers are no targets. */
   constructor(state: JournalState, reports: ReadonlyMap<Incarnation, Traffic>, excluded: ReadonlySet<Incarnation>) {
@@ -42,9 +48,11 @@ export class Loads {
     this.targets = brokers.filter(({ status, incarnation }) => status === 'serving' && !excluded.has(incarnation))
     // After a move, the average of the old leader falls as that of the new one rises. Their sum is right at all times.
     for (const { bundles } of reports.values()) for (const [id, rate] of bundles) this.#rates.set(id, (this.#rates.get(id) ?? 0) + rate)
-    for (const topic of state.topics.values())
-      if (topic.configs[shardConfig] !== undefined) for (const id of shardIdsOf(topic)) this.#split.set(id, topic)
-    for (const [id, { leader }] of state.leaders) this.shift(this.#bundle(id), undefined, this.of(leader))
+    // The partitions of internal topics do not count: they are many, whether they are used or not.
+    this.#add({ id: internalBundle, partitions: 0, traffic: 0, rack: undefined })
+    for (const topic of state.topics.values()) if (!topic.internal) for (const bundle of idleBundlesOf(topic)) this.#add(bundle)
+    for (const topic of state.deletedTopics.values())
+      for (const id of shardIdsOf(topic)) this.#add({ id, partitions: 0, traffic: 0, rack: undefined, isDeleted: true })
   }
 
   /** Undefined unless the incarnation is live. */
@@ -52,16 +60,9 @@ export class Loads {
     return this.#brokers.get(incarnation)
   }
 
-  /** Undefined for the internal bundle and for a deleted topic. */
-  topicOf(id: BundleId): TopicRecord | undefined {
-    return this.state.topics.get(id) ?? this.#split.get(id)
-  }
-
   /** What an incarnation leads according to the journal, deleted topics included. The heaviest bundle is the first. */
   bundlesOf(incarnation: Incarnation): BundleLoad[] {
-    const bundles: BundleLoad[] = []
-    for (const [id, { leader }] of this.state.leaders) if (leader === incarnation) bundles.push(this.#bundle(id))
-    return bundles.sort((a, b) => b.traffic - a.traffic || b.partitions - a.partitions)
+    return (this.#led.get(incarnation) ?? []).toSorted((a, b) => b.traffic - a.traffic || b.partitions - a.partitions)
   }
 
   /** The targets that may lead a bundle: the broker to which it is assigned, else those in its rack, else all. */
@@ -80,16 +81,32 @@ export class Loads {
 
   /** Counts a bundle for another broker. */
   shift(bundle: BundleLoad, from: BrokerLoad | undefined, to: BrokerLoad | undefined): void {
-    for (const measure of ['partitions', 'traffic'] as const) {
+    for (const measure of measures) {
       if (from !== undefined) from[measure] -= bundle[measure]
       if (to !== undefined) to[measure] += bundle[measure]
     }
   }
 
-  /** The partitions of internal topics do not count: they are many, whether they are used or not. */
-  #bundle(id: BundleId): BundleLoad {
-    const topic = this.topicOf(id)
-    const { first, end } = topic === undefined ? { first: 0, end: 0 } : partitionsOf(topic, id)
-    return { id, partitions: end - first, traffic: this.#rates.get(id) ?? 0, rack: topic?.configs[rackConfig] }
+  #add(idle: BundleLoad): void {
+    const leader = this.state.leaders.get(idle.id)?.leader
+    if (leader === undefined) return
+    const traffic = this.#rates.get(idle.id)
+    const bundle = traffic === undefined ? idle : { ...idle, traffic }
+    if (!this.#led.has(leader)) this.#led.set(leader, [])
+    this.#led.get(leader)!.push(bundle)
+    this.shift(bundle, undefined, this.of(leader))
   }
+}
+
+/** The shards of a topic, without traffic. */
+function idleBundlesOf(topic: TopicRecord): readonly BundleLoad[] {
+  let bundles = idleBundles.get(topic)
+  if (bundles === undefined) {
+    bundles = shardIdsOf(topic).map(id => {
+      const { first, end } = partitionsOf(topic, id)
+      return { id, partitions: end - first, traffic: 0, rack: topic.configs[rackConfig] }
+    })
+    idleBundles.set(topic, bundles)
+  }
+  return bundles
 }

@@ -115,9 +115,7 @@ export class Mover {
     const loads = new Loads(journal.state, reports, overdue())
     const own = loads.of(incarnation)
     if (own === undefined || signal.aborted) return []
-    const served = loads
-      .bundlesOf(incarnation)
-      .filter(({ id }) => bundles.statusOf(id) === 'serving' && (id === internalBundle || loads.topicOf(id) !== undefined))
+    const served = loads.bundlesOf(incarnation).filter(({ id, isDeleted }) => isDeleted !== true && bundles.statusOf(id) === 'serving')
     const required = requiredMoves(loads, own, served)
     if (required.length > 0 || !balances) return required
     const restedMs = env.clock.monotonic() - RESTING_CHECKS * options.balanceIntervalMs!
