@@ -143,6 +143,12 @@ test('a transaction over three brokers is one version of the table, also if the 
 
 test('brokers that stop together flush the last transaction', async () => {
   await create('last', [0, 1, 1], { [shardConfig]: '1', 'bayou.table.flush.interval.ms': '600000' })
+  // The first records after a pause are flushed soon, whatever the interval is. So calls between shards wait for the stop.
+  const stopping = Promise.withResolvers<void>()
+  for (const { engine } of cluster.brokers) {
+    const { send } = engine.shards
+    engine.shards.send = (...call) => stopping.promise.then(() => send(...call))
+  }
   await (await begin(await producerOf({ transactionalId: 'last' }), 'last', 0)).commit()
   // Otherwise one broker might get all shards first.
   for (const { engine, journal, incarnation } of cluster.brokers) {
@@ -150,6 +156,9 @@ test('brokers that stop together flush the last transaction', async () => {
     await journal.append(() => [{ type: 'incarnation-draining', incarnation }])
   }
   await cluster.sync()
-  await Promise.all(cluster.brokers.map(broker => broker.stop()))
+  assert.deepEqual(await addedRows('last'), [])
+  const stops = cluster.brokers.map(broker => broker.stop())
+  stopping.resolve()
+  await Promise.all(stops)
   assert.deepEqual(await addedRows('last'), [ROWS])
 })
