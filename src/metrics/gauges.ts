@@ -3,6 +3,7 @@ import type { StorageEngine } from '../../storage/engine/engine.ts'
 import { flushLagOf } from '../../storage/engine/flush-lag.ts'
 import type { FlushLag } from '../../storage/engine/flush-lag.ts'
 import type { TopicLogs } from '../../storage/engine/topic-logs.ts'
+import { isFirstShard } from '../../storage/journal/shards.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { KafkaServer } from '../server/server.ts'
 import type { ShareLeader } from '../share/leader.ts'
@@ -34,7 +35,7 @@ export function watchGauges(
     shareSessions: () => broker.shareLeader.sessions.size,
     shareRecordsInFlight: () => broker.shareLeader.inFlight,
     openTransactions: () => broker.transactions.openCount,
-    topics: () => sumOf(({ id, topicId }) => Number(id === topicId)),
+    topics: () => sumOf(topic => Number(isFirstShard(topic))),
     partitions: () => sumOf(({ partitions: { first, end } }) => end - first),
     flushLagRecords: () => lag().records,
     flushLagSeconds: () => lag().ms / 1000,

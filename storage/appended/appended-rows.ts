@@ -7,6 +7,7 @@ import { locateFiles } from '../delta/locate-files.ts'
 import { isTableOf } from '../delta/schema.ts'
 import type { Handlers } from '../flush/shard-calls.ts'
 import { Slots } from '../flush/slots.ts'
+import { isFirstShard } from '../journal/shards.ts'
 import { backoffMs } from '../log/create-once.ts'
 import { takeBackRepeating } from '../maintenance/repeated-rows.ts'
 import { rangesOf } from '../maintenance/rewriting.ts'
@@ -79,8 +80,8 @@ export class AppendedRows<Topic extends AppendedTopic> {
 
   /** To be called after the recovery of topics. Settles what a predecessor has left, or goes on trying. Never rejects. */
   async start(topics: readonly Topic[]): Promise<void> {
-    for (const topic of topics) if (!isFirst(topic)) this.#reservations.inherit(topic)
-    const unsettled = topics.filter(topic => !topic.isClosed && isFirst(topic) && isUnsettled(topic))
+    for (const topic of topics) if (!isFirstShard(topic)) this.#reservations.inherit(topic)
+    const unsettled = topics.filter(topic => !topic.isClosed && isFirstShard(topic) && isUnsettled(topic))
     await atOnce(SETTLED_AT_ONCE, unsettled, topic => this.#handOver.settle(topic).catch(() => undefined))
     this.#isStarted = true
     for (const topic of topics) {
@@ -179,13 +180,13 @@ export class AppendedRows<Topic extends AppendedTopic> {
   }
 
   async #settle(topic: Topic): Promise<void> {
-    if (isFirst(topic)) await this.#handOver.settle(topic)
+    if (isFirstShard(topic)) await this.#handOver.settle(topic)
   }
 
   /** Returns whether there may be more to do. */
   async #step(topic: Topic): Promise<boolean> {
     await findOrigins(topic, this.#deps)
-    if (!isFirst(topic)) return hasWork(topic) && (await followFirstShard(topic, this.#deps))
+    if (!isFirstShard(topic)) return hasWork(topic) && (await followFirstShard(topic, this.#deps))
     return (await this.#repair(topic)) || (await this.#handOverNext(topic))
   }
 
@@ -218,14 +219,9 @@ export class AppendedRows<Topic extends AppendedTopic> {
   }
 }
 
-/** Whether it is a whole topic, or the first shard of one. */
-function isFirst({ id, topicId }: AppendedTopic): boolean {
-  return id === topicId
-}
-
 /** Rows of other writers never become records of internal topics, and a table that is not the topic's is left alone. */
 function hasWork(topic: AppendedTopic): boolean {
-  if (isFirst(topic) && isUnsettled(topic)) return true
+  if (isFirstShard(topic) && isUnsettled(topic)) return true
   if (topic.record.internal || topic.config.pollIntervalMs === undefined || !topic.table.isLoaded) return false
   const { foreign, metadata } = topic.table.snapshot
   return foreign.pending.size + foreign.missed.size > 0 && isTableOf(metadata, topic.topicId)

@@ -7,7 +7,7 @@ import { decodePath } from '../delta/actions.ts'
 import type { TableChange } from '../delta/change.ts'
 import { isOwnCommit, originOf } from '../delta/foreign-files.ts'
 import type { FileOrigin, MissedRemoval } from '../delta/foreign-files.ts'
-import { readCommit } from '../delta/load.ts'
+import { readCommits } from '../delta/load.ts'
 import type { VersionedCommit } from '../delta/load.ts'
 import { addOf } from '../delta/replaced-commit.ts'
 import type { DeltaTable } from '../delta/table.ts'
@@ -18,7 +18,6 @@ import type { AppendedDependencies, AppendedTopic } from './types.ts'
 
 /** Commits that a search reads without a find. */
 export const SEARCHED_MAX = 1000
-const READS_AT_ONCE = 16
 
 /** Bayou has moved the rows of some files into others. */
 interface Move {
@@ -41,7 +40,7 @@ export async function findOrigins({ table }: AppendedTopic, deps: AppendedDepend
   const missedBy = new Map<VersionedCommit, Set<string>>()
   const added = new Map<string, AddFile>()
   let foundAt = table.checkpoint.version
-  for await (const found of commitsOf(deps, table, foundAt, 0)) {
+  for await (const found of readCommits(deps, table.location, foundAt, 0)) {
     const { version, commit } = found
     for (const key of commit.removes.map(keyOf)) {
       const later = removedBy.get(key)
@@ -92,7 +91,7 @@ export async function restoreOffsets(
   const keys = new Set(restored.map(({ key }) => key))
   const adds = new Map<string, AddFile>()
   const first = Math.min(origin.version, origin.restoredVersion ?? Math.max(0, origin.version - SEARCHED_MAX))
-  for await (const { commit } of commitsOf(deps, table, first, Math.min(origin.version, first + SEARCHED_MAX))) {
+  for await (const { commit } of readCommits(deps, table.location, first, Math.min(origin.version, first + SEARCHED_MAX))) {
     for (const { from, to } of movesOf(commit)) {
       if (!from.every(file => keys.has(keyOf(file))) || (await table.missingFiles(to.map(({ path }) => path))).length > 0) continue
       for (const file of from) keys.delete(keyOf(file))
@@ -139,7 +138,12 @@ export async function completeRemoval(topic: AppendedTopic, removal: MissedRemov
 async function movesSince(removal: MissedRemoval, table: DeltaTable, deps: AppendedDependencies): Promise<Move[]> {
   const wanted = new Set(removal.keys)
   const moves: Move[] = []
-  for await (const { version, commit } of commitsOf(deps, table, table.snapshot.version, Math.max(0, removal.version - SEARCHED_MAX))) {
+  for await (const { version, commit } of readCommits(
+    deps,
+    table.location,
+    table.snapshot.version,
+    Math.max(0, removal.version - SEARCHED_MAX),
+  )) {
     if (version > removal.version && originOf(commit, version).kind === 'restored') return []
     moves.push(...movesOf(commit))
     if (version < removal.version) for (const remove of commit.removes) wanted.delete(keyOf(remove))
@@ -164,23 +168,6 @@ async function commit(topic: AppendedTopic, change: Omit<TableChange, 'commitId'
   const outcome = await commitFiles(topic, { ...change, commitId: deps.env.uuid(), txns: [] }, [], [], deps)
   if (outcome.kind === 'suspended') throw new Error(outcome.reason)
   return outcome.kind !== 'conflict'
-}
-
-/** The commits from version `from` to `to`, forwards or backwards, as far as the log has them. */
-export async function* commitsOf(
-  { store, env }: AppendedDependencies,
-  { location }: DeltaTable,
-  from: number,
-  to: number,
-): AsyncGenerator<VersionedCommit> {
-  const step = to < from ? -1 : 1
-  for (let at = from; (to - at) * step >= 0; at += step * READS_AT_ONCE) {
-    const versions = Array.from({ length: Math.min(READS_AT_ONCE, Math.abs(to - at) + 1) }, (_, i) => at + i * step)
-    for (const [i, found] of (await Promise.all(versions.map(version => readCommit(store, location, version, env.clock)))).entries()) {
-      if (found !== null) yield { version: versions[i]!, commit: found }
-      else if (step < 0) return
-    }
-  }
 }
 
 /** The decoded path. */

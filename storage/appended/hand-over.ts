@@ -7,10 +7,8 @@
  */
 import type { CommitOutcome, TableChange } from '../delta/change.ts'
 import { dataFileKey } from '../delta/snapshot.ts'
-import { commitTo } from '../flush/table-position.ts'
-import { untilAnswered } from '../log/until-answered.ts'
+import { commitTo, whileLed } from '../flush/table-position.ts'
 import { removalOf } from '../maintenance/rewriting.ts'
-import type { StoreError } from '../objects/object-store.ts'
 import type { Offset } from '../types.ts'
 import { AllPartitions } from './all-partitions.ts'
 import { decide, durable, isUnsettled, stepsTo, unsettledEnds } from './reservations.ts'
@@ -116,7 +114,7 @@ export class HandOver {
     })
     if (outcome.kind === 'conflict' || outcome.kind === 'suspended') return await this.#discard(topic, written)
     // Before consumers see the rows, a successor must be able to repeat the commit if another writer replaces it.
-    await Promise.all([topic.table.keepCopies(), this.#insist(topic, () => committedFiles.settle(topic, written.held))])
+    await Promise.all([topic.table.keepCopies(), whileLed(topic, this.#deps, () => committedFiles.settle(topic, written.held))])
     for (const log of topic.logs) log.settle()
     // The transactions may have been committed alone.
     if (outcome.kind === 'already-applied' && topic.table.snapshot.hasFile(sources[0]!.file.path)) return
@@ -155,16 +153,7 @@ export class HandOver {
   }
 
   #commit(topic: AppendedTopic, change: TableChange): Promise<CommitOutcome> {
-    return this.#insist(topic, () => commitTo(topic, change))
-  }
-
-  /** Repeats the task until the store answers, as long as the topic exists. */
-  #insist<T>(topic: AppendedTopic, task: () => Promise<T>): Promise<T> {
-    const { env, signal } = this.#deps
-    const onRetry = (error: StoreError): void => {
-      if (topic.isClosed) throw error
-    }
-    return untilAnswered(env, task, { signal, onRetry })
+    return whileLed(topic, this.#deps, () => commitTo(topic, change))
   }
 
   async #discard({ table }: AppendedTopic, { adds }: NumberedFiles): Promise<void> {

@@ -4,7 +4,7 @@
  * the transactions alone decides it as well.
  */
 import type { TxnStep } from '../delta/change.ts'
-import { appendedAppId } from '../delta/table.ts'
+import { appendedAppId } from '../delta/app-ids.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { Turns } from '../turns.ts'
 import type { AppendedDependencies, AppendedTopic, Offsets, Wanted } from './types.ts'

@@ -5,13 +5,15 @@
 import type { AddFile } from '../delta/actions.ts'
 import { decodePath } from '../delta/actions.ts'
 import { originOf } from '../delta/foreign-files.ts'
+import { readCommits } from '../delta/load.ts'
 import type { VersionedCommit } from '../delta/load.ts'
 import { addOf } from '../delta/replaced-commit.ts'
 import { settledEnd } from '../flush/table-position.ts'
 import { commitFiles, removalOf } from '../maintenance/rewriting.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { isOwnDataFile } from '../paths.ts'
-import { SEARCHED_MAX, commitsOf, keyOf, movesOf } from './file-history.ts'
+import { isFirstShard } from '../journal/shards.ts'
+import { SEARCHED_MAX, keyOf, movesOf } from './file-history.ts'
 import { SourceFiles } from './source-files.ts'
 import { sourceTag } from './types.ts'
 import type { AppendedDependencies, AppendedTopic } from './types.ts'
@@ -30,7 +32,7 @@ export async function restoreVacuumed(topic: AppendedTopic, undoMerges: boolean,
   if (missing.size === 0) return
   const { version } = table.snapshot
   const commits: VersionedCommit[] = []
-  for await (const found of commitsOf(deps, table, version, Math.max(0, version - SEARCHED_MAX))) commits.push(found)
+  for await (const found of readCommits(deps, table.location, version, Math.max(0, version - SEARCHED_MAX))) commits.push(found)
   const firstAdds: FirstAdds = new Map(commits.flatMap(found => found.commit.adds.map(add => [keyOf(add), { ...found, add }] as const)))
   const returning = new Map<string, AddFile>()
   const leaving = new Set<string>()
@@ -62,7 +64,7 @@ export async function restoreVacuumed(topic: AppendedTopic, undoMerges: boolean,
 
 /** The first shard answers for hand-overs to partitions that it does not have. */
 export function mayHaveHandedOver(topic: AppendedTopic): boolean {
-  return (topic.isSplit && topic.id === topic.topicId) || topic.logs.some(log => settledEnd(topic, log) > 0)
+  return (topic.isSplit && isFirstShard(topic)) || topic.logs.some(log => settledEnd(topic, log) > 0)
 }
 
 async function writeAgain(topic: AppendedTopic, results: readonly AddFile[], firstAdds: FirstAdds, deps: AppendedDependencies) {

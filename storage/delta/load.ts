@@ -188,6 +188,23 @@ export async function readCommit(
   return clock === undefined ? parseCommit(bytes, key) : await parseCommitInTurns(bytes, key, clock)
 }
 
+/** The commits from version `from` to `to`. Forwards, it skips those that the log lacks; backwards, it ends at the first of them. */
+export async function* readCommits(
+  { store, env }: { readonly store: ObjectStore; readonly env: { readonly clock: Clock } },
+  location: string,
+  from: number,
+  to: number,
+): AsyncGenerator<VersionedCommit> {
+  const step = to < from ? -1 : 1
+  for (let at = from; (to - at) * step >= 0; at += step * parallelGets) {
+    const versions = Array.from({ length: Math.min(parallelGets, Math.abs(to - at) + 1) }, (_, i) => at + i * step)
+    for (const [i, found] of (await Promise.all(versions.map(version => readCommit(store, location, version, env.clock)))).entries()) {
+      if (found !== null) yield { version: versions[i]!, commit: found }
+      else if (step < 0) return
+    }
+  }
+}
+
 /**
  * The bytes of a checkpoint's parts: classic in one or many, or v2 (JSON or Parquet, with the sidecars that it names).
  * @throws DeltaError `corrupt` when a part is gone.

@@ -15,7 +15,7 @@ import type { TableChange } from './change.ts'
 import type { CheckpointEngine } from './checkpoint-engine.ts'
 import { DeltaError } from './errors.ts'
 import { isOwnCommit } from './foreign-files.ts'
-import { loadTable, readCommit } from './load.ts'
+import { loadTable, readCommit, readCommits } from './load.ts'
 import type { LoadedTable, VersionedCommit } from './load.ts'
 import type { LogWriter } from './log-writer.ts'
 import { findRemains } from './lost-log.ts'
@@ -74,7 +74,6 @@ const STATISTICS_COMMITS_MAX = 1000
 
 /** Commits of other shards that are searched for the last one of this shard, and that are read at once. */
 const OTHER_COMMITS_MAX = 1024
-const COMMITS_AT_ONCE = 32
 
 export class TableLoader {
   readonly #store: ObjectStore
@@ -191,14 +190,9 @@ export class TableLoader {
     const hasNews = Array.from(snapshot.txns).some(([appId, end]) => this.#options.isNews?.({ appId, version: end }) === true)
     const { isSplit, shard } = this.#options
     const oldest = Math.max(0, isSplit?.() === true ? version + 1 - OTHER_COMMITS_MAX : version)
-    for (let from = version; hasNews && from >= oldest; from -= COMMITS_AT_ONCE) {
-      const versions = Array.from({ length: Math.min(COMMITS_AT_ONCE, from + 1 - oldest) }, (_, i) => from - i)
-      const commits = await Promise.all(versions.map(at => readCommit(this.#store, this.#location, at, this.#env.clock)))
-      for (const [i, commit] of commits.entries()) {
-        if (commit === null) return []
-        if (isOwnCommit(commit) && shareOf(commit, shard?.()) !== null) return [{ version: versions[i]!, commit }]
-      }
-    }
+    if (!hasNews || version < 0) return []
+    for await (const found of readCommits({ store: this.#store, env: this.#env }, this.#location, version, oldest))
+      if (isOwnCommit(found.commit) && shareOf(found.commit, shard?.()) !== null) return [found]
     return []
   }
 

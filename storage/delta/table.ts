@@ -34,8 +34,6 @@ import type { OffsetRange } from './stats.ts'
 import { TableLoader } from './table-loader.ts'
 import type { TableLoaderOptions } from './table-loader.ts'
 
-export { appendedAppId, cleanAppId, flushAppId, restoredAppId } from './app-ids.ts'
-
 export interface TableOptions extends LogWriterOptions, TableLoaderOptions {
   /** Most times that a change is rebased over commits of other writers before it is given up. Default 64. */
   readonly rebaseTriesMax?: number

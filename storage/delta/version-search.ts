@@ -12,7 +12,7 @@ import { DeltaError } from './errors.ts'
 import { completeEnd } from './gaps.ts'
 import { loadTable, readCommit } from './load.ts'
 import { listLogFiles } from './log-files.ts'
-import { flushAppId } from './table.ts'
+import { flushAppId } from './app-ids.ts'
 
 /** The versions of a topic's table at one moment. Methods throw StoreError and DeltaError. */
 export interface TableVersions {

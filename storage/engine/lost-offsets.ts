@@ -4,7 +4,7 @@
  * goes on behind everything that it may have had.
  */
 import { atOnce } from '../at-once.ts'
-import { flushAppId } from '../delta/table.ts'
+import { flushAppId } from '../delta/app-ids.ts'
 import { settledEnd } from '../flush/table-position.ts'
 import type { StoredPartitionLog } from '../partition/log.ts'
 import type { Offset } from '../types.ts'

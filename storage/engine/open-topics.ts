@@ -8,7 +8,8 @@ import type { RemainingFiles } from '../delta/lost-log.ts'
 import type { CommitCopy } from '../delta/recent-commits.ts'
 import { remainingFiles } from '../delta/remaining-files.ts'
 import { partitionOfTxn } from '../delta/shard-commits.ts'
-import { DeltaTable, flushAppId } from '../delta/table.ts'
+import { flushAppId } from '../delta/app-ids.ts'
+import { DeltaTable } from '../delta/table.ts'
 import type { Env } from '../env.ts'
 import type { Shards } from '../flush/shard-calls.ts'
 import { internalBundle } from '../journal/cluster-changes.ts'
@@ -17,7 +18,7 @@ import { bundleOfShard } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
 import type { Journal } from '../journal/journal.ts'
 import { isAttached, ownLocation } from '../journal/locations.ts'
-import { shardIdsOf, topicOfShard } from '../journal/shards.ts'
+import { isFirstShard, shardIdsOf, topicOfShard } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
@@ -313,6 +314,6 @@ export class OpenTopics {
  * Whether this shard creates the table before the first record. The tables of internal topics are created with their first flush: most are
  * never queried. Attached tables belong to other programs.
  */
-function isCreatedAhead({ id, record }: TopicLogs): boolean {
-  return id === record.id && !record.internal && !isAttached(record)
+function isCreatedAhead(topic: TopicLogs): boolean {
+  return isFirstShard(topic) && !topic.record.internal && !isAttached(topic.record)
 }

@@ -8,7 +8,7 @@ import type { FlushableTopic } from '../flush/table-position.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { bundleOfShard } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
-import { partitionsOf, shardCount, shardWidth } from '../journal/shards.ts'
+import { isFirstShard, partitionsOf, shardCount, shardWidth } from '../journal/shards.ts'
 import type { MaintainedTopic } from '../maintenance/table-maintenance.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { StoredPartitionLog } from '../partition/log.ts'
@@ -170,7 +170,7 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
     const outcome = await this.#table.open(this.topicId)
     if (outcome.kind === 'missing') return false
     if (outcome.kind === 'occupied') await this.ensureTable()
-    else if (this.id === this.topicId) this.#table.allowRemake(this.#tableConfig)
+    else if (isFirstShard(this)) this.#table.allowRemake(this.#tableConfig)
     return true
   }
 
@@ -203,7 +203,7 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
   async #create(): Promise<void> {
     const { host, moveTable, warn } = this.#deps
     if (host.isReadOnly) return void (await this.#table.load())
-    if (this.id !== this.topicId) return await this.#join()
+    if (!isFirstShard(this)) return await this.#join()
     while (!this.isClosed) {
       const outcome = await this.#table.create(this.#tableConfig, host.env.uuid())
       if (outcome.kind === 'created' && (this.hasFlushed || this.#table.snapshot.fileCount > 0))

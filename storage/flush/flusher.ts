@@ -11,7 +11,6 @@ import type { AddFile } from '../delta/actions.ts'
 import type { CommitOutcome, TableChange } from '../delta/change.ts'
 import type { Env } from '../env.ts'
 import { LaneObjectMissingError } from '../lane/read-batches.ts'
-import { untilAnswered } from '../log/until-answered.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { StoredPartitionLog } from '../partition/log.ts'
 import { Turns } from '../turns.ts'
@@ -33,6 +32,7 @@ import {
   appIdOf,
   commitBytesMax,
   commitTo,
+  whileLed,
   endOffsetsOf,
   flushableBytes,
   gapsOf,
@@ -408,14 +408,9 @@ export class Flusher {
     }
   }
 
-  /** Repeats the task until the store answers, as long as the topic exists. Throws other errors, and the last error when it gives up. */
+  /** See `whileLed`. Each repetition is reported with the message. */
   #insist<T>(topic: FlushableTopic, message: string, task: () => Promise<T>): Promise<T> {
-    const { env, observer, signal } = this.#deps
-    const onRetry = (error: StoreError): void => {
-      if (topic.isClosed) throw error
-      observer.trouble(topic, message, error)
-    }
-    return untilAnswered(env, task, { signal, onRetry, delayMs: 100, delayMaxMs: 10_000 })
+    return whileLed(topic, this.#deps, task, error => this.#deps.observer.trouble(topic, message, error))
   }
 
   async #suspended(topic: FlushableTopic, reason: string, files: readonly WrittenFile[]): Promise<number> {

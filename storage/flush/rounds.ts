@@ -10,7 +10,6 @@
 import type { TableChange } from '../delta/change.ts'
 import { dataFileKey } from '../delta/snapshot.ts'
 import type { Env } from '../env.ts'
-import { untilAnswered } from '../log/until-answered.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { Uuid } from '../types.ts'
@@ -19,6 +18,7 @@ import type { ValueField } from '../values/schema-growth.ts'
 import { consistentCut, heldPartitions } from './cut.ts'
 import type { Cut, Proposal, ShardReport, Stretches } from './cut.ts'
 import type { Shards } from './shard-calls.ts'
+import { commitTo, whileLed } from './table-position.ts'
 import type { FlushableTopic } from './table-position.ts'
 
 /** How much further a partition that cannot move proposes in the next attempt. */
@@ -111,7 +111,7 @@ export class Rounds {
     const columns = typed.reduce<readonly ValueField[]>(joinedFields, [])
     // Shards have found a new column with different types. The table gets one of them, which the files of the next round have.
     const isMixed = typed.some(fields => !fitsInto(columns, fields))
-    const outcome = await this.#commit(topic, {
+    const change: TableChange = {
       commitId: isMixed ? this.#deps.env.uuid() : commitId,
       operation: 'STREAMING UPDATE',
       adds: isMixed ? [] : parts.flatMap(({ adds }) => adds),
@@ -119,7 +119,8 @@ export class Rounds {
       txns: isMixed ? [] : parts.flatMap(({ txns }) => txns),
       isJoint: true,
       ...(typed.length > 0 && { columns }),
-    })
+    }
+    const outcome = await whileLed(topic, this.#deps, () => commitTo(topic, change))
     if (isMixed || outcome.kind !== 'committed') {
       const reason = outcome.kind === 'suspended' ? outcome.reason : outcome.kind === 'conflict' ? outcome.detail : 'the table has changed'
       // After `already-applied`, the commit may be our own.
@@ -128,20 +129,6 @@ export class Rounds {
     this.#deps.committed(topic)
     await Promise.allSettled(Array.from(cuts.keys(), id => shards.call(id, 'finish', null)))
     return true
-  }
-
-  /** Repeats the same change until its outcome is known, as long as the topic is led here. */
-  async #commit(topic: FlushableTopic, change: TableChange): ReturnType<FlushableTopic['table']['commit']> {
-    const { env, signal } = this.#deps
-    const onRetry = (error: StoreError): void => {
-      if (topic.isClosed) throw error
-    }
-    const commit = async (): ReturnType<FlushableTopic['table']['commit']> => {
-      // The shards may have seen commits that this one has not read.
-      await topic.table.catchUp(0)
-      return await topic.table.commit(change)
-    }
-    return await untilAnswered(env, commit, { signal, onRetry, delayMs: 100, delayMaxMs: 10_000 })
   }
 
   /** Deletes the files of parts that are not committed and never will be. */

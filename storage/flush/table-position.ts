@@ -1,8 +1,11 @@
 /** Tracks where the table of a topic ends in each partition, and how much of the topic is not in it yet. */
 import type { CommitOutcome, TableChange, TxnStep } from '../delta/change.ts'
 import { gapSteps } from '../delta/gaps.ts'
-import { appendedAppId, flushAppId } from '../delta/table.ts'
+import { appendedAppId, flushAppId } from '../delta/app-ids.ts'
 import type { DeltaTable } from '../delta/table.ts'
+import type { Env } from '../env.ts'
+import { untilAnswered } from '../log/until-answered.ts'
+import type { StoreError } from '../objects/object-store.ts'
 import type { StoredPartitionLog } from '../partition/log.ts'
 import type { TopicLogConfig } from '../partition/types.ts'
 import type { Offset } from '../types.ts'
@@ -38,6 +41,23 @@ export async function commitTo({ table, isSplit }: FlushableTopic, change: Table
   // Another shard has probably committed, and a read is cheaper than a lost write.
   if (isSplit) await table.catchUp(0)
   return await table.commit(change)
+}
+
+/**
+ * Repeats a task until the store answers, as long as the topic is led here. Calls `report` before each repetition. Throws other errors, and
+ * the last error when it gives up.
+ */
+export function whileLed<T>(
+  topic: FlushableTopic,
+  { env, signal }: { readonly env: Env; readonly signal: AbortSignal },
+  task: () => Promise<T>,
+  report?: (error: StoreError) => void,
+): Promise<T> {
+  const onRetry = (error: StoreError): void => {
+    if (topic.isClosed) throw error
+    report?.(error)
+  }
+  return untilAnswered(env, task, { signal, onRetry, delayMs: 100, delayMaxMs: 10_000 })
 }
 
 export function commitBytesMax(topic: FlushableTopic): number {

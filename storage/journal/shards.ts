@@ -48,6 +48,11 @@ export function shardIdOf(topic: TopicRecord, partition: number): Uuid {
   return topic.configs[shardConfig] === undefined ? topic.id : (shardIdsOf(topic)[shardIndexOf(topic, partition)] ?? topic.id)
 }
 
+/** Whether it is a whole topic, or the first shard of one. */
+export function isFirstShard({ id, topicId }: { readonly id: Uuid; readonly topicId: Uuid }): boolean {
+  return id === topicId
+}
+
 /** The partitions of a shard of the topic. */
 export function partitionsOf(topic: TopicRecord, shardId: Uuid): PartitionRange {
   const width = Math.min(shardWidth(topic), topic.partitions)

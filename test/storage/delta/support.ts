@@ -4,7 +4,7 @@ import type { AddFile, Commit, RemoveFile } from '../../../storage/delta/actions
 import { encodeCommit } from '../../../storage/delta/actions.ts'
 import type { TableChange } from '../../../storage/delta/change.ts'
 import { encodeStats } from '../../../storage/delta/stats.ts'
-import { flushAppId } from '../../../storage/delta/table.ts'
+import { flushAppId } from '../../../storage/delta/app-ids.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { dataFilePath, deltaCommitKey } from '../../../storage/paths.ts'
 
