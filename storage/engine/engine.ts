@@ -144,9 +144,10 @@ export class StorageEngine implements PartitionHost {
         for (const log of logs) this.#checkpoints.changed(log)
         await this.#work.forget(id)
       },
-      keepCopies: async (topicId, copies) => {
+      maintenanceEnded: topicId => this.#work.maintenance.ended(topicId),
+      keepCopies: async ({ id: topicId, isClosed }, copies) => {
         // The next leader would not know of the copies.
-        if (this.#writable(topicId) === null) throw new StoreError('unavailable', 'the topic is closed, so no commit can follow')
+        if (isClosed) throw new StoreError('unavailable', 'the topic is closed, so no commit can follow')
         await this.#copies.keep(copies.map(copy => ({ topicId, ...copy })))
       },
       recordsInLanes: (topic, files, endOf) => this.#work.lostTables.recordsInLanes(topic, files, endOf),

@@ -49,10 +49,12 @@ export interface OpenTopicsConfig {
   readonly configOf: (topic: TopicRecord) => TopicLogConfig
   /** Called after the configuration of a topic may have changed. */
   readonly configured: (topic: TopicLogs) => void
-  /** Called when a topic was deleted or has moved. Resolves when this process writes nothing to its table any more. */
+  /** Called when a topic was deleted or has moved. Resolves when its flushes and hand-overs have ended. */
   readonly dropped: (topic: TopicLogs) => Promise<unknown>
+  /** See `TableMaintenance.ended`. A merge can take many seconds, so only the removal of a deleted topic waits for it. */
+  readonly maintenanceEnded: (topicId: Uuid) => Promise<void>
   /** See `TableOptions`. */
-  readonly keepCopies: (topicId: Uuid, copies: readonly CommitCopy[]) => Promise<void>
+  readonly keepCopies: (topic: TopicLogs, copies: readonly CommitCopy[]) => Promise<void>
   /** See `LostTables`. */
   readonly recordsInLanes: LostTables['recordsInLanes']
   readonly restoreFile: (topicId: Uuid, path: string) => Promise<boolean>
@@ -83,7 +85,7 @@ export class OpenTopics {
   #syncedVersion: LogVersion = 0
   /** Removals of deleted topics that run or are done. */
   readonly #purges = new Map<Uuid, Promise<void>>()
-  /** For each topic that was just closed: resolves when nothing is written to its table any more. */
+  /** For each topic that was just closed: resolves when `dropped` has, and its table is not being created. */
   readonly #leaving = new Map<Uuid, Promise<unknown>>()
 
   constructor(deps: OpenTopicsConfig) {
@@ -95,13 +97,15 @@ export class OpenTopics {
       host,
       sharesFiles: deps.sharesFiles,
       warn,
-      tableOf: ({ id: topicId, name, location }, id) =>
-        new DeltaTable(store, env, location, {
+      tableOf: ({ id: topicId, name, location }, owner) => {
+        const { id } = owner
+        // A table can outlive its owner, while the same id is led here again.
+        return new DeltaTable(store, env, location, {
           checkpoints,
           warn: (message, fields) => warn(message, { topic: name, ...fields }),
-          keepCopies: copies => deps.keepCopies(id, copies),
+          keepCopies: copies => deps.keepCopies(owner, copies),
           restoreFile: path => deps.restoreFile(id, path),
-          mayRemake: () => deps.mayRemake(id),
+          mayRemake: async () => (await deps.mayRemake(id)) && !owner.isClosed,
           isNews: txn => this.#isNews(id, txn),
           remainingFiles: (taken, ignored) => this.#remainingFiles(id, location, taken, ignored),
           isReadOnly: host.isReadOnly,
@@ -117,7 +121,8 @@ export class OpenTopics {
           rowsChanged: () => {
             for (const log of this.get(id)?.logs ?? []) log.forgetFlushed(log.flushedOffset)
           },
-        }),
+        })
+      },
       moveTable: topic => this.#moveTable(topic),
       askForTable: async topic => {
         await this.#askForTable(topic)
@@ -192,7 +197,7 @@ export class OpenTopics {
     if (bundle === internalBundle) this.#places.forget()
   }
 
-  /** Resolves when the work has ended that began while these bundles were led here before. */
+  /** Resolves when the flushes and hand-overs have ended that began while these bundles were led here before. */
   async released(bundles: readonly BundleId[]): Promise<void> {
     await Promise.all(bundles.flatMap(bundle => this.#shardsOf(bundle).flatMap(({ id }) => this.#leaving.get(id) ?? [])))
   }
@@ -303,8 +308,9 @@ export class OpenTopics {
 
   async #removeData(id: Uuid, { id: topicId, location }: TopicRecord): Promise<void> {
     const { store, env, journal, signal } = this.#deps
-    // A running flush could still write files after the removal.
+    // A running flush or merge could still write files after the removal.
     await this.#leaving.get(id)
+    await this.#deps.maintenanceEnded(id)
     const done = await purgeTopic(store, env, location, signal, id === topicId)
     if (done) await journal.append(state => (state.deletedTopics.has(topicId) ? [{ type: 'topic-purged', id }] : []))
   }

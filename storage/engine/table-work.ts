@@ -115,9 +115,10 @@ export class TableWork {
     loops.every(MAINTENANCE_CHECK_MS, async () => this.maintenance.checkAll(this.#flushing()))
   }
 
-  /** To be called for a closed topic. Resolves when nothing is written to its table any more. */
+  /** To be called for a closed topic. Resolves when its flushes and hand-overs have ended; a job of the maintenance may go on. */
   async forget(topicId: Uuid): Promise<void> {
-    await Promise.all([this.otherWriters.appended.done(topicId), this.flushes.forget(topicId), this.maintenance.forget(topicId)])
+    this.maintenance.forget(topicId)
+    await Promise.all([this.otherWriters.appended.done(topicId), this.flushes.forget(topicId)])
     await this.committedFiles.forget(topicId)
   }
 

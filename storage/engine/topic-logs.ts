@@ -19,7 +19,7 @@ import type { PartitionRange, Uuid } from '../types.ts'
 
 export interface TopicDependencies {
   readonly host: PartitionHost
-  readonly tableOf: (topic: TopicRecord, shardId: Uuid) => DeltaTable
+  readonly tableOf: (topic: TopicRecord, owner: TopicLogs) => DeltaTable
   /** See `EngineOptions`. */
   readonly sharesFiles?: boolean | undefined
   /** Records another location of the table in the journal and resolves to the new record of the topic; null if the topic was deleted. */
@@ -70,7 +70,7 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
     this.#deps = deps
     this.#record = record
     this.config = config
-    this.#table = deps.tableOf(record, id)
+    this.#table = deps.tableOf(record, this)
   }
 
   /** The record as of the newest journal entry that was read. Id and name never change. */
@@ -80,7 +80,7 @@ export class TopicLogs implements FlushableTopic, MaintainedTopic {
   set record(record: TopicRecord) {
     this.#record = record
     this.#partitions = partitionsOf(record, this.id)
-    if (record.location !== this.#table.location) this.#table = this.#deps.tableOf(record, this.id)
+    if (record.location !== this.#table.location) this.#table = this.#deps.tableOf(record, this)
   }
   /** `ensureTable` may replace it, but only before the first record is in it. */
   get table(): DeltaTable {

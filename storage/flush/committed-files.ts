@@ -42,6 +42,8 @@ export interface WatchedTopic {
   readonly id: string
   readonly name: string
   readonly table: DeltaTable
+  /** Its commits are not watched, because the id may be that of a topic that is led here again. */
+  readonly isClosed?: boolean
   /** Reads the table, or makes it, if that has not been done yet. */
   readonly ensureTable?: () => Promise<void>
 }
@@ -82,7 +84,7 @@ export class CommittedFiles {
 
   /** To be called after each of our commits, with the files that it added. */
   keep(topic: WatchedTopic, files: readonly CommittedFile[]): void {
-    if (this.#closing !== null) return
+    if (this.#closing !== null || topic.isClosed === true) return
     let state = this.#states.get(topic.id)
     if (state === undefined) {
       state = {

@@ -244,9 +244,13 @@ export class TableMaintenance {
     this.#running ??= this.#run()
   }
 
-  /** Resolves when no job writes to the topic's table any more. `isClosed` of the topic must be set before. */
-  async forget(topicId: string): Promise<void> {
+  /** To be called when `isClosed` of a topic is set. A job that has begun goes on, like one of another broker. */
+  forget(topicId: string): void {
     this.#states.delete(topicId)
+  }
+
+  /** Resolves when no job writes to the table of a closed topic any more. */
+  async ended(topicId: string): Promise<void> {
     if (this.#looking?.topicId === topicId) await this.#looking.done
   }
 

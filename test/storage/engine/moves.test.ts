@@ -7,10 +7,11 @@ import { Journal } from '../../../storage/journal/journal.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../storage/journal/state.ts'
 import { newestCheckpoint, writeCheckpoint } from '../../../storage/lane/checkpoint-store.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
+import { withTimeout } from '../../../storage/timeout.ts'
 import { Turns } from '../../../storage/turns.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
 import { offsetsOf, read } from '../partition/support.ts'
-import { Door, TestBroker, keysOf } from './support.ts'
+import { Door, TestBroker, engineOptions, keysOf } from './support.ts'
 import type { Gate } from './support.ts'
 
 type Start = (nodeId: number, gate?: Gate) => Promise<TestBroker>
@@ -198,3 +199,58 @@ simulated('a take-over opens its topics in slices, between which some may be del
   )
   assert.deepEqual(await offsets(b, topics[2]), [0])
 })
+
+function startMerging(env: SimEnv, store: MemoryStore, nodeId: number, gate: Gate = () => undefined): Promise<TestBroker> {
+  return TestBroker.start(env, store, { options: { nodeId, maintenance: { ...engineOptions.maintenance, compaction: true } }, gate })
+}
+
+async function flushOne(broker: TestBroker, topic: string): Promise<void> {
+  assert.equal(await broker.produce(topic, [broker.engine.env.uuid()]), 'durable')
+  await broker.flushed(topic)
+}
+
+simulated('a table is merged although each of its leaders makes only a few commits', async (_start, store, env) => {
+  const brokers = [await startMerging(env, store, 1), await startMerging(env, store, 2)]
+  const topic = await brokers[0]!.createTopic('orders')
+  for (let moves = 0; moves < 18; moves++) {
+    const [from, to] = [brokers[moves % 2]!, brokers[1 - (moves % 2)]!]
+    for (let flushes = 0; flushes < 5; flushes++) await flushOne(from, topic)
+    const { fileCount } = from.engine.topic(topic)!.table.snapshot
+    assert.ok(fileCount < 50, `${fileCount} files after ${moves} moves`)
+    await move(topic, from, to)
+  }
+  await Promise.all(brokers.map(({ engine }) => engine.close(1000)))
+})
+
+for (const end of ['stays', 'is deleted']) {
+  simulated(`a topic that comes back is served during a merge from its last stay, and ${end}`, async (start, store, env) => {
+    const merge = new Door()
+    const a = await start(1)
+    const topic = await a.createTopic('orders')
+    for (let flushes = 0; flushes < 40; flushes++) await flushOne(a, topic)
+    let dataFiles = 0
+    // The first data file is that of a flush.
+    const b = await startMerging(env, store, 2, (operation, key) =>
+      operation.startsWith('put') && key.endsWith('.parquet') && ++dataFiles === 2 ? merge.pass() : undefined,
+    )
+    await move(topic, a, b)
+    await flushOne(b, topic)
+    await merge.reached
+    await move(topic, b, a)
+    const isServed = move(topic, a, b).then(() => true)
+    assert.equal(await withTimeout(env.clock, 1000, isServed), true)
+    await flushOne(b, topic)
+    if (end === 'is deleted') await b.deleteTopic(topic)
+    await env.clock.sleep(1000)
+    merge.open()
+    await env.clock.sleep(60_000)
+    if (end === 'is deleted') assert.deepEqual(await keysOf(store, 'topics/orders/'), [])
+    else {
+      await flushOne(b, topic)
+      assert.ok(b.engine.topic(topic)!.table.snapshot.fileCount <= 3)
+      assert.deepEqual(await offsets(b, topic), [...Array(43).keys()])
+    }
+    assert.deepEqual([a.warnings, b.warnings], [[], []])
+    await Promise.all([a.engine.close(1000), b.engine.close(1000)])
+  })
+}

@@ -112,28 +112,3 @@ test('large merges give way while producers wait, and are made up for without fu
   }
   return env.run(run())
 })
-
-test('a table is merged although each of its leaders makes only a few commits', () => {
-  const env = new SimEnv(1)
-  const store = new MemoryStore({ clock: env.clock })
-  const start = (nodeId: number): Promise<TestBroker> =>
-    TestBroker.start(env, store, { options: { nodeId, maintenance: { ...engineOptions.maintenance, compaction: true } } })
-  const run = async (): Promise<void> => {
-    let [from, to] = [await start(1), await start(2)]
-    const topic = await from.createTopic('orders')
-    let filesMax = 0
-    for (let flushes = 1; flushes <= 90; flushes++) {
-      await from.produce(topic, [env.uuid()])
-      await env.clock.sleep(500)
-      filesMax = Math.max(filesMax, from.engine.topic(topic)!.table.snapshot.fileCount)
-      if (flushes % 5 !== 0) continue
-      await from.engine.bundles.move([topic], to.engine.incarnation)
-      await to.journal.poll()
-      while (to.engine.bundles.statusOf(topic) !== 'serving') await env.clock.sleep(1)
-      ;[from, to] = [to, from]
-    }
-    assert.ok(filesMax < 50, `${filesMax} files`)
-    await Promise.all([from.engine.close(10_000), to.engine.close(10_000)])
-  }
-  return env.run(run())
-})
