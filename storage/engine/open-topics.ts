@@ -21,6 +21,7 @@ import { isAttached, ownLocation } from '../journal/locations.ts'
 import { isFirstShard, shardIdsOf, topicOfShard } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
+import { StoreError } from '../objects/object-store.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { PartitionHost } from '../partition/log.ts'
 import type { TopicLogConfig } from '../partition/types.ts'
@@ -117,7 +118,11 @@ export class OpenTopics {
           inherited: () => deps.inherited(id),
           vacuumed: () => deps.vacuumed(id),
           foreignChanged: () => deps.foreignChanged(id),
-          repaired: () => deps.repaired(id),
+          repaired: async () => {
+            await deps.repaired(id)
+            // Nothing repairs the snapshot of a closed topic.
+            if (owner.table.snapshot.misleadsReaders) assertOpen(owner)
+          },
           rowsChanged: () => {
             for (const log of this.get(id)?.logs ?? []) log.forgetFlushed(log.flushedOffset)
           },
@@ -314,6 +319,10 @@ export class OpenTopics {
     const done = await purgeTopic(store, env, location, signal, id === topicId)
     if (done) await journal.append(state => (state.deletedTopics.has(topicId) ? [{ type: 'topic-purged', id }] : []))
   }
+}
+
+function assertOpen({ isClosed, name }: TopicLogs): void {
+  if (isClosed) throw new StoreError('unavailable', `the topic ${name} was deleted or has another leader`)
 }
 
 /**

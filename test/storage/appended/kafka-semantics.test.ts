@@ -3,6 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Snapshot } from '../../../storage/delta/snapshot.ts'
 import { planCleaning } from '../../../storage/maintenance/cleanable.ts'
+import { StoreError } from '../../../storage/objects/object-store.ts'
+import { deltaCommitKey } from '../../../storage/paths.ts'
 import { Door, engineOptions } from '../engine/support.ts'
 import { append, batchOf, record } from '../partition/support.ts'
 import { location } from './other-program.ts'
@@ -94,6 +96,21 @@ test('retention spares appended rows that claim offsets below the log start', ()
     await put(scene, 'k', 'old')
     await scene.broker.engine.deleteRecords(scene.topic, 0, 1)
     await copyWhileDown(scene, 'k', 0)
+    await scene.pass(30_000)
+    assert.deepEqual(placesOf(await scene.other.rows()), ['copied 0/1'])
+  }))
+
+test('retention spares such rows also if the topic moves before their origin is known', () =>
+  Scene.run(1, { hasConsumers: false, options: { retentionCheckIntervalMs: 10_000 } }, async scene => {
+    await put(scene, 'k', 'old')
+    await scene.broker.engine.deleteRecords(scene.topic, 0, 1)
+    await copyWhileDown(scene, 'k', 0)
+    scene.gate = (_operation, key) => {
+      if (key === deltaCommitKey(location, 50)) throw new StoreError('unavailable', 'slow down')
+    }
+    await scene.pass(12_000)
+    await scene.move()
+    scene.gate = () => undefined
     await scene.pass(30_000)
     assert.deepEqual(placesOf(await scene.other.rows()), ['copied 0/1'])
   }))
