@@ -18,7 +18,7 @@ import type { DataFilesDependencies, WrittenFile } from '../flush/data-files.ts'
 import { leftOutOf } from '../flush/flush-plan.ts'
 import type { PlannedRun } from '../flush/flush-plan.ts'
 import { addActions } from '../flush/flusher.ts'
-import { commitBytesMax } from '../flush/table-position.ts'
+import { commitBytesMax, whileLed } from '../flush/table-position.ts'
 import { columnsOf } from '../flush/typed-encoding.ts'
 import { readBatches } from '../lane/read-batches.ts'
 import { findBatches } from '../lane/find-batches.ts'
@@ -130,14 +130,22 @@ export class DeletedFiles {
     })
     if (gaps.size === 0) return
     const searches = Array.from(new Set([...gaps.values()].flat().map(({ search }) => search)))
-    const batches = await this.#untilAnswered(async () => findBatches(this.#deps.store, await this.#lanes(), searches))
-    await atOnce(RESTORED_AT_ONCE, [...gaps], ([one, missing]) => this.#refill(one, missing, batches))
+    const { env, store } = this.#deps
+    const batches = await untilAnswered(env, async () => findBatches(store, await this.#lanes(), searches), { signal: this.#signal })
+    await atOnce(RESTORED_AT_ONCE, [...gaps], async ([one, missing]) => {
+      try {
+        if (!one.topic.isClosed) await this.#refill(one, missing, batches)
+      } catch (error) {
+        // Its next leader checks the files, and the other topics need the check too.
+        if (!one.topic.isClosed) throw error
+      }
+    })
   }
 
   /** Never rejects for a table that cannot be read, because other tables need the check too. */
   async #gapsOf(topic: TopicLogs): Promise<readonly Gap[]> {
     try {
-      return await this.#untilAnswered(async () => {
+      return await this.#whileLed(topic, async () => {
         await topic.ensureTable()
         const { table } = topic
         table.markChecked()
@@ -243,7 +251,7 @@ export class DeletedFiles {
     const runs = refills.map(({ planned }) => planned)
     const { env, observer } = this.#deps
     const signal = this.#signal
-    const files = await this.#untilAnswered(() => this.#files.write(topic, runs, { withoutGone: false }))
+    const files = await this.#whileLed(topic, () => this.#files.write(topic, runs, { withoutGone: false }))
     const nowMs = env.clock.now()
     const change = {
       commitId: env.uuid(),
@@ -253,10 +261,10 @@ export class DeletedFiles {
       txns: [],
       ...columnsOf(files),
     }
-    let outcome = await this.#untilAnswered(() => topic.table.commit(change))
+    let outcome = await this.#whileLed(topic, () => topic.table.commit(change))
     while (outcome.kind === 'suspended' && !topic.isClosed && !signal.aborted) {
       await env.clock.sleep(SUSPENDED_RETRY_MS, signal)
-      outcome = await this.#untilAnswered(() => topic.table.commit(change))
+      outcome = await this.#whileLed(topic, () => topic.table.commit(change))
     }
     if (!isApplied(outcome)) return await this.#files.discard(topic, files)
     await this.#committedFiles.settle(topic, files.flatMap(inMemory))
@@ -267,8 +275,9 @@ export class DeletedFiles {
     })
   }
 
-  #untilAnswered<T>(task: () => Promise<T>): Promise<T> {
-    return untilAnswered(this.#deps.env, task, { signal: this.#signal })
+  /** The table of a closed topic may refuse commits for good. */
+  #whileLed<T>(topic: TopicLogs, task: () => Promise<T>): Promise<T> {
+    return whileLed(topic, { env: this.#deps.env, signal: this.#signal }, task)
   }
 }
 

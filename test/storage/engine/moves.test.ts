@@ -1,12 +1,16 @@
 /** Topics that change their leader: by a planned move, by a take-over, and in a store of an earlier release. */
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
+import { encodeCommit } from '../../../storage/delta/actions.ts'
+import { addOf } from '../../../storage/delta/lost-log.ts'
 import { LOST_OFFSETS_MAX } from '../../../storage/engine/lost-offsets.ts'
 import { OpenTopics } from '../../../storage/engine/open-topics.ts'
 import { Journal } from '../../../storage/journal/journal.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../storage/journal/state.ts'
 import { newestCheckpoint, writeCheckpoint } from '../../../storage/lane/checkpoint-store.ts'
+import { removalOf } from '../../../storage/maintenance/rewriting.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
+import { deltaCommitKey, sharedFilePath } from '../../../storage/paths.ts'
 import { withTimeout } from '../../../storage/timeout.ts'
 import { Turns } from '../../../storage/turns.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
@@ -254,3 +258,30 @@ for (const end of ['stays', 'is deleted']) {
     await Promise.all([a.engine.close(1000), b.engine.close(1000)])
   })
 }
+
+simulated('a topic that leaves while a deleted file is written again can come back', async (start, store, env) => {
+  const refill = new Door()
+  const [a, b] = [
+    await start(1),
+    await start(2, (operation, key) => (operation === 'put' ? withoutFlushes(refill)('put', key) : undefined)),
+  ]
+  const topic = await a.createTopic('orders')
+  await flushOne(a, topic)
+  await move(topic, a, b)
+  await env.clock.sleep(1000)
+  const { table } = b.engine.topic(topic)!
+  const [file] = table.snapshot.files(0)
+  const adds = [{ ...addOf(file!, table.snapshot.fileSlices(file!)), path: sharedFilePath(env.uuid()), dataChange: false }]
+  const merge = { commitInfo: { bayouCommitId: 'late' }, adds, removes: [removalOf(file!, false, 1)] }
+  await store.put(deltaCommitKey(table.location, 2), [encodeCommit(merge)])
+  await table.poll()
+  await refill.reached
+  await move(topic, b, a)
+  refill.open()
+  await env.clock.sleep(1000)
+  await a.engine.bundles.move([topic], b.engine.incarnation)
+  await b.journal.poll()
+  await env.clock.sleep(1000)
+  assert.equal(b.engine.topic(topic)?.phase, 'flushing')
+  assert.deepEqual([await offsets(b, topic), b.warnings], [[0], []])
+})
