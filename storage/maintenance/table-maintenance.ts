@@ -148,7 +148,8 @@ export class TableMaintenance {
       try {
         await topic.ensureTable()
         await this.locateRows(topic)
-        if (!this.#closed && isCleaningDue(topic, this.#deps.env.clock.now())) this.#enqueue(this.#stateOf(topic))
+        // The state of a closed topic would be taken for that of the topic when it is back.
+        if (!this.#closed && !topic.isClosed && isCleaningDue(topic, this.#deps.env.clock.now())) this.#enqueue(this.#stateOf(topic))
       } catch (error) {
         this.#deps.observer.failed(topic.name, 'compaction by key', error)
       }

@@ -285,3 +285,26 @@ simulated('a topic that leaves while a deleted file is written again can come ba
   assert.equal(b.engine.topic(topic)?.phase, 'flushing')
   assert.deepEqual([await offsets(b, topic), b.warnings], [[0], []])
 })
+
+simulated('a topic that leaves while the cleaner reads its table is compacted when it is back', async (start, store, env) => {
+  const load = new Door()
+  const a = await start(1)
+  const topic = await a.createTopic('orders')
+  await a.produce(topic, ['same', 'same', 'same'])
+  await env.clock.sleep(200_000)
+  const b = await TestBroker.start(env, store, {
+    compaction: { minDirtyRatio: 0, minLagMs: 0, maxLagMs: Infinity, deleteRetentionMs: 60_000 },
+    segment: { bytes: 1, ms: 1 },
+    options: { nodeId: 2, cleanerBackoffMs: 10_000, maintenance: { ...engineOptions.maintenance, keyBytesMax: 100_000 } },
+    gate: (operation, key) => (operation === 'get' && key.includes('_delta_log/') ? load.pass() : undefined),
+  })
+  await move(topic, a, b)
+  await load.reached
+  await move(topic, b, a)
+  load.open()
+  await env.clock.sleep(1000)
+  await move(topic, a, b)
+  await env.clock.sleep(600_000)
+  const rows = Array.from(b.engine.topic(topic)!.table.snapshot.allFiles(), ({ records }) => records)
+  assert.deepEqual(rows, [1])
+})
