@@ -108,7 +108,7 @@ export class OpenTopics {
           restoreFile: path => deps.restoreFile(id, path),
           mayRemake: async () => (await deps.mayRemake(id)) && !owner.isClosed,
           isNews: txn => this.#isNews(id, txn),
-          remainingFiles: (taken, ignored) => this.#remainingFiles(id, location, taken, ignored),
+          remainingFiles: (taken, ignored) => this.#remainingFiles(owner, location, taken, ignored),
           isReadOnly: host.isReadOnly,
           shard: () => this.get(id)?.partitions,
           isSplit: () => this.get(id)?.isSplit === true,
@@ -155,10 +155,10 @@ export class OpenTopics {
     return log !== null && log.tableEnd < txn.version && txn.appId === flushAppId(topic!.topicId, partition)
   }
 
-  async #remainingFiles(shardId: Uuid, location: string, taken: RemainingFiles, ignored: ReadonlySet<string>): Promise<RemainingFiles> {
-    const topic = this.get(shardId)
+  async #remainingFiles(topic: TopicLogs, location: string, taken: RemainingFiles, ignored: ReadonlySet<string>): Promise<RemainingFiles> {
+    assertOpen(topic)
     // The folder of a new topic is empty. Other shards may know of a flush that the lanes do not know of.
-    if (topic === null || (!topic.hasFlushed && taken.txns.length === 0)) return { adds: [], txns: [] }
+    if (!topic.hasFlushed && taken.txns.length === 0) return { adds: [], txns: [] }
     const { store, parquet } = this.#deps
     const { topicId } = topic
     const flushedOffset = (partition: number): number => topic.openPartition(partition)?.flushedOffset ?? 0
@@ -170,6 +170,8 @@ export class OpenTopics {
       if (version > 0) ends.set(appId, Math.max(version, ends.get(appId) ?? 0))
     const endOf = (partition: number): number => ends.get(flushAppId(topicId, partition)) ?? 0
     const fromLanes = await this.#deps.recordsInLanes(topic, [...taken.adds, ...adds], endOf)
+    // The lanes of its earlier leaders are searched only while it is led here.
+    assertOpen(topic)
     return { adds: [...adds, ...fromLanes], txns: Array.from(ends, ([appId, version]) => ({ appId, version })) }
   }
 

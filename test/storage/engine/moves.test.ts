@@ -308,3 +308,23 @@ simulated('a topic that leaves while the cleaner reads its table is compacted wh
   const rows = Array.from(b.engine.topic(topic)!.table.snapshot.allFiles(), ({ records }) => records)
   assert.deepEqual(rows, [1])
 })
+
+simulated('a broker that a topic has left does not begin an empty log in place of a deleted one', async (start, store, env) => {
+  const load = new Door()
+  const a = await start(1)
+  const b = await start(2, (operation, key) => (operation === 'get' && key.includes('_delta_log/') ? load.pass() : undefined))
+  const topic = await a.createTopic('orders')
+  await flushOne(a, topic)
+  await env.clock.sleep(200_000)
+  await store.delete(await keysOf(store, 'topics/orders/_delta_log/'))
+  await move(topic, a, b)
+  await load.reached
+  await b.engine.bundles.move([topic], a.engine.incarnation)
+  load.open()
+  await env.clock.sleep(1000)
+  await served(a, topic)
+  await env.clock.sleep(1000)
+  await a.engine.topic(topic)!.ensureTable()
+  assert.equal(a.engine.topic(topic)!.table.snapshot.fileCount, 1)
+  assert.deepEqual(await offsets(a, topic), [0])
+})
