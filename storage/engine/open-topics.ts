@@ -110,8 +110,8 @@ export class OpenTopics {
           isNews: txn => this.#isNews(id, txn),
           remainingFiles: (taken, ignored) => this.#remainingFiles(owner, location, taken, ignored),
           isReadOnly: host.isReadOnly,
-          shard: () => this.get(id)?.partitions,
-          isSplit: () => this.get(id)?.isSplit === true,
+          shard: () => owner.partitions,
+          isSplit: () => owner.isSplit,
           ...(id === topicId
             ? { otherShards: () => (this.#mayOthersHaveWritten(id) ? otherRemains(deps.shardsOf({ id, topicId })) : []) }
             : !host.isReadOnly && { askForLog: () => this.#askForTable({ id, topicId }) }),

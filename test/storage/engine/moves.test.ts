@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { encodeCommit } from '../../../storage/delta/actions.ts'
+import { readCommit } from '../../../storage/delta/load.ts'
 import { addOf } from '../../../storage/delta/lost-log.ts'
 import { LOST_OFFSETS_MAX } from '../../../storage/engine/lost-offsets.ts'
 import { OpenTopics } from '../../../storage/engine/open-topics.ts'
@@ -327,4 +328,22 @@ simulated('a broker that a topic has left does not begin an empty log in place o
   await a.engine.topic(topic)!.ensureTable()
   assert.equal(a.engine.topic(topic)!.table.snapshot.fileCount, 1)
   assert.deepEqual(await offsets(a, topic), [0])
+})
+
+simulated('a flush that lands after its shard has left is a commit of that shard', async (start, store, env) => {
+  const commit = new Door()
+  let isSlow = false
+  const a = await start(1, (operation, key) => (isSlow && operation === 'get' && key.includes('_delta_log/') ? commit.pass() : undefined))
+  const topic = await a.createSplitTopic('orders', 2, 1)
+  const b = await start(2)
+  await a.produce(topic, ['a'], 1)
+  await a.flushed(topic, 1)
+  await env.clock.sleep(200_000)
+  isSlow = true
+  await a.produce(topic, ['b'], 1)
+  await commit.reached
+  await a.engine.bundles.move([a.engine.shardOf(topic, 1)!.id], b.engine.incarnation)
+  commit.open()
+  await env.clock.sleep(1000)
+  assert.equal((await readCommit(store, 'topics/orders', 2))?.commitInfo?.bayouShard, 1)
 })
