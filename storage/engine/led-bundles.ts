@@ -193,7 +193,6 @@ export class LedBundles {
     this.#follow()
     const { version } = journal.state
     const arriving = this.#arriving()
-    await topics.released(arriving.map(({ id }) => id))
     const received = await this.#receive(arriving)
     const all = [...received.values()].flat()
     const { batches, hasSkipped } = await this.#restore(all).catch((error: unknown) => {

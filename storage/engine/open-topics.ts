@@ -204,9 +204,9 @@ export class OpenTopics {
     if (bundle === internalBundle) this.#places.forget()
   }
 
-  /** Resolves when the flushes and hand-overs have ended that began while these bundles were led here before. */
-  async released(bundles: readonly BundleId[]): Promise<void> {
-    await Promise.all(bundles.flatMap(bundle => this.#shardsOf(bundle).flatMap(({ id }) => this.#leaving.get(id) ?? [])))
+  /** Resolves when the flushes and hand-overs have ended that began while these topics were led here before. */
+  async released(topics: readonly TopicLogs[]): Promise<void> {
+    await Promise.all(topics.flatMap(({ id }) => this.#leaving.get(id) ?? []))
   }
 
   /** Called after a recovery: creates the tables that an earlier leader had no time to create. Resolves when all have been checked. */
@@ -297,7 +297,10 @@ export class OpenTopics {
   #drop(topic: TopicLogs): void {
     topic.isClosed = true
     this.#topics.delete(topic.id)
-    const ended = Promise.all([this.#deps.dropped(topic), this.#tables.settled(topic.id)]).finally(() => this.#leaving.delete(topic.id))
+    // The work of an earlier stay may still run.
+    const earlier = this.#leaving.get(topic.id) ?? Promise.resolve()
+    const work = [earlier, this.#deps.dropped(topic), this.#tables.settled(topic.id)]
+    const ended: Promise<unknown> = Promise.all(work).finally(() => this.#leaving.get(topic.id) === ended && this.#leaving.delete(topic.id))
     this.#leaving.set(topic.id, ended)
     const state = this.#deps.journal.state.topics.has(topic.topicId) ? 'notLeader' : 'deleted'
     for (const log of topic.logs) log.delete(state)

@@ -49,6 +49,8 @@ export class TableResumption {
 
   async #resume(all: readonly TopicLogs[], checked: () => void): Promise<void> {
     const { appended, committedFiles, deletedFiles, lostTables, flushes, maintenance, warn } = this.#deps
+    // Flushes and hand-overs keep their state by the id of the topic.
+    await this.#deps.topics.released(all)
     const unread = all.filter(topic => topic.isTransferred)
     if (unread.length > 0) await adoptTables(unread, warn)
     const topics = all.filter(topic => !topic.isClosed)

@@ -94,7 +94,9 @@ export class TableWork {
       widen: (topic, columns) => widening.widen(topic, columns),
       ownsTopic,
       shardsOf: topic => shards.of(topic),
-      heldBack: (topic, bytes) => backlog.setHeldBack(topic.id, bytes),
+      heldBack: (topic, bytes) => {
+        if (!topic.isClosed) backlog.setHeldBack(topic.id, bytes)
+      },
       committed: (topic, files) => {
         if (topic.isClosed) return
         copies.add(topic.table.unkeptCommits.map(copy => ({ topicId: topic.id, ...copy })))

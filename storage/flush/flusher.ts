@@ -378,8 +378,8 @@ export class Flusher {
   }
 
   /** Whether lane objects that are gone hold records that no flush has put into the table. */
-  async #isGoneLost({ id }: FlushableTopic): Promise<boolean> {
-    return (this.#missingTries.get(id) ?? 0) >= MISSING_TRIES_MAX && (await this.#deps.ownsTopic(id))
+  async #isGoneLost(topic: FlushableTopic): Promise<boolean> {
+    return (this.#missingTries.get(topic.id) ?? 0) >= MISSING_TRIES_MAX && (await this.#deps.ownsTopic(topic.id)) && !topic.isClosed
   }
 
   /** Repeats the same change until its outcome is known. An unknown one may land later, so the change must not be built a second time. */

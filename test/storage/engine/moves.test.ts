@@ -347,3 +347,23 @@ simulated('a flush that lands after its shard has left is a commit of that shard
   await env.clock.sleep(1000)
   assert.equal((await readCommit(store, 'topics/orders', 2))?.commitInfo?.bayouShard, 1)
 })
+
+simulated('a topic that comes back is served during a flush from its last stay, and so are others', async (start, _store, env) => {
+  const flush = new Door()
+  const [a, b] = [await start(1), await start(2, withoutFlushes(flush))]
+  const [topic, other] = [await a.createTopic('orders'), await a.createTopic('other')]
+  await move(topic, a, b)
+  await b.produce(topic, ['a'])
+  await flush.reached
+  for (const text of ['b', 'c']) {
+    await move(topic, b, a)
+    const isServed = move(topic, a, b).then(() => true)
+    assert.equal(await withTimeout(env.clock, 1500, isServed), true)
+    assert.equal(await b.produce(topic, [text]), 'durable')
+  }
+  await move(other, a, b)
+  assert.equal(b.engine.topic(topic)!.phase, 'serving')
+  flush.open()
+  await b.flushed(topic)
+  assert.deepEqual([await offsets(b, topic), a.warnings, b.warnings], [[0, 1, 2], [], []])
+})
