@@ -48,6 +48,7 @@ async function check({ journal, peers, incarnation, warn, signal }: AddressCheck
   try {
     await peers.send(peer.incarnation, Metadata, METADATA_VERSION, { topics: [] })
   } catch {
-    if (bothServe()) warn(`broker ${brokerId} does not answer at its advertised address; check its setting advertise`, { endpoints })
+    if (bothServe())
+      warn(`broker ${brokerId} does not answer at its advertised address; if it is running, check its setting advertise`, { endpoints })
   }
 }

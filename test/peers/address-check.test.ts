@@ -44,7 +44,7 @@ test('brokers that lack a listener or do not answer are named once, unless they 
   for (const task of tasks) task()
   await setImmediate()
   assert.deepEqual(warnings.sort(), [
-    'broker 1 does not answer at its advertised address; check its setting advertise',
+    'broker 1 does not answer at its advertised address; if it is running, check its setting advertise',
     'broker 2 has no listener INSIDE, so clients of that listener cannot use its topics',
   ])
   await journal.close()
