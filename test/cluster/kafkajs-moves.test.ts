@@ -16,7 +16,8 @@ for (const idempotent of [false, true]) {
     const retry = { initialRetryTime: 20, retries: 100 }
     const kafka = new kafkajs.Kafka({ brokers: [brokers[0]!.address], logLevel: kafkajs.logLevel.NOTHING })
     const producer = kafka.producer({ idempotent, retry, createPartitioner: kafkajs.Partitioners.DefaultPartitioner })
-    t.after(() => producer.disconnect().finally(() => cluster.stop()))
+    t.after(() => producer.disconnect())
+    t.after(() => cluster.stop())
     await producer.connect()
     const messages = PARTITIONS.map(partition => ({ partition, value: 'a' }))
     for (let moves = 1; moves <= MOVES; moves++) {
