@@ -33,6 +33,7 @@ export type ShardResponse = Outcome | Ticket
 const unlimitedCalls: ReadonlySet<keyof ShardCalls> = new Set(['round', 'stage'])
 /** The time for any other call. */
 const CALL_MS = 180_000
+const LEAVING: Outcome = { error: 'it is changing its leader' }
 
 export interface ShardNetworkConfig {
   readonly clock: Clock
@@ -92,8 +93,10 @@ export class ShardNetwork {
     try {
       if (journal.state.version < journalVersion) await journal.poll()
       const topic = topicOf(shardId)
-      if (topic?.leaderEpoch !== leaderEpoch || topic.phase !== 'flushing' || topic.isClosed) return { error: 'it is changing its leader' }
-      return { result: await handlers()[name](topic, args as never) }
+      if (topic?.leaderEpoch !== leaderEpoch || topic.phase !== 'flushing' || topic.isClosed) return LEAVING
+      const result = await handlers()[name](topic, args as never)
+      // The handler may have read logs that were closed meanwhile, and are empty.
+      return topic.isClosed ? LEAVING : { result }
     } catch (error) {
       if (error instanceof TypeError || error instanceof RangeError) throw error
       return { error: String(error) }

@@ -306,6 +306,11 @@ export class Flusher {
     const hasProgress = isProgress(topic.logs, plan)
     const prepared = await this.#readingLanes(topic, () => this.#prepare(topic, plan))
     await this.#widen(topic, prepared)
+    // Closed logs have no batches, so the part could move the ends of the table past records that it lacks.
+    if (topic.isClosed) {
+      await this.#files.discard(topic, prepared.files)
+      throw new StoreError('unavailable', 'the shard is closed')
+    }
     this.#staged.set(topic.id, { ...prepared, commitId, startedMs })
     return { ...contentOf(prepared, topic, this.#deps.env), isProgress: hasProgress }
   }
