@@ -252,3 +252,20 @@ simulated(
 function isDataFile(operation: string, key: string): boolean {
   return operation.startsWith('put') && key.endsWith('.parquet')
 }
+
+simulated('a shard that leaves while it stages its files gives the round no part', async scene => {
+  const copies = new Door()
+  await scene.write(7, 0, 'a')
+  await scene.write(7, 2, 'b')
+  const { engine } = scene.leaderOf(2)
+  const shard = engine.shardOf(scene.topic, 2)!
+  shard.table.keepCopies = () => copies.pass()
+  await scene.commit(7, 1000, 0, 2)
+  await copies.reached
+  // The first shard has not read of the move when the response comes.
+  scene.gate = (nodeId, _, key) => (nodeId !== engine.lane.brokerId && key.startsWith('meta/') ? scene.env.clock.sleep(2000) : undefined)
+  engine.bundles.watch(() => shard.isClosed && copies.open())
+  await engine.bundles.move([shard.id], engine.incarnation)
+  await scene.env.clock.sleep(30_000)
+  assert.deepEqual(await scene.versions(), ['a b'])
+})
