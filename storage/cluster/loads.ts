@@ -12,8 +12,8 @@ import type { Traffic } from './heartbeat-object.ts'
 /** The topic config that names the rack in which the leader should be. */
 export const rackConfig = 'bayou.rack'
 
-/** `traffic` is in bytes per second. */
 const measures = ['partitions', 'traffic'] as const
+/** `traffic` is in bytes per second. */
 export type Measure = (typeof measures)[number]
 
 export interface BundleLoad extends Readonly<Record<Measure, number>> {

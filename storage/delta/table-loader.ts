@@ -72,7 +72,7 @@ const NOTICED_AGE_MAX_MS = 3_600_000
 /** Commits that are searched for statistics. Files whose statistics are not found are read instead, when their offsets are needed. */
 const STATISTICS_COMMITS_MAX = 1000
 
-/** Commits of other shards that are searched for the last one of this shard, and that are read at once. */
+/** Commits of other shards that are searched for the last one of this shard. */
 const OTHER_COMMITS_MAX = 1024
 
 export class TableLoader {

@@ -2,22 +2,19 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { recordsOf } from '../../../protocol/records/record.ts'
-import { encodeCommit } from '../../../storage/delta/actions.ts'
 import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
-import { addOf } from '../../../storage/delta/lost-log.ts'
 import { partitionColumnOf } from '../../../storage/delta/schema.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
 import type { Env } from '../../../storage/env.ts'
-import { removalOf } from '../../../storage/maintenance/rewriting.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
-import { deltaCommitKey, sharedFilePath } from '../../../storage/paths.ts'
+import { deltaCommitKey } from '../../../storage/paths.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
 import { dataFilesIn } from '../../support/table-rows.ts'
 import { batchOf, textsOf } from '../partition/support.ts'
 import type { EngineOptions } from '../../../storage/engine/engine-dependencies.ts'
-import { Door, TestBroker, keysOf } from './support.ts'
+import { Door, TestBroker, keysOf, commitMergeWithoutFile } from './support.ts'
 
 const parquet = new InlineParquet()
 const settings = { flushIntervalMs: 100, options: { checkpointIntervalMs: 3000, cacheBytes: 0, flushedKeptMs: 60_000 } }
@@ -287,10 +284,7 @@ for (const isRead of [true, false]) {
     const next = await TestBroker.start(env, store, { ...settings, options: { ...settings.options, flushedKeptMs: 600_000 } })
     await env.clock.sleep(300_000)
     const { table } = next.engine.topic(topic)!
-    const [file] = table.snapshot.files(0)
-    const adds = [{ ...addOf(file!, table.snapshot.fileSlices(file!)), path: sharedFilePath(env.uuid()), dataChange: false }]
-    const merge = { commitInfo: { bayouCommitId: 'late' }, adds, removes: [removalOf(file!, false, 1)] }
-    await store.put(deltaCommitKey(table.location, 2), [encodeCommit(merge)])
+    await commitMergeWithoutFile(env, store, table, 2)
     if (isRead) await table.poll()
     await env.clock.sleep(isRead ? 1000 : 400_000)
     assert.deepEqual(await tableTexts(env, store), ['a', 'b'])

@@ -1,22 +1,18 @@
 /** Topics that change their leader: by a planned move, by a take-over, and in a store of an earlier release. */
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
-import { encodeCommit } from '../../../storage/delta/actions.ts'
 import { readCommit } from '../../../storage/delta/load.ts'
-import { addOf } from '../../../storage/delta/lost-log.ts'
 import { LOST_OFFSETS_MAX } from '../../../storage/engine/lost-offsets.ts'
 import { OpenTopics } from '../../../storage/engine/open-topics.ts'
 import { Journal } from '../../../storage/journal/journal.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../storage/journal/state.ts'
 import { newestCheckpoint, writeCheckpoint } from '../../../storage/lane/checkpoint-store.ts'
-import { removalOf } from '../../../storage/maintenance/rewriting.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
-import { deltaCommitKey, sharedFilePath } from '../../../storage/paths.ts'
 import { withTimeout } from '../../../storage/timeout.ts'
 import { Turns } from '../../../storage/turns.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
 import { offsetsOf, read } from '../partition/support.ts'
-import { Door, TestBroker, engineOptions, keysOf } from './support.ts'
+import { Door, TestBroker, engineOptions, keysOf, commitMergeWithoutFile } from './support.ts'
 import type { Gate } from './support.ts'
 
 type Start = (nodeId: number, gate?: Gate) => Promise<TestBroker>
@@ -271,10 +267,7 @@ simulated('a topic that leaves while a deleted file is written again can come ba
   await move(topic, a, b)
   await env.clock.sleep(1000)
   const { table } = b.engine.topic(topic)!
-  const [file] = table.snapshot.files(0)
-  const adds = [{ ...addOf(file!, table.snapshot.fileSlices(file!)), path: sharedFilePath(env.uuid()), dataChange: false }]
-  const merge = { commitInfo: { bayouCommitId: 'late' }, adds, removes: [removalOf(file!, false, 1)] }
-  await store.put(deltaCommitKey(table.location, 2), [encodeCommit(merge)])
+  await commitMergeWithoutFile(env, store, table, 2)
   await table.poll()
   await refill.reached
   await move(topic, b, a)

@@ -253,7 +253,7 @@ function isDataFile(operation: string, key: string): boolean {
   return operation.startsWith('put') && key.endsWith('.parquet')
 }
 
-simulated('a shard that leaves while it stages its files gives the round no part', async scene => {
+simulated('a shard that leaves while it stages its files returns no part to the round', async scene => {
   const copies = new Door()
   await scene.write(7, 0, 'a')
   await scene.write(7, 2, 'b')

@@ -1,5 +1,8 @@
 /** A storage engine in a simulated environment, with control over every store call of each broker. */
+import { encodeCommit } from '../../../storage/delta/actions.ts'
 import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { addOf } from '../../../storage/delta/lost-log.ts'
+import type { DeltaTable } from '../../../storage/delta/table.ts'
 import type { Env } from '../../../storage/env.ts'
 import { StorageEngine } from '../../../storage/engine/engine.ts'
 import type { EngineDependencies, EngineOptions } from '../../../storage/engine/engine-dependencies.ts'
@@ -8,11 +11,13 @@ import { shardsLevel } from '../../../storage/journal/cluster-changes.ts'
 import { Journal } from '../../../storage/journal/journal.ts'
 import { newLocation } from '../../../storage/journal/locations.ts'
 import { shardConfig } from '../../../storage/journal/shards.ts'
+import { removalOf } from '../../../storage/maintenance/rewriting.ts'
 import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome, StoreOperation } from '../../../storage/objects/object-store.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import type { StoredPartitionLog } from '../../../storage/partition/log.ts'
 import type { CompactionConfig, RetentionConfig, SegmentConfig } from '../../../storage/partition/types.ts'
 import { TableReads } from '../../../storage/partition/table-reads.ts'
+import { deltaCommitKey, sharedFilePath } from '../../../storage/paths.ts'
 import { config, batchOf } from '../partition/support.ts'
 import { inlineRecordJobs } from '../../../storage/partition/record-jobs.ts'
 
@@ -191,6 +196,14 @@ export function connectShards(
     await carry(request, true)
     return copy(response)
   }
+}
+
+/** Writes the late commit of an earlier leader, which replaces the first file of partition 0 by one that is not in the store. */
+export async function commitMergeWithoutFile(env: Env, store: ObjectStore, table: DeltaTable, version: number): Promise<void> {
+  const [file] = table.snapshot.files(0)
+  const adds = [{ ...addOf(file!, table.snapshot.fileSlices(file!)), path: sharedFilePath(env.uuid()), dataChange: false }]
+  const merge = { commitInfo: { bayouCommitId: 'late' }, adds, removes: [removalOf(file!, false, 1)] }
+  await store.put(deltaCommitKey(table.location, version), [encodeCommit(merge)])
 }
 
 /** Keys of everything under a prefix. */
