@@ -5,7 +5,7 @@
  *
  * The suites are outside of the repository, in `../shared/suites` unless --suites names another folder. If they are missing, the script
  * says so and succeeds, except in CI. SUITE.allow names the tests that must pass. Those marked with `# slow` run only with --all, or in turns: --turn 2/7
- * runs every seventh of them, from the third on, so that a week of runs has them all. The script prints tests that pass and are not on the
+ * runs every seventh of them, from the third on, so that seven turns have them all. The script prints tests that pass and are not on the
  * list: add them.
  */
 import { spawn } from 'node:child_process'
