@@ -51,7 +51,7 @@ const srcStages: readonly (readonly string[])[] = [
   ['transactions', 'share'],
   ['metrics'],
   ['api'],
-  ['front', 'doctor'],
+  ['front', 'doctor', 'sql'],
   ['admin'],
   ['schemas', 'iceberg'],
   ['open-listener.ts', 'open-http.ts', 'open-member.ts', 'coordinators.ts'],
@@ -70,6 +70,7 @@ const homes: readonly { readonly package: RegExp; readonly home: RegExp; readonl
   },
   { package: /^google-auth-library/, home: /^storage\/objects\/gcs\/credentials\.ts$/, reason: 'it is loaded only for GCS' },
   { package: /^@azure\//, home: /^storage\/objects\/azure\/credentials\.ts$/, reason: 'it is loaded only for Azure' },
+  { package: /^@duckdb\//, home: /^src\/sql\/child\//, reason: 'DuckDB is loaded only in the process of a query' },
   { package: /^parquet-wasm/, home: /^storage\/parquet\//, reason: 'the Parquet library belongs to storage/parquet/' },
   {
     package: /^(@node-rs\/crc32|snappy|lz4-napi)$/,
@@ -164,7 +165,8 @@ describe('layering', () => {
   })
 
   it('packages that ship are dependencies, and every dependency is used', () => {
-    const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { dependencies: Record<string, string> }
+    const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as Record<string, Record<string, string>>
+    const dependencies = { ...manifest['dependencies'], ...manifest['optionalDependencies'] }
     const imported = new Set(shipped.flatMap(file => file.imports).flatMap(found => packageOf(found.specifier) ?? []))
     assert.deepEqual(
       [...imported].filter(name => !(name in dependencies)),
@@ -259,11 +261,11 @@ describe('tracked files', () => {
 
   it('every dependency has its line in docs/adr/0002-dependencies.md', () => {
     const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as Record<
-      'dependencies' | 'devDependencies',
+      'dependencies' | 'optionalDependencies' | 'devDependencies',
       Record<string, string>
     >
     const text = readFileSync(join(root, 'docs', 'adr', '0002-dependencies.md'), 'utf8')
-    const names = [...Object.keys(manifest.dependencies), ...Object.keys(manifest.devDependencies)]
+    const names = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies, ...manifest.devDependencies })
     assert.deepEqual(
       names.filter(name => !text.includes(`\`${name}\``)),
       [],

@@ -8,6 +8,7 @@ import { clusterSettings } from './cluster-settings.ts'
 import { connectionSettings } from './connection-settings.ts'
 import { shareSettings, streamsSettings } from './group-settings.ts'
 import { httpSettings } from './http-settings.ts'
+import { sqlSettings } from './sql-settings.ts'
 import { schemaSettings } from './schema-settings.ts'
 import { authorizationSettings, listenerSettings, overrideSettings, saslSettings, tlsSettings } from './security-settings.ts'
 import { bucketSettings, laneStoreSettings } from './store-settings.ts'
@@ -491,6 +492,7 @@ const bySection = {
   'Several brokers': clusterSettings,
   HTTP: httpSettings,
   'Schema registry': schemaSettings,
+  SQL: sqlSettings,
   Connections: connectionSettings,
   Listeners: listenerSettings,
   TLS: { ...tlsSettings, ...overrideSettings },

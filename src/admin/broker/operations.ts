@@ -17,6 +17,7 @@ import type { AdminParts } from './parts.ts'
 import { permissionOf } from './permission.ts'
 import { askBroker } from './reports.ts'
 import { schemaOperations } from './schemas.ts'
+import { sqlOperations } from './sql.ts'
 import { tableOperations } from './tables.ts'
 
 /** A page that is being read may hold a hundred megabytes of large records. */
@@ -28,6 +29,7 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
   ...kafkaOperations,
   ...tableOperations,
   ...schemaOperations,
+  ...sqlOperations,
 
   async 'GET /topics/:topic/records'(input, context) {
     const { parts, signal } = context

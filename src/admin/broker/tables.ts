@@ -98,7 +98,7 @@ export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST
 }
 
 /** Checks that the caller may see the topic, and turns failures of the store and the log into errors of the API. */
-function withTopic<In extends { readonly topic: string }, Out>(
+export function withTopic<In extends { readonly topic: string }, Out>(
   operation: (input: In, record: TopicRecord, context: BrokerContext) => Promise<Out>,
 ): (input: In, context: BrokerContext) => Promise<Out> {
   return async (input, context) => {
@@ -125,7 +125,7 @@ function gone(topic: string): ApiError {
   return failure(KafkaError.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topic}`, 'it does not exist')
 }
 
-async function openTable(record: TopicRecord, parts: AdminParts): Promise<OpenTable> {
+export async function openTable(record: TopicRecord, parts: AdminParts): Promise<OpenTable> {
   const table = isAttached(record) ? undefined : parts.broker.engine.topic(record.id)?.table
   if (table?.isLoaded === true) {
     await table.catchUp(0)
@@ -134,12 +134,12 @@ async function openTable(record: TopicRecord, parts: AdminParts): Promise<OpenTa
   if (!loading.has(record))
     loading.set(
       record,
-      load(record, parts).finally(() => loading.delete(record)),
+      loadNewest(record, parts).finally(() => loading.delete(record)),
     )
   return await loading.get(record)!
 }
 
-async function load(record: TopicRecord, { broker, tables, placeOf }: AdminParts): Promise<OpenTable> {
+export async function loadNewest(record: TopicRecord, { broker, tables, placeOf }: AdminParts): Promise<OpenTable> {
   const place = isAttached(record)
     ? await placeOf(record.configs['bayou.attach.table'] ?? '')
     : { store: tables.store, location: record.location }

@@ -5,6 +5,7 @@ import { groupRoutes } from './groups.ts'
 import { recordRoutes } from './records.ts'
 import { schemaRoutes } from './schemas.ts'
 import { securityRoutes } from './security.ts'
+import { sqlRoutes } from './sql.ts'
 import { tableRoutes } from './tables.ts'
 import { topicRoutes } from './topics.ts'
 
@@ -13,6 +14,7 @@ export const routesBySubject = {
   topics: topicRoutes,
   records: recordRoutes,
   tables: tableRoutes,
+  sql: sqlRoutes,
   schemas: schemaRoutes,
   groups: groupRoutes,
   security: securityRoutes,
@@ -23,6 +25,7 @@ export const routes = {
   ...topicRoutes,
   ...recordRoutes,
   ...tableRoutes,
+  ...sqlRoutes,
   ...schemaRoutes,
   ...groupRoutes,
   ...securityRoutes,

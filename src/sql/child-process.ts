@@ -1,0 +1,100 @@
+/** The broker's side of the process in which DuckDB runs one job. */
+import { fork } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
+import { readFile, writeFile } from 'node:fs/promises'
+import { constants, getPriority, setPriority } from 'node:os'
+import { extname } from 'node:path'
+import type { Clock, Timer } from '../../storage/env.ts'
+import type { Calls, ChildLimits, Reply } from './calls.ts'
+import { SqlError, pastMemory } from './errors.ts'
+
+const program = new URL(`./child/main${extname(import.meta.url)}`, import.meta.url)
+const WATCH_MS = 20
+/** A third of the share of a thread of the broker. The process lowers it further when its work is long. */
+const NICENESS = 5
+const STDERR_LENGTH_MAX = 4000
+
+export class DuckDbProcess {
+  readonly #child: ChildProcess
+  readonly #limits: ChildLimits
+  readonly #clock: Clock
+  readonly #fail: (error: SqlError) => void
+  readonly #closed = Promise.withResolvers<void>()
+  #pending: { readonly resolve: (result: never) => void; readonly rows: unknown[][] } | null = null
+  #watch: Timer | null = null
+  #stderr = ''
+  #isEnded = false
+
+  /** Any error ends the job: `fail` gets it, and the call that is pending never resolves. */
+  constructor(folder: string, limits: ChildLimits, clock: Clock, fail: (error: SqlError) => void) {
+    this.#limits = limits
+    this.#clock = clock
+    this.#fail = fail
+    this.#child = fork(program, [JSON.stringify(limits)], {
+      cwd: folder,
+      env: { TZ: 'UTC' },
+      execArgv: [`--max-old-space-size=${Math.floor(limits.memoryBytes / 2 ** 20)}`],
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+    })
+    this.#child.stderr?.on('data', (text: Buffer) => (this.#stderr = (this.#stderr + text.toString()).slice(0, STDERR_LENGTH_MAX)))
+    this.#child.on('message', (reply: Reply) => this.#receive(reply))
+    this.#child.on('error', error => fail(new SqlError('failed', `the process of the query could not start: ${error.message}`)))
+    this.#child.on('close', (code, signal) => {
+      if (!this.#isEnded) fail(this.#deathOf(signal ?? `code ${code}`))
+      this.#closed.resolve()
+    })
+    const { pid } = this.#child
+    if (pid !== undefined) void this.#restrain(pid)
+  }
+
+  /** One at a time. The rows of `select` are added to `rows`. */
+  call<Name extends keyof Calls>(name: Name, input: Parameters<Calls[Name]>[0], rows: unknown[][] = []): Promise<ReturnType<Calls[Name]>> {
+    return new Promise(resolve => {
+      this.#pending = { resolve, rows }
+      // If that fails, the process has ended, and `close` has the reason.
+      if (this.#child.connected) this.#child.send({ name, input }, () => {})
+    })
+  }
+
+  /** Resolves when the process is gone. */
+  async end(): Promise<void> {
+    this.#isEnded = true
+    this.#watch?.cancel()
+    if (this.#child.pid === undefined) return
+    this.#child.kill('SIGKILL')
+    await this.#closed.promise
+  }
+
+  #receive(reply: Reply): void {
+    if ('error' in reply) this.#fail(new SqlError(reply.error.kind, reply.error.message, reply.error.hint))
+    else if ('rows' in reply) for (const row of reply.rows) this.#pending?.rows.push(row)
+    else this.#pending?.resolve(reply.result as never)
+  }
+
+  #deathOf(cause: string): SqlError {
+    if (this.#stderr.includes('out of memory')) return pastMemory(this.#limits.memoryBytes)
+    const hint = cause === 'SIGKILL' ? 'The machine or the container may have less free memory than sql.memory.bytes.' : undefined
+    return Object.assign(new SqlError('failed', `the process of the query has ended with ${cause}`, hint), { cause: this.#stderr })
+  }
+
+  async #restrain(pid: number): Promise<void> {
+    try {
+      setPriority(pid, Math.min(getPriority() + NICENESS, constants.priority.PRIORITY_LOW))
+    } catch {
+      // The process has ended, or the system has no priorities. The limits hold without them.
+    }
+    if (process.platform !== 'linux') return
+    // Without memory, the kernel then takes this process and not the broker. Some sandboxes refuse it.
+    await writeFile(`/proc/${pid}/oom_score_adj`, '1000').catch(() => {})
+    await this.#watchMemory(pid)
+  }
+
+  /** The process watches its memory, too, but not while it converts a huge value. */
+  async #watchMemory(pid: number): Promise<void> {
+    const status = await readFile(`/proc/${pid}/status`, 'latin1').catch(() => null)
+    if (status === null || this.#isEnded) return
+    const { memoryBytes } = this.#limits
+    if (Number(/^VmRSS:\s*(\d+)/m.exec(status)?.[1]) * 1024 > memoryBytes) this.#fail(pastMemory(memoryBytes))
+    else this.#watch = this.#clock.schedule(WATCH_MS, () => void this.#watchMemory(pid))
+  }
+}

@@ -1,0 +1,65 @@
+/**
+ * DuckDB shows syntax trees only of SELECT statements. EXPLAIN is none, and neither is a PIVOT that does not list its values. So these are
+ * inspected as a text that has the same tables and functions: with blanks for EXPLAIN and its options, and with `IN (0)` for each such list.
+ */
+import type { DuckDBConnection } from '@duckdb/node-api'
+
+interface Token {
+  /** In bytes. */
+  readonly start: number
+  /** In upper case. Strings and quoted names keep their quotes. */
+  readonly word: string
+}
+
+export interface Select {
+  readonly sql: string
+  readonly originalOffset: (offset: number) => number
+}
+
+const VALUES = ' IN (0) '
+const AFTER_COLUMNS = new Set(['USING', 'GROUP', 'ORDER', 'LIMIT', 'OFFSET', 'UNION', 'EXCEPT', 'INTERSECT', ';', ')', ''])
+const QUERY_STARTS = new Set(['SELECT', 'FROM', 'WITH', 'VALUES', 'PIVOT', 'UNPIVOT', '('])
+
+export async function asSelect(connection: DuckDBConnection, sql: string): Promise<Select> {
+  const bytes = Buffer.from(sql)
+  const reader = await connection.runAndReadAll(`SELECT start, word FROM sql_tokenize($1) WHERE token_type <> 'COMMENT'`, [sql])
+  const tokens = reader.getRows().map(([start, word]): Token => ({ start: Number(start), word: String(word).toUpperCase() }))
+  tokens.push({ start: bytes.length, word: '' })
+  bytes.fill(' ', 0, tokens[explainLength(tokens)]!.start)
+  const places = missingLists(tokens)
+  return {
+    // The line break ends a comment.
+    sql: [0, ...places].map((start, index) => bytes.subarray(start, places[index]).toString()).join(`\n${VALUES}`),
+    originalOffset: offset => places.reduce((at, place) => (at > place ? at - VALUES.length - 1 : at), offset),
+  }
+}
+
+/** The number of tokens before the statement that is explained. */
+function explainLength(tokens: readonly Token[]): number {
+  if (tokens[0]!.word !== 'EXPLAIN') return 0
+  const at = /^ANALY[SZ]E$/.test(tokens[1]!.word) ? 2 : 1
+  const hasOptions = tokens[at]?.word === '(' && !QUERY_STARTS.has(tokens[at + 1]!.word)
+  return hasOptions ? tokens.findIndex(({ word }) => word === ')') + 1 : at
+}
+
+/** The ends of the columns after `PIVOT … ON` that have no IN. */
+function missingLists(tokens: readonly Token[]): number[] {
+  const places: number[] = []
+  /** For each open bracket, the last of the words that matter. */
+  const states: ('other' | 'pivot' | 'join' | 'column' | 'listed')[] = ['other']
+  for (const { start, word } of tokens) {
+    const state = states.pop() ?? 'other'
+    let next = state
+    if (word === 'PIVOT' || word === 'PIVOT_WIDER') next = 'pivot'
+    else if (state === 'pivot') next = word === 'ON' ? 'column' : word === 'JOIN' ? 'join' : state
+    else if (state === 'join') next = word === 'ON' || word === 'USING' ? 'pivot' : state
+    else if (state !== 'other' && word === 'IN') next = 'listed'
+    else if (state !== 'other' && (word === ',' || AFTER_COLUMNS.has(word))) {
+      if (state === 'column') places.push(start)
+      next = word === ',' ? 'column' : 'other'
+    }
+    if (!/^[)\]}]$/.test(word)) states.push(next)
+    if (/^[([{]$/.test(word)) states.push('other')
+  }
+  return places
+}

@@ -1,0 +1,98 @@
+/** An instance of DuckDB that reaches nothing but the scratch folder, and whose settings cannot be changed. */
+import type { DuckDBConnection } from '@duckdb/node-api'
+import { resultBytesMax } from '../calls.ts'
+import type { Call, ChildLimits, Selected } from '../calls.ts'
+import { SqlError, pastLimit, pastMemory } from '../errors.ts'
+import { duckdb } from './duckdb.ts'
+import { inspect } from './inspect.ts'
+import { jsonValue } from './json-values.ts'
+import { mount } from './mount.ts'
+
+type SendRows = (rows: unknown[][]) => Promise<void>
+
+/** The broker parses a message in one turn of its event loop. */
+const MESSAGE_BYTES = 128 * 1024
+const ERROR_LENGTH_MAX = 4000
+
+export class Database {
+  readonly #connection: DuckDBConnection
+  readonly #limits: ChildLimits
+  readonly #sendRows: SendRows
+
+  private constructor(connection: DuckDBConnection, limits: ChildLimits, sendRows: SendRows) {
+    this.#connection = connection
+    this.#limits = limits
+    this.#sendRows = sendRows
+  }
+
+  static async open(limits: ChildLimits, sendRows: SendRows): Promise<Database> {
+    const instance = await duckdb.DuckDBInstance.create(':memory:', {
+      threads: '1',
+      memory_limit: `${Math.floor(limits.memoryBytes / 2)}B`,
+      temp_directory: 'spill',
+      max_temp_directory_size: `${limits.spillBytes}B`,
+      autoinstall_known_extensions: 'false',
+      autoload_known_extensions: 'false',
+      allow_community_extensions: 'false',
+      allow_persistent_secrets: 'false',
+      enable_external_file_cache: 'false',
+    })
+    const connection = await instance.connect()
+    await connection.run(`SET allowed_directories = ['./']; SET enable_external_access = false; SET lock_configuration = true`)
+    return new Database(connection, limits, sendRows)
+  }
+
+  /** Rejects with SqlError. */
+  async answer({ name, input }: Call): Promise<unknown> {
+    try {
+      if (name === 'inspect') return await inspect(this.#connection, input.sql)
+      if (name === 'select') return await this.#select(input.sql, input.limit)
+      await (name === 'mount' ? mount(this.#connection, input) : this.#connection.run(input.sql))
+      return null
+    } catch (error) {
+      throw error instanceof SqlError ? error : this.#explained(error as Error)
+    }
+  }
+
+  async #select(sql: string, limit: number): Promise<Selected> {
+    const result = await this.#connection.stream(sql)
+    const types = result.columnTypes()
+    const columns = result.columnNames().map((name, index) => ({ name, type: types[index]!.alias ?? types[index]!.toString() }))
+    let batch: unknown[][] = []
+    let [count, bytes, sentBytes] = [0, 0, 0]
+    const ended = async (cutAt: Selected['cutAt']): Promise<Selected> => {
+      await this.#sendRows(batch)
+      result.closeSync()
+      return { columns, cutAt }
+    }
+    for await (const chunk of result) {
+      for (let index = 0; index < chunk.rowCount; index++, count++) {
+        if (count === limit) return await ended('rows')
+        const row = chunk.getRowValues(index).map((value, column) => jsonValue(value, types[column]!))
+        bytes += Buffer.byteLength(JSON.stringify(row)) + 1
+        if (bytes > resultBytesMax && count > 0) return await ended('bytes')
+        if (bytes > resultBytesMax) throw new SqlError('result', 'the first row has more than 16 MiB', 'Select less, or parts of values.')
+        batch.push(row)
+        if (bytes - sentBytes < MESSAGE_BYTES) continue
+        await this.#sendRows(batch)
+        batch = []
+        sentBytes = bytes
+      }
+    }
+    return await ended(null)
+  }
+
+  #explained(error: Error): SqlError {
+    const { memoryBytes, spillBytes } = this.#limits
+    const message = error.message
+      .replace(/^Failed to [\w ]+: /, '')
+      .replaceAll(`${process.cwd()}/`, '')
+      .slice(0, ERROR_LENGTH_MAX)
+    if (message.startsWith('Out of Memory Error'))
+      return message.includes('max_temp_directory_size')
+        ? pastLimit('spill', 'spills more than', 'sql.spill.bytes.max', spillBytes)
+        : pastMemory(memoryBytes)
+    if (/^(IO|INTERNAL|FATAL) Error/.test(message)) return new SqlError('failed', message)
+    return new SqlError('invalid', message, /\bBLOB\b/.test(message) ? 'decode(key) and decode(value) turn bytes into text.' : undefined)
+  }
+}

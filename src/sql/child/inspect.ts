@@ -1,0 +1,110 @@
+/**
+ * Checks a statement by DuckDB's syntax tree, and finds its tables. `getTableNames` is no help: it returns none for a join with USING, or
+ * after any error.
+ */
+import type { DuckDBConnection } from '@duckdb/node-api'
+import type { Inspection, TableReference } from '../calls.ts'
+import { SqlError } from '../errors.ts'
+import { asSelect } from './as-select.ts'
+
+interface Node {
+  readonly type?: unknown
+  readonly qualified_name?: { readonly path?: readonly string[] }
+  readonly query_location?: number
+  readonly query_location_length?: number
+  readonly cte_map?: { readonly map?: readonly { readonly key: string; readonly value: Node }[] }
+  readonly [name: string]: unknown
+}
+
+type Tree = { readonly error: true; readonly error_type: string } | { readonly error: false; readonly statements?: readonly Node[] }
+
+const QUERY_NODES = new Set(['SELECT_NODE', 'SET_OPERATION_NODE', 'RECURSIVE_CTE_NODE', 'CTE_NODE'])
+/** The others read files, run text as SQL, or change the instance. */
+const TABLE_FUNCTIONS = new Set([
+  'range',
+  'generate_series',
+  'unnest',
+  'repeat',
+  'repeat_row',
+  'json_each',
+  'json_tree',
+  'duckdb_functions',
+  'duckdb_keywords',
+  'duckdb_types',
+  'pg_timezone_names',
+])
+const ONLY_QUERIES = 'SELECT, WITH, FROM, VALUES, DESCRIBE, SUMMARIZE, PIVOT, UNPIVOT and EXPLAIN are possible.'
+
+/** Rejects with SqlError, or with DuckDB's error for wrong syntax. */
+export async function inspect(connection: DuckDBConnection, sql: string): Promise<Inspection> {
+  let select = { sql, originalOffset: (offset: number) => offset }
+  let tree = await treeOf(connection, sql)
+  if (tree.error) {
+    // Throws the error of the parser, with its line.
+    await connection.extractStatements(sql)
+    select = await asSelect(connection, sql)
+    tree = await treeOf(connection, select.sql)
+  }
+  if (tree.error) throw new SqlError('invalid', 'the statement is no query', ONLY_QUERIES)
+  const { statements = [] } = tree
+  if (statements.length !== 1) throw new SqlError('invalid', `one statement is needed, but the text has ${statements.length}`)
+
+  const references: TableReference[] = []
+  let readsBytesAsText = false
+  const visit = (node: Node, ctes: readonly string[]): void => {
+    assertReading(node)
+    readsBytesAsText ||= takesBytesAsText(node)
+    const path = node.qualified_name?.path ?? []
+    if (node.type === 'BASE_TABLE' && (path.length > 1 || !ctes.includes(path[0]!.toLowerCase()))) {
+      const { query_location: at = 0, query_location_length: length = 0 } = node
+      references.push({ path, start: select.originalOffset(at), end: select.originalOffset(at + length), hasAlias: 'alias' in node })
+    }
+    // A common table expression is visible in those after it, and in itself only on the recursive side.
+    let visible = ctes
+    for (const { key, value } of node.cte_map?.map ?? []) {
+      visit(value, visible)
+      visible = [...visible, key.toLowerCase()]
+    }
+    for (const [name, child] of Object.entries(node)) {
+      if (typeof child !== 'object' || child === null || name === 'cte_map') continue
+      const isRecursive = node.type === 'RECURSIVE_CTE_NODE' && name === 'right'
+      if (isRecursive) visit(child as Node, [...visible, String(node['cte_name']).toLowerCase()])
+      else visit(child as Node, visible)
+    }
+  }
+  visit(statements[0]!, [])
+  return { references: references.filter(({ path }) => path.length !== 2 || path[0]!.toLowerCase() !== 'recurring'), readsBytesAsText }
+}
+
+async function treeOf(connection: DuckDBConnection, sql: string): Promise<Tree> {
+  const reader = await connection.runAndReadAll('SELECT json_serialize_sql($1::VARCHAR, skip_null := true, skip_empty := true)', [sql])
+  return JSON.parse(reader.value(0, 0) as string) as Tree
+}
+
+function assertReading(node: Node): void {
+  const { type } = node
+  if (typeof type !== 'string') return
+  if (type.endsWith('_NODE') && !QUERY_NODES.has(type))
+    throw new SqlError('invalid', `a query cannot contain ${type.split('_')[0]}`, ONLY_QUERIES)
+  if (type === 'SHOW_REF' && !('query' in node))
+    throw new SqlError(
+      'invalid',
+      'SHOW is not supported',
+      'Each topic is a table: bayou topics list shows them, and DESCRIBE their columns.',
+    )
+  if (type === 'TABLE_FUNCTION') {
+    const name = String((node['function'] as Node)['function_name']).toLowerCase()
+    if (!TABLE_FUNCTIONS.has(name))
+      throw new SqlError(
+        'invalid',
+        `the table function ${name} is not allowed`,
+        `A query reads topics, and ${[...TABLE_FUNCTIONS].join(', ')}.`,
+      )
+  }
+}
+
+function takesBytesAsText(node: Node): boolean {
+  const isJson = node.type === 'FUNCTION' && /^(->>?|json_\w+)$/.test(String(node['function_name']))
+  const operand = isJson ? ((node['arguments'] as Node[] | undefined)?.[0]?.['expression'] as Node | undefined) : undefined
+  return /^(key|value)$/i.test((operand?.['column_names'] as string[] | undefined)?.at(-1) ?? '')
+}

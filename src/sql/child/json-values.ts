@@ -1,0 +1,40 @@
+/** DuckDB's values as JSON, without loss. */
+import { isUtf8 } from 'node:buffer'
+import type { DuckDBType, DuckDBValue } from '@duckdb/node-api'
+import { duckdb } from './duckdb.ts'
+
+const { DuckDBTypeId: ids } = duckdb
+const TIME = /^(\d{4,}-\d\d-\d\d) (\d\d:[\d:.]+)(\+00)?$/
+/** What `\xNN` replaces. A backslash is among it only where it would read as such an escape. */
+const UNSAFE_TEXT = /[^\P{Cc}\t\n\r]|\\(?=x[\dA-F]{2})/gu
+const UNSAFE_BYTES = /[^ -~]|\\(?=x[\dA-F]{2})/g
+
+export function jsonValue(value: DuckDBValue, type: DuckDBType): unknown {
+  if (value === null || typeof value === 'string' || typeof value === 'boolean') return value
+  if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : String(value)
+  if (typeof value === 'number') return !Number.isFinite(value) ? String(value) : type.typeId === ids.FLOAT ? shortFloat(value) : value
+  if (value instanceof duckdb.DuckDBBlobValue) return blobText(value.bytes)
+  if (value instanceof duckdb.DuckDBMapValue && type.typeId === ids.MAP && type.keyType.typeId === ids.VARCHAR)
+    return Object.fromEntries(value.entries.map(entry => [entry.key, jsonValue(entry.value, type.valueType)]))
+  if (type.typeId === ids.INTERVAL) return String(value)
+  const json = duckdb.JsonDuckDBValueConverter(value, type, jsonValue as typeof duckdb.JsonDuckDBValueConverter)
+  if (typeof json !== 'string' || !ids[type.typeId].startsWith('TIMESTAMP')) return json
+  return json.replace(TIME, (_, day: string, time: string, zone?: string) => `${day}T${time}${zone === undefined ? '' : 'Z'}`)
+}
+
+/** Text in UTF-8 stays as it is, except for control characters. Other bytes are ASCII with escapes. */
+export function blobText(bytes: Uint8Array): string {
+  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+  const [encoding, unsafe] = isUtf8(buffer) ? (['utf8', UNSAFE_TEXT] as const) : (['latin1', UNSAFE_BYTES] as const)
+  return buffer
+    .toString(encoding)
+    .replace(unsafe, found => Buffer.from(found, encoding).toString('hex').toUpperCase().replace(/../g, '\\x$&'))
+}
+
+/** The shortest number that is the same 32-bit float. */
+function shortFloat(value: number): number {
+  for (let digits = 1; ; digits++) {
+    const short = Number(value.toPrecision(digits))
+    if (Math.fround(short) === value) return short
+  }
+}

@@ -1,0 +1,43 @@
+/** The process of a job ends with its broker, reports that it has too much memory, and gives way to others when its work is long. */
+import { existsSync, readdirSync, rmSync } from 'node:fs'
+import { constants, setPriority } from 'node:os'
+import type { ChildLimits } from '../calls.ts'
+import { pastMemory } from '../errors.ts'
+
+const WATCH_MS = 50
+/** With the lowest priority from the start, even a short query would time out on a busy machine. */
+const SHORT_WORK_MICROS = 1_000_000
+const THREADS = '/proc/self/task'
+
+export function watchSelf({ memoryBytes }: ChildLimits, report: (error: Error) => Promise<void>): void {
+  const folder = process.cwd()
+  const end = (): void => {
+    try {
+      rmSync(folder, { recursive: true, force: true, maxRetries: 3 })
+    } finally {
+      // An exit would wait for the running statement.
+      process.kill(process.pid, 'SIGKILL')
+    }
+  }
+  process.on('disconnect', end)
+  if (!process.connected) end()
+  // A terminal sends these to the broker as well, which decides.
+  for (const signal of ['SIGINT', 'SIGHUP', 'SIGTERM'] as const) process.on(signal, () => {})
+  let isLowered = false
+  setInterval(() => {
+    if (process.memoryUsage.rss() > memoryBytes) void report(pastMemory(memoryBytes))
+    const { user, system } = process.cpuUsage()
+    if (isLowered || user + system < SHORT_WORK_MICROS) return
+    isLowered = true
+    // On Linux each thread has a priority of its own.
+    for (const id of existsSync(THREADS) ? readdirSync(THREADS) : [0]) lower(Number(id))
+  }, WATCH_MS)
+}
+
+function lower(id: number): void {
+  try {
+    setPriority(id, constants.priority.PRIORITY_LOW)
+  } catch {
+    // The thread has ended, or the system has no priorities. The limits hold without them.
+  }
+}

@@ -1,0 +1,43 @@
+/** Why a query has no result. The process of a query throws these, too. */
+
+export type SqlErrorKind =
+  /** DuckDB has refused the statement, or the statement is no query. */
+  | 'invalid'
+  /** A table has something that SQL cannot read. */
+  | 'unsupported'
+  | 'timeout'
+  | 'memory'
+  | 'scan'
+  | 'spill'
+  | 'result'
+  | 'busy'
+  /** DuckDB is not installed, or SQL is turned off. */
+  | 'unavailable'
+  /** The process or its scratch folder has failed. */
+  | 'failed'
+
+export class SqlError extends Error {
+  override readonly name = 'SqlError'
+  readonly kind: SqlErrorKind
+  /** What to do. */
+  readonly hint: string | undefined
+
+  constructor(kind: SqlErrorKind, message: string, hint?: string) {
+    super(message)
+    this.kind = kind
+    this.hint = hint
+  }
+}
+
+/** `what`: such as `runs longer than`. */
+export function pastLimit(kind: SqlErrorKind, what: string, setting: string, value: number): SqlError {
+  return new SqlError(
+    kind,
+    `the query ${what} ${setting} (${value})`,
+    `Read fewer records with "since", or raise ${setting}. For larger work, use an engine of your own on the Iceberg catalog at /iceberg.`,
+  )
+}
+
+export function pastMemory(memoryBytes: number): SqlError {
+  return pastLimit('memory', 'needs more memory than', 'sql.memory.bytes', memoryBytes)
+}

@@ -1,0 +1,165 @@
+/** The job of a user's query: finds its topics, mounts their tables, defines the names of the statement as views, and runs it. */
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { FileGoneError } from '../../storage/partition/fetch-ahead.ts'
+import type { Column, TableReference } from './calls.ts'
+import { SqlError } from './errors.ts'
+import { bytesOf } from './job.ts'
+import type { Job } from './job.ts'
+import { identifier } from './sql-text.ts'
+import type { Table } from './tables.ts'
+import { viewOf } from './views.ts'
+import type { View } from './views.ts'
+
+export interface Query {
+  readonly sql: string
+  readonly sinceMs: number | null
+  readonly limit: number
+}
+
+/** The topics, as one user may read them. */
+export interface Topics {
+  /** Rejects if there is no such topic, or if the user may not read it. */
+  find(name: string): Promise<TopicRecord>
+  /** Resolves when the table has all committed records. The function then returns its newest version. */
+  open(topic: TopicRecord, signal: AbortSignal): Promise<() => Promise<Table>>
+}
+
+export interface Answer {
+  readonly columns: Column[]
+  readonly rows: unknown[][]
+  readonly truncated: boolean
+  readonly tables: { name: string; version: number | null; files: number; bytes: number }[]
+  readonly warnings: string[]
+}
+
+/** A name of the statement, in one spelling. */
+interface Name {
+  readonly path: readonly string[]
+  readonly view: View
+  readonly topic: TopicRecord
+  readonly references: TableReference[]
+}
+
+interface Source {
+  readonly topic: TopicRecord
+  readonly read: () => Promise<Table>
+  table: Table
+  /** The name of its view, once it is mounted. */
+  rows: string
+}
+
+const NAMES_MAX = 64
+/** Each try follows a rewrite and a clean-up of the table during the copy. */
+const COPY_TRIES = 3
+/** Names of DuckDB, in which no view can be created. */
+const RESERVED = new Set(['system', 'temp', 'memory', 'main', 'information_schema', 'pg_catalog'])
+
+export async function runQuery(job: Job, { sql, sinceMs, limit }: Query, topics: Topics): Promise<Answer> {
+  const { references, readsBytesAsText } = await job.inspect(sql)
+  const names = await namesOf(references, topics)
+  const sources = await openAll(job, names, sinceMs, topics)
+  job.assertRoomFor(Array.from(sources.values(), ({ table }) => table))
+  for (const source of sources.values()) await mount(job, source)
+
+  const warnings: string[] = []
+  const definitions: string[] = []
+  const replaced: { reference: TableReference; by: string }[] = []
+  for (const [index, name] of names.entries()) {
+    const { view, topic } = name
+    const { rows, table } = sources.get(topic.id)!
+    const isCut = sinceMs !== null && view.takesSince(topic)
+    if (sinceMs !== null && !isCut) warnings.push(`"since" does not apply to ${name.path.join('.')}: all its rows count.`)
+    const select = view.select({ topic, fields: table.fields }, isCut ? `(FROM ${rows} WHERE "timestamp" >= ${timeText(sinceMs)})` : rows)
+    const path = keepsName(name, names) ? name.path : [`bayou view ${index}`]
+    for (let parts = 1; parts < path.length; parts++) definitions.push(`CREATE SCHEMA IF NOT EXISTS ${pathText(path.slice(0, parts))}`)
+    definitions.push(`CREATE OR REPLACE VIEW ${pathText(path)} AS ${select}`)
+    if (path === name.path) continue
+    for (const reference of name.references)
+      replaced.push({ reference, by: `${pathText(path)}${reference.hasAlias ? '' : ` AS ${identifier(name.path.at(-1)!)}`}` })
+  }
+  if (definitions.length > 0) await job.execute(definitions.join(';\n'))
+
+  const { columns, rows, cutAt } = await job.select(withReplaced(sql, replaced), limit)
+  if (cutAt === 'bytes') warnings.push(`The result ends after ${rows.length} rows, because it may have at most 16 MiB.`)
+  if (readsBytesAsText && names.length > 0) warnings.push('The key and the value of a record are bytes: JSON functions need decode(value).')
+  const tables = Array.from(sources.values(), ({ topic, table }) => ({
+    name: topic.name,
+    version: table.version,
+    files: table.files.length,
+    bytes: bytesOf(table),
+  }))
+  return { columns, rows, truncated: cutAt !== null, tables, warnings }
+}
+
+async function namesOf(references: readonly TableReference[], topics: Topics): Promise<Name[]> {
+  const spellings = Map.groupBy(references, ({ path }) => pathText(path))
+  if (spellings.size > NAMES_MAX) throw new SqlError('invalid', `a statement may name at most ${NAMES_MAX} tables`)
+  return await Promise.all(
+    Array.from(spellings.values(), async same => {
+      const { path } = same[0]!
+      const { view, topic } = viewOf(path)
+      return { path, view, topic: await topics.find(topic), references: same }
+    }),
+  )
+}
+
+/** By the id of the topic. A table has only the files that one of its names needs. */
+async function openAll(job: Job, names: readonly Name[], sinceMs: number | null, topics: Topics): Promise<Map<string, Source>> {
+  const opening = Array.from(Map.groupBy(names, name => name.topic.id).values(), async (same): Promise<Source> => {
+    const { topic } = same[0]!
+    const fromMs = sinceMs !== null && same.every(({ view }) => view.takesSince(topic)) ? sinceMs : -Infinity
+    const newest = await topics.open(topic, job.signal)
+    const read = async (): Promise<Table> => {
+      const table = await newest()
+      // Statistics may be rounded down to milliseconds.
+      const files = table.files.filter(({ maxTimestampMs = Infinity }) => maxTimestampMs + 1 >= fromMs)
+      return { ...table, files: files.sort((a, b) => a.modifiedMs - b.modifiedMs || a.addedAt - b.addedAt) }
+    }
+    return { topic, read, table: await read(), rows: '' }
+  })
+  return new Map((await Promise.all(opening)).map(source => [source.topic.id, source]))
+}
+
+async function mount(job: Job, source: Source): Promise<void> {
+  for (let tries = 1; ; tries++) {
+    try {
+      source.rows = await job.mount(source.table)
+      return
+    } catch (error) {
+      if (!(error instanceof FileGoneError) || tries === COPY_TRIES) throw error
+      const { version } = source.table
+      source.table = await source.read()
+      if (source.table.version === version) throw error
+    }
+  }
+}
+
+/** DuckDB ignores the case of names, even in quotes. Topics that it cannot tell apart get other names in the statement. */
+function keepsName({ path, topic }: Name, names: readonly Name[]): boolean {
+  const folded = pathText(path).toLowerCase()
+  if (path.length > 1 && RESERVED.has(path[0]!.toLowerCase())) return false
+  return !names.some(other => other.topic.id !== topic.id && pathText(other.path).toLowerCase() === folded)
+}
+
+function withReplaced(sql: string, replaced: readonly { reference: TableReference; by: string }[]): string {
+  const bytes = Buffer.from(sql)
+  let [text, at] = ['', 0]
+  for (const { reference, by } of replaced.toSorted((a, b) => a.reference.start - b.reference.start)) {
+    // The syntax tree may have a part of the statement twice.
+    if (reference.start < at) continue
+    if (reference.end <= reference.start || reference.end > bytes.length)
+      throw new SqlError('invalid', `the table ${reference.path.join('.')} needs a FROM here`)
+    text += `${bytes.subarray(at, reference.start).toString()}${by}`
+    at = reference.end
+  }
+  return text + bytes.subarray(at).toString()
+}
+
+function pathText(path: readonly string[]): string {
+  return path.map(identifier).join('.')
+}
+
+/** DuckDB's times end before the largest number of milliseconds. */
+function timeText(ms: number): string {
+  return `make_timestamptz(${BigInt(Math.min(ms, 8.64e15)) * 1000n})`
+}

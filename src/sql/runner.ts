@@ -1,0 +1,102 @@
+/** Runs jobs that need DuckDB, each in a process and a scratch folder of its own, within the limits of the settings `sql.*`. */
+import { tmpdir } from 'node:os'
+import { resolve } from 'node:path'
+import type { Clock } from '../../storage/env.ts'
+import { Slots } from '../../storage/tasks/slots.ts'
+import type { Config } from '../config/settings.ts'
+import type { Logger } from '../logging.ts'
+import { DuckDbProcess } from './child-process.ts'
+import { SqlError, pastLimit } from './errors.ts'
+import { Job } from './job.ts'
+import { createScratch, deleteLeftScratch, deleteScratch } from './scratch.ts'
+
+export interface RunnerParts {
+  readonly config: Config
+  readonly env: { readonly clock: Clock }
+  readonly log: Logger
+}
+
+const WAITING_MAX = 16
+const SWEEP_MS = 60_000
+const runners = new WeakMap<RunnerParts, SqlRunner>()
+
+/** All jobs of a broker share one runner, and so its limits. */
+export function runnerOf(broker: RunnerParts): SqlRunner {
+  if (!runners.has(broker)) runners.set(broker, new SqlRunner(broker))
+  return runners.get(broker)!
+}
+
+export class SqlRunner {
+  readonly #parts: RunnerParts
+  readonly #slots: Slots
+  #sweptAt = -Infinity
+
+  constructor(parts: RunnerParts) {
+    this.#parts = parts
+    this.#slots = new Slots(parts.config['sql.queries.max'])
+  }
+
+  /**
+   * Settles when the process and the folder are gone. Rejects with SqlError, with an error of `work`, or with the reason of `signal`, which
+   * must abort when the broker stops. The first error of DuckDB ends the job.
+   */
+  async run<T>(work: (job: Job) => Promise<T>, signal: AbortSignal): Promise<T> {
+    await this.#enter(signal)
+    try {
+      return await this.#runInFolder(work, signal)
+    } catch (error) {
+      // An error of the file system.
+      if (!(error instanceof Error && 'syscall' in error && 'code' in error)) throw error
+      const failure = new SqlError(
+        'failed',
+        `the scratch folder cannot be used (${String(error.code)})`,
+        'Check sql.scratch.dir and its free space.',
+      )
+      throw Object.assign(failure, { cause: error })
+    } finally {
+      this.#slots.leave()
+    }
+  }
+
+  async #enter(signal: AbortSignal): Promise<void> {
+    const { config, env } = this.#parts
+    const most = config['sql.queries.max']
+    if (most === 0) throw new SqlError('unavailable', 'SQL is turned off on this broker', 'Set sql.queries.max to 1 or more.')
+    const patience = new AbortController()
+    const timer = env.clock.schedule(config['sql.timeout.ms'], () => patience.abort())
+    const hasEntered = this.#slots.waiting < WAITING_MAX && (await this.#slots.enter(AbortSignal.any([signal, patience.signal])))
+    timer.cancel()
+    if (hasEntered) return
+    signal.throwIfAborted()
+    throw new SqlError('busy', `too many queries wait for their turn; sql.queries.max is ${most}`, 'Try again, or ask another broker.')
+  }
+
+  async #runInFolder<T>(work: (job: Job) => Promise<T>, caller: AbortSignal): Promise<T> {
+    const { config, env, log } = this.#parts
+    const { clock } = env
+    const timeoutMs = config['sql.timeout.ms']
+    const parent = resolve(config['sql.scratch.dir'] || tmpdir())
+    const warn = (err: unknown): void => log.warn({ err }, 'a scratch folder of SQL could not be deleted')
+    const folder = await createScratch(parent, clock.now() + timeoutMs)
+    await using cleanUp = new AsyncDisposableStack()
+    cleanUp.defer(() => deleteScratch(folder).catch(warn))
+    if (clock.monotonic() - this.#sweptAt > SWEEP_MS) {
+      this.#sweptAt = clock.monotonic()
+      await deleteLeftScratch(parent, clock.now()).catch(warn)
+    }
+
+    const ending = new AbortController()
+    const signal = AbortSignal.any([caller, ending.signal])
+    const limits = { memoryBytes: config['sql.memory.bytes'], spillBytes: config['sql.spill.bytes.max'] }
+    const child = new DuckDbProcess(folder, limits, clock, error => ending.abort(error))
+    const timer = clock.schedule(timeoutMs, () => ending.abort(pastLimit('timeout', 'runs longer than', 'sql.timeout.ms', timeoutMs)))
+    const job = new Job({ folder, child, signal, scanBytesMax: config['sql.scan.bytes.max'] })
+    try {
+      return await job.unlessEnded(work(job))
+    } finally {
+      timer.cancel()
+      ending.abort()
+      await Promise.all([child.end(), job.whenIdle()])
+    }
+  }
+}

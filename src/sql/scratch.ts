@@ -1,0 +1,29 @@
+/**
+ * The scratch folders of jobs. The broker deletes one after its job, and the process of the job does if the broker was killed. If both were,
+ * a later job does, by the time in the name: process ids say nothing where containers share a volume.
+ */
+import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+
+const NAME = /^bayou-sql-(\d+)-\w{6}$/
+const GRACE_MS = 60_000
+
+/** Only its owner can read the folder. `untilMs` is the latest end of the job. */
+export async function createScratch(parent: string, untilMs: number): Promise<string> {
+  await mkdir(parent, { recursive: true })
+  return await mkdtemp(join(parent, `bayou-sql-${Math.ceil(untilMs)}-`))
+}
+
+export async function deleteScratch(folder: string): Promise<void> {
+  await rm(folder, { recursive: true, force: true, maxRetries: 3 })
+}
+
+export async function deleteLeftScratch(parent: string, nowMs: number): Promise<void> {
+  for (const name of await readdir(parent)) {
+    if (!(Number(NAME.exec(name)?.[1]) + GRACE_MS < nowMs)) continue
+    await deleteScratch(join(parent, name)).catch((error: NodeJS.ErrnoException) => {
+      // It belongs to another user.
+      if (error.code !== 'EACCES' && error.code !== 'EPERM') throw error
+    })
+  }
+}

@@ -1,0 +1,38 @@
+/** Names, texts and Delta types in DuckDB's SQL. */
+import type { DeltaField, DeltaType } from '../../storage/parquet/foreign/json-text.ts'
+
+export function identifier(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`
+}
+
+export function literal(text: string | null): string {
+  if (text === null) return 'NULL'
+  const quoted = `'${text.replaceAll("'", "''")}'`
+  // NUL would end the statement.
+  return text.includes('\0') ? `(${quoted.replaceAll('\0', "' || chr(0) || '")})` : quoted
+}
+
+const primitives: Readonly<Record<string, string>> = {
+  string: 'VARCHAR',
+  binary: 'BLOB',
+  byte: 'TINYINT',
+  short: 'SMALLINT',
+  long: 'BIGINT',
+  timestamp: 'TIMESTAMP WITH TIME ZONE',
+  timestamp_ntz: 'TIMESTAMP',
+  void: 'INTEGER',
+}
+
+/** The type must come from `fieldOf`, which admits only known names of primitives. */
+export function typeText(type: DeltaType, naming: keyof Pick<DeltaField, 'name' | 'physicalName'> = 'name'): string {
+  switch (type.kind) {
+    case 'primitive':
+      return primitives[type.name] ?? type.name.toUpperCase().replaceAll(/\s/g, '')
+    case 'array':
+      return `${typeText(type.element, naming)}[]`
+    case 'map':
+      return `MAP(${typeText(type.key, naming)}, ${typeText(type.value, naming)})`
+    case 'struct':
+      return `STRUCT(${type.fields.map(field => `${identifier(field[naming])} ${typeText(field.type, naming)}`).join(', ')})`
+  }
+}

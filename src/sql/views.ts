@@ -1,0 +1,40 @@
+/** The names of tables in SQL, and the view that each name stands for. */
+import { templateColumn } from '../../storage/parquet/format/typed-chunks.ts'
+import type { DeltaField } from '../../storage/parquet/foreign/json-text.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { isAttached } from '../../storage/journal/locations.ts'
+import { identifier } from './sql-text.ts'
+
+export interface ViewSource {
+  readonly topic: TopicRecord
+  /** Of the schema of its table. */
+  readonly fields: readonly DeltaField[]
+}
+
+/** A way to see a topic. */
+export interface View {
+  /** Whether `since` leaves out earlier records. */
+  takesSince(topic: TopicRecord): boolean
+  columns(source: ViewSource): readonly DeltaField[]
+  /** `rows` is a relation with the fields of the table, `fileColumn` and `rowColumn`. May throw SqlError. */
+  select(source: ViewSource, rows: string): string
+}
+
+const records: View = {
+  // The columns of an attached table are those of its writer.
+  takesSince: topic => !isAttached(topic),
+  columns: ({ topic, fields }) => fields.filter(({ name }) => isAttached(topic) || name !== templateColumn),
+  select(source, rows) {
+    const names = records.columns(source).map(({ name }) => identifier(name))
+    return `SELECT ${names.join(', ')} FROM ${rows}`
+  },
+}
+
+/** By the first part of a name. */
+const schemas: ReadonlyMap<string, View> = new Map([['topics', records]])
+
+/** A name without one of the schemas is that of a topic, even if it has dots. */
+export function viewOf(path: readonly string[]): { readonly view: View; readonly topic: string } {
+  const view = path.length > 1 ? schemas.get(path[0]!.toLowerCase()) : undefined
+  return view === undefined ? { view: records, topic: path.join('.') } : { view, topic: path.slice(1).join('.') }
+}
