@@ -6,6 +6,7 @@ import { hostname } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { within } from '../storage/cluster/context.ts'
 import type { ClusterMember } from '../storage/cluster/member.ts'
+import { CurrentRows } from '../storage/current/current-rows.ts'
 import { ThreadedCheckpointEngine } from '../storage/delta/checkpoint-engine.ts'
 import { StorageEngine } from '../storage/engine/engine.ts'
 import type { EngineDependencies, EngineObserver, EngineOptions } from '../storage/engine/engine-dependencies.ts'
@@ -219,7 +220,9 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   const configured = { users: await hashUsers(engine.clusterId), acls }
   const broker = startCoordinators({ ...parts, env: containedEnv(env, log) }, storage, loggers, endpoints, configured)
   started.broker = broker
-  started.catalog = new Catalog({ broker, store: storage.store, checkpoints: storage.checkpoints, parquet: workers })
+  const keyBytesMax = config['log.cleaner.dedupe.buffer.size']
+  const currentRows = new CurrentRows({ store: storage.store, clock: env.clock, parquet: workers, keyBytesMax })
+  started.catalog = new Catalog({ broker, store: storage.store, checkpoints: storage.checkpoints, parquet: workers, currentRows })
   warnOfIdleAcls(broker.acls.all(), broker.authorizer !== null, log)
   const front = new Front(broker)
   const { server, dispatcher } = startServer(broker, front, admin, listeners, storage.identity, member)

@@ -138,11 +138,12 @@ export function sharedFilePath(uuid: string): string {
 /** Folder of a table for the files of its change data feed (Delta PROTOCOL, "Change Data Files"). */
 export const changeDataFolder = '_change_data'
 
-/** Folder of a table for its Iceberg metadata. Because of the underscore, VACUUM leaves it alone. */
-export const icebergFolder = '_iceberg'
+/** Folders of a table for its Iceberg metadata, by namespace. Because of the underscore, VACUUM leaves them alone. */
+export const icebergFolders = { topics: '_iceberg', current: '_iceberg_current' } as const
 
-export function icebergMetadataKey(location: string, number: number): string {
-  return `${location}/${icebergFolder}/v${digits20(number)}.metadata.json`
+/** `folder`: one of `icebergFolders`, with the location of its table. */
+export function icebergMetadataKey(folder: string, number: number): string {
+  return `${folder}/v${digits20(number)}.metadata.json`
 }
 
 /**

@@ -29,6 +29,7 @@ const storageStages: readonly (readonly string[])[] = [
   ['objects', 'parquet'],
   ['log'],
   ['lane', 'delta', 'schemas'],
+  ['current'],
   ['partition', 'journal', 'iceberg'],
   ['flush', 'attached'],
   ['maintenance'],

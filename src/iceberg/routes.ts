@@ -1,13 +1,17 @@
 /**
- * The routes of the catalog: one namespace, with a table for each topic. Listing a table needs DESCRIBE on its topic, and loading it READ.
+ * The routes of the catalog: `topics` has a table with the records of each topic, and `current` one with the last record of each key.
+ * Listing a table needs DESCRIBE on its topic, and loading it READ.
  *
  * Source: Iceberg's `rest-catalog-open-api.yaml`.
  */
+import { NoCurrentStateError } from '../../storage/current/current-rows.ts'
+import type { CurrentRows } from '../../storage/current/current-rows.ts'
 import type { CheckpointEngine } from '../../storage/delta/checkpoint-engine.ts'
 import { DeltaError } from '../../storage/delta/errors.ts'
 import { FreshTables } from '../../storage/engine/fresh-tables.ts'
 import { NotIcebergError } from '../../storage/iceberg/errors.ts'
 import { IcebergTables } from '../../storage/iceberg/iceberg-tables.ts'
+import type { IcebergTablesParts } from '../../storage/iceberg/iceberg-tables.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
 import { topicByName } from '../../storage/journal/state.ts'
@@ -19,6 +23,7 @@ import { Turns } from '../../storage/turns.ts'
 import { hasOpenListener, permissionOf } from '../admin/broker/permission.ts'
 import { logDenial } from '../api/audit.ts'
 import type { Broker } from '../api/services.ts'
+import { whyNoCurrentState } from '../cluster/current-topics.ts'
 import type { ApiRequest, ApiResponse, Caller } from '../http/api-transport.ts'
 import { catalogError } from '../http/dialects.ts'
 import { RateLimiter } from '../logging.ts'
@@ -28,6 +33,7 @@ export interface CatalogParts {
   readonly store: ObjectStore
   readonly checkpoints: CheckpointEngine
   readonly parquet: Pick<ParquetCodec, 'countRows'>
+  readonly currentRows: CurrentRows
 }
 
 export interface CatalogObserver {
@@ -42,7 +48,9 @@ interface Call extends ApiRequest {
   readonly table: string
 }
 
-const NAMESPACE = 'topics'
+const NAMESPACES = ['topics', 'current'] as const
+type Namespace = (typeof NAMESPACES)[number]
+
 /** Between the levels of a namespace. */
 const SEPARATOR = '\x1f'
 const PATH = /^\/v1\/(?:(config)|namespaces(?:\/([^/]+)(?:(\/tables)(?:\/([^/]+))?)?)?)\/?$/
@@ -65,14 +73,14 @@ export class CatalogRoutes {
   readonly #broker: Broker
   readonly #observer: CatalogObserver
   readonly #fresh: FreshTables
-  readonly #tables: IcebergTables
+  readonly #tables: Readonly<Record<Namespace, IcebergTables>>
   readonly #logLimiter: RateLimiter
   readonly #routes: Readonly<Record<string, (call: Call) => Answer | Promise<Answer>>> = {
     'GET /config': () => ok({ defaults: {}, overrides: {}, endpoints: this.#endpoints() }),
     'GET /namespaces': ({ query }) => {
       const parent = query.get('parent') ?? ''
       if (parent !== '') assertNamespace(parent.split(SEPARATOR))
-      return ok({ namespaces: parent === '' ? [[NAMESPACE]] : [] })
+      return ok({ namespaces: parent === '' ? NAMESPACES.map(name => [name]) : [] })
     },
     'GET /namespaces/{namespace}': ({ namespace }) => ok({ namespace: assertNamespace(namespace), properties: {} }),
     'HEAD /namespaces/{namespace}': ({ namespace }) => assertNamespace(namespace) && exists,
@@ -81,13 +89,13 @@ export class CatalogRoutes {
     'HEAD /namespaces/{namespace}/tables/{table}': call => this.#topicOf(call).then(() => exists),
   }
 
-  constructor({ broker, store, checkpoints, parquet }: CatalogParts, observer: CatalogObserver) {
+  constructor({ broker, store, checkpoints, parquet, currentRows }: CatalogParts, observer: CatalogObserver) {
     const { engine, journal, env, config, storeLocation } = broker
     this.#broker = broker
     this.#observer = observer
     this.#logLimiter = new RateLimiter(env.clock)
     this.#fresh = new FreshTables({ engine, journal, store, checkpoints, flushesOnRead: config['table.flush.on.read'] })
-    this.#tables = new IcebergTables({
+    const parts: IcebergTablesParts = {
       store,
       env,
       parquet,
@@ -95,7 +103,8 @@ export class CatalogRoutes {
       retentionMs: config['table.deleted.file.retention.ms'],
       published: observer.published,
       cleanUpFailed: (location, err) => broker.log.warn({ location, err }, 'old Iceberg metadata could not be deleted'),
-    })
+    }
+    this.#tables = { topics: new IcebergTables(parts), current: new IcebergTables({ ...parts, current: currentRows }) }
   }
 
   /** Rejects only after an unexpected failure. */
@@ -126,7 +135,7 @@ export class CatalogRoutes {
   }
 
   async close(): Promise<void> {
-    await withTimeout(this.#broker.env.clock, CLOSE_MS, this.#tables.close())
+    await withTimeout(this.#broker.env.clock, CLOSE_MS, Promise.all(NAMESPACES.map(name => this.#tables[name].close())))
     this.#fresh.close()
   }
 
@@ -137,13 +146,14 @@ export class CatalogRoutes {
   }
 
   async #list({ namespace, caller }: Call): Promise<Answer> {
-    const { journal, env } = this.#broker
+    const { journal, env, config } = this.#broker
     assertNamespace(namespace)
     await journal.poll()
     const turns = new Turns(env.clock)
     const names: string[] = []
     for (const topic of Array.from(journal.state.topics.values())) {
-      if (!topic.internal && !isAttached(topic) && this.#may(caller, 'DESCRIBE', topic.name)) names.push(topic.name)
+      const hasTable = !topic.internal && (namespace[0] === 'current' ? whyNoCurrentState(topic, config) === null : !isAttached(topic))
+      if (hasTable && this.#may(caller, 'DESCRIBE', topic.name)) names.push(topic.name)
       if (turns.isOver) await turns.next()
     }
     return ok({ identifiers: names.sort().map(name => ({ namespace, name })) })
@@ -153,19 +163,26 @@ export class CatalogRoutes {
     const { caller, signal } = call
     const topic = await this.#topicOf(call)
     const { name } = topic
+    const namespace = call.namespace[0] as Namespace
     if (!this.#may(caller, 'READ', name)) {
       const client = { principal: caller.viewer.principal, clientHost: `/${caller.address}`, clientId: 'bayou-http' }
       logDenial({ api: 'Iceberg loadTable', operation: 'READ', type: 'TOPIC', name }, this.#broker, client)
       throw new Refusal(403, `loading the table needs READ on the topic ${name}`)
     }
     try {
+      const reason = namespace === 'current' ? whyNoCurrentState(topic, this.#broker.config) : null
+      if (reason !== null) throw new NoCurrentStateError(reason)
       if (isAttached(topic))
         throw new NotIcebergError('it is attached, and Bayou writes nothing into tables of other programs; read it as Delta')
       if (this.#broker.storeLocation === 'memory') throw new NotIcebergError('other programs cannot read the store memory:')
       if (this.#broker.storeLocation.startsWith('az:')) throw new NotIcebergError('the catalog does not support stores on Azure')
-      const { url, metadata } = await this.#tables.load({ topicId: topic.id, ...(await this.#fresh.open(topic, signal)) }, signal)
+      const { url, metadata } = await this.#tables[namespace].load(
+        { topicId: topic.id, ...(await this.#fresh.open(topic, signal)) },
+        signal,
+      )
       return ok({ 'metadata-location': url, metadata, config: {} })
     } catch (error) {
+      if (error instanceof NoCurrentStateError) throw new Refusal(400, `current.${name} cannot be served: ${error.message}`)
       const isLasting = error instanceof NotIcebergError || (error instanceof DeltaError && error.kind === 'unsupported')
       throw isLasting ? new Refusal(400, `the table of ${name} cannot be served as Iceberg: ${error.message}`) : error
     }
@@ -175,7 +192,7 @@ export class CatalogRoutes {
   async #topicOf({ namespace: [first, ...rest], table, caller }: Call): Promise<TopicRecord> {
     const { journal } = this.#broker
     const name = [...rest, table].join('.')
-    const isVisible = first === NAMESPACE && this.#may(caller, 'DESCRIBE', name)
+    const isVisible = isNamespace(first) && this.#may(caller, 'DESCRIBE', name)
     if (isVisible) await journal.poll()
     const topic = isVisible ? topicByName(journal.state, name) : null
     if (topic === null || topic.internal) throw new Refusal(404, `there is no table ${first}.${name}`, 'NoSuchTableException')
@@ -208,7 +225,15 @@ function ok(body: object): Answer {
   return { status: 200, body }
 }
 
+function isNamespace(name: string | undefined): boolean {
+  return NAMESPACES.some(known => known === name)
+}
+
 function assertNamespace(namespace: readonly string[]): readonly string[] {
-  if (namespace.length === 1 && namespace[0] === NAMESPACE) return namespace
-  throw new Refusal(404, `there is no namespace ${namespace.join('.')}; the tables are in ${NAMESPACE}`, 'NoSuchNamespaceException')
+  if (namespace.length === 1 && isNamespace(namespace[0])) return namespace
+  throw new Refusal(
+    404,
+    `there is no namespace ${namespace.join('.')}; the tables are in ${NAMESPACES.join(' and ')}`,
+    'NoSuchNamespaceException',
+  )
 }

@@ -1,6 +1,8 @@
 /** Flushes a topic, or a shard, ahead of its schedule, because a reader of its table waits. */
 import type { Clock } from '../env.ts'
 import { StoreError } from '../objects/object-store.ts'
+import { newEndRequest } from '../partition/end-looks.ts'
+import type { PartitionLog } from '../partition/types.ts'
 import { SingleFlight } from '../tasks/single-flight.ts'
 import type { FlushSchedule } from './flush-schedule.ts'
 import { assertLed } from './table-position.ts'
@@ -25,7 +27,7 @@ export interface TablePlace {
 const INTERVAL_MS = 1000
 const FRUITLESS_FLUSHES_MAX = 3
 
-type ReadTopic = FlushableTopic & { readonly flushes: FlushSchedule }
+type ReadTopic = FlushableTopic & { readonly flushes: FlushSchedule; readonly logs: readonly Pick<PartitionLog, 'refresh'>[] }
 
 export class ReadFlushes {
   readonly #topic: ReadTopic
@@ -41,6 +43,9 @@ export class ReadFlushes {
   /** See `ReadCalls`. Throws StoreError and DeltaError. */
   async flushForRead(): Promise<ReadFlush> {
     const topic = this.#topic
+    // As for a consumer, rows of other programs get their offsets first. A reader does not fail if that takes long: they are in the table.
+    const request = newEndRequest()
+    await Promise.all(topic.logs.flatMap((log: Pick<PartitionLog, 'refresh'>) => log.refresh?.(request) ?? []))
     const ends = topic.logs.filter(log => log.flushableBytes > 0).map(log => ({ log, end: log.stableEnd }))
     const missing = (): number =>
       ends.reduce((sum, { log, end }) => sum + (log.flushableBytes > 0 ? Math.max(0, end - log.tableEnd) : 0), 0)

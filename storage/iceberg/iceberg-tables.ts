@@ -1,9 +1,11 @@
 /** Describes Delta tables as Iceberg tables over the same data files, when a reader asks (docs/adr/0039-iceberg-metadata-on-request.md). */
-import { durationProperty } from '../delta/schema.ts'
+import { areAllCurrent } from '../current/current-rows.ts'
+import type { CurrentFiles, CurrentRows } from '../current/current-rows.ts'
+import { durationProperty, guidOf } from '../delta/schema.ts'
 import type { TableState } from '../delta/table-state.ts'
 import { JobThread } from '../job-thread.ts'
 import { StoreError } from '../objects/object-store.ts'
-import { icebergMetadataKey } from '../paths.ts'
+import { icebergFolders, icebergMetadataKey } from '../paths.ts'
 import { Serial } from '../tasks/serial.ts'
 import { Slots } from '../tasks/slots.ts'
 import { Turns } from '../turns.ts'
@@ -23,6 +25,8 @@ export interface IcebergTablesParts extends Omit<WriterDependencies, 'encodeDele
   readonly storeUrl: string
   /** How long removed data files are kept, unless the table says otherwise. */
   readonly retentionMs: number
+  /** If set, tables have only their current rows, and metadata of their own. */
+  readonly current?: Pick<CurrentRows, 'of'>
   readonly published: () => void
   readonly cleanUpFailed: (location: string, error: unknown) => void
 }
@@ -44,49 +48,69 @@ interface Content {
   readonly hash: string
 }
 
+interface OpenTable {
+  readonly publications: Publications
+  readonly loads: Serial
+  /** The load that has not begun. It reads the table after all its calls, so they share it. */
+  next: { source: SourceTable; readonly signals: (AbortSignal | undefined)[]; readonly result: Promise<Published> } | null
+}
+
 /** Tables whose newest metadata stay in memory. */
 const TABLES_MAX = 64
 const LOADS_AT_ONCE = 8
 /** An attempt fails if another broker publishes an older version first. */
 const ATTEMPTS_MAX = 8
 const APPEND_MS = 30_000
-/** Each has a delete file, which the metadata file names. */
-const VECTORS_MAX = 10_000
+/** Data files with delete files, each of which the metadata file names. */
+const PARTLY_DELETED_MAX = 10_000
 
 export class IcebergTables {
   readonly #parts: IcebergTablesParts
+  readonly #folder: string
   readonly #deletes: JobThread<DeletesJob, DeleteFile>
   /** By location, in the order of their last use. */
-  readonly #tables = new Map<string, { readonly publications: Publications; readonly loads: Serial }>()
+  readonly #tables = new Map<string, OpenTable>()
   readonly #contents = new WeakMap<TableState, Content>()
   readonly #loads = new Slots(LOADS_AT_ONCE)
   readonly #cleanUps = new Serial()
 
   constructor(parts: IcebergTablesParts) {
     this.#parts = parts
+    this.#folder = parts.current === undefined ? icebergFolders.topics : icebergFolders.current
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
     this.#deletes = new JobThread(new URL(`./deletes-worker.${extension}`, import.meta.url), parts.env.clock)
   }
 
   /**
-   * Returns metadata that are at least as new as the table was at the call, and writes them if there are none. The signal only ends the wait
-   * for a turn. Throws NotIcebergError, StoreError and DeltaError.
+   * Returns metadata that are at least as new as the table was at the call, and writes them if there are none. A load whose signals have
+   * all aborted does not begin. Throws NotIcebergError, NoCurrentStateError, StoreError and DeltaError.
    */
   async load(source: SourceTable, signal?: AbortSignal): Promise<LoadedMetadata> {
     const { store, env, storeUrl } = this.#parts
     const { location } = source
-    const table = this.#tables.get(location) ?? { publications: new Publications(store, env, location), loads: new Serial() }
+    const folder = `${location}/${this.#folder}`
+    const table = this.#tables.get(location) ?? { publications: new Publications(store, env, folder), loads: new Serial(), next: null }
     this.#tables.delete(location)
     this.#tables.set(location, table)
     if (this.#tables.size > TABLES_MAX) this.#tables.delete(this.#tables.keys().next().value!)
-    const { number, publication } = await table.loads.run(() => this.#loads.run(() => this.#load(source, table.publications), signal))
+    table.next ??= { source, signals: [], result: table.loads.run(() => this.#loads.run(() => this.#loadNext(table))) }
+    table.next.source = source
+    table.next.signals.push(signal)
+    const { number, publication } = await table.next.result
     const { bayou: _, commitId: __, ...metadata } = publication
-    return { url: `${storeUrl}/${icebergMetadataKey(location, number)}`, metadata }
+    return { url: `${storeUrl}/${icebergMetadataKey(folder, number)}`, metadata }
   }
 
   /** Waits for the clean-ups that have been begun. */
   async close(): Promise<void> {
     await Promise.all([this.#deletes.close(), this.#cleanUps.ended()])
+  }
+
+  async #loadNext(table: OpenTable): Promise<Published> {
+    const { source, signals } = table.next!
+    table.next = null
+    if (signals.every(signal => signal?.aborted === true)) signals[0]!.throwIfAborted()
+    return await this.#load(source, table.publications)
   }
 
   async #load(source: SourceTable, publications: Publications): Promise<Published> {
@@ -112,8 +136,10 @@ export class IcebergTables {
     if (known !== undefined) return known
     const groups = await groupFiles(state.files, new Turns(this.#parts.env.clock))
     const vectors = groups.flatMap(({ files }) => files.filter(file => file.deletionVector !== null))
-    if (vectors.length > VECTORS_MAX)
-      throw new NotIcebergError(`more than ${VECTORS_MAX} of its files have deletion vectors; REORG TABLE … APPLY (PURGE) removes them`)
+    if (vectors.length > PARTLY_DELETED_MAX)
+      throw new NotIcebergError(
+        `more than ${PARTLY_DELETED_MAX} of its files have deletion vectors; REORG TABLE … APPLY (PURGE) removes them`,
+      )
     const { schema, spec } = shapeOf(state, null)
     const hashes = [groups.map(({ hash }) => hash), vectors.map(({ key, deletionVector }) => [key, deletionVector])]
     const content = { groups, hash: hashOf(source.topicId, this.#urlOf(source), schema, spec, hashes) }
@@ -129,13 +155,15 @@ export class IcebergTables {
     content: Content,
   ): Promise<Published> {
     const { env } = this.#parts
+    const current = (await this.#parts.current?.of(state)) ?? null
+    const groups = current === null ? content.groups : await this.#groupsOf(current)
     const before = newest?.publication ?? null
     const [number, url, shape] = [(newest?.number ?? 0) + 1, this.#urlOf(source), shapeOf(state, before)]
     // Readers refuse a history that goes back in time, and clocks of brokers differ.
     const timestampMs = Math.max(Math.floor(env.clock.now()), (before?.['last-updated-ms'] ?? 0) + 1)
     const writer = new SnapshotWriter(
       { ...this.#parts, encodeDeletes: job => this.#deletes.run(job) },
-      { number, timestampMs, url, state, shape, groups: content.groups, reusable: before?.bayou.parts ?? {} },
+      { number, timestampMs, url, folder: this.#folder, state, shape, groups, current, reusable: before?.bayou.parts ?? {} },
     )
     const discard = (): Promise<void> => writer.discard().catch((error: unknown) => this.#parts.cleanUpFailed(source.location, error))
     const snapshot = await writer.write().catch(async (error: unknown) => {
@@ -143,7 +171,7 @@ export class IcebergTables {
       throw error
     })
     const publication: Publication = {
-      ...nextMetadata(before, { topicId: source.topicId, url, shape, snapshot, keptSinceMs: timestampMs - this.#retentionMs(state) }),
+      ...nextMetadata(before, { uuid: this.#uuidOf(source), url, shape, snapshot, keptSinceMs: timestampMs - this.#retentionMs(state) }),
       commitId: env.uuid(),
       bayou: { hash: content.hash, logCreatedTime: state.metadata.createdTime ?? null, deltaVersion: state.version, parts: writer.parts },
     }
@@ -153,6 +181,22 @@ export class IcebergTables {
     if (result.publication === publication) this.#parts.published()
     else await discard()
     return result
+  }
+
+  async #groupsOf(current: CurrentFiles): Promise<FileGroup[]> {
+    const turns = new Turns(this.#parts.env.clock)
+    let partlyDeleted = 0
+    for (const rows of current.values()) {
+      if (turns.isOver) await turns.next()
+      if (!areAllCurrent(rows) && ++partlyDeleted > PARTLY_DELETED_MAX)
+        throw new NotIcebergError(`more than ${PARTLY_DELETED_MAX} of its files have outdated rows; compaction or merging leaves fewer`)
+    }
+    return await groupFiles([...current.keys()], turns)
+  }
+
+  /** Engines take two tables with one UUID for the same. */
+  #uuidOf({ topicId }: SourceTable): string {
+    return guidOf(this.#parts.current === undefined ? topicId : hashOf(topicId, 'current'))
   }
 
   #urlOf({ location }: SourceTable): string {

@@ -1,5 +1,5 @@
 /** The metadata file of a publication. Source: Iceberg table spec, "Table Metadata Fields", "Snapshots". */
-import { guidOf, parseSchema, readBlocker } from '../delta/schema.ts'
+import { parseSchema, readBlocker } from '../delta/schema.ts'
 import type { TableState } from '../delta/table-state.ts'
 import { NotIcebergError } from './errors.ts'
 import { partitionFieldId } from './manifests.ts'
@@ -78,7 +78,7 @@ export function shapeOf({ protocol, metadata }: TableState, before: TableMetadat
 }
 
 export interface NextMetadata {
-  readonly topicId: string
+  readonly uuid: string
   readonly url: string
   readonly shape: TableShape
   readonly snapshot: IcebergSnapshot
@@ -86,7 +86,7 @@ export interface NextMetadata {
   readonly keptSinceMs: number
 }
 
-export function nextMetadata(before: TableMetadata | null, { topicId, url, shape, snapshot, keptSinceMs }: NextMetadata): TableMetadata {
+export function nextMetadata(before: TableMetadata | null, { uuid, url, shape, snapshot, keptSinceMs }: NextMetadata): TableMetadata {
   const { schema, spec } = shape
   const schemaId = schema['schema-id']
   const earlier = (shape.continues && before?.location === url ? before.snapshots : []).filter(
@@ -96,7 +96,7 @@ export function nextMetadata(before: TableMetadata | null, { topicId, url, shape
   const schemas = (before?.schemas ?? []).filter(({ 'schema-id': id }) => id !== schemaId && snapshots.some(old => old['schema-id'] === id))
   return {
     'format-version': 2,
-    'table-uuid': guidOf(topicId),
+    'table-uuid': uuid,
     location: url,
     'last-sequence-number': snapshot['sequence-number'],
     'last-updated-ms': snapshot['timestamp-ms'],

@@ -1,10 +1,13 @@
 /** What the thread of `deletes-worker.ts` gets. Source: Iceberg table spec, "Position Delete Files". */
-export interface DeletesJob {
+export type DeletesJob = {
   /** Of the data file, exactly as in its manifest. */
   readonly url: string
   readonly rows: number
-  readonly vector: Uint8Array
-}
+} & (
+  | { readonly vector: Uint8Array }
+  /** A bit for each of the rows from `first` on, which is set if the row stays. */
+  | { readonly first: number; readonly bits: Uint8Array }
+)
 
 export interface DeleteFile {
   readonly parquet: Uint8Array

@@ -9,7 +9,7 @@ import { PutIfAbsentLog } from '../log/put-if-absent-log.ts'
 import { listPages } from '../objects/list-pages.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectMeta, ObjectStore } from '../objects/object-store.ts'
-import { icebergFolder, icebergMetadataKey } from '../paths.ts'
+import { icebergMetadataKey } from '../paths.ts'
 import type { Publication } from './metadata.ts'
 
 export interface Published {
@@ -27,17 +27,17 @@ const DELETED_AT_ONCE = 1000
 export class Publications {
   readonly #store: ObjectStore
   readonly #env: Env
-  readonly #location: string
+  readonly #folder: string
   readonly #log: PutIfAbsentLog<Publication>
   #newest: Published | null = null
   #listedAtMs = -Infinity
   #cleanedAtMs = -Infinity
   #lookedAtMs = -Infinity
 
-  constructor(store: ObjectStore, env: Env, location: string) {
+  constructor(store: ObjectStore, env: Env, folder: string) {
     this.#store = store
     this.#env = env
-    this.#location = location
+    this.#folder = folder
     this.#log = new PutIfAbsentLog(store, env, {
       keyOf: number => this.#keyOf(number),
       decode: (value, number) => this.#decode(value, number),
@@ -49,7 +49,7 @@ export class Publications {
     this.#lookedAtMs = this.#env.clock.monotonic()
     if (this.#lookedAtMs - this.#listedAtMs < LIST_EVERY_MS && (await this.#readOn())) return this.#newest
     let number = 0
-    for await (const page of listPages(this.#store, `${this.#location}/${icebergFolder}/v`))
+    for await (const page of listPages(this.#store, `${this.#folder}/v`))
       for (const object of page) number = Math.max(number, numberOf(object) ?? 0)
     const publication = number === 0 ? null : await this.#log.read(number)
     if (number > 0 && publication === null) throw new StoreError('unavailable', `${this.#keyOf(number)} was deleted while it was read`)
@@ -70,7 +70,7 @@ export class Publications {
     const { clock } = this.#env
     if (clock.monotonic() - this.#cleanedAtMs < LIST_EVERY_MS) return
     this.#cleanedAtMs = clock.monotonic()
-    const prefix = `${this.#location}/${icebergFolder}/`
+    const prefix = `${this.#folder}/`
     let oldestKept = 0
     for await (const page of listPages(this.#store, `${prefix}v`))
       for (const object of page)
@@ -97,7 +97,7 @@ export class Publications {
   }
 
   #keyOf(number: number): string {
-    return icebergMetadataKey(this.#location, number)
+    return icebergMetadataKey(this.#folder, number)
   }
 
   #decode(value: unknown, number: number): Publication {

@@ -1,5 +1,8 @@
 /** Writes the manifests, delete files and manifest list of one snapshot. What the snapshot before has written is used again. */
+import { createHash } from 'node:crypto'
 import { atOnce } from '../at-once.ts'
+import { areAllCurrent } from '../current/current-rows.ts'
+import type { CurrentFiles, FileRows } from '../current/current-rows.ts'
 import { readDeletionVector } from '../delta/deletion-vector.ts'
 import { isLasting } from '../delta/locate-files.ts'
 import type { TableFile } from '../delta/snapshot.ts'
@@ -9,7 +12,7 @@ import { JobFailedError } from '../job-thread.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
-import { digits20, icebergFolder } from '../paths.ts'
+import { digits20 } from '../paths.ts'
 import { Turns } from '../turns.ts'
 import { NotIcebergError } from './errors.ts'
 import { hashOf } from './file-groups.ts'
@@ -33,14 +36,20 @@ export interface SnapshotPlan {
   readonly timestampMs: number
   /** Of the table's folder. */
   readonly url: string
+  /** One of `icebergFolders`. */
+  readonly folder: string
   readonly state: TableState
   readonly groups: readonly FileGroup[]
+  /** Null if the snapshot has all rows of the table. */
+  readonly current: CurrentFiles | null
   readonly shape: TableShape
   readonly reusable: Readonly<Record<string, Part>>
 }
 
 const FILES_AT_ONCE = 8
 const GROUPS_AT_ONCE = 4
+/** Rows of a data file for which `current` has one delete file: less than `deletedRowsMax`, and divisible by 8. */
+const RANGE_ROWS = 4_000_000
 /** Of files whose log has no statistics. */
 const countedRows = new WeakMap<TableFile, number>()
 
@@ -87,7 +96,7 @@ export class SnapshotWriter {
       summary: {
         operation: 'overwrite',
         'total-records': total('data', 'rows'),
-        'total-files-size': String(state.files.reduce((sum, file) => sum + file.objectBytes, 0)),
+        'total-files-size': String(groups.flatMap(({ files }) => files).reduce((sum, file) => sum + file.objectBytes, 0)),
         'total-data-files': total('data', 'files'),
         'total-delete-files': total('deletes', 'files'),
         'total-position-deletes': total('deletes', 'rows'),
@@ -105,10 +114,10 @@ export class SnapshotWriter {
   }
 
   async #manifestsOf({ files, hash }: FileGroup): Promise<ListedManifest[]> {
-    const data = await this.#manifest('data', hash, files.length, () => this.#entries(files, file => this.#dataEntry(file)))
-    const withVector = files.filter(({ deletionVector }) => deletionVector !== null && deletionVector.cardinality !== 0)
-    if (withVector.length === 0) return [data]
-    const deletes = await this.#entries(withVector, file => this.#deleteEntry(file))
+    const data = await this.#manifest('data', hash, files.length, () => this.#entries(files, async file => [await this.#dataEntry(file)]))
+    const candidates = this.#plan.current === null ? files.filter(file => file.deletionVector !== null) : files
+    const deletes = await this.#entries(candidates, file => this.#deleteEntries(file))
+    if (deletes.length === 0) return [data]
     return [data, await this.#manifest('deletes', hashOf(deletes.map(({ url }) => url)), deletes.length, async () => deletes)]
   }
 
@@ -121,13 +130,13 @@ export class SnapshotWriter {
     return { url: this.#urlOf(part), bytes: part.bytes, content, files, rows: part.rows }
   }
 
-  async #entries(files: readonly TableFile[], entryOf: (file: TableFile) => Promise<ManifestEntry>): Promise<ManifestEntry[]> {
-    const entries = new Map<TableFile, ManifestEntry>()
+  async #entries(files: readonly TableFile[], entriesOf: (file: TableFile) => Promise<ManifestEntry[]>): Promise<ManifestEntry[]> {
+    const entries = new Map<TableFile, ManifestEntry[]>()
     await atOnce(FILES_AT_ONCE, files, async file => {
       if (this.#turns.isOver) await this.#turns.next()
-      entries.set(file, await entryOf(file))
+      entries.set(file, await entriesOf(file))
     })
-    return files.map(file => entries.get(file)!)
+    return files.flatMap(file => entries.get(file)!)
   }
 
   async #dataEntry(file: TableFile): Promise<ManifestEntry> {
@@ -152,12 +161,36 @@ export class SnapshotWriter {
     return bounds
   }
 
-  async #deleteEntry(file: TableFile): Promise<ManifestEntry> {
+  async #deleteEntries(file: TableFile): Promise<ManifestEntry[]> {
+    const { current, state } = this.#plan
+    const { deletionVector } = file
+    if (current !== null) return await this.#outdatedEntries(file, current.get(file)!)
+    if (deletionVector === null || deletionVector.cardinality === 0) return []
+    const entry = await this.#deleteEntry(file, deletionVector, async url => {
+      const vector = (await readDeletionVector(this.#deps.store, state.location, deletionVector)) ?? gone(file)
+      return { url, vector: Uint8Array.from(vector), rows: file.records ?? (await this.#countRows(file)) }
+    })
+    return [entry]
+  }
+
+  /** For the rows that are not current, which include those of a deletion vector. */
+  async #outdatedEntries(file: TableFile, all: FileRows): Promise<ManifestEntry[]> {
+    const entries: ManifestEntry[] = []
+    for (let first = 0; first < all.rows; first += RANGE_ROWS) {
+      const rows = Math.min(RANGE_ROWS, all.rows - first)
+      const bits = all.bits.subarray(first / 8, (first + RANGE_ROWS) / 8)
+      if (areAllCurrent({ rows, bits })) continue
+      const content = [first, createHash('sha256').update(bits).digest('base64url')]
+      entries.push(await this.#deleteEntry(file, content, async url => ({ url, rows, first, bits: bits.slice() })))
+    }
+    return entries
+  }
+
+  /** `content` tells the delete files of a data file apart. */
+  async #deleteEntry(file: TableFile, content: unknown, jobOf: (url: string) => Promise<DeletesJob>): Promise<ManifestEntry> {
     const url = `${this.#plan.url}/${file.key}`
-    const part = await this.#part(hashOf(url, file.deletionVector), 'deletes.parquet', async () => {
-      const vector = (await readDeletionVector(this.#deps.store, this.#plan.state.location, file.deletionVector!)) ?? gone(file)
-      const job = { url, vector: Uint8Array.from(vector), rows: file.records ?? (await this.#countRows(file)) }
-      const { parquet, rows } = await this.#deps.encodeDeletes(job).catch((error: unknown) => {
+    const part = await this.#part(hashOf(url, content), 'deletes.parquet', async () => {
+      const { parquet, rows } = await this.#deps.encodeDeletes(await jobOf(url)).catch((error: unknown) => {
         throw error instanceof JobFailedError ? new NotIcebergError(`the deletion vector of ${file.path}: ${error.message}`) : error
       })
       return { body: parquet, rows }
@@ -181,12 +214,12 @@ export class SnapshotWriter {
 
   /** The name begins with the number of the publication, for the clean-up, and is never used again. */
   async #part(hash: string, kind: string, encode: () => Promise<{ readonly body: Uint8Array; readonly rows: number }>): Promise<Part> {
-    const { reusable, number, state } = this.#plan
+    const { reusable, number, state, folder } = this.#plan
     const known = reusable[hash]
     if (known !== undefined) return (this.parts[hash] = known)
     const { body, rows } = await encode()
     const name = `${digits20(number)}-${this.#deps.env.uuid()}-${kind}`
-    const key = `${state.location}/${icebergFolder}/${name}`
+    const key = `${state.location}/${folder}/${name}`
     if (this.#isDiscarded) throw new StoreError('unavailable', 'the snapshot was given up')
     this.#puts.set(key, this.#deps.store.put(key, [body]))
     await this.#puts.get(key)
@@ -194,7 +227,7 @@ export class SnapshotWriter {
   }
 
   #urlOf({ name }: Part): string {
-    return `${this.#plan.url}/${icebergFolder}/${name}`
+    return `${this.#plan.url}/${this.#plan.folder}/${name}`
   }
 }
 

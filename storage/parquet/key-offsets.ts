@@ -42,6 +42,15 @@ export class KeyOffsets {
     return this.#count[0]!
   }
 
+  get places(): number {
+    return this.#offsets.length
+  }
+
+  clear(): void {
+    if (this.size > 0) this.#offsets.fill(0)
+    this.#count[0] = 0
+  }
+
   /** The last offset that was put for the key, -1 for none. */
   get(key: Uint8Array): number {
     return this.#offsets[this.#placeOf(key)]! - 1
@@ -49,15 +58,21 @@ export class KeyOffsets {
 
   /** Notes that the key occurs at the offset. Returns false if the map is full. */
   put(key: Uint8Array, offset: number): boolean {
+    return this.advance(key, offset) !== 'full'
+  }
+
+  /** As `put`. If the offset is greater than the known one, returns the place of the key, which stays the same until `clear`. */
+  advance(key: Uint8Array, offset: number): number | 'superseded' | 'full' {
     const place = this.#placeOf(key)
     const known = this.#offsets[place]!
     if (known === 0) {
-      if (this.size >= this.#keysMax) return false
+      if (this.size >= this.#keysMax) return 'full'
       this.#count[0]!++
       this.#hashes.set(this.#digest, place * 4)
     }
-    if (offset + 1 > known) this.#offsets[place] = offset + 1
-    return true
+    if (offset + 1 <= known) return 'superseded'
+    this.#offsets[place] = offset + 1
+    return place
   }
 
   /** Returns the place of the key, or the free place for it, and leaves its hash in `#digest`. */

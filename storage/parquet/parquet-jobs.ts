@@ -7,6 +7,7 @@ import type { AbsentKeysOptions } from './foreign/deleted-keys.ts'
 import type { MatchRowsOptions } from './foreign/match-rows.ts'
 import type { CountOptions, NumberRowsOptions } from './foreign/number-rows.ts'
 import type { NewestTimeOptions, RowsAsRecordsOptions } from './foreign/rows-as-records.ts'
+import type { LatestRowsOptions } from './latest-rows.ts'
 import type { MapLeavesOptions } from './map-leaves.ts'
 import type { CollectKeysOptions, KeyMergeOptions, SupersededOptions } from './merge-by-key.ts'
 import type { SharedMergeOptions } from './merge-shared.ts'
@@ -153,6 +154,13 @@ const jobs = {
     run: ({ mergeByKey }, request: Files & FileLayout & KeyMergeOptions, { files, pause, withColumns }) =>
       withColumns(columns => mergeByKey(files, { ...request, pause }, columns)),
     transfers: largePieces,
+  }),
+  /** Finds the last row of each key among all files of a table. Readers of tables ask for it, so it must not hold up a flush. */
+  latestRows: job({
+    pool: 'foreign',
+    priority: 'long',
+    code: () => import('./latest-rows.ts'),
+    run: ({ latestRows }, request: Files & LatestRowsOptions, { files, pause }) => latestRows(files, request, pause),
   }),
   /** Makes records of rows of any Delta table. */
   rowsAsRecords: job({

@@ -107,7 +107,7 @@ test('a topic whose flushes are suspended is not served without its records', as
 test('names, namespaces and writes are answered as the specification says', async () => {
   await cluster.createTopic('shop.orders', brokers[0]!)
   assert.deepEqual(await store.list('topics/shop.orders/_iceberg/'), [])
-  assert.deepEqual(await ask(1, '/iceberg/v1/namespaces'), { status: 200, namespaces: [['topics']] })
+  assert.deepEqual(await ask(1, '/iceberg/v1/namespaces'), { status: 200, namespaces: [['topics'], ['current']] })
   assert.deepEqual(await ask(1, '/iceberg/v1/namespaces?parent=topics'), { status: 200, namespaces: [] })
   assert.ok(
     ((await ask(1, '/iceberg/v1/config'))['endpoints'] as string[]).includes('GET /v1/{prefix}/namespaces/{namespace}/tables/{table}'),
@@ -128,7 +128,8 @@ test('names, namespaces and writes are answered as the specification says', asyn
 })
 
 test('ACLs decide what a password or its token may list and load, on every broker', async () => {
-  for (const name of ['described', 'read', 'hidden']) await cluster.createTopic(name, brokers[0]!)
+  for (const name of ['described', 'read', 'hidden']) await cluster.createTopic(name, brokers[0]!, 1, { 'cleanup.policy': 'compact' })
+  const current = '/iceberg/v1/namespaces/current/tables'
   const acl = { resourceType: 2, resourcePatternType: 3, principal: 'User:alice', host: '*', permissionType: 3 }
   const creations = [
     { ...acl, resourceName: 'described', operation: 8 },
@@ -146,13 +147,19 @@ test('ACLs decide what a password or its token may list and load, on every broke
       (await ask(1, tables, alice))['identifiers'],
       ['described', 'read'].map(name => ({ namespace: ['topics'], name })),
     )
-    const answers = await Promise.all(['read', 'described', 'hidden'].map(name => ask(1, `${tables}/${name}`, alice)))
     assert.deepEqual(
-      answers.map(({ status }) => status),
-      [200, 403, 404],
+      (await ask(1, current, alice))['identifiers'],
+      ['described', 'read'].map(name => ({ namespace: ['current'], name })),
     )
+    for (const path of [tables, current]) {
+      const answers = await Promise.all(['read', 'described', 'hidden'].map(name => ask(1, `${path}/${name}`, alice)))
+      assert.deepEqual(
+        answers.map(({ status }) => status),
+        [200, 403, 404],
+      )
+    }
   }
-  assert.deepEqual(await store.list('topics/described/_iceberg/'), [])
+  assert.deepEqual(await store.list('topics/described/_iceberg'), [])
   assert.partialDeepStrictEqual(await grant({ ...login, client_secret: 'wrong' }), { status: 401, error: 'invalid_client' })
   assert.partialDeepStrictEqual(await grant({ grant_type: 'password' }), { status: 400, error: 'unsupported_grant_type' })
   assert.partialDeepStrictEqual(await ask(1, tables, ''), { status: 401, error: { type: 'NotAuthorizedException' } })

@@ -1,6 +1,7 @@
 /** Iceberg metadata of snapshots: what is written, used again, refused and deleted, also by two brokers at once. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { CurrentRows } from '../../storage/current/current-rows.ts'
 import type { AddFile, Commit } from '../../storage/delta/actions.ts'
 import { creation, topicFields } from '../../storage/delta/schema.ts'
 import type { DeltaType } from '../../storage/delta/schema.ts'
@@ -14,7 +15,7 @@ import { StoreError } from '../../storage/objects/object-store.ts'
 import { partitionedLayout } from '../../storage/old-formats/partitioned-tables.ts'
 import { sharedLayout } from '../../storage/table-layout.ts'
 import { realClock, seededRandom, testEnv } from '../support/env.ts'
-import { filesOf, rowsOf } from './support.ts'
+import { filesOf, positionsOf, rowsOf } from './support.ts'
 
 const HOUR = 3_600_000
 const [topicId, location] = ['AAAAAAAAAAAAAAAAAAAAAQ', 'topics/t']
@@ -30,13 +31,14 @@ class Table {
     this.snapshot.apply(0, creation({ topicId, layout }, 'created', 1))
   }
 
-  broker(): { load(): Promise<TableMetadata>; close(): Promise<void> } {
+  broker(current?: Pick<CurrentRows, 'of'>): { load(): Promise<TableMetadata>; close(): Promise<void> } {
     const tables = new IcebergTables({
       store: this.store,
       env: { ...testEnv(), clock: this.clock },
       parquet: { countRows: async () => 7 },
       storeUrl: 's3://bucket',
       retentionMs: HOUR,
+      ...(current && { current }),
       published: () => undefined,
       cleanUpFailed: (_, error) => assert.fail(error as Error),
     })
@@ -184,4 +186,40 @@ test('brokers that race and fail serve whole tables, keep what recent readers ne
   for (const snapshot of metadata.snapshots) await filesOf(table.store, metadata, snapshot)
   // Eight rounds of two publications and a lost one, and the manifests that never change.
   assert.ok((await table.objects()).length <= 8 * 8 + 4)
+})
+
+test('loads that wait for the same table share one, which reads it after their calls', async () => {
+  const table = new Table()
+  const [began, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const versions: number[] = []
+  const broker = table.broker({
+    async of({ version, files }) {
+      versions.push(version)
+      began.resolve()
+      await mayEnd.promise
+      return new Map(files.map(file => [file, { rows: 1, bits: Uint8Array.of(1) }]))
+    },
+  })
+  const first = broker.load()
+  await began.promise
+  const later = [1, 2, 3].map(() => {
+    table.add()
+    return broker.load().finally(() => table.add())
+  })
+  mayEnd.resolve()
+  assert.equal(await rowsOf(table.store, await first), 0)
+  for (const load of later) assert.equal(await rowsOf(table.store, await load), 3)
+  assert.deepEqual(versions, [0, 3])
+})
+
+test('a large file has a delete file for each range with outdated rows', async () => {
+  const table = new Table()
+  table.add(1, { stats: encodeStats({ numRecords: 8_000_003, minOffset: 0, maxOffset: 8_000_002 }) })
+  const bits = new Uint8Array(1_000_001).fill(0xff)
+  bits[1] = 0xfe
+  bits[1_000_000] = 0b100
+  const broker = table.broker({ of: async ({ files }) => new Map([[files[0]!, { rows: 8_000_003, bits }]]) })
+  const [, ...deletes] = await filesOf(table.store, await broker.load())
+  await broker.close()
+  assert.deepEqual(await Promise.all(deletes.map(file => positionsOf(table.store, file))), [[8], [8_000_000, 8_000_001]])
 })

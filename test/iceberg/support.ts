@@ -4,6 +4,9 @@ import { Readable } from 'node:stream'
 import avsc from 'avsc'
 import type { TableMetadata } from '../../storage/iceberg/metadata.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
+import { ofKind } from '../../storage/parquet/arrow-views.ts'
+import { excerpt, footerOf } from '../../storage/parquet/format/footer.ts'
+import { readColumns } from '../../storage/parquet/parquet-library.ts'
 
 export interface DataFile {
   readonly content: number
@@ -30,4 +33,16 @@ export async function filesOf(store: ObjectStore, { snapshots }: TableMetadata, 
 
 export async function rowsOf(store: ObjectStore, metadata: TableMetadata): Promise<number> {
   return (await filesOf(store, metadata)).reduce((rows, file) => rows + (file.content === 0 ? 1 : -1) * file.record_count, 0)
+}
+
+/** What a delete file names. */
+export async function positionsOf(store: ObjectStore, { file_path: url, record_count: count }: DataFile): Promise<number[]> {
+  const bytes = (await store.get(url.slice(url.indexOf('topics/'))))!
+  const footer = footerOf(bytes)
+  const file = excerpt(footer, footer.rowGroups, new Set(['pos']), chunk => bytes.subarray(chunk.start, chunk.end))
+  const positions: number[] = []
+  readColumns(file, { start: 0, count }, (columns, rows) => {
+    for (let at = 0; at < rows; at++) positions.push(ofKind(columns, 'pos', 'integer').words[2 * at]!)
+  })
+  return positions
 }

@@ -1,0 +1,125 @@
+/** Which rows of a table are `current.<topic>`, for SQL and the Iceberg catalog alike (docs/adr/0042-current-state-is-a-set-of-positions.md). */
+import { atOnce } from '../at-once.ts'
+import { readDeletionVector } from '../delta/deletion-vector.ts'
+import { isLasting } from '../delta/locate-files.ts'
+import { dataFileKey } from '../delta/snapshot.ts'
+import type { TableFile } from '../delta/snapshot.ts'
+import type { TableState } from '../delta/table-state.ts'
+import type { Clock } from '../env.ts'
+import { StoreError } from '../objects/object-store.ts'
+import type { ObjectStore } from '../objects/object-store.ts'
+import type { RangeReader } from '../parquet/byte-source.ts'
+import type { ParquetCodec } from '../parquet/parquet-codec.ts'
+import { Slots } from '../tasks/slots.ts'
+import { Turns } from '../turns.ts'
+import { envelopesOf } from './envelopes.ts'
+
+export interface CurrentRowsParts {
+  readonly store: ObjectStore
+  readonly clock: Clock
+  readonly parquet: Pick<ParquetCodec, 'countRows' | 'latestRows'>
+  /** `log.cleaner.dedupe.buffer.size`. */
+  readonly keyBytesMax: number
+}
+
+export interface FileRows {
+  readonly rows: number
+  /** Set for current rows, the lowest bit of a byte first. Rows that a deletion vector names are not current. */
+  readonly bits: Uint8Array
+}
+
+/** Only files that have a current row. */
+export type CurrentFiles = ReadonlyMap<TableFile, FileRows>
+
+/** The current state of the table cannot be computed, and another try will not help. The message is for the user. */
+export class NoCurrentStateError extends Error {
+  override readonly name = 'NoCurrentStateError'
+}
+
+/** All are read for each changed table, which must take less time than a client waits. */
+const ROWS_MAX = 100_000_000
+const PASSES_MAX = 8
+const FILES_AT_ONCE = 8
+
+export class CurrentRows {
+  readonly #parts: CurrentRowsParts
+  readonly #known = new WeakMap<TableState, CurrentFiles>()
+  /** One scan at a time, because each may take `keyBytesMax`. */
+  readonly #scans = new Slots(1)
+
+  constructor(parts: CurrentRowsParts) {
+    this.#parts = parts
+  }
+
+  /** Calls for one state share a scan. The signal only ends the wait for a turn. Throws NoCurrentStateError, StoreError and DeltaError. */
+  async of(state: TableState, signal?: AbortSignal): Promise<CurrentFiles> {
+    const scanOnce = async (): Promise<CurrentFiles> => {
+      if (!this.#known.has(state)) this.#known.set(state, await this.#scan(state))
+      return this.#known.get(state)!
+    }
+    try {
+      return this.#known.get(state) ?? (await this.#scans.run(scanOnce, signal))
+    } catch (error) {
+      if (isLasting(error)) throw new NoCurrentStateError(`one of its files cannot be read: ${(error as Error).message}`)
+      const isBusy = error instanceof Error && error.name === 'ParquetWorkerError' && 'retriable' in error && error.retriable === true
+      throw isBusy ? new StoreError('unavailable', error.message) : error
+    }
+  }
+
+  async #scan(state: TableState): Promise<CurrentFiles> {
+    const { parquet, clock, keyBytesMax } = this.#parts
+    const turns = new Turns(clock)
+    // The offsets that appended rows claim are not theirs.
+    const files = state.files.filter(({ range }) => range.kind !== 'none')
+    const readers = new Map<TableFile, { readonly reader: RangeReader; readonly rows: number }>()
+    let total = 0
+    await atOnce(FILES_AT_ONCE, files, async file => {
+      if (turns.isOver) await turns.next()
+      const reader = await this.#open(state, file)
+      const rows = file.records ?? (await parquet.countRows({ file: reader }))
+      readers.set(file, { reader, rows })
+      if ((total += rows) > ROWS_MAX)
+        throw new NoCurrentStateError(`it has more than ${ROWS_MAX} rows; with cleanup.policy=compact, a lower segment.ms leaves fewer`)
+    })
+    if (total === 0) return new Map()
+    const starts = new Uint32Array(files.length + 1)
+    for (const [at, file] of files.entries()) starts[at + 1] = starts[at]! + Math.ceil(readers.get(file)!.rows / 8) * 8
+    const all = await parquet.latestRows({
+      files: files.map(file => readers.get(file)!.reader),
+      starts,
+      partitions: Int32Array.from(files, file => (state.metadata.partitionColumns.length > 0 ? (file.partition ?? -1) : -1)),
+      envelopes: envelopesOf(state.metadata),
+      keyBytesMax,
+      passesMax: PASSES_MAX,
+    })
+    if (all === null) throw new NoCurrentStateError('it has too many keys; raise log.cleaner.dedupe.buffer.size, by 4 bytes for each key')
+    const current = new Map<TableFile, FileRows>()
+    for (const [at, file] of files.entries()) {
+      if (turns.isOver) await turns.next()
+      const bits = all.subarray(starts[at]! / 8, starts[at + 1]! / 8)
+      if (bits.some(byte => byte !== 0)) current.set(file, { rows: readers.get(file)!.rows, bits })
+    }
+    return current
+  }
+
+  async #open({ location }: TableState, file: TableFile): Promise<RangeReader> {
+    const { store } = this.#parts
+    const key = dataFileKey(location, file)
+    if (key === null) throw new NoCurrentStateError(`its file ${file.path} lies outside of its folder`)
+    const gone = (): never => {
+      throw new StoreError('unavailable', `${file.path} or its deletion vector is not in the store`)
+    }
+    const vector = file.deletionVector === null ? undefined : ((await readDeletionVector(store, location, file.deletionVector)) ?? gone())
+    return {
+      size: file.objectBytes,
+      // A copy, because a view would take its whole buffer to the thread.
+      deletionVector: vector && Uint8Array.from(vector),
+      read: async (start, end) => (await store.getRange(key, start, end)) ?? gone(),
+    }
+  }
+}
+
+export function areAllCurrent({ rows, bits }: FileRows): boolean {
+  const whole = rows >> 3
+  return bits.subarray(0, whole).every(byte => byte === 0xff) && (bits[whole] ?? 0) === (1 << (rows & 7)) - 1
+}

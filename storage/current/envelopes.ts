@@ -1,0 +1,34 @@
+/** Finds the columns of Debezium's envelopes in the schema of a table. */
+import type { Metadata } from '../delta/actions.ts'
+import { valueFieldsOf } from '../delta/value-columns.ts'
+import { envelopePaths, isEnvelope } from '../parquet/change-events.ts'
+import type { EnvelopePath, FieldKind } from '../parquet/change-events.ts'
+import { groupKind } from '../values/value-fields.ts'
+import type { ValueField } from '../values/value-fields.ts'
+
+/** A table has both paths if the connector's `schemas.enable` was changed. */
+export function envelopesOf(metadata: Metadata): EnvelopePath[] {
+  const columns = valueFieldsOf(metadata).filter(({ name }) => name !== 'keyFields')
+  return envelopePaths.filter(path => {
+    const fields = path.length === 0 ? columns : structIn(columns, path[0])
+    return isEnvelope(kindsOf(fields), kindsOf(structIn(fields, 'source')).get('connector'))
+  })
+}
+
+/** The envelopes whose `after` is a struct. It is missing while it has had only nulls, and it is JSON text with MongoDB. */
+export function envelopesWithRows(metadata: Metadata): EnvelopePath[] {
+  const columns = valueFieldsOf(metadata)
+  return envelopesOf(metadata).filter(path => structIn(path.length === 0 ? columns : structIn(columns, path[0]), 'after').length > 0)
+}
+
+function structIn(fields: readonly ValueField[], name: string): readonly ValueField[] {
+  const type = fields.find(field => field.name === name)?.type ?? 'other'
+  return typeof type !== 'string' && groupKind(type) === 'struct' ? type : []
+}
+
+/** An Avro record for which there are too few columns is binary. */
+function kindsOf(fields: readonly ValueField[]): Map<string, FieldKind> {
+  return new Map(
+    fields.map(({ name, type }) => [name, type === 'string' ? type : typeof type !== 'string' || type === 'binary' ? 'group' : 'other']),
+  )
+}
