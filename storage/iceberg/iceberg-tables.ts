@@ -12,7 +12,7 @@ import { Turns } from '../turns.ts'
 import { NotIcebergError } from './errors.ts'
 import { groupFiles, hashOf } from './file-groups.ts'
 import type { FileGroup } from './file-groups.ts'
-import { nextMetadata, shapeOf } from './metadata.ts'
+import { nextMetadata, publishedMsOf, shapeOf } from './metadata.ts'
 import type { Publication, TableMetadata } from './metadata.ts'
 import type { DeleteFile, DeletesJob } from './position-deletes.ts'
 import { Publications, retentionMinMs } from './publications.ts'
@@ -160,7 +160,7 @@ export class IcebergTables {
     const before = newest?.publication ?? null
     const [number, url, shape] = [(newest?.number ?? 0) + 1, this.#urlOf(source), shapeOf(state, before)]
     // Readers refuse a history that goes back in time, and clocks of brokers differ.
-    const timestampMs = Math.max(Math.floor(env.clock.now()), (before?.['last-updated-ms'] ?? 0) + 1)
+    const timestampMs = Math.max(Math.floor(env.clock.now()), before === null ? 0 : publishedMsOf(before.snapshots.at(-1)!) + 1)
     const writer = new SnapshotWriter(
       { ...this.#parts, encodeDeletes: job => this.#deletes.run(job) },
       { number, timestampMs, url, folder: this.#folder, state, shape, groups, current, reusable: before?.bayou.parts ?? {} },

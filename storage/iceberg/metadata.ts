@@ -59,6 +59,16 @@ export interface TableShape {
 
 const SNAPSHOTS_MAX = 100
 const SCHEMAS_MAX = 8
+/**
+ * DuckDB reads a table as it was when the query began, which is before the load that writes its snapshot. So the newest snapshot is dated
+ * back by this, which also covers a client whose clock is behind.
+ */
+const BACKDATED_MS = 300_000
+
+/** When a snapshot was written, whatever its `timestamp-ms` says. */
+export function publishedMsOf(snapshot: IcebergSnapshot): number {
+  return Number(snapshot.summary['published-ms'] ?? snapshot['timestamp-ms'])
+}
 
 /** Throws NotIcebergError. */
 export function shapeOf({ protocol, metadata }: TableState, before: TableMetadata | null): TableShape {
@@ -90,16 +100,20 @@ export function nextMetadata(before: TableMetadata | null, { uuid, url, shape, s
   const { schema, spec } = shape
   const schemaId = schema['schema-id']
   const earlier = (shape.continues && before?.location === url ? before.snapshots : []).filter(
-    old => old['timestamp-ms'] >= keptSinceMs && old['schema-id'] > schemaId - SCHEMAS_MAX,
+    old => publishedMsOf(old) >= keptSinceMs && old['schema-id'] > schemaId - SCHEMAS_MAX,
   )
-  const snapshots = [...earlier, snapshot].slice(-SNAPSHOTS_MAX)
+  const updatedMs = publishedMsOf(snapshot) - BACKDATED_MS
+  // Readers need ascending times. An earlier snapshot has its true one as soon as that fits.
+  const snapshots = [...earlier, snapshot]
+    .slice(-SNAPSHOTS_MAX)
+    .map((one, at, { length }) => ({ ...one, 'timestamp-ms': Math.min(publishedMsOf(one), updatedMs - (length - 1 - at)) }))
   const schemas = (before?.schemas ?? []).filter(({ 'schema-id': id }) => id !== schemaId && snapshots.some(old => old['schema-id'] === id))
   return {
     'format-version': 2,
     'table-uuid': uuid,
     location: url,
     'last-sequence-number': snapshot['sequence-number'],
-    'last-updated-ms': snapshot['timestamp-ms'],
+    'last-updated-ms': updatedMs,
     'last-column-id': shape.lastColumnId,
     schemas: [...schemas, schema],
     'current-schema-id': schemaId,

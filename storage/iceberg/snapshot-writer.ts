@@ -102,6 +102,7 @@ export class SnapshotWriter {
         'total-position-deletes': total('deletes', 'rows'),
         'total-equality-deletes': '0',
         'delta-version': String(state.version),
+        'published-ms': String(timestampMs),
       },
     }
   }

@@ -223,3 +223,20 @@ test('a large file has a delete file for each range with outdated rows', async (
   await broker.close()
   assert.deepEqual(await Promise.all(deletes.map(file => positionsOf(table.store, file))), [[8], [8_000_000, 8_000_001]])
 })
+
+test('a reader that asks for the time before its load gets the newest snapshot, and older times stay true', async () => {
+  const table = new Table()
+  const broker = table.broker()
+  let metadata: TableMetadata | undefined
+  for (const pauseMs of [0, HOUR / 2, 0, 1000]) {
+    table.skippedMs += pauseMs
+    const queryMs = table.clock.now() - 1
+    table.add()
+    metadata = await broker.load()
+    const times = metadata.snapshots.map(snapshot => snapshot['timestamp-ms'])
+    assert.ok(times.every((ms, at) => ms < (times[at + 1] ?? queryMs)))
+    assert.equal(metadata['last-updated-ms'], times.at(-1))
+  }
+  const [oldest] = metadata!.snapshots
+  assert.equal(String(oldest!['timestamp-ms']), oldest!.summary['published-ms'])
+})

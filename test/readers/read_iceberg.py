@@ -1,6 +1,7 @@
 """Prints the rows of a topic as PyIceberg and DuckDB read them through the catalog, and as a Delta reader does.
 
-read_iceberg.py CATALOG_URI USER PASSWORD, then one JSON command per line of input: {"topic", "location", "where"?}.
+read_iceberg.py CATALOG_URI USER PASSWORD, then one JSON command per line of input: {"topic", "location", "where"?, "withPyIceberg"?}.
+With "namespace" in place of "location", only the catalog is read.
 """
 import decimal
 import glob
@@ -40,10 +41,11 @@ def rows(batches):
 for line in sys.stdin:
     command = json.loads(line)
     topic, where = command["topic"], command.get("where", "true")
+    namespace = command.get("namespace", "topics")
     query = lambda table: rows(con.execute(f"SELECT * FROM {table} WHERE {where}").to_arrow_reader())
-    answer = {
-        "PyIceberg": rows(catalog.load_table(("topics", topic)).scan(where).to_arrow_batch_reader()),
-        "DuckDB": query(f'bayou.topics."{topic}"'),
-        "Delta": query(f"delta_scan('{command['location']}')"),
-    }
+    answer = {"DuckDB": query(f'bayou.{namespace}."{topic}"')}
+    if command.get("withPyIceberg", True):
+        answer["PyIceberg"] = rows(catalog.load_table((namespace, topic)).scan(where).to_arrow_batch_reader())
+    if "location" in command:
+        answer["Delta"] = query(f"delta_scan('{command['location']}')")
     print(json.dumps(answer), flush=True)
