@@ -29,12 +29,18 @@ export function position(text: string): Position {
   if (/^(earliest|start|beginning)$/i.test(text)) return 'earliest'
   if (/^(latest|end)$/i.test(text)) return 'latest'
   if (/^[+-]?\d{1,15}$/.test(text)) return /^\d/.test(text) ? { offset: Number(text) } : { shift: Number(text) }
-  const [, count, unit] = /^-?(\d{1,9})([smhd])$/.exec(text) ?? []
-  if (unit !== undefined) return { time: Math.max(0, Date.now() - Number(count) * unitMs[unit as keyof typeof unitMs]) }
-  const [, day] = /^(\d{4}-\d\d-\d\d)(?:T[\d:.]+(?:Z|[+-]\d\d:\d\d))?$/.exec(text) ?? []
-  // Date.parse takes the 30th of February.
-  if (day !== undefined && Date.parse(text) >= 0 && new Date(day).toISOString().startsWith(day)) return { time: Date.parse(text) }
+  const time = timeOf(text)
+  if (time !== null) return { time }
   throw new InvalidArgumentError(
     'It is earliest, latest, an offset, a number with a sign, an age (15m, 2h, 7d) or a time with a zone (2026-12-01T00:00:00Z).',
   )
+}
+
+/** Returns the Unix milliseconds of a time in ISO 8601 or of an age such as `15m`, and null for any other text. */
+export function timeOf(text: string): number | null {
+  const [, count, unit] = /^-?(\d{1,9})([smhd])$/.exec(text) ?? []
+  if (unit !== undefined) return Math.max(0, Date.now() - Number(count) * unitMs[unit as keyof typeof unitMs])
+  const [, day] = /^(\d{4}-\d\d-\d\d)(?:T[\d:.]+(?:Z|[+-]\d\d:\d\d))?$/.exec(text) ?? []
+  // Date.parse takes the 30th of February.
+  return day !== undefined && Date.parse(text) >= 0 && new Date(day).toISOString().startsWith(day) ? Date.parse(text) : null
 }

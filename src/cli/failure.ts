@@ -24,8 +24,9 @@ export async function exitCodeOf(
   } catch (error) {
     if (!(error instanceof ApiError)) throw error
     const { message, code, hint = hints[code] } = error
-    const lines =
-      json === true ? [JSON.stringify({ error: message, code, hint })] : [`bayou: ${message}`, ...(hint === undefined ? [] : [hint])]
+    // DuckDB quotes the line of the statement, with a mark below the fault.
+    const problem = code === 'INVALID_SQL' ? `bayou: ${message}`.replaceAll('\t', ' ').split(/\r?\n/) : [`bayou: ${message}`]
+    const lines = json === true ? [JSON.stringify({ error: message, code, hint })] : [...problem, ...(hint === undefined ? [] : [hint])]
     print(`${lines.map(printable).join('\n')}\n`)
     return code === 'INVALID_INPUT' ? exitCodes.badSettings : exitCodes.failed
   }

@@ -67,7 +67,7 @@ export function commandsIn({ page, text }: Quote): CommandQuote[] {
       .replace(launcher, 'bayou')
       .replace(withoutLauncher, 'bayou ')
     if (!programs.test(command)) return []
-    const words = command.match(/(?:'[^']*'|[^\s'])+/g)!.map(word => placeholders[word] ?? word.replaceAll("'", ''))
+    const words = command.match(/(?:'[^']*'|"[^"]*"|[^\s'])+/g)!.map(word => placeholders[word] ?? word.replaceAll("'", ''))
     return [{ page, text, program: words[0]!, args: words.slice(1) }]
   })
 }

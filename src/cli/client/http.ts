@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http'
 import { Agent as SecureAgent, request as secureRequest } from 'node:https'
 import { ApiError } from '../../admin/contract/api-error.ts'
 import type { HttpTarget } from './target.ts'
-import { ANSWER_MS, unreachable } from './unreachable.ts'
+import { ANSWER_MS, QUERY_MS, unreachable } from './unreachable.ts'
 
 export type Fetch = (url: string, init?: RequestInit) => Promise<Response>
 
@@ -35,6 +35,7 @@ export function fetchOf({ url: root, authorization, tls }: HttpTarget): Fetch {
         response.destroy()
         reject(refusal)
       })
+      if (url === `${root}/api/v1/sql`) request.on('finish', () => request.setTimeout(QUERY_MS))
       request.on('timeout', () => request.destroy(new Error('no response in time')))
       request.on('error', error => reject(failure(error)))
       request.end(body ?? undefined)

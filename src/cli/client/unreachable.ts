@@ -4,6 +4,8 @@ import { ApiError } from '../../admin/contract/api-error.ts'
 export const CONNECT_MS = 10_000
 /** Longer than a broker holds a request. */
 export const ANSWER_MS = 60_000
+/** A query may wait for `sql.timeout.ms`, which is at most an hour, and then run as long. */
+export const QUERY_MS = 2 * 3_600_000 + ANSWER_MS
 export const UNREACHABLE = 'BROKER_UNREACHABLE'
 
 const names = { kafka: 'its Kafka port with --broker or BAYOU_BROKER', http: 'its HTTP port with --url or BAYOU_URL' }

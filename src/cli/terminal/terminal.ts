@@ -2,10 +2,11 @@
 import { fstatSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
-import { stripVTControlCharacters, styleText } from 'node:util'
+import { styleText } from 'node:util'
 import { ApiError } from '../../admin/contract/api-error.ts'
 import { withoutControls } from '../../config/printable.ts'
 import type { Environment } from '../client/target.ts'
+import { widthOf } from './width.ts'
 
 interface Device {
   readonly isTTY?: boolean
@@ -183,14 +184,3 @@ export class Terminal {
 }
 
 function ignore(): void {}
-
-const wide = /[\p{Script=Han}\p{Script=Hiragana}\p{Script=Katakana}\p{Script=Hangul}\p{Emoji_Presentation}]/gu
-
-/** In cells of a terminal. */
-function widthOf(styled: string): number {
-  return Array.from(
-    stripVTControlCharacters(styled)
-      .replaceAll(/\p{Mark}/gu, '')
-      .replaceAll(wide, '  '),
-  ).length
-}

@@ -1,0 +1,26 @@
+/** The result of a query as text, for the command line and the console. */
+import { csvCell, exactCsvCell } from './csv.ts'
+import type { SqlResult } from './sql.ts'
+
+/** `type`: as DuckDB names it. The values of such a column are numbers, or strings where JSON would round them. */
+export function isNumberType(type: string): boolean {
+  return /^(?:U?(?:TINY|SMALL|BIG|HUGE)INT|U?INTEGER|BIGNUM|FLOAT|DOUBLE|DECIMAL\([\d, ]+\))$/.test(type)
+}
+
+/** Lists, structs and maps are JSON. */
+export function valueText(value: unknown): string {
+  return typeof value === 'string' ? value : JSON.stringify(value)
+}
+
+/** A header and a line for each row. NULL is an empty field. For a spreadsheet, no text is a formula, and a mark says that it is UTF-8. */
+export function csvOf({ columns, rows }: Pick<SqlResult, 'columns' | 'rows'>, reader: 'program' | 'spreadsheet'): string {
+  const textCell = reader === 'program' ? exactCsvCell : csvCell
+  const isNumeric = columns.map(({ type }) => isNumberType(type))
+  const cell = (value: unknown, at: number): string => {
+    if (value === null) return ''
+    const text = valueText(value)
+    return isNumeric[at] === true && /^-?\d[\d.e+-]*$/.test(text) ? text : textCell(text)
+  }
+  const lines = [columns.map(({ name }) => textCell(name)), ...rows.map(row => row.map(cell))]
+  return (reader === 'program' ? '' : '\uFEFF') + lines.map(cells => `${cells.join(',')}\r\n`).join('')
+}

@@ -1,0 +1,44 @@
+/** The result of a query as a table that fits the terminal. */
+import { isNumberType, valueText } from '../../admin/contract/sql-text.ts'
+import type { SqlResult } from '../../admin/contract/sql.ts'
+import { withoutControls } from '../../config/printable.ts'
+import type { Cell, Style, Terminal } from '../terminal/terminal.ts'
+import { cutTo, widthOf } from '../terminal/width.ts'
+
+const GAP = '  '
+/** Columns of text are not made narrower than this, even if the lines then wrap. */
+const NARROWEST = 12
+/** No terminal shows more of a value. */
+const CHARACTERS_MAX = 1000
+
+/** Returns whether a value was cut. Numbers never are. */
+export function printResult(terminal: Terminal, { columns, rows }: SqlResult): boolean {
+  const isNumeric = columns.map(({ type }) => isNumberType(type))
+  const values = [columns.map(({ name }) => name), ...rows]
+  const texts = values.map(row => row.map(textOf))
+  const needed = columns.map((_, at) => texts.reduce((most, row) => Math.max(most, widthOf(row[at]!)), 0))
+  const widths = fitted(needed, isNumeric, (terminal.streams.stdout.columns || 80) - GAP.length * (columns.length - 1))
+  const cellOf = (value: unknown, whole: string, at: number, style: Style | null): Cell[] => {
+    const text = cutTo(widths[at]!, whole)
+    const space = ' '.repeat(widths[at]! - widthOf(text))
+    const cell: Cell = value === null ? { text, style: 'dim' } : style === null ? text : { text, style }
+    const gap = at === 0 ? '' : GAP
+    return isNumeric[at] === true ? [gap, space, cell] : [gap, cell, at === columns.length - 1 ? '' : space]
+  }
+  for (const [line, row] of texts.entries())
+    terminal.line(...row.flatMap((text, at) => cellOf(values[line]![at], text, at, line === 0 ? 'bold' : null)))
+  return widths.some((width, at) => width < needed[at]!)
+}
+
+function textOf(value: unknown): string {
+  const text = value === null ? 'NULL' : valueText(value)
+  return withoutControls(text.length > CHARACTERS_MAX ? `${text.slice(0, CHARACTERS_MAX).toWellFormed()}…` : text)
+}
+
+/** Narrows the widest columns of text until all fit into `room`. */
+function fitted(needed: readonly number[], isNumeric: readonly boolean[], room: number): number[] {
+  for (let cap = room; ; cap--) {
+    const widths = needed.map((width, at) => (isNumeric[at] === true ? width : Math.min(width, Math.max(cap, NARROWEST))))
+    if (cap <= NARROWEST || widths.reduce((sum, width) => sum + width, 0) <= room) return widths
+  }
+}

@@ -1,0 +1,70 @@
+/** `bayou sql` against a real broker. */
+import assert from 'node:assert/strict'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Readable } from 'node:stream'
+import { test } from 'node:test'
+import { cutTo, widthOf } from '../../src/cli/terminal/width.ts'
+import { useBroker } from '../api/support.ts'
+import { bayou, fails, output } from './support.ts'
+
+const subject = useBroker()
+const env = () => ({ BAYOU_URL: subject.broker.http, NO_COLOR: '1' })
+
+test('a pipe gets CSV of the records just produced, and a cut result is reported', async () => {
+  await output(env(), 'topics create orders -c bayou.value.format=json')
+  const input = ['=1+1', 'a,"b"\n', '', null, 'cut'].map((note, id) => JSON.stringify({ id, note })).join('\n')
+  await output(env(), 'produce orders', { input })
+  const statement = '-- all of them\nSELECT id, note FROM orders ORDER BY id;'
+  const { code, out, error } = await bayou(env(), ['sql', statement, '--limit', '4', '--since', '1h'])
+  assert.equal(out, 'id,note\r\n0,=1+1\r\n1,"a,""b""\n"\r\n2,""\r\n3,\r\n')
+  assert.equal(error, 'bayou: warning: the result is cut after 4 rows. --limit allows up to 100000.\n')
+  assert.equal(code, 0)
+  const later = JSON.parse(await output(env(), ['sql', 'SELECT count(*) FROM orders', '--since', '2999-01-01', '--json']))
+  assert.deepEqual([later.rows, later.truncated, later.tables[0].name], [[[0]], false, 'orders'])
+})
+
+test('a terminal gets a table that fits it, with all digits and no control characters', async () => {
+  const statement = `FROM (VALUES (1.23456, '日本，', chr(27) || '[2J'), (-100, NULL, repeat('x', 5000))) t(amount, name, note)`
+  const { out, error } = await bayou(env(), ['sql', statement], { isTerminal: true })
+  assert.deepEqual(out.split('\n'), [
+    '    amount  name    note',
+    '   1.23456  日本，  \\u001b[2J',
+    `-100.00000  NULL    ${'x'.repeat(59)}…`,
+    '',
+  ])
+  assert.match(error, /2 rows in [\d.]+ s\. Long values are cut/)
+})
+
+test('the statement comes from a file as Windows saves it', async t => {
+  const folder = await mkdtemp(join(tmpdir(), 'bayou-sql-'))
+  t.after(() => rm(folder, { recursive: true }))
+  await writeFile(join(folder, 'q.sql'), "\uFEFF/* é */\r\nSELECT '=é' AS a, -1.5 AS b; -- end\r\n", 'utf16le')
+  assert.equal(await output(env(), ['sql', '-f', join(folder, 'q.sql'), '--spreadsheet']), `\uFEFF"a","b"\r\n"'=é",-1.5\r\n`)
+  await fails(bayou(env(), ['sql', '-f', join(folder, 'none.sql')]), 2, /none\.sql cannot be read/)
+})
+
+test('an error of DuckDB keeps its lines', async () => {
+  await fails(bayou(env(), 'sql', { input: '\uFEFFSELECT 1,\r\n  nothing_here\r\n' }), 1, /^bayou: .*nothing_here[^]*\nLINE 2: .*\n +\^/)
+})
+
+test('wrong arguments and inputs are refused', async () => {
+  await fails(bayou(env(), 'sql', { input: ' \n' }), 2, /there is no statement/)
+  await fails(bayou(env(), 'sql', { input: Buffer.from("SELECT 'é'", 'latin1') }), 2, /not text in UTF-8/)
+  await fails(bayou(env(), 'sql', { input: Readable.from(Array(65).fill(Buffer.alloc(65_536, ' '))) }), 2, /more than 4 MiB/)
+  await fails(bayou(env(), 'sql', { input: 'x'.repeat(100_001) }), 2, /at most 100,000 characters/)
+  for (const rest of ['--limit 0', '--limit 100001', '--since 5', '--csv --json', '-f q.sql', '--other'])
+    await fails(bayou(env(), `sql x ${rest}`), 2, new RegExp(rest.split(' ')[0]!))
+})
+
+test('a closed pipe is no error', async () => {
+  const onOutput = () => Object.assign(new Error('write EPIPE'), { code: 'EPIPE' })
+  const { code, error } = await bayou(env(), ['sql', 'FROM range(5000)'], { onOutput })
+  assert.deepEqual([code, error], [0, ''])
+})
+
+test('widths count what a terminal shows, and no character is cut in two', () => {
+  assert.deepEqual(['e\u0301', 'ＡＢ', 'ｱ', '👨‍👩‍👧', '🇫🇷', '❤️', 'ー。'].map(widthOf), [1, 4, 1, 2, 2, 2, 4])
+  assert.deepEqual([cutTo(4, '日本語'), cutTo(6, '日本語'), cutTo(3, '👨‍👩‍👧ab')], ['日…', '日本語', '👨‍👩‍👧…'])
+})
