@@ -1,3 +1,4 @@
+import { csvCell } from '../../src/admin/contract/csv.ts'
 import type { Bytes, Decoded, TopicRecord } from '../../src/admin/contract/records.ts'
 
 export interface ExportFormat {
@@ -35,10 +36,4 @@ const textOf = (content: Bytes): string => (typeof content === 'string' ? conten
 function encodingOf(content: Bytes, decoded: Decoded | undefined): string {
   if (typeof decoded?.json === 'string') return 'decoded'
   return content === null ? 'null' : typeof content === 'string' ? 'text' : 'base64'
-}
-
-/** An apostrophe keeps a spreadsheet from running the text as a formula. */
-export function csvCell(text: string): string {
-  const isFormula = /^[\t\r\n]|^[\s\p{C}]*[-=+@＝＋－＠]/u.test(text)
-  return `"${isFormula ? "'" : ''}${text.replaceAll('"', '""')}"`
 }

@@ -15,6 +15,7 @@ import { SubjectsView } from '../schemas/subjects-view.tsx'
 import { AclsView } from '../security/acls-view.tsx'
 import { QuotasView } from '../security/quotas-view.tsx'
 import { UsersView } from '../security/users-view.tsx'
+import { SqlView } from '../sql/sql-view.tsx'
 import { TopicView } from '../topics/topic-view.tsx'
 import { TopicsView } from '../topics/topics-view.tsx'
 import { Card, Page } from '../ui/layout.tsx'
@@ -75,6 +76,8 @@ function viewOf([section, name, tab]: readonly string[], params: URLSearchParams
       return <OverviewView />
     case 'topics':
       return name ? <TopicView name={name} tab={tab || 'messages'} /> : <TopicsView />
+    case 'sql':
+      return <SqlView />
     case 'schemas':
       if (name) return <SubjectView name={name} />
       return params.has('id') ? <SchemaView id={params.get('id')!} /> : <SubjectsView />

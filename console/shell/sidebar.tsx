@@ -8,6 +8,7 @@ import {
   Moon,
   Server,
   ShieldCheck,
+  SquareTerminal,
   Sun,
   UserRound,
   Waypoints,
@@ -22,6 +23,7 @@ const sections = {
   Cluster: [
     ['', 'Overview', LayoutDashboard],
     ['topics', 'Topics', Layers],
+    ['sql', 'SQL', SquareTerminal],
     ['schemas', 'Schemas', FileBraces],
     ['groups', 'Groups', Waypoints],
     ['brokers', 'Brokers', Server],

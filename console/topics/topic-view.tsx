@@ -1,4 +1,4 @@
-import { Eraser, SearchX, Send, Split, Trash2 } from 'lucide-react'
+import { Eraser, SearchX, Send, Split, SquareTerminal, Trash2 } from 'lucide-react'
 import type { ReactNode } from 'react'
 import type { TopicDetail } from '../../src/admin/contract/topics.ts'
 import { GroupList } from '../groups/groups-view.tsx'
@@ -8,6 +8,7 @@ import { href } from '../lib/router.ts'
 import { MessagesTab } from '../messages/messages-tab.tsx'
 import { Produce } from '../messages/produce.tsx'
 import { TopicSubjects } from '../schemas/subjects-view.tsx'
+import { firstQuery } from '../sql/examples.ts'
 import { TableTab } from '../table/table-tab.tsx'
 import { DialogButton, DialogMenu } from '../ui/dialogs.tsx'
 import { Badge, Page, TabLinks } from '../ui/layout.tsx'
@@ -58,6 +59,9 @@ export function TopicView({ name, tab }: { name: string; tab: string }): ReactNo
 function Actions({ topic }: { topic: TopicDetail }): ReactNode {
   return (
     <>
+      <a className="button" href={href(['sql'], { q: firstQuery(topic.name) })}>
+        <SquareTerminal /> Query
+      </a>
       <DialogButton label="Produce" icon={Send} kind="primary">
         <Produce topic={topic} />
       </DialogButton>

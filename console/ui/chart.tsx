@@ -1,23 +1,30 @@
-/** A live chart of some lines over time. Its legend shows the newest values, or those under the pointer. */
-import { useEffect, useRef, useState } from 'react'
-import type { ReactNode } from 'react'
+/** Charts of lines. A legend shows the last values, or those under the pointer. */
+import { useEffect, useMemo, useRef, useState } from 'react'
+import type { ReactNode, RefObject } from 'react'
 import UPlot from 'uplot'
 
 /** These have enough contrast in both themes. */
-const colors = ['#139a85', '#c9821c']
+export const colors = ['#139a85', '#c9821c', '#4f83e0', '#d0568c', '#9268d8', '#7d8f2a']
 const grid = { stroke: 'rgba(128, 140, 136, 0.16)', width: 1 }
-const height = 150
 
-interface ChartProps {
-  readonly title: string
-  /** Unix seconds. */
-  readonly times: readonly number[]
-  readonly lines: readonly { readonly label: string; readonly values: readonly (number | null)[] }[]
-  /** Must be the same function at each render. */
-  readonly format: (value: number | null) => string
+export interface Line {
+  readonly label: string
+  readonly values: readonly (number | null)[]
 }
 
-export function Chart({ title, times, lines, format }: ChartProps): ReactNode {
+export interface PlotStyle extends Pick<UPlot.Options, 'height' | 'scales' | 'tzDate'> {
+  readonly x: UPlot.Axis
+  readonly y: UPlot.Axis
+  /** Whether values are marked where there is room, instead of filling the area below them. */
+  readonly hasPoints?: boolean
+}
+
+/** Draws into the element of `frame`. `style` must be the same object at each render. `pointed` is an index of `xs`. */
+export function usePlot(
+  style: PlotStyle,
+  xs: readonly number[],
+  lines: readonly Line[],
+): { frame: RefObject<HTMLDivElement | null>; pointed: number | null } {
   const frame = useRef<HTMLDivElement>(null)
   const plot = useRef<UPlot>(null)
   const [pointed, setPointed] = useState<number | null>(null)
@@ -25,58 +32,87 @@ export function Chart({ title, times, lines, format }: ChartProps): ReactNode {
 
   useEffect(() => {
     const element = frame.current!
+    const { x, y, hasPoints, ...given } = style
     const axis = { stroke: () => getComputedStyle(element).color, font: '11px Figtree, sans-serif', ticks: { show: false } }
+    const marks = (stroke: string) => (hasPoints ? { points: { fill: stroke } } : { fill: `${stroke}18`, points: { show: false } })
     const options: UPlot.Options = {
+      ...given,
       width: element.clientWidth,
-      height,
-      padding: [8, 24, 0, 0],
+      padding: [8, hasPoints ? 36 : 24, 0, 0],
       legend: { show: false },
       cursor: { y: false, drag: { x: false, y: false } },
-      scales: {
-        x: { range: ({ data: [x] }) => [Math.min(x[0] ?? Infinity, (x.at(-1) ?? Date.now() / 1000) - 60), x.at(-1) ?? Date.now() / 1000] },
-        y: { range: (_plot, _min, max) => [0, max > 0 ? max * 1.15 : 1] },
-      },
       axes: [
-        { ...axis, grid: { show: false }, size: 24, space: 90, values: (_plot, ticks) => ticks.map(clockTime) },
-        { ...axis, grid, size: 66, space: 26, values: (_plot, ticks) => ticks.map(format) },
+        { ...axis, grid: { show: false }, size: 24, space: 90, ...x },
+        { ...axis, grid, size: 66, space: 26, ...y },
       ],
-      series: [
-        {},
-        ...colors
-          .slice(0, lineCount)
-          .map(stroke => ({ stroke, width: 1.75, fill: `${stroke}18`, points: { show: false }, spanGaps: true })),
-      ],
+      series: [{}, ...colors.slice(0, lineCount).map(stroke => ({ stroke, width: 1.75, spanGaps: true, ...marks(stroke) }))],
       hooks: { setCursor: [({ cursor }) => setPointed(cursor.idx ?? null)] },
     }
     const chart = new UPlot(options, [[], ...Array.from({ length: lineCount }, () => [])], element)
     plot.current = chart
-    const resizing = new ResizeObserver(() => chart.setSize({ width: element.clientWidth, height }))
+    const resizing = new ResizeObserver(() => chart.setSize({ width: element.clientWidth, height: style.height }))
     resizing.observe(element)
     return () => {
       resizing.disconnect()
       chart.destroy()
     }
-  }, [format, lineCount])
+  }, [style, lineCount])
 
-  useEffect(() => plot.current?.setData([[...times], ...lines.map(({ values }) => [...values])]), [times, lines])
+  useEffect(() => plot.current?.setData([[...xs], ...lines.map(({ values }) => [...values])]), [style, xs, lines])
 
+  return { frame, pointed }
+}
+
+type Format = (value: number | null) => string
+
+export function Legend({ lines, at, format }: { lines: readonly Line[]; at: number | null; format: Format }): ReactNode {
+  return (
+    <ul className="legend">
+      {lines.map(({ label, values }, index) => (
+        <li key={label}>
+          <span className="dot" style={{ color: colors[index] }} />
+          <span className="muted">{label}</span>
+          <strong>{format(values.at(at ?? -1) ?? null)}</strong>
+        </li>
+      ))}
+    </ul>
+  )
+}
+
+interface ChartProps {
+  readonly title: string
+  /** Unix seconds. */
+  readonly times: readonly number[]
+  readonly lines: readonly Line[]
+  /** Must be the same function at each render. */
+  readonly format: Format
+}
+
+/** A live chart of the last minutes. */
+export function Chart({ title, times, lines, format }: ChartProps): ReactNode {
+  const style = useMemo(() => liveStyle(format), [format])
+  const { frame, pointed } = usePlot(style, times, lines)
   return (
     <section className="card chart">
       <header className="card-head">
         <h2>{title}</h2>
-        <ul className="legend">
-          {lines.map(({ label, values }, index) => (
-            <li key={label}>
-              <span className="dot" style={{ color: colors[index] }} />
-              <span className="muted">{label}</span>
-              <strong>{format(values.at(pointed ?? -1) ?? null)}</strong>
-            </li>
-          ))}
-        </ul>
+        <Legend lines={lines} at={pointed} format={format} />
       </header>
       <div ref={frame} className="plot" aria-hidden="true" />
     </section>
   )
+}
+
+function liveStyle(format: Format): PlotStyle {
+  return {
+    height: 150,
+    scales: {
+      x: { range: ({ data: [x] }) => [Math.min(x[0] ?? Infinity, (x.at(-1) ?? Date.now() / 1000) - 60), x.at(-1) ?? Date.now() / 1000] },
+      y: { range: (_plot, _min, max) => [0, max > 0 ? max * 1.15 : 1] },
+    },
+    x: { values: (_plot, ticks) => ticks.map(clockTime) },
+    y: { values: (_plot, ticks) => ticks.map(format) },
+  }
 }
 
 function clockTime(seconds: number): string {

@@ -8,6 +8,8 @@ import { Empty } from './states.tsx'
 
 export interface Column<Row> {
   readonly title: string
+  /** A second line of the title, in a column that does not sort. */
+  readonly note?: string
   readonly cell: (row: Row) => ReactNode
   /** Makes the column sortable. */
   readonly sortBy?: (row: Row) => string | number | null
@@ -119,8 +121,14 @@ export function Scroller({ label, children }: { label: string; children: ReactNo
 }
 
 function Heading<Row>({ column, sort, onSort }: { column: Column<Row>; sort: string; onSort: (sort: string) => void }): ReactNode {
-  const { title, kind, sortBy } = column
-  if (!sortBy) return <th className={kind}>{kind === 'actions' ? <span className="hidden">{title}</span> : title}</th>
+  const { title, note, kind, sortBy } = column
+  if (!sortBy)
+    return (
+      <th className={kind}>
+        {kind === 'actions' ? <span className="hidden">{title}</span> : title}
+        {note && <small>{note}</small>}
+      </th>
+    )
   const name = title.toLowerCase()
   const order = sort === name ? 'ascending' : sort === `-${name}` ? 'descending' : undefined
   const isNextDown = order === undefined ? kind === 'number' : order === 'ascending'

@@ -12,17 +12,20 @@ const icons = { plain: Info, warning: TriangleAlert, danger: CircleAlert }
 interface NoticeProps {
   readonly tone?: keyof typeof icons
   readonly title: string
+  /** Lines that keep their columns. */
+  readonly details?: string
   readonly action?: ReactNode
   readonly children?: ReactNode
 }
 
-export function Notice({ tone = 'plain', title, action, children }: NoticeProps): ReactNode {
+export function Notice({ tone = 'plain', title, details, action, children }: NoticeProps): ReactNode {
   const Icon = icons[tone]
   return (
     <div className={`notice ${tone}`} role={tone === 'danger' ? 'alert' : 'status'}>
       <Icon />
       <div>
         <strong>{title}</strong>
+        {details && <pre tabIndex={0}>{details}</pre>}
         {children && <p>{children}</p>}
       </div>
       {action}

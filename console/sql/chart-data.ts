@@ -1,0 +1,69 @@
+/** The columns of a result as the values of a chart. */
+import { isNumberType, valueText } from '../../src/admin/contract/sql-text.ts'
+import type { SqlResult } from '../../src/admin/contract/sql.ts'
+import type { Line } from '../ui/chart.tsx'
+
+export type Scale = 'time' | 'number' | 'category'
+
+/** Positions of columns. */
+export interface Axes {
+  readonly x: number
+  readonly y: number
+  /** Each of its values has a line; -1 for one line. */
+  readonly split: number
+}
+
+export function scaleOf(type: string): Scale {
+  return isNumberType(type) ? 'number' : /^(DATE|TIMESTAMP[\w ]*)$/.test(type) ? 'time' : 'category'
+}
+
+/** Returns null if no column has numbers. */
+export function firstAxes(columns: SqlResult['columns']): Axes | null {
+  const scales = columns.map(({ type }) => scaleOf(type))
+  const y = scales.lastIndexOf('number')
+  if (y === -1) return null
+  const [time, category] = [scales.indexOf('time'), scales.indexOf('category')]
+  return { x: time === -1 ? Math.max(0, category) : time, y, split: time !== -1 && columns.length === 3 ? category : -1 }
+}
+
+export function labelOf(value: unknown): string {
+  return value === null ? 'NULL' : valueText(value).slice(0, 200)
+}
+
+/** Null for NULL, NaN and infinity. */
+export function numberOf(value: unknown): number | null {
+  return value !== null && Number.isFinite(Number(value)) ? Number(value) : null
+}
+
+/** Unix seconds. A time without a zone counts as UTC. */
+function secondsOf(value: unknown): number | null {
+  const text = labelOf(value).replace(' ', 'T')
+  return /^\d{4}-/.test(text) ? numberOf(Date.parse(/T[\d:.]+$/.test(text) ? `${text}Z` : text) / 1000) : null
+}
+
+/** Returns the points in the order of x. Rows with the same x in one line stay points of their own. */
+export function linesOf(
+  { columns, rows }: SqlResult,
+  { x, y, split }: Axes,
+  linesMax: number,
+): { xs: number[]; lines: Line[]; all: number } {
+  const xOf = scaleOf(columns[x]!.type) === 'time' ? secondsOf : numberOf
+  const points = rows.flatMap(row => {
+    const at = xOf(row[x])
+    return at === null ? [] : [{ at, value: numberOf(row[y]), label: split === -1 ? columns[y]!.name : labelOf(row[split]) }]
+  })
+  const labels = [...new Set(points.map(({ label }) => label))]
+  const lines = new Map(labels.slice(0, linesMax).map(label => [label, [] as (number | null)[]]))
+  const xs: number[] = []
+  for (const { at, value, label } of points.sort((a, b) => a.at - b.at)) {
+    const values = lines.get(label)
+    if (values === undefined) continue
+    if (xs.at(-1) !== at || values.length === xs.length) xs.push(at)
+    values[xs.length - 1] = value
+  }
+  return {
+    xs,
+    lines: Array.from(lines, ([label, values]) => ({ label, values: xs.map((_, at) => values[at] ?? null) })),
+    all: labels.length,
+  }
+}

@@ -1,0 +1,119 @@
+/** Lines over a time or a number, or a bar for each category. */
+import { ChartLine } from 'lucide-react'
+import { useMemo, useState } from 'react'
+import type { ReactNode } from 'react'
+import UPlot from 'uplot'
+import type { SqlResult } from '../../src/admin/contract/sql.ts'
+import { compact, count } from '../lib/format.ts'
+import { Legend, colors, usePlot } from '../ui/chart.tsx'
+import type { PlotStyle } from '../ui/chart.tsx'
+import { SelectField } from '../ui/fields.tsx'
+import { Empty } from '../ui/states.tsx'
+import { firstAxes, labelOf, linesOf, numberOf, scaleOf } from './chart-data.ts'
+import type { Axes } from './chart-data.ts'
+
+const barsMax = 50
+const digits = new Intl.NumberFormat('en-US', { maximumFractionDigits: 2, maximumSignificantDigits: 4, roundingPriority: 'morePrecision' })
+const figure = (value: number | null): string => (value === null ? '–' : digits.format(value))
+
+export function ResultChart({ result }: { result: SqlResult }): ReactNode {
+  const { columns } = result
+  const [axes, setAxes] = useState(firstAxes(columns))
+  if (axes === null) {
+    return (
+      <Empty icon={ChartLine} title="A chart needs a column of numbers">
+        Add one, such as <code>count(*)</code> with <code>GROUP BY</code>.
+      </Empty>
+    )
+  }
+  const hasBars = scaleOf(columns[axes.x]!.type) === 'category'
+  const all = columns.map(({ name }, at) => [String(at), name] as const)
+  const choice = (label: string, axis: keyof Axes, options: typeof all): ReactNode => (
+    <SelectField
+      label={label}
+      options={options}
+      value={axes[axis]}
+      onChange={({ target }) => setAxes({ ...axes, [axis]: Number(target.value) })}
+    />
+  )
+  const numeric = all.filter((_, at) => scaleOf(columns[at]!.type) === 'number')
+  return (
+    <div className="result-chart">
+      <div className="toolbar">
+        {choice('Show', 'y', numeric)}
+        {choice('By', 'x', all)}
+        {!hasBars && choice('A line for each', 'split', [['-1', '–'], ...all])}
+      </div>
+      {hasBars ? <Bars result={result} axes={axes} /> : <Lines result={result} axes={axes} />}
+    </div>
+  )
+}
+
+function Bars({ result: { rows }, axes }: { result: SqlResult; axes: Axes }): ReactNode {
+  const values = rows.slice(0, barsMax).map(row => numberOf(row[axes.y]))
+  const known = values.filter(value => value !== null)
+  const [least, most] = [Math.min(0, ...known), Math.max(0, ...known)]
+  const share = (length: number): string => `${(100 * length) / (most - least || 1)}%`
+  return (
+    <>
+      <ul className="bars" aria-label="Bars">
+        {values.map((value, at) => (
+          <li key={at}>
+            <bdi>{labelOf(rows[at]![axes.x])}</bdi>
+            <span>
+              {value !== null && <span style={{ marginLeft: share(Math.min(0, value) - least), width: share(Math.abs(value)) }} />}
+            </span>
+            <strong>{figure(value)}</strong>
+          </li>
+        ))}
+      </ul>
+      {rows.length > barsMax && (
+        <p className="strip muted">{`The first ${barsMax} of ${count(rows.length)} rows. ORDER BY chooses them.`}</p>
+      )}
+    </>
+  )
+}
+
+const utc = (seconds: number): string => new Date(seconds * 1000).toISOString().slice(0, 23).replace('T', ' ')
+/** Short labels would repeat if the steps are small beside the values. */
+const numberTicks: UPlot.Axis.Values = (_plot, ticks) =>
+  ticks.map(new Set(ticks.map(compact)).size === ticks.length && Math.abs(ticks.at(-1)!) >= 1e4 ? compact : figure)
+
+const overNumbers: PlotStyle = {
+  height: 320,
+  hasPoints: true,
+  scales: { x: { time: false } },
+  x: { values: numberTicks },
+  y: { values: numberTicks, space: 40 },
+}
+const overTime: PlotStyle = {
+  ...overNumbers,
+  scales: { x: { range: (_plot, min, max) => (min === max ? [min - 60, max + 60] : [min, max]) } },
+  tzDate: seconds => UPlot.tzDate(new Date(seconds * 1000), 'Etc/UTC'),
+  x: {
+    space: 100,
+    values: (_plot, ticks, _axis, _space, step) =>
+      ticks.map(tick =>
+        step >= 86_400 ? utc(tick).slice(0, 10) : step >= 60 ? utc(tick).slice(5, 16) : utc(tick).slice(11, step < 1 ? 23 : 19),
+      ),
+  },
+}
+
+function Lines({ result, axes }: { result: SqlResult; axes: Axes }): ReactNode {
+  const { xs, lines, all } = useMemo(() => linesOf(result, axes, colors.length), [result, axes])
+  const isTime = scaleOf(result.columns[axes.x]!.type) === 'time'
+  const { frame, pointed } = usePlot(isTime ? overTime : overNumbers, xs, lines)
+  const x = xs.at(pointed ?? -1)
+  return (
+    <>
+      <div className="card-head">
+        <span className="muted">
+          {x === undefined ? 'No row has a value to show' : isTime ? `${utc(x).replace('.000', '')} UTC` : figure(x)}
+        </span>
+        <Legend lines={lines} at={pointed} format={figure} />
+      </div>
+      <div ref={frame} className="plot" aria-hidden="true" />
+      {all > lines.length && <p className="strip muted">{`The first ${lines.length} of ${count(all)} lines.`}</p>}
+    </>
+  )
+}

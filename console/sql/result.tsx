@@ -1,0 +1,67 @@
+/** The result of a query, as a table or a chart, and its exports. */
+import { Download, SearchX } from 'lucide-react'
+import { Fragment, memo } from 'react'
+import type { ReactNode } from 'react'
+import { csvOf } from '../../src/admin/contract/sql-text.ts'
+import type { SqlResult } from '../../src/admin/contract/sql.ts'
+import { download } from '../lib/bytes.ts'
+import { bytes, duration, plural, sentence } from '../lib/format.ts'
+import { setParams } from '../lib/router.ts'
+import { Card } from '../ui/layout.tsx'
+import { Empty, Notice } from '../ui/states.tsx'
+import { ResultChart } from './result-chart.tsx'
+import { ResultTable, uniqueNames } from './result-table.tsx'
+
+/** Typing in the editor does not render it again. */
+export const Result = memo(({ result, isChart }: { result: SqlResult; isChart: boolean }): ReactNode => {
+  const { rows, truncated, tables, warnings, elapsedMs } = result
+  const actions = rows.length > 0 && (
+    <>
+      <div className="segments" role="group" aria-label="View">
+        <button type="button" aria-pressed={!isChart} onClick={() => setParams({ view: null })}>
+          Table
+        </button>
+        <button type="button" aria-pressed={isChart} onClick={() => setParams({ view: 'chart' })}>
+          Chart
+        </button>
+      </div>
+      <button type="button" className="button" onClick={() => download('result.csv', [csvOf(result, 'spreadsheet')], 'text/csv')}>
+        <Download /> CSV
+      </button>
+      <button type="button" className="button" onClick={() => download('result.json', [jsonOf(result)], 'application/json')}>
+        <Download /> JSON
+      </button>
+    </>
+  )
+  const note = (
+    <>
+      In {duration(elapsedMs)}
+      {tables.map(({ name, version, files, bytes: size }) => (
+        <Fragment key={name}>
+          {' · '}
+          <bdi>{name}</bdi> {version === null ? 'has no table yet' : `at version ${version} (${plural(files, 'file')}, ${bytes(size)})`}
+        </Fragment>
+      ))}
+    </>
+  )
+  return (
+    <Card title={plural(rows.length, 'row')} note={note} actions={actions}>
+      {truncated && (
+        <Notice tone="warning" title={`The result is cut after ${plural(rows.length, 'row')}, also in the chart and in exports.`}>
+          Raise the limit, select fewer columns, or aggregate.
+        </Notice>
+      )}
+      {warnings.map(warning => (
+        <Notice key={warning} tone="warning" title={sentence(warning)} />
+      ))}
+      {rows.length === 0 && <Empty icon={SearchX} title="No row matches" />}
+      {rows.length > 0 && (isChart ? <ResultChart result={result} /> : <ResultTable result={result} />)}
+    </Card>
+  )
+})
+
+/** An array with an object for each row. */
+function jsonOf({ columns, rows }: SqlResult): string {
+  const names = uniqueNames(columns)
+  return `[\n${rows.map(row => JSON.stringify(Object.fromEntries(names.map((name, at) => [name, row[at]])))).join(',\n')}\n]\n`
+}

@@ -1,0 +1,240 @@
+/** The editor with its result. The URL has the statement, but opening it runs nothing. */
+import { useMutation, useQueries } from '@tanstack/react-query'
+import { Layers, Play, Square, SquareTerminal } from 'lucide-react'
+import { useEffect, useMemo, useRef, useState } from 'react'
+import type { ReactNode } from 'react'
+import type { ApiError } from '../../src/admin/contract/api-error.ts'
+import { api, hasCode, hasStatus, queries, useApi } from '../lib/api.ts'
+import { sentence } from '../lib/format.ts'
+import { setParams, useRoute } from '../lib/router.ts'
+import { useSession } from '../lib/session.ts'
+import { Select } from '../ui/fields.tsx'
+import { Card, Page } from '../ui/layout.tsx'
+import { Empty, Failure, Loaded, Notice, Skeleton } from '../ui/states.tsx'
+import { fieldsOf, sourcesOf } from './completion.ts'
+import type { Names, Source } from './completion.ts'
+import { Editor, assistedLengthMax } from './editor.tsx'
+import { examplesFor, firstQuery } from './examples.ts'
+import { RecentQueries, useRecent } from './recent.tsx'
+import { Result } from './result.tsx'
+
+const ages = [
+  ['', 'All records', 0],
+  ['15m', 'Last 15 minutes', 900_000],
+  ['1h', 'Last hour', 3_600_000],
+  ['1d', 'Last 24 hours', 86_400_000],
+  ['7d', 'Last 7 days', 604_800_000],
+] as const
+const limits = [
+  ['', 'Up to 1,000 rows', 1000],
+  ['10000', 'Up to 10,000 rows', 10_000],
+  ['100000', 'Up to 100,000 rows', 100_000],
+] as const
+/** Browsers limit how often a page may change its URL. */
+const urlDelayMs = 400
+const describedMax = 8
+
+export function SqlView(): ReactNode {
+  const { mayReadRecords, hint } = useSession()
+  const query = useApi('GET /topics', {}, { everyMs: 30_000 })
+  const topics = useMemo(() => query.data?.topics.flatMap(({ name, isInternal }) => (isInternal ? [] : [name])) ?? [], [query.data])
+  return (
+    <Page title="SQL" lead="Query topics by their names, up to the last committed record.">
+      {mayReadRecords ? (
+        <Loaded query={query}>{() => <Workbench topics={topics} />}</Loaded>
+      ) : (
+        <Notice tone="warning" title="Queries read records, which this broker does not show here.">
+          {hint}
+        </Notice>
+      )}
+    </Page>
+  )
+}
+
+function Workbench({ topics }: { topics: readonly string[] }): ReactNode {
+  const { params } = useRoute()
+  const [since, , ageMs] = ages.find(([value]) => value === params.get('since')) ?? ages[0]
+  const [limit, , rows] = limits.find(([value]) => value === params.get('limit')) ?? limits[0]
+  const area = useRef<HTMLTextAreaElement>(null)
+  const running = useRef<AbortController>(null)
+  const recent = useRecent()
+  const query = useMutation({
+    gcTime: 0,
+    mutationFn(statement: string) {
+      running.current?.abort()
+      running.current = new AbortController()
+      return api.call(
+        'POST /sql',
+        { sql: statement, limit: rows, since: ageMs === 0 ? undefined : Date.now() - ageMs },
+        running.current.signal,
+      )
+    },
+    // The query has flushed its topics, which may have added columns.
+    onSuccess: () => void queries.invalidateQueries({ queryKey: ['SQL fields'] }),
+    onError(error) {
+      if (hasStatus(error, 401)) void queries.invalidateQueries({ queryKey: ['GET /session'] })
+    },
+  })
+  useEffect(() => () => running.current?.abort(), [])
+
+  const cancel = (): void => running.current?.abort()
+  const { sql, setSql, save } = useStatement(topics[0] === undefined ? '' : firstQuery(topics[0]), () => {
+    cancel()
+    query.reset()
+  })
+  const { names, named } = useNames(sql, topics)
+  const run = (statement = sql): void => {
+    if (statement.trim() === '') return area.current?.focus()
+    save(statement)
+    query.mutate(statement, { onSuccess: () => recent.add(statement) })
+  }
+  return (
+    <>
+      <div onKeyDown={event => event.key === 'Enter' && (event.ctrlKey || event.metaKey) && (event.preventDefault(), run())}>
+        <Card>
+          <Editor area={area} sql={sql} names={names} onChange={setSql} />
+          <div className="toolbar">
+            <button type="button" className="button primary" aria-busy={query.isPending} onClick={() => run()}>
+              <Play /> Run
+            </button>
+            <Select
+              aria-label="Since"
+              options={ages.map(([value, label]) => [value, label])}
+              value={since}
+              onChange={({ target }) => setParams({ since: target.value })}
+            />
+            <Select
+              aria-label="Limit"
+              options={limits.map(([value, label]) => [value, label])}
+              value={limit}
+              onChange={({ target }) => setParams({ limit: target.value })}
+            />
+            {query.isPending && (
+              <button type="button" className="button" onClick={() => (cancel(), area.current?.focus())}>
+                <Square /> Cancel
+              </button>
+            )}
+            <span className="keys muted end">
+              <kbd>{navigator.userAgent.includes('Mac') ? '⌘' : 'Ctrl'} Enter</kbd> runs, <kbd>Ctrl Space</kbd> completes
+            </span>
+          </div>
+        </Card>
+      </div>
+      <p className="hidden" role="status">
+        {query.isSuccess && 'The query has finished.'}
+      </p>
+      {query.isIdle && <Start topic={named ?? topics[0]} names={names} onChoose={statement => (run(statement), area.current?.focus())} />}
+      {query.isPending && (
+        <Card>
+          <Skeleton />
+        </Card>
+      )}
+      {query.isError && <QueryFailure error={query.error} retry={() => run()} />}
+      {query.isSuccess && <Result result={query.data} isChart={params.get('view') === 'chart'} />}
+      <RecentQueries recent={recent} onOpen={statement => (save(statement), area.current?.focus())} />
+    </>
+  )
+}
+
+/** The text of the editor, which follows the parameter `q` and is copied to it. `onOpened`: a link or Back has replaced the text. */
+function useStatement(first: string, onOpened: () => void): { sql: string; setSql: (sql: string) => void; save: (sql: string) => void } {
+  const inUrl = useRoute().params.get('q')
+  const [sql, setText] = useState(inUrl ?? first)
+  const written = useRef(inUrl)
+  const timer = useRef<ReturnType<typeof setTimeout>>(undefined)
+  const write = (text: string, mode: 'push' | 'replace'): void => {
+    clearTimeout(timer.current)
+    const q = text.toWellFormed() || null
+    if (q === written.current) return
+    written.current = q
+    setParams({ q }, mode)
+  }
+  useEffect(() => {
+    if (inUrl === written.current) return
+    clearTimeout(timer.current)
+    written.current = inUrl
+    setText(inUrl ?? first)
+    onOpened()
+  }, [inUrl, first, onOpened])
+  useEffect(() => () => clearTimeout(timer.current), [])
+  return {
+    sql,
+    setSql(text) {
+      setText(text)
+      clearTimeout(timer.current)
+      timer.current = setTimeout(write, urlDelayMs, text, 'replace')
+    },
+    save(text) {
+      setText(text)
+      // Back returns to a text that another one has replaced.
+      write(text, text === sql ? 'replace' : 'push')
+    },
+  }
+}
+
+/** Reads the columns of the topics that the statement names. `named` is the first of them. A topic that cannot be described has none. */
+function useNames(sql: string, topics: readonly string[]): { names: Names; named: string | undefined } {
+  const byName = useMemo(
+    () => new Map([...topics.map(name => [name.toLowerCase(), name] as const), ...topics.map(name => [name, name] as const)]),
+    [topics],
+  )
+  const topicOf = ({ topic }: Source): string | undefined => byName.get(topic) ?? byName.get(topic.toLowerCase())
+  const tableOf = (source: Source): string => (source.isCurrent ? `current.${topicOf(source)}` : topicOf(source)!)
+  const sources = (sql.length > assistedLengthMax ? [] : sourcesOf(sql)).filter(source => topicOf(source) !== undefined)
+  const tables = [...new Set(sources.map(tableOf))].slice(0, describedMax)
+  const described = useQueries({
+    queries: tables.map(name => ({
+      queryKey: ['SQL fields', name],
+      queryFn: async () => fieldsOf((await api.call('GET /sql/tables/:name', { name })).columns),
+      staleTime: 10_000,
+    })),
+  })
+  return { names: { topics, fieldsOf: source => described[tables.indexOf(tableOf(source))]?.data ?? [] }, named: sources.map(topicOf)[0] }
+}
+
+function Start({ topic, names, onChoose }: { topic: string | undefined; names: Names; onChoose: (sql: string) => void }): ReactNode {
+  if (topic === undefined) {
+    return (
+      <Card>
+        <Empty icon={Layers} title="There are no topics to query" action={<a href="#/">Send a first record</a>}>
+          Each topic that you may read is a table here.
+        </Empty>
+      </Card>
+    )
+  }
+  const columns = names.fieldsOf({ topic, isCurrent: false, alias: topic }).map(({ path }) => path.join('.'))
+  const examples = Object.entries(examplesFor(topic, columns)).map(([title, sql]) => (
+    <button key={title} type="button" className="button" onClick={() => onChoose(sql)}>
+      {title}
+    </button>
+  ))
+  return (
+    <Card>
+      <Empty icon={SquareTerminal} title="Run the statement, or try an example" action={<div className="row examples">{examples}</div>}>
+        The dialect is DuckDB’s. These examples read <code>{topic}</code>.
+      </Empty>
+    </Card>
+  )
+}
+
+function QueryFailure({ error, retry }: { error: Error; retry: () => void }): ReactNode {
+  if (error.name === 'AbortError') return <Notice title="The query was cancelled." />
+  const { hint } = error as ApiError
+  if (hasCode(error, 'SQL_NOT_AVAILABLE')) {
+    return (
+      <Card>
+        <Empty icon={SquareTerminal} title={sentence(error.message)}>
+          {hint}
+        </Empty>
+      </Card>
+    )
+  }
+  if (!hasCode(error, 'INVALID_SQL')) return <Failure error={error} retry={retry} />
+  // DuckDB quotes the line of the statement, with a mark below the fault.
+  const [title = '', ...details] = error.message.split('\n')
+  return (
+    <Notice tone="danger" title={sentence(title)} details={details.join('\n').replace(/^\n+/, '')}>
+      {hint}
+    </Notice>
+  )
+}

@@ -1,0 +1,68 @@
+/** The SQL editor in Chromium. */
+import assert from 'node:assert/strict'
+import { readFile } from 'node:fs/promises'
+import { describe, test } from 'node:test'
+import { httpClient } from '../../src/admin/contract/http-client.ts'
+import { startTestBroker } from '../support/broker.ts'
+import { assertAccessible, button, field, link, needsBrowser, rowsOf, sees, useBrowser } from './browser.ts'
+
+const markup = '=<img src=x onerror=alert(1)>'
+
+describe('SQL in the console', needsBrowser, () => {
+  const open = useBrowser()
+
+  test('a statement is completed, run, charted, exported, shared and cancelled', async t => {
+    const broker = await startTestBroker({ store: 'memory:', args: ['--sql-timeout-ms', '600000'] })
+    t.after(() => broker.kill())
+    const api = httpClient({ url: broker.http })
+    await api.call('POST /topics', { name: 'web-orders', configs: { 'bayou.value.format': 'json' } })
+    const orders = [markup, 'fr', 'fr', null].map((country, id) => ({ id, customer: { country } }))
+    await api.call('POST /topics/:topic/records', { topic: 'web-orders', records: orders.map(order => ({ value: JSON.stringify(order) })) })
+    await api.call('POST /sql', { sql: 'FROM "web-orders"' })
+
+    const page = await open(t, `${broker.http}/#/topics/web-orders/partitions`, { colorScheme: 'dark' })
+    const statements: string[] = []
+    page.on('request', request => request.url().endsWith('/sql') && statements.push(request.postDataJSON().sql))
+    await link(page, 'Query').click()
+    const editor = field(page, 'Statement')
+    assert.equal(await editor.inputValue(), 'SELECT *\nFROM "web-orders"\nLIMIT 100')
+    await editor.fill('')
+    await page.keyboard.type('FROM web-')
+    await page.keyboard.press('Tab')
+    await page.keyboard.type(' SELECT countr')
+    await sees(page.getByRole('listbox'), 'customer.country')
+    await assertAccessible(page)
+    await page.keyboard.press('Enter')
+    await page.keyboard.insertText(', -sum(id) AS total GROUP BY 1 ORDER BY 1')
+    await page.keyboard.press('Control+Enter')
+    await sees(page, /web-orders at version \d/)
+    assert.deepEqual(await rowsOf(page, 'Result').allInnerTexts(), [`${markup}\t0`, 'fr\t-3', 'NULL\t-3'])
+    const [download] = await Promise.all([page.waitForEvent('download'), button(page, 'CSV').click()])
+    assert.equal(await readFile(await download.path(), 'utf8'), `\uFEFF"country","total"\r\n"'${markup}",0\r\n"fr",-3\r\n,-3\r\n`)
+    await button(page, 'Chart').click()
+    await sees(field(page, 'Bars'), markup)
+    await assertAccessible(page)
+
+    const sql = 'FROM "web-orders" SELECT customer.country, -sum(id) AS total GROUP BY 1 ORDER BY 1'
+    await page.reload()
+    await button(page, sql).waitFor()
+    assert.equal(await editor.inputValue(), sql)
+    await editor.fill('SELECT count(*) FROM range(1000000000000000)')
+    await button(page, 'Run').click()
+    await button(page, 'Cancel').click()
+    await sees(page, 'The query was cancelled.')
+    // The broker runs one query at a time, so this one shows that the last has ended.
+    await editor.fill('SELECT range AS x, x * x AS y FROM range(1001)')
+    await button(page, 'Run').click()
+    await sees(page, 'The result is cut after 1,000 rows')
+    await sees(page.locator('.legend'), '998,001')
+    await editor.fill('SELEC 1')
+    await button(page, 'Run').click()
+    await sees(page.getByRole('alert'), /syntax error/)
+    // No link has run its statement.
+    assert.deepEqual(
+      statements.filter(one => one.includes('web-orders')),
+      [sql],
+    )
+  })
+})
