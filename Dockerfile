@@ -3,10 +3,10 @@
 # Bayou as a small image that runs without privileges on a read-only root file system.
 #
 #   docker build -t bayou:0.2.0 .
-#   docker run --rm --read-only -p 127.0.0.1:9092:9092 -p 127.0.0.1:9644:9644 -v bayou-data:/var/lib/bayou bayou:0.2.0 --http-api write
+#   docker run --rm --read-only -v /tmp -p 127.0.0.1:9092:9092 -p 127.0.0.1:9644:9644 -v bayou-data:/var/lib/bayou bayou:0.2.0 --http-api write
 #
 # `--http-api write` lets the console show and change records without a password, so the ports are published to this machine only.
-# On S3 nothing is written to a disk: pass --store s3://bucket/prefix and the AWS variables, and leave the volume out.
+# On S3 nothing is kept on a disk: pass --store s3://bucket/prefix and the AWS variables, and leave bayou-data out. /tmp is for SQL.
 
 # Builds dist/ as the npm package has it: the compiled broker and the console.
 FROM node:24-slim AS build
@@ -45,5 +45,5 @@ ENV BAYOU_FALLBACK_STORE=/var/lib/bayou BAYOU_FALLBACK_LISTEN=0.0.0.0:9092 BAYOU
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s \
   CMD ["node", "-e", "fetch('http://127.0.0.1:9644/health/ready').then(answer => process.exit(answer.ok ? 0 : 1), () => process.exit(1))"]
-# node is process 1 and handles its signals itself; the broker starts no children. Its heap: see bin/bayou.js.
+# node is process 1 and handles its signals itself, and waits for the processes of its SQL queries. Its heap: see bin/bayou.js.
 ENTRYPOINT ["node", "--max-semi-space-size=16", "--semi-space-growth-factor=1", "dist/src/main.js", "serve", "--http", "0.0.0.0:9644"]

@@ -26,6 +26,8 @@ services:
     image: bayou:0.2.0
     pull_policy: build
     read_only: true
+    # For SQL.
+    volumes: ['/tmp']
     depends_on:
       s3: { condition: service_healthy }
     environment:

@@ -145,12 +145,13 @@ external:
   loadBalancerClass: ""
   loadBalancerSourceRanges: []
 
+# The memory is also for SQL: up to sql.memory.bytes (512 MiB) for each of sql.queries.max (1) queries.
 resources:
   requests:
     cpu: 500m
     memory: 1Gi
   limits:
-    memory: 2Gi
+    memory: 2560Mi
 
 # Must be longer than the setting shutdown.timeout.ms (25 s by default), which is the time limit of an orderly stop.
 terminationGracePeriodSeconds: 45

@@ -11,7 +11,7 @@ export const sqlSettings = {
     512 * MiB,
     256 * MiB,
     1024 * GiB,
-    'Resident memory in bytes at which the process of a query is ended. DuckDB spills to disk at half of it.',
+    'Resident memory in bytes at which the process of a query is ended. Sorts, joins and aggregates spill to disk well before that.',
   ),
   'sql.scan.bytes.max': integer(GiB, 0, 1024 * GiB, 'Bytes of data files that a query may copy into its scratch folder.'),
   'sql.spill.bytes.max': integer(GiB, 0, 1024 * GiB, 'Bytes that a query may spill into its scratch folder.'),

@@ -186,6 +186,9 @@ export class Metrics implements RequestObserver, ConnectionObserver, LaneObserve
   readonly #groupLoadSeconds = this.#histogram('bayou_group_load_seconds', 'Time to load one partition of __consumer_offsets', flushSeconds)
   readonly #shareRecords = this.#counter('bayou_share_records_total', 'Records of share groups by what happened to them', ['event'])
   readonly #transactions = this.#counter('bayou_transactions_total', 'Transactions by how they ended', ['end'])
+  readonly #sqlJobs = this.#counter('bayou_sql_queries_total', 'SQL queries by how they ended', ['outcome'])
+  readonly #sqlSeconds = this.#counter('bayou_sql_seconds_total', 'Time for which SQL queries ran')
+  readonly #sqlScanBytes = this.#counter('bayou_sql_scan_bytes_total', 'Bytes of data files that were copied for SQL queries')
   readonly #readsBy: Readonly<Record<ReadSource, { readonly reads: Tally; readonly bytes: Tally }>> = {
     memory: { reads: this.#reads.labels('memory'), bytes: this.#readBytes.labels('memory') },
     lane: { reads: this.#reads.labels('lane'), bytes: this.#readBytes.labels('lane') },
@@ -364,6 +367,15 @@ export class Metrics implements RequestObserver, ConnectionObserver, LaneObserve
 
   shareRecords(event: DeliveryEvent, records: number): void {
     this.#shareRecords.labels(event).inc(records)
+  }
+
+  sqlEnded(outcome: string): void {
+    this.#sqlJobs.labels(outcome).inc()
+  }
+
+  sqlRan(ms: number, scanBytes: number): void {
+    this.#sqlSeconds.inc(ms / 1000)
+    this.#sqlScanBytes.inc(scanBytes)
   }
 
   readonly transactions: TransactionMetrics = {

@@ -12,7 +12,7 @@ export interface ChildLimits {
 export interface TableReference {
   /** The parts of the name, without quotes. */
   readonly path: readonly string[]
-  /** In the UTF-8 bytes of the statement. */
+  /** In the UTF-8 bytes of the statement. The range may also have the alias. */
   readonly start: number
   readonly end: number
   readonly hasAlias: boolean
@@ -20,7 +20,7 @@ export interface TableReference {
 
 export interface Inspection {
   readonly references: readonly TableReference[]
-  /** Whether the statement treats `key` or `value` as JSON or casts it to text, which for a BLOB has escapes. */
+  /** Whether the statement applies a JSON function to `key` or `value`, which returns null for a BLOB. */
   readonly readsBytesAsText: boolean
 }
 

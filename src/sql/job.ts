@@ -31,6 +31,10 @@ export class Job {
     this.#parts = parts
   }
 
+  get scanBytes(): number {
+    return this.#scanBytes
+  }
+
   /** Throws SqlError if these tables do not fit beside those that are mounted. */
   assertRoomFor(tables: readonly Table[]): void {
     const { scanBytesMax } = this.#parts

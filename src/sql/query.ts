@@ -1,10 +1,13 @@
 /** The job of a user's query: finds its topics, mounts their tables, defines the names of the statement as views, and runs it. */
 import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { isAttached } from '../../storage/journal/locations.ts'
 import { FileGoneError } from '../../storage/partition/fetch-ahead.ts'
 import type { Column, TableReference } from './calls.ts'
 import { SqlError } from './errors.ts'
 import { bytesOf } from './job.ts'
 import type { Job } from './job.ts'
+import { withRenames } from './renames.ts'
+import type { Rename } from './renames.ts'
 import { identifier } from './sql-text.ts'
 import type { Table } from './tables.ts'
 import { viewOf } from './views.ts'
@@ -63,7 +66,7 @@ export async function runQuery(job: Job, { sql, sinceMs, limit }: Query, topics:
 
   const warnings: string[] = []
   const definitions: string[] = []
-  const replaced: { reference: TableReference; by: string }[] = []
+  const renames: Rename[] = []
   for (const [index, name] of names.entries()) {
     const { view, topic } = name
     const { rows, table } = sources.get(topic.id)!
@@ -73,15 +76,14 @@ export async function runQuery(job: Job, { sql, sinceMs, limit }: Query, topics:
     const path = keepsName(name, names) ? name.path : [`bayou view ${index}`]
     for (let parts = 1; parts < path.length; parts++) definitions.push(`CREATE SCHEMA IF NOT EXISTS ${pathText(path.slice(0, parts))}`)
     definitions.push(`CREATE OR REPLACE VIEW ${pathText(path)} AS ${select}`)
-    if (path === name.path) continue
-    for (const reference of name.references)
-      replaced.push({ reference, by: `${pathText(path)}${reference.hasAlias ? '' : ` AS ${identifier(name.path.at(-1)!)}`}` })
+    if (path !== name.path) renames.push(...name.references.map(reference => ({ reference, to: pathText(path) })))
   }
   if (definitions.length > 0) await job.execute(definitions.join(';\n'))
 
-  const { columns, rows, cutAt } = await job.select(withReplaced(sql, replaced), limit)
+  const { columns, rows, cutAt } = await job.select(withRenames(sql, renames), limit)
   if (cutAt === 'bytes') warnings.push(`The result ends after ${rows.length} rows, because it may have at most 16 MiB.`)
-  if (readsBytesAsText && names.length > 0) warnings.push('The key and the value of a record are bytes: JSON functions need decode(value).')
+  if (readsBytesAsText && names.some(({ topic }) => !isAttached(topic)))
+    warnings.push('The key and the value of a record are bytes: JSON functions need decode(value).')
   const tables = Array.from(sources.values(), ({ topic, table }) => ({
     name: topic.name,
     version: table.version,
@@ -139,20 +141,6 @@ function keepsName({ path, topic }: Name, names: readonly Name[]): boolean {
   const folded = pathText(path).toLowerCase()
   if (path.length > 1 && RESERVED.has(path[0]!.toLowerCase())) return false
   return !names.some(other => other.topic.id !== topic.id && pathText(other.path).toLowerCase() === folded)
-}
-
-function withReplaced(sql: string, replaced: readonly { reference: TableReference; by: string }[]): string {
-  const bytes = Buffer.from(sql)
-  let [text, at] = ['', 0]
-  for (const { reference, by } of replaced.toSorted((a, b) => a.reference.start - b.reference.start)) {
-    // The syntax tree may have a part of the statement twice.
-    if (reference.start < at) continue
-    if (reference.end <= reference.start || reference.end > bytes.length)
-      throw new SqlError('invalid', `the table ${reference.path.join('.')} needs a FROM here`)
-    text += `${bytes.subarray(at, reference.start).toString()}${by}`
-    at = reference.end
-  }
-  return text + bytes.subarray(at).toString()
 }
 
 function pathText(path: readonly string[]): string {

@@ -5,6 +5,7 @@ import type { Clock } from '../../storage/env.ts'
 import { Slots } from '../../storage/tasks/slots.ts'
 import type { Config } from '../config/settings.ts'
 import type { Logger } from '../logging.ts'
+import type { Metrics } from '../metrics/metrics.ts'
 import { DuckDbProcess } from './child-process.ts'
 import { SqlError, pastLimit } from './errors.ts'
 import { Job } from './job.ts'
@@ -14,6 +15,7 @@ export interface RunnerParts {
   readonly config: Config
   readonly env: { readonly clock: Clock }
   readonly log: Logger
+  readonly metrics: Pick<Metrics, 'sqlEnded' | 'sqlRan'>
 }
 
 const WAITING_MAX = 16
@@ -41,6 +43,18 @@ export class SqlRunner {
    * must abort when the broker stops. The first error of DuckDB ends the job.
    */
   async run<T>(work: (job: Job) => Promise<T>, signal: AbortSignal): Promise<T> {
+    const { metrics } = this.#parts
+    try {
+      const result = await this.#runInTurn(work, signal)
+      metrics.sqlEnded('ok')
+      return result
+    } catch (error) {
+      metrics.sqlEnded(error instanceof SqlError ? error.kind : signal.aborted ? 'cancelled' : 'table')
+      throw error
+    }
+  }
+
+  async #runInTurn<T>(work: (job: Job) => Promise<T>, signal: AbortSignal): Promise<T> {
     await this.#enter(signal)
     try {
       return await this.#runInFolder(work, signal)
@@ -72,7 +86,7 @@ export class SqlRunner {
   }
 
   async #runInFolder<T>(work: (job: Job) => Promise<T>, caller: AbortSignal): Promise<T> {
-    const { config, env, log } = this.#parts
+    const { config, env, log, metrics } = this.#parts
     const { clock } = env
     const timeoutMs = config['sql.timeout.ms']
     const parent = resolve(config['sql.scratch.dir'] || tmpdir())
@@ -85,6 +99,7 @@ export class SqlRunner {
       await deleteLeftScratch(parent, clock.now()).catch(warn)
     }
 
+    const startMs = clock.monotonic()
     const ending = new AbortController()
     const signal = AbortSignal.any([caller, ending.signal])
     const limits = { memoryBytes: config['sql.memory.bytes'], spillBytes: config['sql.spill.bytes.max'] }
@@ -97,6 +112,7 @@ export class SqlRunner {
       timer.cancel()
       ending.abort()
       await Promise.all([child.end(), job.whenIdle()])
+      metrics.sqlRan(clock.monotonic() - startMs, job.scanBytes)
     }
   }
 }

@@ -58,7 +58,7 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     assert.equal(s3.one('StatefulSet').spec.volumeClaimTemplates, undefined)
     assert.deepEqual(
       s3.container.volumeMounts.map(mount => mount.name),
-      ['settings'],
+      ['settings', 'scratch'],
     )
   })
 

@@ -137,6 +137,8 @@ export class Kubelet {
     const podName = new RegExp(`[\\w-]+-(\\d+)\\.[\\w-]+-headless\\.${namespace}\\.svc\\.cluster\\.local`, 'g')
     const localized = (text: string): string =>
       mounts
+        // The folders of this machine may be below it.
+        .filter(({ mountPath }) => mountPath !== '/tmp')
         .reduce((result, { mountPath, folder }) => result.replaceAll(mountPath, folder), text)
         .replaceAll('0.0.0.0', this.addressOf(Number(metadata.labels['apps.kubernetes.io/pod-index'])))
         .replaceAll(podName, (_, index: string) => this.addressOf(Number(index)))

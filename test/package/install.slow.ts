@@ -1,6 +1,6 @@
 /** The package does its main job outside of the checkout, however it is installed. The machine's own Node and npm install and start it. */
 import assert from 'node:assert/strict'
-import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { pathToFileURL } from 'node:url'
@@ -30,8 +30,8 @@ async function commit(cwd: string): Promise<string> {
 }
 
 /** Without `--store`, the data is in the working directory. */
-const serve = (cwd: string, command: string[], variables = {}) =>
-  checkMainJob([...command, 'serve'], join(cwd, 'bayou-data'), cwd, { ...env, ...variables })
+const serve = (cwd: string, command: string[], variables = {}, hasDuckDb = true) =>
+  checkMainJob([...command, 'serve'], join(cwd, 'bayou-data'), cwd, { ...env, ...variables }, hasDuckDb)
 
 describe('installed', { concurrency: true }, () => {
   let gitUrl: string
@@ -62,10 +62,11 @@ describe('installed', { concurrency: true }, () => {
     await run(process.execPath, [join(root, 'node_modules', 'typescript', 'bin', 'tsc'), ...strict, 'typed.ts'], { cwd })
   })
 
-  test('globally', async () => {
+  test('globally, and without DuckDB', async () => {
     const prefix = project('global')
     await npm(prefix, 'install', '--global', '--prefix', prefix, tarball)
-    await serve(project('elsewhere'), [join(prefix, 'bin', 'bayou')])
+    rmSync(join(prefix, 'lib', 'node_modules', 'bayou', 'node_modules', '@duckdb'), { recursive: true })
+    await serve(project('elsewhere'), [join(prefix, 'bin', 'bayou')], {}, false)
   })
 
   test('globally from a git URL, which npm cannot do: the error says what works', async () => {

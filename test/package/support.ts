@@ -63,9 +63,19 @@ export function valuesInTable(store: string): string[] {
   })
 }
 
-/** Runs a command that serves, on free ports. Checks the version, the console, a record in the table of `store`, and the stop. */
-export async function checkMainJob(command: readonly string[], store: string, cwd: string, env = userEnv): Promise<void> {
-  const [program, ...args] = [...command, '--listen', '127.0.0.1:0', '--advertise', '127.0.0.1:0', '--http', '127.0.0.1:0']
+/** Runs a command that serves, on free ports. Checks the version, the console, a record in SQL and in the table of `store`, and the stop. */
+export async function checkMainJob(command: readonly string[], store: string, cwd: string, env = userEnv, hasDuckDb = true): Promise<void> {
+  const [program, ...args] = [
+    ...command,
+    '--sql-timeout-ms',
+    '150000',
+    '--listen',
+    '127.0.0.1:0',
+    '--advertise',
+    '127.0.0.1:0',
+    '--http',
+    '127.0.0.1:0',
+  ]
   // In a process group of its own, so that a failed test also ends the children of npx and of the launcher.
   const child = spawn(program, args, { cwd, env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] })
   const closed = once(child, 'close')
@@ -84,6 +94,9 @@ export async function checkMainJob(command: readonly string[], store: string, cw
     assert.equal(lines[0]!['version'], version)
     await produce(kafka!, 'installed')
     await checkConsole(`http://${http}/`)
+    const query = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"sql":"SELECT value FROM orders"}' }
+    const answer = await (await fetch(`http://${http}/api/v1/sql`, query)).text()
+    assert.match(answer, hasDuckDb ? /"rows":\[\["installed"]]/ : /not installed.*SQL_NOT_AVAILABLE.*npm install @duckdb\/node-api/)
     process.kill(Number(lines[0]!['pid']), 'SIGTERM')
     assert.deepEqual(await closed, [0, null], output)
   } finally {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import kafkajs from 'kafkajs'
 import type { Admin, Kafka } from 'kafkajs'
+import { httpClient } from '../../src/admin/contract/http-client.ts'
 import { eventually, removeStore, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
 import { DeltaReader, engines, noDeltaReaders } from '../support/delta-reader.ts'
@@ -132,7 +133,7 @@ for (const release of releases) {
         await produce(clientOf(old), topics, 'third')
         await old[end]()
 
-        const broker = await startTestBroker({ store: old.store, args: flags, readyMs: 60_000 })
+        const broker = await startTestBroker({ store: old.store, args: [...flags, '--sql-timeout-ms=150000'], readyMs: 60_000 })
         const [admin, reader] = [clientOf(broker).admin(), new DeltaReader()]
         t.after(async () => {
           await Promise.all([admin.disconnect(), reader.close(), broker.stop()])
@@ -155,6 +156,13 @@ for (const release of releases) {
           const sql = 'SELECT count(*), count(DISTINCT key) FROM {} WHERE "partition" > 0'
           for (const engine of engines) assert.deepEqual(await reader.query(engine, table, sql), [[120, 120]], `${topic} in ${engine}`)
         }
+        const counts = topics.map(topic => `SELECT count(DISTINCT key) FROM "${topic}" WHERE "partition" > 0`)
+        const nested = hasAcls ? ['SELECT count(nested.always) - count(nested.second) FROM json'] : []
+        const { rows } = await httpClient({ url: broker.http }).call('POST /sql', { sql: [...counts, ...nested].join(' UNION ALL ') })
+        assert.deepEqual(
+          rows,
+          [...counts, ...nested].map(() => [120]),
+        )
         assert.deepEqual(
           broker.log.filter(({ level }) => level === 'error' || Number(level) >= 50),
           [],

@@ -98,6 +98,8 @@ spec:
             - name: settings
               mountPath: /etc/bayou
               readOnly: true
+            - name: scratch
+              mountPath: /tmp
             {{- if include "bayou.tlsSecret" . }}
             - name: tls
               mountPath: /etc/bayou-tls
@@ -116,6 +118,9 @@ spec:
         - name: settings
           configMap:
             name: {{ include "bayou.fullname" . }}
+        # For SQL. Settings limit what queries put there; a sizeLimit would evict the broker instead.
+        - name: scratch
+          emptyDir: {}
         {{- with include "bayou.tlsSecret" . }}
         - name: tls
           secret:

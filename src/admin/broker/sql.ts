@@ -10,6 +10,8 @@ import { StoreError } from '../../../storage/objects/object-store.ts'
 import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
 import { FileGoneError } from '../../../storage/partition/fetch-ahead.ts'
 import { logDenial } from '../../api/audit.ts'
+import { attachConfigOf } from '../../cluster/attachments.ts'
+import { attachedFields } from '../../sql/attached-fields.ts'
 import type { Column } from '../../sql/calls.ts'
 import { SqlError } from '../../sql/errors.ts'
 import type { SqlErrorKind } from '../../sql/errors.ts'
@@ -49,14 +51,22 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
     const { broker, stopping } = parts
     const startMs = clock.monotonic()
     const query = { sql, limit, sinceMs: since === undefined ? null : timeOf(since) }
-    const topics: Topics = { find: name => findTopic(name, 'READ', context), open: (topic, signal) => open(topic, parts, signal) }
+    const warnings: string[] = []
+    const topics: Topics = {
+      find: name => findTopic(name, 'READ', context),
+      async open(topic, signal) {
+        const warning = checkEarlierRows(topic, context)
+        if (warning !== null) warnings.push(warning)
+        if (!isAttached(topic) && !broker.config['table.flush.on.read'])
+          warnings.push(`The newest records of ${topic.name} may be missing, because table.flush.on.read is false.`)
+        return await open(topic, parts, signal)
+      },
+    }
     const stop = (): void => context.kafka.end()
     stopping.addEventListener('abort', stop, { signal: context.signal })
     try {
       const answer = await runnerOf(broker).run(job => runQuery(job, query, topics), context.signal)
-      if (!broker.config['table.flush.on.read'] && answer.tables.length > 0)
-        answer.warnings.push('The newest records may be missing, because table.flush.on.read is false.')
-      return { ...answer, elapsedMs: Math.round(clock.monotonic() - startMs) }
+      return { ...answer, warnings: [...warnings, ...answer.warnings], elapsedMs: Math.round(clock.monotonic() - startMs) }
     } catch (error) {
       if (error instanceof SqlError && error.kind === 'failed') broker.log.warn({ err: error }, 'an SQL query has failed')
       throw apiErrorOf(error)
@@ -70,7 +80,9 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
     )
     const describe = withTopic(async (_, record): Promise<readonly DeltaField[]> => {
       const { snapshot } = await openTable(record, context.parts)
-      return view.columns({ topic: record, fields: fieldsOf(snapshot?.metadata ?? null) })
+      if (snapshot === null && isAttached(record)) throw noTable(record)
+      const all = fieldsOf(snapshot?.metadata ?? null)
+      return view.columns({ topic: record, fields: isAttached(record) ? attachedFields(all, attachConfigOf(record.configs)) : all })
     })
     try {
       return { name, columns: columnsOf(await describe({ topic: (await findTopic(topic, 'DESCRIBE', context)).name }, context)) }
@@ -114,8 +126,9 @@ async function open(topic: TopicRecord, parts: AdminParts, signal: AbortSignal):
   if (isAttached(topic))
     return async () => {
       const { snapshot, ...place } = await loadNewest(topic, parts)
-      if (snapshot === null) throw new DeltaError('missing', `the table that ${topic.name} is attached to does not exist`)
-      return tableOf(place, stateOf({ location: place.location, snapshot }))
+      if (snapshot === null) throw noTable(topic)
+      const table = tableOf(place, stateOf({ location: place.location, snapshot }))
+      return { ...table, fields: attachedFields(table.fields, attachConfigOf(topic.configs)) }
     }
   const tables = freshTablesOf(parts)
   const fresh = await tables.open(topic, signal)
@@ -133,6 +146,18 @@ async function open(topic: TopicRecord, parts: AdminParts, signal: AbortSignal):
   }
 }
 
+function noTable({ name }: TopicRecord): DeltaError {
+  return new DeltaError('missing', `the table that ${name} is attached to does not exist`)
+}
+
+/** Returns a warning if the table has rows from before the topic's first record. Only a user who could attach them may read them. */
+function checkEarlierRows(topic: TopicRecord, { parts, kafka }: BrokerContext): string | null {
+  if (!isAttached(topic) || (attachConfigOf(topic.configs).fromVersion ?? 0) === 0) return null
+  const reason = `SQL reads the whole table of ${topic.name}, also its rows from before bayou.attach.from`
+  if (parts.broker.authorizer?.accessOf(kafka.principal, kafka.clientHost).can('ALTER', 'CLUSTER') !== false) return `${reason}.`
+  throw failure(KafkaError.CLUSTER_AUTHORIZATION_FAILED, 'cluster', `${reason}, which needs ALTER on the cluster`)
+}
+
 function freshTablesOf(parts: AdminParts): FreshTables {
   const known = freshTables.get(parts)
   if (known !== undefined) return known
@@ -147,7 +172,7 @@ function freshTablesOf(parts: AdminParts): FreshTables {
 function apiErrorOf(error: unknown): unknown {
   if (error instanceof SqlError) return new ApiError(...problems[error.kind], error.message, error.hint)
   if (!(error instanceof StoreError || error instanceof DeltaError || error instanceof FileGoneError)) return error
-  const status = error instanceof DeltaError && error.kind === 'unsupported' ? 400 : 503
+  const status = error instanceof DeltaError && (error.kind === 'unsupported' || error.kind === 'invalid') ? 400 : 503
   return new ApiError(status, 'TABLE_NOT_READABLE', `a table cannot be read: ${error.message}`)
 }
 

@@ -11,12 +11,16 @@ interface Token {
   readonly word: string
 }
 
+interface Insertion {
+  readonly at: number
+  readonly text: string
+}
+
 export interface Select {
   readonly sql: string
   readonly originalOffset: (offset: number) => number
 }
 
-const VALUES = ' IN (0) '
 const AFTER_COLUMNS = new Set(['USING', 'GROUP', 'ORDER', 'LIMIT', 'OFFSET', 'UNION', 'EXCEPT', 'INTERSECT', ';', ')', ''])
 const QUERY_STARTS = new Set(['SELECT', 'FROM', 'WITH', 'VALUES', 'PIVOT', 'UNPIVOT', '('])
 
@@ -26,11 +30,11 @@ export async function asSelect(connection: DuckDBConnection, sql: string): Promi
   const tokens = reader.getRows().map(([start, word]): Token => ({ start: Number(start), word: String(word).toUpperCase() }))
   tokens.push({ start: bytes.length, word: '' })
   bytes.fill(' ', 0, tokens[explainLength(tokens)]!.start)
-  const places = missingLists(tokens)
+  const insertions = missingLists(tokens).toSorted((a, b) => a.at - b.at)
+  const pieces = insertions.map(({ at, text }, index) => text + bytes.subarray(at, insertions[index + 1]?.at).toString())
   return {
-    // The line break ends a comment.
-    sql: [0, ...places].map((start, index) => bytes.subarray(start, places[index]).toString()).join(`\n${VALUES}`),
-    originalOffset: offset => places.reduce((at, place) => (at > place ? at - VALUES.length - 1 : at), offset),
+    sql: bytes.subarray(0, insertions[0]?.at).toString() + pieces.join(''),
+    originalOffset: offset => insertions.reduce((left, { at, text }) => (left > at ? left - text.length : left), offset),
   }
 }
 
@@ -42,9 +46,11 @@ function explainLength(tokens: readonly Token[]): number {
   return hasOptions ? tokens.findIndex(({ word }) => word === ')') + 1 : at
 }
 
-/** The ends of the columns after `PIVOT … ON` that have no IN. */
-function missingLists(tokens: readonly Token[]): number[] {
-  const places: number[] = []
+/** What completes the columns after `PIVOT … ON` that have no IN. */
+function missingLists(tokens: readonly Token[]): Insertion[] {
+  const insertions: Insertion[] = []
+  /** For each open bracket, where its last column begins. */
+  const starts: number[] = []
   /** For each open bracket, the last of the words that matter. */
   const states: ('other' | 'pivot' | 'join' | 'column' | 'listed')[] = ['other']
   for (const { start, word } of tokens) {
@@ -55,11 +61,13 @@ function missingLists(tokens: readonly Token[]): number[] {
     else if (state === 'join') next = word === 'ON' || word === 'USING' ? 'pivot' : state
     else if (state !== 'other' && word === 'IN') next = 'listed'
     else if (state !== 'other' && (word === ',' || AFTER_COLUMNS.has(word))) {
-      if (state === 'column') places.push(start)
+      // The line break ends a comment.
+      if (state === 'column') insertions.push({ at: starts[states.length]!, text: ' (' }, { at: start, text: '\n) IN (0) ' })
       next = word === ',' ? 'column' : 'other'
     }
+    if (next === 'column' && (word === 'ON' || word === ',')) starts[states.length] = start + word.length
     if (!/^[)\]}]$/.test(word)) states.push(next)
     if (/^[([{]$/.test(word)) states.push('other')
   }
-  return places
+  return insertions
 }

@@ -12,7 +12,13 @@ type SendRows = (rows: unknown[][]) => Promise<void>
 
 /** The broker parses a message in one turn of its event loop. */
 const MESSAGE_BYTES = 128 * 1024
+/** Node and DuckDB without any data. Of the rest, a third is for what `memory_limit` does not count. */
+const IDLE_BYTES = 128 * 1024 * 1024
 const ERROR_LENGTH_MAX = 4000
+const hints: readonly (readonly [RegExp, string])[] = [
+  [/^Parser Error: .* near "(-|offset)"/i, 'The column "offset" and names with a dash need double quotes.'],
+  [/\bBLOB\b/, 'decode(key) and decode(value) turn bytes into text.'],
+]
 
 export class Database {
   readonly #connection: DuckDBConnection
@@ -28,9 +34,8 @@ export class Database {
   static async open(limits: ChildLimits, sendRows: SendRows): Promise<Database> {
     const instance = await duckdb.DuckDBInstance.create(':memory:', {
       threads: '1',
-      memory_limit: `${Math.floor(limits.memoryBytes / 2)}B`,
+      memory_limit: `${Math.floor(((limits.memoryBytes - IDLE_BYTES) * 2) / 3)}B`,
       temp_directory: 'spill',
-      max_temp_directory_size: `${limits.spillBytes}B`,
       autoinstall_known_extensions: 'false',
       autoload_known_extensions: 'false',
       allow_community_extensions: 'false',
@@ -38,6 +43,8 @@ export class Database {
       enable_external_file_cache: 'false',
     })
     const connection = await instance.connect()
+    // As an option of the instance, it has no effect.
+    await connection.run(`SET max_temp_directory_size = '${limits.spillBytes}B'`)
     await connection.run(`SET allowed_directories = ['./']; SET enable_external_access = false; SET lock_configuration = true`)
     return new Database(connection, limits, sendRows)
   }
@@ -93,6 +100,6 @@ export class Database {
         ? pastLimit('spill', 'spills more than', 'sql.spill.bytes.max', spillBytes)
         : pastMemory(memoryBytes)
     if (/^(IO|INTERNAL|FATAL) Error/.test(message)) return new SqlError('failed', message)
-    return new SqlError('invalid', message, /\bBLOB\b/.test(message) ? 'decode(key) and decode(value) turn bytes into text.' : undefined)
+    return new SqlError('invalid', message, hints.find(([pattern]) => pattern.test(message))?.[1])
   }
 }

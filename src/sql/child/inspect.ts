@@ -55,7 +55,7 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
     assertReading(node)
     readsBytesAsText ||= takesBytesAsText(node)
     const path = node.qualified_name?.path ?? []
-    if (node.type === 'BASE_TABLE' && (path.length > 1 || !ctes.includes(path[0]!.toLowerCase()))) {
+    if (node.type === 'BASE_TABLE' && !namesCte(path, ctes)) {
       const { query_location: at = 0, query_location_length: length = 0 } = node
       references.push({ path, start: select.originalOffset(at), end: select.originalOffset(at + length), hasAlias: 'alias' in node })
     }
@@ -73,12 +73,18 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
     }
   }
   visit(statements[0]!, [])
-  return { references: references.filter(({ path }) => path.length !== 2 || path[0]!.toLowerCase() !== 'recurring'), readsBytesAsText }
+  return { references, readsBytesAsText }
 }
 
 async function treeOf(connection: DuckDBConnection, sql: string): Promise<Tree> {
   const reader = await connection.runAndReadAll('SELECT json_serialize_sql($1::VARCHAR, skip_null := true, skip_empty := true)', [sql])
   return JSON.parse(reader.value(0, 0) as string) as Tree
+}
+
+/** `recurring.NAME` has all rows so far of a recursive one. */
+function namesCte(path: readonly string[], ctes: readonly string[]): boolean {
+  const parts = path.map(part => part.toLowerCase())
+  return ctes.includes(parts.at(-1)!) && (parts.length === 1 || (parts.length === 2 && parts[0] === 'recurring'))
 }
 
 function assertReading(node: Node): void {

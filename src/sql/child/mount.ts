@@ -29,7 +29,8 @@ function rowsOfFiles({ id, fields, partitionColumns, files }: CopiedTable): stri
   const columns = fields.map(({ name, physicalName, type }, index) => {
     const stored = `{name: 'c${index}', type: ${literal(typeText(type, 'physicalName'))}, default_value: NULL}`
     schema.push(`${literal(physicalName)}: ${stored}`)
-    if (!partitionColumns.includes(name)) return `${renamed(`c${index}`, type, 0)} AS ${identifier(name)}`
+    if (!partitionColumns.some(column => column.toLowerCase() === name.toLowerCase()))
+      return `${renamed(`c${index}`, type, 0)} AS ${identifier(name)}`
     // Source: Delta PROTOCOL, "Partition Value Serialization". An empty text is null.
     const values = files.map(({ partitionValues }) => literal(partitionValues?.[physicalName] || null))
     const list = `[${values.join(', ')}]::VARCHAR[]`

@@ -1,0 +1,250 @@
+/** Queries through two brokers: freshness, names, ACLs, and the tables of all writers. */
+import assert from 'node:assert/strict'
+import { describe, test } from 'node:test'
+import avsc from 'avsc'
+import { Kafka, Partitioners, logLevel } from 'kafkajs'
+import { deletionVectorKey } from '../../storage/delta/deletion-vector.ts'
+import { deltaCommitKey } from '../../storage/paths.ts'
+import { apiAt, login, refused, startCluster, urlOf } from '../admin/support.ts'
+import { deletionVectorFile, deletionVectorOf } from '../storage/delta/support.ts'
+import { eventually } from '../support/broker.ts'
+import { commitOf, parquetOf, patient, rowsOf } from './support.ts'
+
+const cluster = await startCluster(2, {
+  ...patient,
+  '--table-flush-interval-ms': '60000',
+  '--http-auth': 'basic',
+  '--sasl-users': 'admin:admin-secret,alice:alice-secret',
+  '--authorizer-class-name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  '--super-users': 'User:admin;User:ANONYMOUS',
+  '--transaction-state-log-num-partitions': '1',
+})
+const { store } = cluster
+const [leader, other] = [cluster.brokers[0]!, cluster.brokers[1]!]
+const api = apiAt(urlOf(other), login('admin', 'admin-secret'))
+const alice = apiAt(urlOf(other), login('alice', 'alice-secret'))
+const json = { 'bayou.value.format': 'json' }
+const forever = { 'retention.ms': '-1' }
+
+async function topicWith(topic: string, values: readonly string[], configs = {}): Promise<string> {
+  const id = await cluster.createTopic(topic, leader, 1, configs)
+  if (values.length > 0) await api.call('POST /topics/:topic/records', { topic, records: values.map(value => ({ value })) })
+  return id
+}
+
+async function allow(operation: 'READ' | 'DESCRIBE', resourceName: string): Promise<void> {
+  await api.call('POST /acls', { acls: [{ principal: 'User:alice', operation, resourceType: 'TOPIC', resourceName }] })
+  await cluster.sync()
+}
+
+const field = (name: string, type: unknown, physicalName = name, id = 0) => ({
+  name,
+  type,
+  nullable: true,
+  metadata: id === 0 ? {} : { 'delta.columnMapping.physicalName': physicalName, 'delta.columnMapping.id': id },
+})
+const struct = (...fields: object[]) => ({ type: 'struct', fields })
+const features = ['columnMapping', 'deletionVectors']
+
+function creation(schema: object, partitionColumns: string[] = [], mode = 'none'): object[] {
+  const configuration = { 'delta.columnMapping.mode': mode }
+  const format = { provider: 'parquet', options: {} }
+  return [
+    { protocol: { minReaderVersion: 3, minWriterVersion: 7, readerFeatures: features, writerFeatures: features } },
+    { metaData: { id: crypto.randomUUID(), format, schemaString: JSON.stringify(schema), partitionColumns, configuration } },
+  ]
+}
+
+async function added(location: string, path: string, file: Buffer, more = {}): Promise<object> {
+  await store.put(`${location}/${path}`, [file])
+  return { add: { path, size: file.length, partitionValues: {}, modificationTime: 1, dataChange: true, ...more } }
+}
+
+async function attach(name: string, actions: readonly object[], options = {}): Promise<void> {
+  await store.put(deltaCommitKey(`lake/${name}`, 0), commitOf(...actions))
+  await api.call('POST /attachments', { table: `lake/${name}`, name, ...options })
+}
+
+describe('queries', { concurrency: 2 }, () => {
+  test('a record is there right after its acknowledgement, through any broker, in the columns of a grown schema', async () => {
+    await topicWith('orders', ['{"country":"fr","amount":3,"user":{"id":1}}'], json)
+    const first = await api.call('POST /sql', { sql: 'SELECT country, sum(amount) AS sum FROM orders GROUP BY 1' })
+    assert.partialDeepStrictEqual(first, {
+      columns: [
+        { name: 'country', type: 'VARCHAR' },
+        { name: 'sum', type: 'HUGEINT' },
+      ],
+      rows: [['fr', 3]],
+      truncated: false,
+      tables: [{ name: 'orders', files: 1 }],
+    })
+    await api.call('POST /topics/:topic/records', { topic: 'orders', records: [{ value: '{"user":{"it\'s":"x"},"paid":true}' }] })
+    const atLeader = apiAt(urlOf(leader), login('admin', 'admin-secret'))
+    const all = await atLeader.call('POST /sql', { sql: 'FROM orders ORDER BY "offset"' })
+    assert.deepEqual(
+      all.rows.map(row => row.slice(7)),
+      [
+        ['fr', 3, { id: 1, "it's": null }, null],
+        [null, null, { id: null, "it's": 'x' }, true],
+      ],
+    )
+    const { columns } = await api.call('GET /sql/tables/:name', { name: 'topics.orders' })
+    assert.deepEqual(
+      columns.filter(({ name }) => !name.includes('.')),
+      all.columns,
+    )
+    assert.partialDeepStrictEqual(columns, [{ name: 'user.id', type: 'BIGINT' }])
+  })
+
+  test('only committed records count', async t => {
+    const id = await topicWith('payments', [])
+    const kafka = new Kafka({ brokers: [leader.address], logLevel: logLevel.NOTHING, retry: { retries: 20 } })
+    const producer = kafka.producer({ transactionalId: 'payer', createPartitioner: Partitioners.DefaultPartitioner })
+    t.after(() => producer.disconnect())
+    await producer.connect()
+    for (const value of ['abort', 'commit', 'open'] as const) {
+      const transaction = await producer.transaction()
+      await transaction.send({ topic: 'payments', messages: [{ key: 'é', value }] })
+      if (value !== 'open') await transaction[value]()
+    }
+    await eventually('the markers', () => leader.engine.partition(id, 0)!.lastStableOffset === 4)
+    assert.deepEqual(await rowsOf(api, "SELECT key, value FROM payments WHERE decode(value) LIKE '%o%'"), [['é', 'commit']])
+  })
+
+  test('Avro fields are columns, also those of a later schema', async () => {
+    await topicWith('avro', [], { 'bayou.value.format': 'schema' })
+    const tags = { name: 'tags', type: { type: 'map', values: 'long' }, default: {} }
+    for (const fields of [[], [tags]]) {
+      const schema = { type: 'record', name: 'R', fields: [{ name: 'n', type: 'long' }, ...fields] }
+      const answer = await fetch(`${urlOf(other)}/subjects/avro-value/versions`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json', ...login('admin', 'admin-secret') },
+        body: JSON.stringify({ schema: JSON.stringify(schema) }),
+      })
+      const { id } = (await answer.json()) as { id: number }
+      const bytes = Buffer.concat([
+        Buffer.of(0, 0, 0, 0, id),
+        avsc.Type.forSchema(schema as avsc.Schema).toBuffer({ n: id, tags: { a: 7 } }),
+      ])
+      await api.call('POST /topics/:topic/records', { topic: 'avro', records: [{ value: { base64: bytes.toString('base64') } }] })
+    }
+    assert.deepEqual(await rowsOf(api, 'SELECT n, tags FROM avro ORDER BY n'), [
+      [1, null],
+      [2, { a: 7 }],
+    ])
+  })
+
+  test('names with dots, dashes and capitals, and names that differ only in case, in one statement', async () => {
+    for (const name of ['shop.eu.sales', 'page-views', 'Clicks', 'twin', 'Twin', 'system.log', 'topics.x', 'x'])
+      await topicWith(name, [name])
+    await topicWith('empty', [])
+    const names = [
+      'shop.eu.sales',
+      '"shop.eu.sales"',
+      'topics."page-views"',
+      'CLICKS',
+      'twin',
+      '"Twin"',
+      'system.log',
+      '"topics.x"',
+      'topics.x',
+    ]
+    const sql = `WITH x AS (SELECT 'é' AS value) SELECT ${names.map(name => `(SELECT value FROM ${name})`).join()}, (FROM x),
+      (SELECT count(*) FROM empty), (SELECT twin.value || b.value FROM twin JOIN Twin b USING ("offset"))`
+    assert.deepEqual(await rowsOf(api, sql), [
+      ['shop.eu.sales', 'shop.eu.sales', 'page-views', 'Clicks', 'twin', 'Twin', 'system.log', 'topics.x', 'x', 'é', 0, 'twinTwin'],
+    ])
+    await refused(api.call('GET /sql/tables/:name', { name: 'TWIN' }), 400, 'INVALID_SQL', /twin or Twin/)
+    await refused(rowsOf(api, 'FROM page-views'), 400, 'INVALID_SQL', /^Parser Error: syntax error.*double quotes/s)
+  })
+
+  test('since leaves out files and rows, and limit cuts the result', async () => {
+    await topicWith('timed', [], forever)
+    const produce = (...times: number[]) =>
+      api.call('POST /topics/:topic/records', { topic: 'timed', records: times.map(timestamp => ({ value: '{"a":1}', timestamp })) })
+    await produce(1000)
+    const { rows, warnings } = await api.call('POST /sql', { sql: "PIVOT (SELECT value->>'a' AS a, 'x' AS b FROM timed) ON b" })
+    assert.deepEqual(rows, [[null, 1]])
+    assert.match(warnings.join(), /decode\(value\)/)
+    await produce(2999, 3000, 3001, 3002)
+    const result = await api.call('POST /sql', { sql: 'SELECT timestamp FROM timed ORDER BY 1', since: '1970-01-01T00:00:03Z', limit: 2 })
+    assert.deepEqual(result.rows, [['1970-01-01T00:00:03Z'], ['1970-01-01T00:00:03.001Z']])
+    assert.partialDeepStrictEqual(result, { truncated: true, tables: [{ files: 1 }] })
+  })
+
+  test('a query needs READ, and hidden topics do not seem to exist', async () => {
+    for (const name of ['read', 'described', 'hidden', 'Read']) await topicWith(name, [name])
+    await allow('READ', 'read')
+    await allow('DESCRIBE', 'described')
+    assert.deepEqual(await rowsOf(alice, 'SELECT value FROM "Read"'), [['read']])
+    await refused(rowsOf(alice, 'FROM "read" WHERE EXISTS (FROM described)'), 403, 'TOPIC_AUTHORIZATION_FAILED', /needs READ/)
+    await refused(rowsOf(alice, 'FROM hidden'), 404, 'UNKNOWN_TOPIC_OR_PARTITION', /^topic hidden: it does not exist/)
+    for (const name of ['hidden', 'missing', '__transaction_state'])
+      await refused(alice.call('GET /sql/tables/:name', { name }), 404, 'UNKNOWN_TOPIC_OR_PARTITION', /: it does not exist/)
+    assert.equal((await alice.call('GET /sql/tables/:name', { name: 'described' })).columns.length, 7)
+  })
+
+  test('a topic that cannot be flushed is refused', async () => {
+    const led = leader.engine.topic(await topicWith('stuck', []))!
+    await led.ensureTable()
+    const metaData = { ...led.table.snapshot.metadata, configuration: { 'delta.constraints.c': 'offset > 0' } }
+    await store.put(deltaCommitKey(led.table.location, 1), commitOf({ metaData }))
+    await api.call('POST /topics/:topic/records', { topic: 'stuck', records: [{ value: 'x' }] })
+    await refused(rowsOf(api, 'FROM stuck'), 503, 'TABLE_NOT_READABLE', /flushing is suspended/)
+  })
+
+  test('an attached table with partitions, column mapping, a widened type and a deletion vector', async () => {
+    const inner = struct(field('b"', 'string', 'p5', 5), field('new', 'long', 'p6', 6))
+    const schema = struct(
+      field('file_index', 'long', 'p1', 1),
+      field('day', 'date', 'p2', 2),
+      field("it's", 'string', 'p3', 3),
+      field('list', { type: 'array', elementType: inner, containsNull: true }, 'p4', 4),
+      field('map', { type: 'map', keyType: 'string', valueType: struct(field('v', 'long', 'p8', 8)), valueContainsNull: true }, 'p7', 7),
+    )
+    const vector = deletionVectorOf([0, 2])
+    const deletionVector = {
+      storageType: 'u',
+      pathOrInlineDv: 'ab^-aqEH.-t@S}K{vb[*k^',
+      offset: 1,
+      sizeInBytes: vector.length,
+      cardinality: 2,
+    }
+    await store.put(deletionVectorKey('lake/mapped', deletionVector)!, [deletionVectorFile(vector)])
+    const old = await parquetOf("SELECT range::INTEGER AS p1, [{p5: 'b', dropped: 1}, NULL] AS p4 FROM range(3)")
+    const recent = await parquetOf("SELECT 9::BIGINT AS p1, [{p6: 6}] AS p4, MAP {'k': {p8: 8}} AS p7")
+    await attach('mapped', [
+      ...creation(schema, ['day', "it's"], 'name'),
+      await added('lake/mapped', 'p2=x/b.parquet', recent, { partitionValues: { p2: null, p3: '' } }),
+      await added('lake/mapped', 'a.parquet', old, { partitionValues: { p2: '2026-01-02', p3: "'); --" }, deletionVector }),
+    ])
+    const { rows, warnings } = await api.call('POST /sql', { sql: 'FROM mapped ORDER BY 1', since: 5 })
+    assert.deepEqual(rows, [
+      [1, '2026-01-02', "'); --", [{ 'b"': 'b', new: null }, null], null],
+      [9, null, null, [{ 'b"': null, new: 6 }], { k: { v: 8 } }],
+    ])
+    assert.match(warnings.join(), /"since" does not apply to mapped/)
+  })
+
+  test('a file that has a column only under its id is refused, and not read as null', async () => {
+    const file = await parquetOf('SELECT 1::BIGINT AS other', ', FIELD_IDS {other: 1}')
+    await attach('by-id', [...creation(struct(field('n', 'long', 'p1', 1)), [], 'id'), await added('lake/by-id', 'a.parquet', file)])
+    await refused(rowsOf(api, 'FROM "by-id"'), 400, 'TABLE_NOT_READABLE', /"n" under its id/)
+  })
+
+  test('an attached topic shows no more than its consumers see', async () => {
+    const schema = struct(
+      field('id', 'long'),
+      field('secret', 'string'),
+      field('user', struct(field('city', 'string'), field('pin', 'long'))),
+    )
+    const file = await parquetOf("SELECT 1::BIGINT AS id, 's' AS secret, {city: 'Oslo', pin: 2::BIGINT} AS user")
+    await attach('part', [...creation(schema), await added('lake/part', 'a.parquet', file)], { key: 'id', value: 'column:user.city' })
+    await api.call('POST /attachments', { table: 'lake/part', name: 'late', from: 'latest' })
+    for (const name of ['part', 'late']) await allow('READ', name)
+    assert.deepEqual(await rowsOf(alice, 'FROM part'), [[1, { city: 'Oslo' }]])
+    const { columns } = await alice.call('GET /sql/tables/:name', { name: 'part' })
+    assert.equal(columns.map(({ name }) => name).join(), 'id,user,user.city')
+    await refused(rowsOf(alice, 'FROM late'), 403, 'CLUSTER_AUTHORIZATION_FAILED', /bayou\.attach\.from/)
+  })
+})

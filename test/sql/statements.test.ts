@@ -1,0 +1,121 @@
+/** What the process of a query makes of statements and values, without the process. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import * as fc from 'fast-check'
+import { inspect } from '../../src/sql/child/inspect.ts'
+import { blobText, jsonValue } from '../../src/sql/child/json-values.ts'
+import { withRenames } from '../../src/sql/renames.ts'
+import { identifier, literal } from '../../src/sql/sql-text.ts'
+import { connection } from './support.ts'
+
+async function tablesOf(sql: string): Promise<string> {
+  const { references } = await inspect(connection, sql).catch((error: Error) => assert.fail(`${sql}: ${error.message}`))
+  for (const { path, start, end } of references)
+    assert.ok(Buffer.from(sql).subarray(start, end).toString().replaceAll('"', '').includes(path.join('.')), sql)
+  return [...new Set(references.map(({ path }) => path.join('/')))].sort().join(' ')
+}
+
+test('all tables of a statement are found, with their places', async () => {
+  for (const [sql, tables] of Object.entries({
+    'select 1; -- one': '',
+    'SELECT \'éé\' FROM topics.a JOIN "b.c" USING (x) NATURAL JOIN d.e WHERE x IN (FROM "F-g")': 'F-g b.c d/e topics/a',
+    'WITH a AS (FROM a), b AS (FROM A) FROM B, c': 'a c',
+    'WITH a AS (SELECT 1) FROM a, topics.a': 'topics/a',
+    'FROM (WITH a AS (SELECT 1) FROM a), a': 'a',
+    'WITH RECURSIVE r AS (FROM a UNION ALL FROM r) FROM r': 'a',
+    'WITH RECURSIVE r(k) USING KEY (k) AS (SELECT 1 UNION ALL FROM recurring.r) FROM r, recurring.bills': 'recurring/bills',
+    'FROM a UNION BY NAME FROM b ORDER BY (FROM c)': 'a b c',
+    'DESCRIBE SELECT nope(x) FROM a': 'a',
+    'SUMMARIZE FROM a': 'a',
+    'UNPIVOT a ON x, y': 'a',
+    '/* é */ EXPLAIN ANALYZE FROM a': 'a',
+    'explain (format json) (from a)': 'a',
+    'PIVOT a ON x': 'a',
+    "PIVOT a ON x || ',', y IN (1, 2), f(z, 1) -- é\n USING sum(n) GROUP BY g": 'a',
+    'WITH p AS (PIVOT a JOIN b ON i = j ON x USING sum(n)) FROM p, (PIVOT c ON y), d': 'a b c d',
+    'FROM a, unnest(headers), range(3)': 'a',
+  }))
+    assert.equal(await tablesOf(sql), tables, sql)
+})
+
+test('a table gets another name in a statement, and keeps its alias', async () => {
+  const sql = `SELECT 'é a' FROM a, "a" b, a AS a2(x), a: a, s . "a"`
+  const renames = (await inspect(connection, sql)).references.map(reference => ({ reference, to: 'v' }))
+  assert.equal(withRenames(sql, renames), `SELECT 'é a' FROM v AS "a", v b, v AS a2(x), a: v, v AS "a"`)
+})
+
+test('anything but one query over tables is refused', async () => {
+  const others = [
+    "COPY a TO 'f'",
+    "ATTACH 'f'",
+    'INSTALL x',
+    'LOAD x',
+    'SET threads = 9',
+    'PRAGMA version',
+    'CALL range(1)',
+    'DELETE FROM a',
+  ]
+  for (const sql of [...others, 'CREATE TABLE t AS PIVOT a ON x', "EXPLAIN ANALYZE COPY a TO 'f'", "EXPORT DATABASE 'f'"])
+    await assert.rejects(inspect(connection, sql), /is no query/, sql)
+  for (const [sql, message] of Object.entries({
+    '-- nothing': /has 0/,
+    'FROM a; FROM b': /has 2/,
+    'PIVOT a ON x; EXPLAIN FROM b': /is no query/,
+    "WITH c AS (COPY a TO 'f') SELECT 1": /cannot contain COPY/,
+    "WITH c AS (COPY a TO 'f') PIVOT a ON x": /cannot contain COPY/,
+    'WITH c AS (INSERT INTO a VALUES (1)) SELECT 1': /cannot contain INSERT/,
+    "SELECT (FROM system.main.READ_TEXT('f'))": /read_text is not allowed/,
+    "FROM query('SELECT 1')": /query is not allowed/,
+    'SHOW TABLES': /SHOW is not supported/,
+    'SELEC 1': /syntax error at or near "SELEC"/,
+  }))
+    await assert.rejects(inspect(connection, sql), message, sql)
+})
+
+test('names and texts stay what they are in generated SQL', async () => {
+  const text = fc.string({ unit: fc.constantFrom(...'\'"\\;-/*$ \né😀a\0'), minLength: 1 })
+  const property = fc.asyncProperty(text, async value => {
+    const name = `n${value.replaceAll('\0', '')}`
+    const reader = await connection.runAndReadAll(`SELECT ${literal(value)} AS ${identifier(name)}`)
+    assert.deepEqual([reader.columnNames(), reader.getRows()], [[name], [[value]]])
+  })
+  await fc.assert(property, { seed: 1, numRuns: 50 })
+})
+
+test('values become JSON without loss', async () => {
+  await connection.run("SET TimeZone = 'UTC'")
+  for (const [expression, json] of Object.entries({
+    '[9007199254740991, 9007199254740993, -9007199254740992]': [9007199254740991, '9007199254740993', '-9007199254740992'],
+    '12345678901234567890.10': '12345678901234567890.10',
+    "['nan', 'inf', '-inf', '0.1', NULL]::FLOAT[]": ['NaN', 'Infinity', '-Infinity', 0.1, null],
+    "{tz: TIMESTAMPTZ '2026-01-02 03:04:05.000006+01', ns: TIMESTAMP_NS '2026-01-02 03:04:05.123456789'}": {
+      tz: '2026-01-02T02:04:05.000006Z',
+      ns: '2026-01-02T03:04:05.123456789',
+    },
+    "(DATE '2026-01-02', TIME '03:04', 'infinity'::TIMESTAMP, INTERVAL 36 HOUR)": ['2026-01-02', '03:04:00', 'infinity', '36:00:00'],
+    "MAP {'a': [1::BIGINT]}": { a: [1] },
+    "MAP {1: 'a'::BLOB}": [{ key: 1, value: 'a' }],
+    "{n: 1::BIGINT, l: ['a']}::VARIANT": { n: 1, l: ['a'] },
+    'encode(\'{"é":"\\n"}\')': '{"é":"\\n"}',
+    "'\\x00\\xFFa'::BLOB": '\\x00\\xFFa',
+  })) {
+    const reader = await connection.runAndReadAll(`SELECT ${expression}`)
+    assert.deepEqual(jsonValue(reader.value(0, 0), reader.columnType(0)), json, expression)
+  }
+  const all = await connection.runAndReadAll('FROM test_all_types(use_large_enum = false)')
+  for (const row of all.getRows()) {
+    const json = row.map((value, index) => jsonValue(value, all.columnType(index)))
+    assert.deepEqual(JSON.parse(JSON.stringify(json)), json)
+  }
+})
+
+test('the text of a blob has its bytes, and no control characters but line breaks and tabs', () => {
+  const pieces = ['\\', 'x', '41', 'é', '\u009B', '\x1B', '\n'].map(text => Buffer.from(text))
+  const property = fc.property(fc.array(fc.constantFrom(...pieces, Buffer.of(255))), parts => {
+    const text = blobText(Buffer.concat(parts))
+    const read = text.split(/\\x([\dA-F]{2})/).map((part, index) => Buffer.from(part, index % 2 === 1 ? 'hex' : 'utf8'))
+    assert.deepEqual(Buffer.concat(read), Buffer.concat(parts))
+    assert.doesNotMatch(text, /[^\P{Cc}\t\n\r]/u)
+  })
+  fc.assert(property, { seed: 1, numRuns: 500 })
+})
