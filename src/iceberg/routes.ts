@@ -192,11 +192,24 @@ export class CatalogRoutes {
   async #topicOf({ namespace: [first, ...rest], table, caller }: Call): Promise<TopicRecord> {
     const { journal } = this.#broker
     const name = [...rest, table].join('.')
-    const isVisible = isNamespace(first) && this.#may(caller, 'DESCRIBE', name)
-    if (isVisible) await journal.poll()
-    const topic = isVisible ? topicByName(journal.state, name) : null
-    if (topic === null || topic.internal) throw new Refusal(404, `there is no table ${first}.${name}`, 'NoSuchTableException')
+    const isVisible = (topic: TopicRecord): boolean => !topic.internal && this.#may(caller, 'DESCRIBE', topic.name)
+    await journal.poll()
+    const named = topicByName(journal.state, name)
+    const [topic, other] = named !== null && isVisible(named) ? [named] : (await this.#inLowerCase(name)).filter(isVisible)
+    if (!isNamespace(first) || topic === undefined || other !== undefined)
+      throw new Refusal(404, `there is no table ${first}.${name}`, 'NoSuchTableException')
     return topic
+  }
+
+  /** The topics whose name in lower case is `name`. Trino has no other names. */
+  async #inLowerCase(name: string): Promise<TopicRecord[]> {
+    const turns = new Turns(this.#broker.env.clock)
+    const topics: TopicRecord[] = []
+    for (const topic of Array.from(this.#broker.journal.state.topics.values())) {
+      if (topic.name.length === name.length && topic.name.toLowerCase() === name) topics.push(topic)
+      if (turns.isOver) await turns.next()
+    }
+    return topics
   }
 
   #may({ viewer, address }: Caller, operation: 'DESCRIBE' | 'READ', topic: string): boolean {

@@ -10,9 +10,9 @@ import { Serial } from '../tasks/serial.ts'
 import { Slots } from '../tasks/slots.ts'
 import { Turns } from '../turns.ts'
 import { NotIcebergError } from './errors.ts'
-import { groupFiles, hashOf } from './file-groups.ts'
+import { FileGrouper, hashOf } from './file-groups.ts'
 import type { FileGroup } from './file-groups.ts'
-import { nextMetadata, publishedMsOf, shapeOf } from './metadata.ts'
+import { nextMetadata, publishedMsOf, shapeOf, withoutExpired } from './metadata.ts'
 import type { Publication, TableMetadata } from './metadata.ts'
 import type { DeleteFile, DeletesJob } from './position-deletes.ts'
 import { Publications, retentionMinMs } from './publications.ts'
@@ -71,6 +71,8 @@ export class IcebergTables {
   /** By location, in the order of their last use. */
   readonly #tables = new Map<string, OpenTable>()
   readonly #contents = new WeakMap<TableState, Content>()
+  readonly #allFiles = new FileGrouper()
+  readonly #currentFiles = new FileGrouper()
   readonly #loads = new Slots(LOADS_AT_ONCE)
   readonly #cleanUps = new Serial()
 
@@ -126,7 +128,8 @@ export class IcebergTables {
       if (bayou.hash !== content.hash && !(isNewer && location === this.#urlOf(source))) continue
       const cleaned = this.#cleanUps.run(() => publications.cleanUp(this.#retentionMs(state)))
       cleaned.catch((error: unknown) => this.#parts.cleanUpFailed(source.location, error))
-      return result
+      const keptSinceMs = this.#parts.env.clock.now() - this.#retentionMs(state)
+      return { ...result, publication: withoutExpired(result.publication, keptSinceMs) }
     }
     throw new StoreError('unavailable', 'other brokers keep publishing other metadata of the table')
   }
@@ -134,8 +137,8 @@ export class IcebergTables {
   async #contentOf(source: SourceTable, state: TableState): Promise<Content> {
     const known = this.#contents.get(state)
     if (known !== undefined) return known
-    const groups = await groupFiles(state.files, new Turns(this.#parts.env.clock))
-    const vectors = groups.flatMap(({ files }) => files.filter(file => file.deletionVector !== null))
+    const groups = await this.#allFiles.group(state.files, new Turns(this.#parts.env.clock))
+    const vectors = groups.flatMap(({ withVector }) => withVector)
     if (vectors.length > PARTLY_DELETED_MAX)
       throw new NotIcebergError(
         `more than ${PARTLY_DELETED_MAX} of its files have deletion vectors; REORG TABLE … APPLY (PURGE) removes them`,
@@ -191,7 +194,7 @@ export class IcebergTables {
       if (!areAllCurrent(rows) && ++partlyDeleted > PARTLY_DELETED_MAX)
         throw new NotIcebergError(`more than ${PARTLY_DELETED_MAX} of its files have outdated rows; compaction or merging leaves fewer`)
     }
-    return await groupFiles([...current.keys()], turns)
+    return await this.#currentFiles.group([...current.keys()], turns)
   }
 
   /** Engines take two tables with one UUID for the same. */

@@ -115,6 +115,13 @@ const listEntries = formatOf(
     optional('partitions', 507, { type: 'array', 'element-id': 508, items: fieldSummary }),
   ]),
 )
+/** Summaries are optional, but Trino cannot list manifests without them. These bounds are the least and the greatest `int`. */
+const anyPartition = {
+  contains_null: true,
+  contains_nan: false,
+  lower_bound: Buffer.of(0, 0, 0, 0x80),
+  upper_bound: Buffer.of(0xff, 0xff, 0xff, 0x7f),
+}
 const long = avsc.Type.forSchema('long')
 const header = avsc.Type.forSchema({ type: 'map', values: 'string' })
 
@@ -151,6 +158,7 @@ export function encodeManifest(
 
 export function encodeManifestList(
   manifests: readonly ListedManifest[],
+  spec: readonly PartitionField[],
   snapshotId: number,
   number: number,
   turns: Turns,
@@ -170,7 +178,7 @@ export function encodeManifestList(
     added_rows_count: manifest.rows,
     existing_rows_count: 0,
     deleted_rows_count: 0,
-    partitions: null,
+    partitions: spec.map(() => anyPartition),
   }))
 }
 

@@ -134,9 +134,19 @@ export function nextMetadata(before: TableMetadata | null, { uuid, url, shape, s
     'current-snapshot-id': snapshot['snapshot-id'],
     refs: { main: { 'snapshot-id': snapshot['snapshot-id'], type: 'branch' } },
     snapshots,
-    'snapshot-log': snapshots.map(one => ({ 'snapshot-id': one['snapshot-id'], 'timestamp-ms': one['timestamp-ms'] })),
+    'snapshot-log': logOf(snapshots),
     'metadata-log': [],
   }
+}
+
+/** The metadata of a table that does not change outlast its earlier snapshots, whose files are deleted. */
+export function withoutExpired(publication: Publication, keptSinceMs: number): Publication {
+  const snapshots = publication.snapshots.filter((one, at, all) => at === all.length - 1 || publishedMsOf(one) >= keptSinceMs)
+  return { ...publication, snapshots, 'snapshot-log': logOf(snapshots) }
+}
+
+function logOf(snapshots: readonly IcebergSnapshot[]): object[] {
+  return snapshots.map(one => ({ 'snapshot-id': one['snapshot-id'], 'timestamp-ms': one['timestamp-ms'] }))
 }
 
 function isSame(a: unknown, b: unknown): boolean {

@@ -57,11 +57,14 @@ const primitives: ReadonlyMap<string, string> = new Map([
 /** A field keeps the id that it has in `before` unless its type has changed. Others get ids after `lastId`. Throws NotIcebergError. */
 export function numberFields(columns: readonly DeltaField[], before: readonly IcebergField[], lastId: number): NumberedFields {
   let [last, kept] = [lastId, 0]
+  const paths = new Set<string>()
   const number = (fields: readonly Pick<DeltaField, 'name' | 'type'>[], earlier: readonly Child[], path: string): IcebergField[] => {
     const byName = new Map(earlier.map(field => [field.name, field]))
     // Siblings get consecutive ids, as in Iceberg's own tables.
     const identified = fields.map(({ name, type }) => {
       const kind = kindOf(type, path + name)
+      // Iceberg's libraries find fields by their dotted paths, and cannot parse a schema in which two have the same.
+      if (paths.size === paths.add(path + name).size) throw new NotIcebergError(`two of its fields have the path ${path}${name}`)
       const old = byName.get(name)
       const isKept = old !== undefined && kind === (typeof old.type === 'string' ? old.type : old.type.type)
       kept += Number(isKept)

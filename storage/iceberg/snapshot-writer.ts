@@ -82,7 +82,7 @@ export class SnapshotWriter {
     const manifests = groups.flatMap(group => written.get(group)!)
     const id = 1 + Math.floor(this.#deps.env.random() * 2 ** 52)
     const list = await this.#part(hashOf(number, id), 'list.avro', async () => ({
-      body: await encodeManifestList(manifests, id, number, this.#turns),
+      body: await encodeManifestList(manifests, shape.spec, id, number, this.#turns),
       rows: 0,
     }))
     const total = (content: Content, field: 'files' | 'rows'): string =>
@@ -96,7 +96,7 @@ export class SnapshotWriter {
       summary: {
         operation: 'overwrite',
         'total-records': total('data', 'rows'),
-        'total-files-size': String(groups.flatMap(({ files }) => files).reduce((sum, file) => sum + file.objectBytes, 0)),
+        'total-files-size': String(groups.reduce((sum, { bytes }) => sum + bytes, 0)),
         'total-data-files': total('data', 'files'),
         'total-delete-files': total('deletes', 'files'),
         'total-position-deletes': total('deletes', 'rows'),
@@ -114,9 +114,9 @@ export class SnapshotWriter {
     if (this.#puts.size > 0) await this.#deps.store.delete([...this.#puts.keys()])
   }
 
-  async #manifestsOf({ files, hash }: FileGroup): Promise<ListedManifest[]> {
+  async #manifestsOf({ files, hash, withVector }: FileGroup): Promise<ListedManifest[]> {
     const data = await this.#manifest('data', hash, files.length, () => this.#entries(files, async file => [await this.#dataEntry(file)]))
-    const candidates = this.#plan.current === null ? files.filter(file => file.deletionVector !== null) : files
+    const candidates = this.#plan.current === null ? withVector : files
     const deletes = await this.#entries(candidates, file => this.#deleteEntries(file))
     if (deletes.length === 0) return [data]
     return [data, await this.#manifest('deletes', hashOf(deletes.map(({ url }) => url)), deletes.length, async () => deletes)]

@@ -56,6 +56,17 @@ test('every broker serves all acknowledged records of a topic, also after a move
   }
 })
 
+test('a name in lower case finds the topic that alone has it', async () => {
+  const statusOf = async (name: string, user = 'admin'): Promise<number> => (await ask(1, `${tables}/${name}`, basic(user))).status
+  await produceOk(clients[0]!, { name: 'WebShop', id: await cluster.createTopic('WebShop', brokers[0]!) }, batchOf(['a']))
+  assert.equal(await rows(1, 'webshop'), 1)
+  assert.deepEqual([await statusOf('WEBSHOP'), await statusOf('webshop', 'alice')], [404, 404])
+  await cluster.createTopic('webShop', brokers[0]!)
+  assert.equal(await statusOf('webshop'), 404)
+  await cluster.createTopic('webshop', brokers[0]!)
+  assert.deepEqual([await rows(1, 'webshop'), await rows(1, 'WebShop')], [0, 1])
+})
+
 test('all shards of a split topic are flushed', async () => {
   const topic = { name: 'split', id: await cluster.createTopic('split', brokers[0]!, 2, { [shardConfig]: '1' }) }
   for (const [id, shard] of shardIdsOf(brokers[0]!.journal.state.topics.get(topic.id)!).entries()) await cluster.move(shard, brokers[id]!)

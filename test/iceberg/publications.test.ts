@@ -8,14 +8,16 @@ import type { DeltaType } from '../../storage/delta/schema.ts'
 import { Snapshot } from '../../storage/delta/snapshot.ts'
 import { encodeStats } from '../../storage/delta/stats.ts'
 import { stateOf } from '../../storage/delta/table-state.ts'
+import { FileGrouper } from '../../storage/iceberg/file-groups.ts'
 import { IcebergTables } from '../../storage/iceberg/iceberg-tables.ts'
 import type { TableMetadata } from '../../storage/iceberg/metadata.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { partitionedLayout } from '../../storage/old-formats/partitioned-tables.ts'
 import { sharedLayout } from '../../storage/table-layout.ts'
+import { Turns } from '../../storage/turns.ts'
 import { realClock, seededRandom, testEnv } from '../support/env.ts'
-import { filesOf, positionsOf, rowsOf } from './support.ts'
+import { filesOf, positionsOf, readAvro, rowsOf } from './support.ts'
 
 const HOUR = 3_600_000
 const [topicId, location] = ['AAAAAAAAAAAAAAAAAAAAAQ', 'topics/t']
@@ -125,6 +127,7 @@ test('what readers would get wrong is refused with the reason', async () => {
     [table => table.add(1, { path: '../other/1.parquet' }), /outside of its folder/],
     [table => table.add(1, { path: 's3://other/1.parquet' }), /outside of its folder/],
     [table => table.add(1, { deletionVector: damaged }), /damaged deletion vector/],
+    [table => table.setColumns({ 'headers.element': 'long' }), /two of its fields have the path headers.element/],
     [table => table.setColumns({ v: 'variant' }), /column v has the type variant/],
     [table => table.commit({ metadata: { ...table.snapshot.metadata, partitionColumns: ['key'] } }), /partitioned by key/],
     [
@@ -140,6 +143,54 @@ test('what readers would get wrong is refused with the reason', async () => {
     await assert.rejects(broker.load(), { name: 'NotIcebergError', message })
     assert.deepEqual(await table.objects(), [])
     await broker.close()
+  }
+})
+
+test('a manifest has a summary for each partition field, which excludes no partition', async () => {
+  for (const [layout, bounds] of [
+    [sharedLayout, []],
+    [partitionedLayout, [[-(2 ** 31), 2 ** 31 - 1]]],
+  ] as const) {
+    const table = new Table(layout)
+    table.add()
+    const list = (await table.broker().load()).snapshots[0]!['manifest-list']
+    const [manifest] = await readAvro<{ partitions: { lower_bound: Buffer; upper_bound: Buffer }[] }>(table.store, list)
+    assert.deepEqual(
+      manifest!.partitions.map(one => [one.lower_bound.readInt32LE(), one.upper_bound.readInt32LE()]),
+      bounds,
+    )
+  }
+})
+
+test('a table that no longer changes stops listing the snapshots whose objects are deleted', async () => {
+  const table = new Table()
+  const broker = table.broker()
+  await broker.load()
+  table.add()
+  assert.equal((await broker.load()).snapshots.length, 2)
+  table.skippedMs += 2 * HOUR
+  const metadata = await broker.load()
+  await broker.close()
+  assert.deepEqual(await Promise.all(metadata.snapshots.map(async one => (await filesOf(table.store, metadata, one)).length)), [1])
+  assert.equal((metadata['snapshot-log'] as unknown[]).length, 1)
+})
+
+test('groups that follow the changes of a table equal those that are made anew', async () => {
+  const table = new Table()
+  const random = seededRandom(2)
+  const grouper = new FileGrouper()
+  const groupsOf = (by: FileGrouper) => by.group([...table.snapshot.allFiles()], new Turns(realClock))
+  table.add(5000)
+  for (let round = 0; round < 30; round++) {
+    const before = await groupsOf(grouper)
+    const { files } = before[Math.floor(random() * before.length)]!
+    const file = files.at(random() < 0.5 ? -1 : Math.floor(random() * files.length))!
+    if (round % 3 === 0) table.commit({ removes: [{ path: file.path, dataChange: true }] })
+    else table.add(round % 5 === 0 ? 700 : 1, round % 3 === 1 ? {} : { modificationTime: file.modifiedMs })
+    const groups = await groupsOf(grouper)
+    const summary = (all: typeof groups) => all.map(({ hash, bytes }) => [hash, bytes])
+    assert.deepEqual(summary(groups), summary(await groupsOf(new FileGrouper())))
+    assert.ok(groups.some(group => before.includes(group)))
   }
 })
 
