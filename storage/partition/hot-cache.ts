@@ -19,6 +19,10 @@ export interface CachedBatches {
 
 /** Reading a larger batch back costs little in comparison with its memory. */
 const SPARED_BYTES_MAX = 16 * 1024
+/** A closed log, with the topic and the table that it refers to, takes about as much memory as this many entries of the queue. */
+const ENTRIES_PER_OWNER = 1024
+/** Fewer useless entries are not worth a pass over the queue. */
+const USELESS_ENTRIES_MIN = 16 * ENTRIES_PER_OWNER
 
 export class HotCache {
   readonly #bytesMax: number
@@ -30,6 +34,8 @@ export class HotCache {
   /** Entries that were in the queue when bytes were last set to be spared, and of these bytes those that were not used yet. */
   #roundEntries = 0
   #spareBytes = 0
+  /** Since the last sweep: batches that their owners evicted, and the weight of closed owners. */
+  #useless = 0
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
@@ -46,16 +52,20 @@ export class HotCache {
     this.trim()
   }
 
-  /**
-   * A batch of this size was evicted by its owner, for example because its topic was deleted. Its entry in the queue stays until it is the
-   * oldest.
-   */
+  /** A batch of this size was evicted by its owner, for example by retention. Its entry in the queue stays for a while. */
   released(bytes: number): void {
     this.#bytes -= bytes
+    if (bytes > 0) this.#useless++
+  }
+
+  /** An owner adds no more batches, and only its entries in the queue keep it in memory. */
+  ownerClosed(): void {
+    this.#useless += ENTRIES_PER_OWNER
   }
 
   /** Evicts from the oldest on until the budget holds or the oldest is not durable. */
   trim(): void {
+    if (this.#useless > Math.max(USELESS_ENTRIES_MIN, this.#owners.length / 2)) this.#sweep()
     while (this.#head < this.#owners.length) {
       const owner = this.#owners[this.#head]!
       const number = this.#numbers[this.#head]!
@@ -73,6 +83,20 @@ export class HotCache {
         this.#head = 0
       }
     }
+  }
+
+  /** Removes the entries of evicted batches. While the cache has room, they would never become the oldest. */
+  #sweep(): void {
+    const [owners, numbers] = [this.#owners, this.#numbers]
+    let kept = 0
+    for (let at = this.#head; at < owners.length; at++) {
+      if (owners[at]!.cachedBytes(numbers[at]!) === 0) continue
+      owners[kept] = owners[at]!
+      numbers[kept++] = numbers[at]!
+    }
+    owners.length = numbers.length = kept
+    this.#roundEntries = Math.min(this.#roundEntries, kept)
+    this.#head = this.#useless = 0
   }
 
   /** Moves a small unflushed batch to the end of the queue, unless too many were moved since the queue was last gone through. */

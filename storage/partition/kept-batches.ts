@@ -65,6 +65,7 @@ export class KeptBatches implements CachedBatches {
   /** For a log that is given up. The lane still writes batches from `durableEnd` on; the cache evicts those later. */
   clear(durableEnd: Offset): void {
     this.#evictBelow(durableEnd)
+    this.#cache.ownerClosed()
     this.#retained = null
   }
 

@@ -111,3 +111,32 @@ test('small batches count with the memory around them: a budget of a megabyte do
   assert.ok(resident > 1000 && resident <= 2048, `${resident} of them`)
   assert.ok(host.cache.bytes <= 1024 * 1024)
 })
+
+test('behind a batch that stays, the cache lets go of closed logs and of batches that their owners evicted', t => {
+  const cache = new HotCache(1_000_000)
+  const quiet = new TestBatches()
+  quiet.addTo(cache, 10)
+  const comeAndGo = (batches: number, isClosed: boolean): TestBatches => {
+    const owner = new TestBatches()
+    for (let number = 0; number < batches; number++) {
+      owner.addTo(cache, 10)
+      owner.evict(number)
+      cache.released(10)
+    }
+    if (isClosed) cache.ownerClosed()
+    return owner
+  }
+  for (const [batches, isClosed] of [
+    [1, true],
+    [1000, false],
+  ] as const) {
+    const first = comeAndGo(batches, isClosed)
+    for (let i = 0; i < 40; i++) comeAndGo(batches, isClosed)
+    const asked = t.mock.method(first, 'cachedBytes')
+    // Drives all others out, so that the cache goes through its whole queue.
+    quiet.addTo(cache, 2_000_000)
+    assert.equal(asked.mock.callCount(), 0)
+    assert.equal(cache.bytes, 0)
+    quiet.addTo(cache, 10)
+  }
+})
