@@ -135,6 +135,8 @@ const CONVERSIONS_AT_ONCE = 4
 /** Estimated memory of a fetch that reads from the store, beside the cache. */
 const COLD_BYTES_PER_FETCH = 16 * 1024 * 1024
 const JOURNAL_POLL_MS = 2000
+/** For `journal.retention.ms=auto`. */
+const JOURNAL_RETENTION_MS = 3_600_000
 /** Large requests may take this fraction of the JavaScript heap. Their handlers and responses take about as much again. */
 const LARGE_REQUESTS_SHARE = 8
 /** A start is given up after the store has refused all writes for this long. Otherwise it would wait, and clients could not even read. */
@@ -454,6 +456,7 @@ const LANE_SAVED_MS_MAX = 60_000
 export function engineOptions(config: Config, budget?: LaneBudget): EngineOptions {
   const parquetCompression = config['table.parquet.compression']
   const retention = laneRetention(config)
+  const journalMs = config['journal.retention.ms']
   return {
     nodeId: config['node.id'],
     lane: {
@@ -469,6 +472,8 @@ export function engineOptions(config: Config, budget?: LaneBudget): EngineOption
     ...(retention.bytesMax > 0 ? { laneRetention: retention } : {}),
     checkpointIntervalMs: config['lane.checkpoint.interval.ms'],
     journalPollMs: JOURNAL_POLL_MS,
+    journalTrim:
+      journalMs === 'auto' ? { retentionMs: JOURNAL_RETENTION_MS, raisesLevel: false } : { retentionMs: journalMs, raisesLevel: true },
     cacheBytes: config['cache.bytes'],
     producerExpirationMs: config['producer.id.expiration.ms'],
     retentionCheckIntervalMs: config['log.retention.check.interval.ms'],

@@ -8,6 +8,7 @@ export function digits20(n: number): string {
 export const journalPrefix = 'meta/journal/'
 const heartbeatPrefix = 'meta/brokers/'
 export const journalSnapshotPrefix = 'meta/snapshots/'
+export const journalBasePrefix = 'meta/bases/'
 /** Lists the tables that are not at `topics/<name>`; a hint (`topic/table-places.ts`). */
 export const tablePlacesKey = 'meta/tables'
 
@@ -17,6 +18,16 @@ export function journalKey(version: LogVersion): string {
 
 export function journalSnapshotKey(version: LogVersion): string {
   return `${journalSnapshotPrefix}${digits20(version)}.json`
+}
+
+export function journalBaseKey(version: LogVersion, floor: LogVersion): string {
+  return `${journalBasePrefix}${digits20(version)}-${digits20(floor)}.json`
+}
+
+/** Returns null for any other key. */
+export function parseJournalBaseKey(key: string): { readonly version: LogVersion; readonly floor: LogVersion } | null {
+  const match = /^meta\/bases\/(\d{20})-(\d{20})\.json$/.exec(key)
+  return match === null ? null : { version: Number(match[1]), floor: Number(match[2]) }
 }
 
 export const schemaLogPrefix = 'meta/schemas/log/'

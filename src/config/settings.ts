@@ -2,6 +2,7 @@
  * Every setting of the broker, declared once. Flags, environment variables, the file, `bayou config`, docs/CONFIG.md and the `Config` type
  * follow from these declarations. Each text names the unit of the value.
  */
+import { journalRetentionMinMs } from '../../storage/journal/floor.ts'
 import { address, flag, integer, integerOrAuto, kafka, long, oneOf, optionalAddress, ratio, someOf, text } from './setting.ts'
 import type { Setting } from './setting.ts'
 import { clusterSettings } from './cluster-settings.ts'
@@ -386,6 +387,11 @@ const laneSettings = {
     'Bytes of the newest segments of the write-ahead log that are kept after their records are in the tables. Consumers that are behind read them much faster than tables. `auto` is 4 GiB in a bucket and 1 GiB in a directory; 0 keeps none.',
   ),
   'lane.retention.ms': long(hour, second, 'Milliseconds after which a segment of the write-ahead log is not kept for consumers any more.'),
+  'journal.retention.ms': integerOrAuto(
+    journalRetentionMinMs,
+    7 * day,
+    'Milliseconds for which entries of the journal, which has the metadata, are kept at least. They are deleted only at journal level 4. A number raises the cluster to that level, after which release f4b097e cannot read the store. `auto` is an hour, and raises nothing.',
+  ),
 }
 
 const tableSettings = {

@@ -8,6 +8,7 @@ import type { FlushOptions } from '../flush/flush-schedule.ts'
 import type { Registration } from '../journal/cluster-changes.ts'
 import type { TopicRecord } from '../journal/entries.ts'
 import type { Journal } from '../journal/journal.ts'
+import type { JournalTrimOptions } from '../journal/trimmer.ts'
 import type { LaneId, LaneObserver, LaneOptions } from '../lane/types.ts'
 import type { MaintenanceObserver, TableMaintenanceOptions } from '../maintenance/job.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
@@ -28,6 +29,8 @@ export interface EngineOptions {
   readonly checkpointIntervalMs: number
   /** Absent if the owner of the engine polls the journal. */
   readonly journalPollMs?: number
+  /** Without it, this process deletes no entries of the journal. */
+  readonly journalTrim?: JournalTrimOptions
   readonly cacheBytes: number
   /** Limit on durable bytes that are not in tables yet; beyond it producers wait. Default: three quarters of the cache, at least 64 MiB. */
   readonly backlogBytesMax?: number

@@ -45,7 +45,7 @@ import type { Incarnation, LogVersion, Offset, Uuid } from '../types.ts'
 import { AppendGate } from './append-gate.ts'
 import type { EngineDependencies } from './engine-dependencies.ts'
 import { LedBundles } from './led-bundles.ts'
-import { every, startTableChecks } from './loops.ts'
+import { every, startJournalTrim, startTableChecks } from './loops.ts'
 import { announceServing, announceStop, nodeIdOf, reasonToEnd, register } from './membership.ts'
 import { createServices } from './services.ts'
 
@@ -397,6 +397,8 @@ export class StorageEngine implements PartitionHost {
     const restAfter = (tookMs: number): number => Math.min(CHECKPOINT_RESTS * tookMs, CHECKPOINT_REST_MAX_MS)
     every(services, options.checkpointIntervalMs, () => this.checkpoint(), restAfter)
     this.#followJournal()
+    const isCoordinator = (): boolean => this.bundles.epochOf(internalBundle) !== null
+    if (options.journalTrim !== undefined) startJournalTrim(services, options.journalTrim, isCoordinator)
     const retention = new Retention({
       maintenance: services.maintenance,
       observer,

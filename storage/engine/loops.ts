@@ -1,4 +1,8 @@
 /** The tasks that an engine repeats until it stops. */
+import { trimLevel } from '../journal/cluster-changes.ts'
+import { reachLevel } from '../journal/levels.ts'
+import { JournalTrimmer } from '../journal/trimmer.ts'
+import type { JournalTrimOptions } from '../journal/trimmer.ts'
 import { hasBecomeDirty } from '../maintenance/jobs/key-compaction.ts'
 import type { Retention } from '../maintenance/retention.ts'
 import { SweepSchedule } from '../maintenance/sweep-schedule.ts'
@@ -23,6 +27,20 @@ export function every(
       await task().catch((err: unknown) => warn('a background task failed and will be tried again', { err }))
       restMs = Math.max(ms, restAfter(env.clock.monotonic() - startedMs))
     }
+  })
+}
+
+/** Starts to trim the journal, whenever `isInCharge` returns true. */
+export function startJournalTrim(services: TopicServices, options: JournalTrimOptions, isInCharge: () => boolean): void {
+  const { store, journal, scope, warn } = services
+  const trimmer = new JournalTrimmer(store, options)
+  const trim = async (): Promise<void> => {
+    if (options.raisesLevel) await reachLevel(journal, trimLevel, scope.signal)
+    await trimmer.trim(journal.state, isInCharge())
+  }
+  scope.spawn(async () => {
+    do await trim().catch((err: unknown) => warn('a background task failed and will be tried again', { err }))
+    while (await scope.sleep(options.retentionMs))
   })
 }
 

@@ -1,26 +1,33 @@
 /**
  * The journal: cluster metadata as a put-if-absent log. There is no controller. A change is validated against the newest
  * state and appended as the next version; if another writer was first, its entry is read and the change is validated again.
- * Changes that are requested while an append is under way share the next entry.
+ * Changes that are requested while an append is under way share the next entry. Where entries may have been trimmed, none is
+ * applied before the floor has been checked (`floor.ts`).
  */
 import type { Env } from '../env.ts'
 import type { CreateOnceOptions } from '../log/create-once.ts'
+import type { LogAppendOutcome } from '../log/put-if-absent-log.ts'
 import { PutIfAbsentLog } from '../log/put-if-absent-log.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { StoreError } from '../objects/object-store.ts'
-import { journalKey, journalPrefix, journalSnapshotKey, journalSnapshotPrefix, laneStoreLabelKey } from '../paths.ts'
+import { journalKey } from '../paths.ts'
 import { backoffMs, retry } from '../tasks/retry.ts'
 import { SingleFlight } from '../tasks/single-flight.ts'
 import type { LogVersion } from '../types.ts'
 import { assertNever } from '../types.ts'
 import type { JournalChange, JournalEntry } from './entries.ts'
 import { decodeChange, decodeEntry, journalFormat } from './entries.ts'
+import { JournalFloor } from './floor.ts'
+import { loadJournal } from './load.ts'
+import { writeSnapshot } from './snapshots.ts'
 import type { JournalState } from './state.ts'
-import { JournalFold, applyEntry, decodeSnapshot, emptyJournalState, encodeSnapshot, lengthOf } from './state.ts'
+import { JournalFold, applyEntry, emptyJournalState, lengthOf } from './state.ts'
 
 export interface JournalOptions {
   /** A snapshot is written after this many changes. Default 500. */
   readonly snapshotEveryChanges?: number
+  /** See `JournalFloor`. */
+  readonly trustMs?: number
   /** Nothing can be appended: each attempt is `aborted` at once. */
   readonly isReadOnly?: boolean
   readonly createOnce?: Omit<CreateOnceOptions, 'signal' | 'winnerBytesMax'>
@@ -51,8 +58,8 @@ const changesMax = 1000
  * single append may exceed it.
  */
 const entryConfigsLengthMax = 1024 * 1024
-/** Snapshots that are kept. */
-const snapshotsKept = 2
+/** Entries that a poll reads for one check of the floor, at most. */
+const entriesPerCheck = 32
 /** Entries that `newestEntries` returns. */
 const entriesKept = 4
 
@@ -73,6 +80,7 @@ export class Journal {
   readonly #env: Env
   readonly #options: JournalOptions
   readonly #log: PutIfAbsentLog<JournalEntry>
+  readonly #floor: JournalFloor
   readonly #closing = new AbortController()
   readonly #listeners = new Set<() => void>()
   readonly #polling = new SingleFlight()
@@ -88,6 +96,7 @@ export class Journal {
     this.#env = env
     this.#options = options
     this.#state = state
+    this.#floor = new JournalFloor(store, env.clock, options.trustMs)
     this.#log = new PutIfAbsentLog(store, env, {
       keyOf: journalKey,
       decode: decodeEntry,
@@ -104,13 +113,7 @@ export class Journal {
 
   static async #read(store: ObjectStore, env: Env, options: JournalOptions): Promise<Journal> {
     const journal = new Journal(store, env, options, emptyJournalState)
-    const fold = new JournalFold(await newestSnapshot(store))
-    for await (const { version, entry } of journal.#log.entriesAfter(fold.state.version)) {
-      fold.entry(version, entry)
-      journal.#changesSinceSnapshot += entry.changes.length
-    }
-    journal.#state = fold.seal()
-    await assertWhole(store, journal.#state.version)
+    await journal.#load()
     return journal
   }
 
@@ -139,7 +142,8 @@ export class Journal {
 
   /**
    * Appends what `build` proposes for the newest state. `build` must be pure: it runs again after every conflict, and its argument is valid
-   * during the call only. Throws StoreErrors that are not retriable (the change may be in the journal then); after others it tries again.
+   * during the call only. Throws StoreErrors that are not retriable, and `timeout` if the write has outlasted the retention of the
+   * journal; the change may be in the journal then. After other errors it tries again.
    */
   async append<R = never>(
     build: (state: JournalState) => JournalProposal<R>,
@@ -162,7 +166,7 @@ export class Journal {
 
   /**
    * Reads the entries that other processes have appended, at least those that were durable before the call. Returns their number. Takes one
-   * GET if there are none. Throws StoreError.
+   * GET if there are none, and a listing every few minutes if the journal is trimmed. Throws StoreError.
    */
   async poll(): Promise<number> {
     const { version } = this.#state
@@ -180,21 +184,77 @@ export class Journal {
     await this.#snapshot.running
   }
 
-  /** Like `poll`, but tries again until the store answers, the journal is closed, or no caller of the batch waits any more. */
-  async #pollFor(batch: readonly Pending[]): Promise<void> {
+  /** Repeats a read until the store answers, the journal is closed, or no caller of the batch waits any more. */
+  async #readFor(batch: readonly Pending[], read: () => Promise<unknown> = () => this.poll()): Promise<void> {
     const { delayMs = 10, delayMaxMs = 2000 } = this.#options.createOnce ?? {}
     const { signal } = this.#closing
-    const poll = async (): Promise<void> => {
-      if (batch.some(({ stage }) => stage !== 'done')) await this.poll()
+    const attempt = async (): Promise<void> => {
+      if (batch.some(({ stage }) => stage !== 'done')) await read()
     }
-    await retry(this.#env, poll, { signal, delayMs, delayMaxMs }).catch((error: unknown) => {
+    await retry(this.#env, attempt, { signal, delayMs, delayMaxMs }).catch((error: unknown) => {
       if (!signal.aborted) throw error
       for (const pending of batch) abandon(pending)
     })
   }
 
   async #poll(): Promise<void> {
-    for await (const { version, entry } of this.#log.entriesAfter(this.#state.version)) this.#applied(version, entry)
+    const began = this.#floor.now()
+    const { currentAt } = this.#floor
+    const unchecked: NumberedEntry[] = []
+    // The state may advance meanwhile, by an append or by `adopt`.
+    let next = this.#state.version + 1
+    for await (const { version, entry } of this.#log.entriesAfter(next - 1)) {
+      if (!this.#mayBeTrimmed(version)) {
+        this.#applied(version, entry)
+        next++
+      } else if (unchecked.push({ version, entry }) === entriesPerCheck) {
+        if (await this.#isTrimmed(next)) return await this.#load()
+        for (const read of unchecked.splice(0)) this.#applied(read.version, read.entry)
+        next = version + 1
+      }
+    }
+    if (unchecked.length === 0 && this.#floor.isRecent(currentAt)) return
+    if (await this.#isTrimmed(next)) return await this.#load()
+    for (const read of unchecked) this.#applied(read.version, read.entry)
+    this.#floor.noteCurrent(began)
+  }
+
+  /** Reads the journal anew from a snapshot. */
+  async #load(): Promise<void> {
+    const began = this.#floor.now()
+    const { state, changesSinceSnapshot } = await loadJournal(this.#store, this.#log, this.#floor)
+    this.#floor.noteCurrent(began)
+    if (state.version <= this.#state.version) return
+    this.#newestEntries = []
+    this.#changesSinceSnapshot = changesSinceSnapshot
+    this.#advance(state)
+  }
+
+  /** The state must have the entry before `version`, or a `keptUpTo`. */
+  #mayBeTrimmed(version: LogVersion): boolean {
+    return version > (this.#state.keptUpTo ?? Infinity)
+  }
+
+  /** Whether a read or write of this entry that has ended proves nothing. */
+  async #isTrimmed(version: LogVersion): Promise<boolean> {
+    return this.#mayBeTrimmed(version) && version < (await this.#floor.read())
+  }
+
+  /** Like `PutIfAbsentLog.append`, but the outcome is that in the journal, also if the key had been trimmed. */
+  async #write(batch: readonly Pending[], version: LogVersion, entry: JournalEntry): Promise<LogAppendOutcome<JournalEntry>> {
+    const began = this.#floor.now()
+    const outcome = await this.#log.append(version, entry, { ...this.#options.createOnce, signal: this.#closing.signal })
+    if (outcome.kind === 'aborted' || !this.#mayBeTrimmed(version)) return outcome
+    let isTrimmed = null as boolean | null
+    await this.#readFor(batch, async () => (isTrimmed = await this.#isTrimmed(version)))
+    if (isTrimmed === null) return { kind: 'aborted' }
+    if (!isTrimmed) {
+      if (outcome.kind === 'won') this.#floor.noteCurrent(began)
+      return outcome
+    }
+    // The entry that was deleted may have been this one, so the changes must not be built again.
+    await this.#readFor(batch, () => this.#load())
+    throw new StoreError('timeout', `${journalKey(version)} was trimmed while it was being written; the change may be in the journal`)
   }
 
   async #run(): Promise<void> {
@@ -207,18 +267,20 @@ export class Journal {
   /** Appends a batch of changes as one entry. Builds them anew whenever another writer has taken the number of the entry. */
   async #commit(batch: Pending[]): Promise<void> {
     try {
+      // The next version of a process that was idle or paused may be trimmed.
+      if (this.#state.keptUpTo !== null && !this.#floor.isRecent(this.#floor.currentAt)) await this.#readFor(batch)
       for (let losses = 0; ;) {
         const version = this.#state.version + 1
         const proposed = this.#propose(batch)
         if (proposed.changes.length === 0) {
           // A refusal may be based on an old state: if there are newer entries, the batch is built again.
-          if (proposed.answers.size > 0) await this.#pollFor(batch)
+          if (proposed.answers.size > 0) await this.#readFor(batch)
           if (this.#state.version >= version) continue
           return settle(proposed.answers)
         }
         for (const pending of proposed.answers.keys()) pending.stage = 'sent'
         const entry: JournalEntry = { v: journalFormat, commitId: this.#env.uuid(), atMs: this.#wallMs(), changes: proposed.changes }
-        const outcome = await this.#log.append(version, entry, { ...this.#options.createOnce, signal: this.#closing.signal })
+        const outcome = await this.#write(batch, version, entry)
         switch (outcome.kind) {
           case 'won':
             this.#applied(version, entry)
@@ -229,7 +291,7 @@ export class Journal {
             for (const pending of batch) if (pending.stage === 'sent') pending.stage = 'queued'
             // After a second loss, this process is far behind or other writers compete. A read costs less than a write that fails.
             if (++losses > 2) await this.#env.clock.sleep(backoffMs(this.#env, losses - 2, 5, 200), this.#closing.signal)
-            if (losses > 1) await this.#pollFor(batch)
+            if (losses > 1) await this.#readFor(batch)
             break
           case 'aborted':
             for (const pending of batch) abandon(pending)
@@ -282,9 +344,13 @@ export class Journal {
   /** Applies the entry to the state unless that was done before: a poll and an append may both have read the entry. */
   #applied(version: LogVersion, entry: JournalEntry): void {
     if (version <= this.#state.version) return
-    this.#state = applyEntry(this.#state, version, entry)
+    this.#advance(applyEntry(this.#state, version, entry))
     this.#newestEntries = [...this.#newestEntries, { version, entry }].slice(-entriesKept)
     this.#changesSinceSnapshot += entry.changes.length
+  }
+
+  #advance(state: JournalState): void {
+    this.#state = state
     for (const listener of this.#listeners) queueMicrotask(listener)
   }
 
@@ -332,58 +398,4 @@ function finish(pending: Pending, answer: (stage: Pending['stage']) => void): vo
   if (stage === 'done') return
   pending.stage = 'done'
   answer(stage)
-}
-
-/**
- * Throws StoreError `invalid` if entries were deleted: a broker would write over those that follow, and topics would be gone.
- * `version`: the last entry before the first that is not there.
- */
-async function assertWhole(store: ObjectStore, version: LogVersion): Promise<void> {
-  // Looked for first: the first entry is written before any lane.
-  const hasLanes = version === 0 && (await store.list('lanes/', { limit: 1 })).length > 0
-  const [later] = await store.list(journalPrefix, { after: journalKey(version), limit: 1 })
-  // The next entry itself may have been appended meanwhile, also during the listing.
-  if (later !== undefined && later.key > journalKey(version + 1) && (await store.head(journalKey(version + 1))) === null)
-    throw new StoreError('invalid', `${journalKey(version + 1)} is missing: it was deleted, restore it from a copy`)
-  if (!hasLanes || later !== undefined) return
-  if ((await store.head(laneStoreLabelKey)) !== null)
-    throw new StoreError('invalid', `it is a lane store, for the setting lane.store. Its main store is the "store" in ${laneStoreLabelKey}`)
-  throw new StoreError('invalid', `${journalPrefix} is empty although lanes/ is not: it was deleted, restore it from a copy`)
-}
-
-/** The newest snapshot that can be read and that belongs to this journal; the empty state when there is none. */
-async function newestSnapshot(store: ObjectStore): Promise<JournalState> {
-  const snapshots = await store.list(journalSnapshotPrefix)
-  for (const { key } of snapshots.toReversed()) {
-    const bytes = await store.get(key)
-    if (bytes === null) continue
-    const state = readable(bytes)
-    if (state === null) continue
-    const entry = await store.get(journalKey(state.version))
-    if (entry !== null && readableCommitId(entry, state.version) === state.commitId) return state
-  }
-  return emptyJournalState
-}
-
-function readable(bytes: Uint8Array): JournalState | null {
-  try {
-    return decodeSnapshot(bytes)
-  } catch {
-    return null
-  }
-}
-
-function readableCommitId(bytes: Uint8Array, version: LogVersion): string | null {
-  try {
-    return decodeEntry(JSON.parse(new TextDecoder().decode(bytes)), version).commitId
-  } catch (error) {
-    if (error instanceof StoreError || error instanceof SyntaxError) return null
-    throw error
-  }
-}
-
-async function writeSnapshot(store: ObjectStore, state: JournalState): Promise<void> {
-  await store.put(journalSnapshotKey(state.version), [encodeSnapshot(state)])
-  const snapshots = await store.list(journalSnapshotPrefix)
-  await store.delete(snapshots.slice(0, -snapshotsKept).map(object => object.key))
 }

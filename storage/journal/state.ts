@@ -5,7 +5,7 @@
  */
 import { upgradeSnapshot } from '../old-formats/journal-snapshots.ts'
 import type { LogVersion, Uuid } from '../types.ts'
-import { leadersLevel, shardsLevel } from './cluster-changes.ts'
+import { leadersLevel, shardsLevel, trimLevel } from './cluster-changes.ts'
 import { ClusterFold } from './cluster-fold.ts'
 import { decodeCluster, encodeCluster } from './cluster-state.ts'
 import type { ClusterState } from './cluster-state.ts'
@@ -32,6 +32,11 @@ export interface JournalState extends ClusterState {
   readonly version: LogVersion
   /** Commit id of that entry; empty for none. */
   readonly commitId: string
+  /**
+   * The entry that raised the cluster to `trimLevel`; null before that. Entries up to it are never deleted, so that a process of an earlier
+   * release reads on to it and stops.
+   */
+  readonly keptUpTo: LogVersion | null
   readonly clusterId: Uuid | null
   /** Topics that exist. */
   readonly topics: ReadonlyMap<Uuid, TopicRecord>
@@ -58,6 +63,7 @@ export interface JournalState extends ClusterState {
 export const emptyJournalState: JournalState = {
   version: firstJournalVersion - 1,
   commitId: '',
+  keptUpTo: null,
   clusterId: null,
   topics: new Map(),
   partitionCount: 0,
@@ -140,7 +146,8 @@ export class JournalFold {
   entry(version: LogVersion, entry: JournalEntry): void {
     if (version !== this.#state.version + 1) throw new RangeError(`journal entry ${version} after ${this.#state.version}`)
     for (const change of entry.changes) this.change(version, entry.atMs, change)
-    this.#state = { ...this.#state, version, commitId: entry.commitId }
+    const keptUpTo = this.#state.keptUpTo ?? (this.#state.level >= trimLevel ? version : null)
+    this.#state = { ...this.#state, version, commitId: entry.commitId, keptUpTo }
   }
 
   /** Applies one change of entry `version`; returns false if it is void. */
@@ -320,6 +327,7 @@ export function encodeSnapshot(state: JournalState): Uint8Array {
     v: snapshotFormat,
     version: state.version,
     commitId: state.commitId,
+    ...(state.keptUpTo !== null && { keptUpTo: state.keptUpTo }),
     clusterId: state.clusterId,
     topics: [...state.topics.values()],
     deletedTopics: [...state.deletedTopics.values()],
@@ -347,6 +355,7 @@ export function decodeSnapshot(bytes: Uint8Array): JournalState {
   return {
     version: fields.count('version'),
     commitId: fields.string('commitId'),
+    keptUpTo: fields.count('level') >= trimLevel ? fields.count('keptUpTo') : null,
     clusterId: fields.optionalString('clusterId'),
     topics: new Map(topics.map(topic => [topic.id, topic])),
     partitionCount: topics.reduce((sum, topic) => sum + topic.partitions, 0),

@@ -6,6 +6,7 @@ import { CheckpointReader } from '../../storage/recovery/checkpoint-codec.ts'
 import { bundleOfShard, isLive } from '../../storage/journal/cluster-state.ts'
 import type { Hop } from '../../storage/journal/cluster-state.ts'
 import { decodeEntry } from '../../storage/journal/entries.ts'
+import { listBases } from '../../storage/journal/floor.ts'
 import { shardIdsOf } from '../../storage/journal/shards.ts'
 import { applyEntry, emptyJournalState } from '../../storage/journal/state.ts'
 import { listSegments } from '../../storage/lane/listing.ts'
@@ -17,7 +18,7 @@ import { laneSegmentKey } from '../../storage/paths.ts'
 import type { Clock } from '../../storage/env.ts'
 
 /** Objects that may be overwritten. */
-const hints = /\/_last_checkpoint$|^meta\/tables$|^meta\/snapshots\/|^meta\/brokers\/|^quarantine\//
+const hints = /\/_last_checkpoint$|^meta\/tables$|^meta\/(snapshots|bases)\/|^meta\/brokers\/|^quarantine\//
 
 interface LaneBook {
   readonly name: string
@@ -56,6 +57,8 @@ export class Disk implements ObjectStore {
   journal = emptyJournalState
   /** All its states so far, by version. */
   readonly journalStates = new Map([[0, emptyJournalState]])
+  /** Versions of the journal whose entries were deleted. */
+  readonly trimmed = new Set<number>()
   /** Data files that another program has deleted. */
   readonly wiped = new Map<string, Uint8Array>()
   /** Objects of lanes that a broker has deleted. If one is there, a write that was delayed has brought it back. */
@@ -67,12 +70,14 @@ export class Disk implements ObjectStore {
   readonly #clock: Pick<Clock, 'now'>
   readonly #fail: (what: string) => void
   readonly #note: (line: string) => void
+  readonly #count: (what: string) => void
 
-  constructor(clock: Pick<Clock, 'now'>, fail: (what: string) => void, note: (line: string) => void) {
+  constructor(clock: Pick<Clock, 'now'>, fail: (what: string) => void, note: (line: string) => void, count = (_what: string): void => {}) {
     this.memory = new MemoryStore({ clock })
     this.#clock = clock
     this.#fail = fail
     this.#note = note
+    this.#count = count
   }
 
   get(key: string): Promise<Uint8Array | null> {
@@ -171,6 +176,7 @@ export class Disk implements ObjectStore {
   }
 
   #journal(version: number, bytes: Buffer): void {
+    if (this.trimmed.has(version)) return this.#count('writes in the place of a trimmed entry')
     const entry = decodeEntry(JSON.parse(bytes.toString()), version)
     for (const change of entry.changes) {
       if (change.type === 'topic-created') {
@@ -239,7 +245,15 @@ export class Disk implements ObjectStore {
     const transfer = /^lanes\/\d+\/(\d+)\/transfers\/(\d{20})$/.exec(key)
     if (transfer !== null && this.#hopsOf(Number(transfer[1])).some(hop => hop.transfer?.number === Number(transfer[2])))
       this.#fail(`P5: ${key} was deleted, and a hop names it`)
-    if (key.startsWith('meta/journal/')) this.#fail(`P5: ${key} was deleted`)
+    if (key.startsWith('meta/journal/')) await this.#deletingEntry(Number(/\d{20}/.exec(key)![0]))
+  }
+
+  async #deletingEntry(version: number): Promise<void> {
+    this.trimmed.add(version)
+    this.#count('entries trimmed')
+    if (version <= (this.journal.keptUpTo ?? Infinity)) this.#fail(`P5: journal entry ${version} was deleted, and earlier releases need it`)
+    if (!(await listBases(this.memory)).some(({ floor }) => version < floor))
+      this.#fail(`P5: journal entry ${version} was deleted, and no base has a floor above it`)
   }
 
   #deletingSegment(lane: LaneBook, seq: number): void {

@@ -4,6 +4,7 @@ import { downRule } from '../../storage/objects/faulty-store.ts'
 import { Consumer, Deleter, Producer } from './clients.ts'
 import { finale } from './finale.ts'
 import type { TopicLedger } from './ledger.ts'
+import { maybeTrimming } from './journal-trim.ts'
 import type { BrokerSettings, SimBroker } from './sim-broker.ts'
 import type { SimEnv } from './sim-env.ts'
 import { skewOf } from './skewed-store.ts'
@@ -16,7 +17,7 @@ const accidents = ['kill', 'killAt', 'pause', 'pauseAt', 'takeOver', 'twins', 'c
 const KEPT_LONG_MS = 60_000
 
 export async function randomRun(seed: number, onTrace?: (line: string) => void): Promise<World> {
-  return await randomRunIn(new World(seed, onTrace))
+  return await randomRunIn(maybeTrimming(new World(seed, onTrace), seed, 3 * STORE_DELAY_MAX_MS))
 }
 
 export async function randomRunIn(world: World): Promise<World> {

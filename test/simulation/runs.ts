@@ -3,6 +3,7 @@ import { longScript, roundsScript, shortScript } from './cluster/random-run.ts'
 import { handOverModes, handOverScript } from './cluster/systematic-run.ts'
 import { ClusterWorld } from './cluster/world.ts'
 import { damagedRun } from './damaged-run.ts'
+import { maybeTrimming } from './journal-trim.ts'
 import { withLanePlaces } from './lane-places.ts'
 import { randomRun } from './random-run.ts'
 import { systematicModes, systematicRun } from './systematic-run.ts'
@@ -17,8 +18,8 @@ export async function runOne(mode: Mode, seed: number, onTrace?: (line: string) 
   try {
     if (mode === 'random') return await randomRun(seed, onTrace)
     if (mode === 'damaged') return await damagedRun(seed, onTrace)
-    if (mode === 'cluster') return await play(new ClusterWorld(seed, onTrace), longScript)
-    if (mode === 'clusterShort') return await play(new ClusterWorld(seed, onTrace, true), shortScript)
+    if (mode === 'cluster') return await play(maybeTrimming(new ClusterWorld(seed, onTrace), seed, 250), longScript)
+    if (mode === 'clusterShort') return await play(maybeTrimming(new ClusterWorld(seed, onTrace, true), seed, 100), shortScript)
     if (mode === 'clusterRounds') return await play(new ClusterWorld(seed, onTrace, true), roundsScript)
     if (mode === 'laneStores') return await play(withLanePlaces(new ClusterWorld(seed, onTrace, true)), shortScript)
     if (isOneOf(systematicModes, mode)) return await systematicRun(mode, seed, onTrace)

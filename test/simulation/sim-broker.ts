@@ -22,6 +22,7 @@ import type { AppendOutcome, DurableOutcome, ReadOutcome, ReadRequest, TopicLogC
 import { SimProcess } from './sim-env.ts'
 import { SkewedStore } from './skewed-store.ts'
 import type { Skew } from './skewed-store.ts'
+import { checkJournal, runCommand } from './journal-trim.ts'
 import { simulatedConfig } from './topic-config.ts'
 import type { World } from './world.ts'
 import { inlineRecordJobs } from '../../storage/partition/record-jobs.ts'
@@ -143,7 +144,12 @@ export class SimBroker {
     const main = new RetryingStore(this.process.store(door), env, { attempts: 4, delayMs: 5, delayMaxMs: 50 })
     const lanes = world.lanePlaces?.storesOf(main, this.process)
     const store: ObjectStore = lanes ?? main
-    const journal = await Journal.open(store, env, { snapshotEveryChanges: 7 })
+    const { journalTrim } = world
+    const journal = await Journal.open(store, env, { snapshotEveryChanges: 7, ...(journalTrim && { trustMs: journalTrim.trustMs }) })
+    if (journalTrim !== null) {
+      checkJournal(world, this.name, journal)
+      void runCommand(world, `a command beside ${this.name}`, main, env)
+    }
     const laneStore = await lanes?.start(journal, false)
     this.journal = journal
     const { settings } = this
@@ -171,7 +177,7 @@ export class SimBroker {
             options: { cacheBytes: settings.coldCacheBytes, compressionOf: () => settings.rebuiltCodec },
           }),
         configOf: topic => this.#configOf(topic),
-        options: { sharesFiles: world.sharesFiles, ...settings.engine },
+        options: { sharesFiles: world.sharesFiles, ...(journalTrim && { journalTrim }), ...settings.engine },
         ...(laneStore !== undefined && { registration: { endpoints: [], laneStore } }),
         observer,
         onFenced: reason => {
@@ -344,8 +350,12 @@ export class SimBroker {
   /** Creates or deletes through the journal, as the broker's topics do. Resolves to whether it is known to have happened. */
   async change(propose: Parameters<Journal['append']>[0]): Promise<boolean> {
     if (!this.serving) return false
-    const outcome = await this.journal!.append(propose)
-    if (outcome.kind !== 'appended') return false
+    const outcome = await this.journal!.append(propose).catch((error: unknown) => {
+      // The write has outlasted the retention of the journal.
+      if (error instanceof StoreError && error.kind === 'timeout') return null
+      throw error
+    })
+    if (outcome?.kind !== 'appended') return false
     this.engine!.syncTopics()
     return outcome.changes.length > 0
   }

@@ -1,6 +1,7 @@
 /** Everything that a run consists of: the disk, the brokers, the clients, and the errors found so far. */
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { EngineDependencies } from '../../storage/engine/engine-dependencies.ts'
+import type { JournalTrimOptions } from '../../storage/journal/trimmer.ts'
 import type { FaultRule } from '../../storage/objects/faulty-store.ts'
 import { shardsLevel } from '../../storage/journal/cluster-changes.ts'
 import { newLocation } from '../../storage/journal/locations.ts'
@@ -34,6 +35,8 @@ export class World {
   isDamaged = false
   /** If set, each broker has its lane in one of several stores. */
   lanePlaces: LanePlaces | null = null
+  /** If set, the brokers trim the journal. */
+  journalTrim: (JournalTrimOptions & { readonly trustMs: number }) | null = null
   readonly tracing: boolean
   readonly #onTrace: ((line: string) => void) | undefined
   #hash = 0
@@ -59,6 +62,7 @@ export class World {
         if (!this.isDamaged || !what.startsWith('P5')) this.fail(what)
       },
       line => this.note(line),
+      what => this.count(what),
     )
   }
 

@@ -87,7 +87,7 @@ class AzureService implements BucketService {
   }
 
   async list(listing: Listing): Promise<ObjectMeta[]> {
-    const { prefix } = listing
+    const { prefix, queue } = listing
     const doing = `list ${prefix}`
     // `startFrom` is defined only within the prefix.
     const after = listing.after?.startsWith(prefix) === true ? listing.after : undefined
@@ -97,7 +97,7 @@ class AzureService implements BucketService {
       const page =
         marker === undefined ? { startFrom: after, maxresults: String(missing + 1) } : { marker, maxresults: String(PAGE_OBJECTS) }
       const query = { restype: 'container', comp: 'list', prefix: prefix || undefined, ...page }
-      const response = await this.#send({ doing, method: 'GET', path: this.#path, query })
+      const response = await this.#send({ doing, queue, method: 'GET', path: this.#path, query })
       if (response.status !== 200) throw this.errorOf(response, doing)
       const xml = documentOf(response)
       if (rootOf(xml) !== 'EnumerationResults') throw new StoreError('unavailable', `${doing}: the response is no listing of Azure Blob`)

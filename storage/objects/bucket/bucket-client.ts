@@ -25,14 +25,14 @@ export const usualDeadlineMs = 10_000
  * Each has its own connections, so that its requests never wait behind those of another: what keeps the session of a broker, other reads
  * and writes, and listings and deletions.
  */
-type Queue = 'urgent' | 'objects' | 'bucket'
+export type Queue = 'urgent' | 'objects' | 'bucket'
 
 /** What a caller of the store decides about a request. */
 export interface Sending {
   /** Begins the messages of errors: `get lanes/0/1/…`. */
   readonly doing: string
   /** Default: `bucket`. */
-  readonly queue?: Queue
+  readonly queue?: Queue | undefined
   /** Names in lower case. */
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: readonly Uint8Array[]

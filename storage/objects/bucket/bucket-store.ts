@@ -3,7 +3,7 @@
  * conditional write; timeouts, broken connections and passing errors are `unknown`, because the write may have happened or may still happen.
  */
 import type { Clock } from '../../env.ts'
-import { keepsSession } from '../../paths.ts'
+import { journalBasePrefix, keepsSession } from '../../paths.ts'
 import { retry } from '../../tasks/retry.ts'
 import type { HttpResponse } from '../http/http-response.ts'
 import { assertKey, assertPrefix, assertRange, bodyBytes } from '../keys.ts'
@@ -114,7 +114,9 @@ export class BucketStore implements ObjectStore {
   async list(prefix: string, { after, limit = PAGE_OBJECTS, takesMore = false }: ListOptions = {}): Promise<readonly ObjectMeta[]> {
     assertPrefix(prefix)
     const root = this.#prefix
-    const found = await this.#service.list({ prefix: root + prefix, after: after === undefined ? undefined : root + after, limit })
+    // A poll of the journal may need this listing.
+    const queue = prefix === journalBasePrefix ? 'urgent' : 'bucket'
+    const found = await this.#service.list({ prefix: root + prefix, after: after === undefined ? undefined : root + after, limit, queue })
     return (takesMore ? found : found.slice(0, limit)).map(object => ({ ...object, key: object.key.slice(root.length) }))
   }
 

@@ -2,6 +2,7 @@
 import { compareKeys } from '../keys.ts'
 import type { ObjectMeta } from '../object-store.ts'
 import { StoreError } from '../object-store.ts'
+import type { Queue } from './bucket-client.ts'
 
 /** The most that S3 and GCS return for one request. */
 export const PAGE_OBJECTS = 1000
@@ -13,6 +14,7 @@ export interface Listing {
   readonly prefix: string
   readonly after: string | undefined
   readonly limit: number
+  readonly queue?: Queue
 }
 
 export interface Page {

@@ -88,13 +88,13 @@ class GcsService implements BucketService {
   }
 
   list(listing: Listing): Promise<ObjectMeta[]> {
-    const { prefix, after } = listing
+    const { prefix, after, queue } = listing
     const doing = `list ${prefix}`
     return collectPages(listing, async (pageToken, missing) => {
       // The offset is included, so one more is asked for.
       const maxResults = String(Math.min(PAGE_OBJECTS, missing + 1))
       const query = { prefix, startOffset: after, maxResults, pageToken, fields: `kind,nextPageToken,items(${objectFields})` }
-      const response = await this.#send({ doing, method: 'GET', path: this.#objects, query })
+      const response = await this.#send({ doing, queue, method: 'GET', path: this.#objects, query })
       if (response.status !== 200) throw response.status === 404 ? this.#missingBucket() : this.errorOf(response, doing)
       const { kind, items, nextPageToken: next } = jsonOf(response)
       if (kind !== 'storage#objects') throw new StoreError('unavailable', `${doing}: the response is no listing of GCS`)

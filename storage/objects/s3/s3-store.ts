@@ -122,10 +122,10 @@ class S3Service implements BucketService {
   }
 
   list(listing: Listing): Promise<ObjectMeta[]> {
-    const { prefix, after } = listing
+    const { prefix, after, queue } = listing
     const page = async (token: string | undefined, query: Query): Promise<Page> => {
       const doing = `list ${prefix}`
-      return pageOf(await this.#ask({ doing, query: { ...query, 'list-type': '2', 'continuation-token': token } }), doing)
+      return pageOf(await this.#ask({ doing, queue, query: { ...query, 'list-type': '2', 'continuation-token': token } }), doing)
     }
     if (this.#isDirectoryBucket) return walkFolders(listing, (folder, token) => page(token, { prefix: folder, delimiter: '/' }))
     return collectPages(listing, (token, missing) =>

@@ -1,0 +1,46 @@
+/** Snapshots of the journal in the store. */
+import type { ObjectStore } from '../objects/object-store.ts'
+import { StoreError } from '../objects/object-store.ts'
+import { journalKey, journalSnapshotKey, journalSnapshotPrefix } from '../paths.ts'
+import type { LogVersion } from '../types.ts'
+import { decodeEntry } from './entries.ts'
+import type { JournalState } from './state.ts'
+import { decodeSnapshot, emptyJournalState, encodeSnapshot } from './state.ts'
+
+const snapshotsKept = 2
+
+/** The last of these snapshots that can be read and that belongs to this journal; the empty state when there is none. */
+export async function newestUsable(store: ObjectStore, snapshots: readonly { readonly key: string }[]): Promise<JournalState> {
+  for (const { key } of snapshots.toReversed()) {
+    const bytes = await store.get(key)
+    if (bytes === null) continue
+    const state = readable(bytes)
+    if (state === null) continue
+    const entry = await store.get(journalKey(state.version))
+    if (entry !== null && readableCommitId(entry, state.version) === state.commitId) return state
+  }
+  return emptyJournalState
+}
+
+function readable(bytes: Uint8Array): JournalState | null {
+  try {
+    return decodeSnapshot(bytes)
+  } catch {
+    return null
+  }
+}
+
+function readableCommitId(bytes: Uint8Array, version: LogVersion): string | null {
+  try {
+    return decodeEntry(JSON.parse(new TextDecoder().decode(bytes)), version).commitId
+  } catch (error) {
+    if (error instanceof StoreError || error instanceof SyntaxError) return null
+    throw error
+  }
+}
+
+export async function writeSnapshot(store: ObjectStore, state: JournalState): Promise<void> {
+  await store.put(journalSnapshotKey(state.version), [encodeSnapshot(state)])
+  const snapshots = await store.list(journalSnapshotPrefix)
+  await store.delete(snapshots.slice(0, -snapshotsKept).map(object => object.key))
+}

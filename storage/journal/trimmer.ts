@@ -1,0 +1,62 @@
+/** Deletes old entries of the journal (docs/adr/0043-the-journal-is-trimmed.md). Any number of brokers may do so at the same time. */
+import { listPages } from '../objects/list-pages.ts'
+import type { ObjectStore } from '../objects/object-store.ts'
+import { journalBaseKey, journalKey, journalPrefix } from '../paths.ts'
+import type { LogVersion } from '../types.ts'
+import { listBases } from './floor.ts'
+import type { JournalState } from './state.ts'
+import { encodeSnapshot } from './state.ts'
+
+export interface JournalTrimOptions {
+  /** Entries are kept for at least this long, and about twice as long at most. */
+  readonly retentionMs: number
+  /** Whether the cluster is raised to the level at which the journal is trimmed, as soon as all brokers understand it. */
+  readonly raisesLevel: boolean
+  /** Fewer new entries than this are not worth a trim. Default 100. */
+  readonly entriesMin?: number
+}
+
+export class JournalTrimmer {
+  readonly #store: ObjectStore
+  readonly #entriesMin: number
+  /** The newest entry at the previous call. */
+  #aged: LogVersion = 0
+  /** The newest base after which a trim has succeeded. */
+  #trimmedAt: LogVersion = 0
+
+  constructor(store: ObjectStore, { entriesMin = 100 }: Pick<JournalTrimOptions, 'entriesMin'> = {}) {
+    this.#store = store
+    this.#entriesMin = entriesMin
+  }
+
+  /**
+   * Writes `state` as a base, and deletes what precedes the newest base that was due at the previous call. So calls must be the retention
+   * apart. A broker that is not in charge only notes the version. Throws StoreError.
+   */
+  async trim(state: JournalState, isInCharge: boolean): Promise<void> {
+    const { version, keptUpTo } = state
+    const aged = this.#aged
+    this.#aged = version
+    if (!isInCharge || keptUpTo === null || version < Math.max(keptUpTo, this.#trimmedAt) + this.#entriesMin) return
+    const bases = await listBases(this.#store)
+    const floor = bases.findLast(base => base.version <= aged && base.version < version)?.version ?? 0
+    // Otherwise a broker that is restarted often would add a base each time.
+    if (floor === 0 && bases.length > 0) return
+    await this.#store.put(journalBaseKey(version, floor), [encodeSnapshot(state)])
+    await this.#deleteEntries(keptUpTo, floor)
+    const outdated = bases.flatMap(base => (base.version < floor ? [base.key] : []))
+    if (outdated.length > 0) await this.#store.delete(outdated)
+    this.#trimmedAt = version
+  }
+
+  /** Deletes the entries between two versions. They are listed, because late writes may have brought some back. */
+  async #deleteEntries(after: LogVersion, before: LogVersion): Promise<void> {
+    if (before <= after + 1) return
+    const end = journalKey(before)
+    for await (const page of listPages(this.#store, journalPrefix, { after: journalKey(after) })) {
+      const keys = page.flatMap(({ key }) => (key < end ? [key] : []))
+      if (keys.length > 0) await this.#store.delete(keys)
+      if (keys.length < page.length) return
+    }
+  }
+}
