@@ -42,7 +42,7 @@ export class OpenTopics {
   readonly #topics = new Map<Uuid, OpenTopic>()
   /** Journal version that the topics here correspond to. */
   #syncedVersion: LogVersion = 0
-  /** Deleted topics whose removal runs or is done. */
+  /** Deleted topics whose removal has begun, until the journal forgets them. */
   readonly #purged = new Set<Uuid>()
 
   constructor(services: TopicServices, deps: OpenTopicsConfig) {
@@ -114,6 +114,7 @@ export class OpenTopics {
     if (host.isReadOnly) return
     const closed = new Map<Uuid, Promise<void>>()
     for (const topic of this.values()) if (!topics.has(topic.topicId)) closed.set(topic.id, this.#drop(topic))
+    for (const id of this.#purged) if (topicOfShard(deletedTopics, id) === undefined) this.#purged.delete(id)
     for (const record of deletedTopics.values())
       for (const id of shardIdsOf(record)) if (epochOf(bundleOfShard(record, id)) !== null) this.#purge(id, record, closed.get(id))
     if (epochOf(internalBundle) !== null) this.#places.update(topics.values())
