@@ -79,13 +79,16 @@ async function soak(runMs: number, visitMs: number, sampleMs: number): Promise<b
   const startMs = performance.now()
   const complaints = (): string[] =>
     broker.log.filter(({ level }) => ['warn', 'error', 'fatal'].includes(String(level))).map(line => JSON.stringify(line))
+  let complained = 0
   await writeFile(values.out, '')
   for (let dueMs = sampleMs; dueMs <= runMs; dueMs += sampleMs) {
     await sleep(Math.max(0, startMs + dueMs - performance.now()))
     const levels = await levelsOf(broker)
     if (dueMs + sampleMs > runMs) end.abort()
     if (end.signal.aborted) await load
-    const totals = { ...clients.totals, 'warnings of the broker': complaints().length, ...(await cpuOf(broker)) }
+    for (const complaint of complaints().slice(complained, complained + 5)) console.log(complaint)
+    complained = complaints().length
+    const totals = { ...clients.totals, 'warnings of the broker': complained, ...(await cpuOf(broker)) }
     const line = JSON.stringify({ minute: dueMs / 60_000, levels, totals } satisfies Sample, (_, value: unknown) =>
       typeof value === 'number' ? Math.round(value * 100) / 100 : value,
     )
@@ -94,7 +97,6 @@ async function soak(runMs: number, visitMs: number, sampleMs: number): Promise<b
   }
   const code = await broker.stop()
   await printSummary(values.out)
-  for (const line of complaints().slice(0, 20)) console.log(line)
   return code === 0 && clients.totals.read > 0 && clients.totals.lost + clients.totals['aborted but read'] === 0
 }
 
