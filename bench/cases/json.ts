@@ -15,6 +15,7 @@ import type { Numbers } from '../stats.ts'
 import type { Case } from './case.ts'
 import { bayouAlone } from './case.ts'
 import { MB, commitsEvery, flushed, sleep } from './parts.ts'
+import { sqlCases } from './sql.ts'
 
 const common = { theme: 'JSON topics', subjects: bayouAlone, stores: ['minio'] } as const
 const batchRecords = 5000
@@ -23,6 +24,7 @@ const flushesPerSample = 10
 
 export const jsonCases: readonly Case[] = [
   ...dataSets.map(flushCase),
+  ...sqlCases,
   {
     ...common,
     name: 'json-query',

@@ -409,7 +409,7 @@ const tableSettings = {
   ),
   'table.flush.on.read': flag(
     true,
-    'Whether a topic is flushed when a client of the Iceberg catalog loads its table, so that the query sees all acknowledged records. If false, the table is served as it is.',
+    'Whether a topic is flushed when an SQL query or a client of the Iceberg catalog reads its table, so that the query sees all acknowledged records. If false, the table is served as it is.',
   ),
   'table.poll.interval.ms': integer(
     1000,

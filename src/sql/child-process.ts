@@ -33,7 +33,8 @@ export class DuckDbProcess {
     this.#child = fork(program, [JSON.stringify(limits)], {
       cwd: folder,
       env: { TZ: 'UTC' },
-      execArgv: [`--max-old-space-size=${Math.floor(limits.memoryBytes / 2 ** 20)}`],
+      // A struct may have a field `__proto__`.
+      execArgv: ['--disable-proto=delete', `--max-old-space-size=${Math.floor(limits.memoryBytes / 2 ** 20)}`],
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     })
     this.#child.stderr?.on('data', (text: Buffer) => (this.#stderr = (this.#stderr + text.toString()).slice(0, STDERR_LENGTH_MAX)))

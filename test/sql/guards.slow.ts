@@ -115,6 +115,7 @@ describe('the process of a query', { concurrency: 2 }, () => {
   test('cuts a result at 16 MiB, and refuses a larger row', async () => {
     const { run } = runnerWith()
     const work = run(async job => {
+      assert.equal(JSON.stringify((await job.select("SELECT {'__proto__': 1}", 1)).rows), '[[{"__proto__":1}]]')
       const { rows, cutAt } = await job.select(`SELECT repeat(repeat('x', 1024), 6 * 1024 + range) FROM range(3)`, 10)
       assert.deepEqual([rows.length, cutAt], [2, 'bytes'])
       await job.select(`SELECT repeat(repeat('x', 1024), 17 * 1024)`, 10)
@@ -126,7 +127,8 @@ describe('the process of a query', { concurrency: 2 }, () => {
     const { run } = runnerWith()
     const leaving = new AbortController()
     const jobs = Array.from({ length: 17 }, () => run(job => job.select(endless, 1), leaving.signal))
-    await assert.rejects(run(Promise.resolve), { kind: 'busy' })
+    const last = run(async () => {})
+    await assert.rejects(last, { kind: 'busy' })
     leaving.abort()
     await Promise.all(jobs.map(job => assert.rejects(job, { name: 'AbortError' })))
     await assert.rejects(runnerWith({ 'sql.queries.max': 0 }).select('SELECT 1'), { kind: 'unavailable' })

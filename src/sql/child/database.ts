@@ -6,7 +6,7 @@ import { SqlError, pastLimit, pastMemory } from '../errors.ts'
 import { duckdb } from './duckdb.ts'
 import { inspect } from './inspect.ts'
 import { jsonValue } from './json-values.ts'
-import { mount } from './mount.ts'
+import { disabledOptimizers, mount } from './mount.ts'
 
 type SendRows = (rows: unknown[][]) => Promise<void>
 
@@ -41,6 +41,7 @@ export class Database {
       allow_community_extensions: 'false',
       allow_persistent_secrets: 'false',
       enable_external_file_cache: 'false',
+      disabled_optimizers: disabledOptimizers,
     })
     const connection = await instance.connect()
     // As an option of the instance, it has no effect.
@@ -93,6 +94,7 @@ export class Database {
     const { memoryBytes, spillBytes } = this.#limits
     const message = error.message
       .replace(/^Failed to [\w ]+: /, '')
+      .replace(/\s*Stack Trace:.*/s, '')
       .replaceAll(`${process.cwd()}/`, '')
       .slice(0, ERROR_LENGTH_MAX)
     if (message.startsWith('Out of Memory Error'))

@@ -7,6 +7,9 @@ import type { CopiedTable } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import { identifier, literal, typeText } from '../sql-text.ts'
 
+/** In DuckDB 2.0.0 it fails on a filter by `file_index`, as for a partition column, below a LIMIT. */
+export const disabledOptimizers = 'late_materialization'
+
 export async function mount(connection: DuckDBConnection, table: CopiedTable): Promise<void> {
   await assertNamesMatchIds(connection, table)
   const { id, files } = table
@@ -30,7 +33,7 @@ function rowsOfFiles({ id, fields, partitionColumns, files }: CopiedTable): stri
     const stored = `{name: 'c${index}', type: ${literal(typeText(type, 'physicalName'))}, default_value: NULL}`
     schema.push(`${literal(physicalName)}: ${stored}`)
     if (!partitionColumns.some(column => column.toLowerCase() === name.toLowerCase()))
-      return `${renamed(`c${index}`, type, 0)} AS ${identifier(name)}`
+      return `${renamed(whole(`c${index}`, type), type, 0)} AS ${identifier(name)}`
     // Source: Delta PROTOCOL, "Partition Value Serialization". An empty text is null.
     const values = files.map(({ partitionValues }) => literal(partitionValues?.[physicalName] || null))
     const list = `[${values.join(', ')}]::VARCHAR[]`
@@ -44,6 +47,11 @@ function rowsOfFiles({ id, fields, partitionColumns, files }: CopiedTable): stri
 /** DuckDB sorts the names, which have the order of the indexes. */
 function allFiles(id: string): string {
   return literal(`${id}/*.parquet`)
+}
+
+/** Keeps DuckDB from reading single fields of the column: 2.0.0 fails at that if the files differ in their fields. */
+function whole(column: string, type: DeltaType): string {
+  return type.kind === 'primitive' && type.name !== 'variant' ? column : `(CASE WHEN ${column} IS NOT NULL THEN ${column} END)`
 }
 
 /** With column mapping, the fields of structs have other names in the files. */

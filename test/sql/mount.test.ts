@@ -1,0 +1,61 @@
+/** The view of files that differ in their columns answers as a table with the same rows, whatever DuckDB pushes into the scan. */
+import assert from 'node:assert/strict'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { test } from 'node:test'
+import { dataPath, fileColumn } from '../../src/sql/calls.ts'
+import { disabledOptimizers, mount } from '../../src/sql/child/mount.ts'
+import { typeText } from '../../src/sql/sql-text.ts'
+import type { DeltaField, DeltaType } from '../../storage/parquet/foreign/json-text.ts'
+import { connection, parquetOf, tempFolder } from './support.ts'
+
+const field = (name: string, type: string | DeltaType): DeltaField => ({
+  name,
+  physicalName: name,
+  type: typeof type === 'string' ? { kind: 'primitive', name: type } : type,
+})
+const struct = (...fields: DeltaField[]): DeltaType => ({ kind: 'struct', fields })
+const pair = struct(field('x', 'long'), field('y', 'long'))
+const fields = [
+  field('i', 'long'),
+  field('p', 'integer'),
+  field('n', 'double'),
+  field('t', 'string'),
+  field('s', struct(field('a', 'long'), field('b', 'long'), field('d', pair))),
+  field('l', { kind: 'array', element: pair }),
+  field('m', { kind: 'map', key: { kind: 'primitive', name: 'string' }, value: pair }),
+  field('v', 'variant'),
+]
+const files = [
+  "SELECT 1 AS i, {a: 1} AS s, 3 AS n, [{x: 1}] AS l, MAP {'k': {x: 2}} AS m",
+  "SELECT 'two' AS t, {b: 3, a: 4, d: {x: 5}} AS s, 2 AS i, {a: 6}::VARIANT AS v",
+  'SELECT 3 AS i',
+  "SELECT 4::BIGINT AS i, {d: {y: 8, x: 9}, b: 10, a: 12} AS s, 1.5::DOUBLE AS n, [{y: 3, x: 4}] AS l, MAP {'k': {y: 5}} AS m, '7' AS t",
+]
+
+test('columns, fields, casts, filters and aggregates over files with grown schemas', async t => {
+  process.chdir(tempFolder())
+  t.after(() => process.chdir(tmpdir()))
+  await connection.run(`SET disabled_optimizers = '${disabledOptimizers}'`)
+  mkdirSync('mounted')
+  await connection.run(`CREATE TABLE plain (${fields.map(({ name, type }) => `${name} ${typeText(type)}`).join()}, ${fileColumn} UBIGINT)`)
+  for (const [index, select] of files.entries()) {
+    writeFileSync(dataPath('mounted', index), await parquetOf(select))
+    await connection.run(`INSERT INTO plain BY NAME SELECT *, ${index + 2} AS p, ${index} AS ${fileColumn} FROM (${select})`)
+  }
+  const partitions = files.map((_, index) => ({ partitionValues: { p: String(index + 2) } }))
+  await mount(connection, { id: 'mounted', fields, partitionColumns: ['p'], files: partitions })
+  const values = ['p', 'n', 'n::INTEGER', 'strlen(t)', 'TRY_CAST(t AS INTEGER)', 's.b', 's.d.y', 'l[1].y', "m['k'].y", 'v.a::INTEGER']
+  for (const value of [...values, fileColumn]) {
+    for (const sql of [
+      `SELECT ${value} FROM {} ORDER BY i DESC LIMIT 3`,
+      `SELECT min(${value}), max(${value}), count(${value}), count(*) FROM {}`,
+      `SELECT i FROM {} WHERE ${value} IS NULL ORDER BY i`,
+      `SELECT i, s.a FROM {} WHERE ${value} > 2 ORDER BY ${value}, i LIMIT 2`,
+      `SELECT i, ${value} FROM {} SEMI JOIN (VALUES (3::UBIGINT), (1)) AS kept(${fileColumn}) USING (${fileColumn}) ORDER BY i`,
+    ]) {
+      const rowsOf = async (table: string) => (await connection.runAndReadAll(sql.replace('{}', table))).getRowsJson()
+      assert.deepEqual(await rowsOf('mounted'), await rowsOf('plain'), sql)
+    }
+  }
+})
