@@ -241,6 +241,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     dispatcher,
     source,
     tables: started.tables,
+    currentRows,
     placeOf: storage.attached.placeOf,
     startedAt,
     stopping: stopping.signal,

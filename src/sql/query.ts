@@ -1,4 +1,5 @@
 /** The job of a user's query: finds its topics, mounts their tables, defines the names of the statement as views, and runs it. */
+import type { CurrentRows } from '../../storage/current/current-rows.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
 import { FileGoneError } from '../../storage/partition/fetch-ahead.ts'
@@ -10,8 +11,8 @@ import { withRenames } from './renames.ts'
 import type { Rename } from './renames.ts'
 import { identifier } from './sql-text.ts'
 import type { Table } from './tables.ts'
+import type { View } from './view.ts'
 import { viewOf } from './views.ts'
-import type { View } from './views.ts'
 
 export interface Query {
   readonly sql: string
@@ -21,8 +22,9 @@ export interface Query {
 
 /** The topics, as one user may read them. */
 export interface Topics {
-  /** Rejects if there is no such topic, or if the user may not read it. */
-  find(name: string): Promise<TopicRecord>
+  readonly currentRows: CurrentRows
+  /** Rejects if there is no such topic, if the user may not read it, or if it cannot be seen in this view. */
+  find(name: string, view: View): Promise<TopicRecord>
   /** Resolves when the table has all committed records. The function then returns its newest version. */
   open(topic: TopicRecord, signal: AbortSignal): Promise<() => Promise<Table>>
 }
@@ -69,10 +71,14 @@ export async function runQuery(job: Job, { sql, sinceMs, limit }: Query, topics:
   const renames: Rename[] = []
   for (const [index, name] of names.entries()) {
     const { view, topic } = name
-    const { rows, table } = sources.get(topic.id)!
+    const { rows: all, table } = sources.get(topic.id)!
+    const rows = (await view.narrow?.({ job, topic, table, rows: all, currentRows: topics.currentRows })) ?? all
     const isCut = sinceMs !== null && view.takesSince(topic)
     if (sinceMs !== null && !isCut) warnings.push(`"since" does not apply to ${name.path.join('.')}: all its rows count.`)
-    const select = view.select({ topic, fields: table.fields }, isCut ? `(FROM ${rows} WHERE "timestamp" >= ${timeText(sinceMs)})` : rows)
+    const select = view.select(
+      { topic, fields: table.fields, metadata: table.state?.metadata ?? null },
+      isCut ? `(FROM ${rows} WHERE "timestamp" >= ${timeText(sinceMs)})` : rows,
+    )
     const path = keepsName(name, names) ? name.path : [`bayou view ${index}`]
     for (let parts = 1; parts < path.length; parts++) definitions.push(`CREATE SCHEMA IF NOT EXISTS ${pathText(path.slice(0, parts))}`)
     definitions.push(`CREATE OR REPLACE VIEW ${pathText(path)} AS ${select}`)
@@ -100,7 +106,7 @@ async function namesOf(references: readonly TableReference[], topics: Topics): P
     Array.from(spellings.values(), async same => {
       const { path } = same[0]!
       const { view, topic } = viewOf(path)
-      return { path, view, topic: await topics.find(topic), references: same }
+      return { path, view, topic: await topics.find(topic, view), references: same }
     }),
   )
 }

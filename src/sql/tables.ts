@@ -12,6 +12,7 @@ import type { DeltaField } from '../../storage/parquet/foreign/json-text.ts'
 export interface Table extends TablePlace {
   /** Null if the table does not exist yet. */
   readonly version: number | null
+  readonly state: TableState | null
   readonly fields: readonly DeltaField[]
   readonly partitionColumns: readonly string[]
   readonly files: readonly TableFile[]
@@ -19,10 +20,10 @@ export interface Table extends TablePlace {
 
 /** `state` is null for a topic that has no table yet. Throws DeltaError if the table cannot be read. */
 export function tableOf({ store, location }: TablePlace, state: TableState | null): Table {
-  if (state === null) return { store, location, version: null, fields: fieldsOf(null), partitionColumns: [], files: [] }
+  if (state === null) return { store, location, version: null, state, fields: fieldsOf(null), partitionColumns: [], files: [] }
   const { version, protocol, metadata, files } = state
   assertReadable(protocol, location)
-  return { store, location, version, fields: fieldsOf(metadata), partitionColumns: metadata.partitionColumns, files }
+  return { store, location, version, state, fields: fieldsOf(metadata), partitionColumns: metadata.partitionColumns, files }
 }
 
 /** Throws DeltaError. */

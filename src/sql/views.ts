@@ -1,24 +1,9 @@
 /** The names of tables in SQL, and the view that each name stands for. */
 import { templateColumn } from '../../storage/parquet/format/typed-chunks.ts'
-import type { DeltaField } from '../../storage/parquet/foreign/json-text.ts'
-import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
+import { current } from './current.ts'
 import { identifier } from './sql-text.ts'
-
-export interface ViewSource {
-  readonly topic: TopicRecord
-  /** Of the schema of its table. */
-  readonly fields: readonly DeltaField[]
-}
-
-/** A way to see a topic. */
-export interface View {
-  /** Whether `since` leaves out earlier records. */
-  takesSince(topic: TopicRecord): boolean
-  columns(source: ViewSource): readonly DeltaField[]
-  /** `rows` is a relation with the fields of the table, `fileColumn` and `rowColumn`. May throw SqlError. */
-  select(source: ViewSource, rows: string): string
-}
+import type { View } from './view.ts'
 
 const records: View = {
   // The columns of an attached table are those of its writer.
@@ -31,7 +16,10 @@ const records: View = {
 }
 
 /** By the first part of a name. */
-const schemas: ReadonlyMap<string, View> = new Map([['topics', records]])
+const schemas: ReadonlyMap<string, View> = new Map([
+  ['topics', records],
+  ['current', current],
+])
 
 /** A name without one of the schemas is that of a topic, even if it has dots. */
 export function viewOf(path: readonly string[]): { readonly view: View; readonly topic: string } {

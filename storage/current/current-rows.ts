@@ -36,8 +36,9 @@ export class NoCurrentStateError extends Error {
   override readonly name = 'NoCurrentStateError'
 }
 
-/** All are read for each changed table, which must take less time than a client waits. */
-const ROWS_MAX = 100_000_000
+/** Of a table, and of all passes over it together. A scan must end within the minutes that a publication may take. */
+const ROWS_MAX = 50_000_000
+const READ_ROWS_MAX = 100_000_000
 const PASSES_MAX = 8
 const FILES_AT_ONCE = 8
 
@@ -90,9 +91,10 @@ export class CurrentRows {
       partitions: Int32Array.from(files, file => (state.metadata.partitionColumns.length > 0 ? (file.partition ?? -1) : -1)),
       envelopes: envelopesOf(state.metadata),
       keyBytesMax,
-      passesMax: PASSES_MAX,
+      passesMax: Math.min(PASSES_MAX, READ_ROWS_MAX / total),
     })
-    if (all === null) throw new NoCurrentStateError('it has too many keys; raise log.cleaner.dedupe.buffer.size, by 4 bytes for each key')
+    if (all === null)
+      throw new NoCurrentStateError('it has too many keys; raise log.cleaner.dedupe.buffer.size, up to 30 bytes for each key')
     const current = new Map<TableFile, FileRows>()
     for (const [at, file] of files.entries()) {
       if (turns.isOver) await turns.next()

@@ -15,12 +15,6 @@ export function envelopesOf(metadata: Metadata): EnvelopePath[] {
   })
 }
 
-/** The envelopes whose `after` is a struct. It is missing while it has had only nulls, and it is JSON text with MongoDB. */
-export function envelopesWithRows(metadata: Metadata): EnvelopePath[] {
-  const columns = valueFieldsOf(metadata)
-  return envelopesOf(metadata).filter(path => structIn(path.length === 0 ? columns : structIn(columns, path[0]), 'after').length > 0)
-}
-
 function structIn(fields: readonly ValueField[], name: string): readonly ValueField[] {
   const type = fields.find(field => field.name === name)?.type ?? 'other'
   return typeof type !== 'string' && groupKind(type) === 'struct' ? type : []

@@ -37,7 +37,7 @@ const json = { 'bayou.value.format': 'json' }
 const sorted = (rows: readonly unknown[]): string[] => rows.map(row => JSON.stringify(row)).sort()
 
 test('the current state is the map of a consumer', { skip: noDeltaReaders, concurrency: true }, async t => {
-  const access = ['--http-auth', 'basic', '--sasl-users', 'ann:ann-secret']
+  const access = ['--http-auth', 'basic', '--sasl-users', 'ann:ann-secret', '--sql-timeout-ms', '150000', '--sql-queries-max', '2']
   const broker = await startTestBroker({ args: [...access, '--table-compaction-enable', 'false', '--log-cleaner-backoff-ms', '100'] })
   const objects = await openStore(broker.store, testEnv())
   const script = fileURLToPath(new URL('read_iceberg.py', import.meta.url))
@@ -61,6 +61,12 @@ test('the current state is the map of a consumer', { skip: noDeltaReaders, concu
       return (await objects.putIfAbsent(key, [encodeCommit({ commitInfo: { operation: 'WRITE' }, ...actions })])).kind === 'created'
     })
 
+  const sql = async (text: string): Promise<unknown[][]> => {
+    const init = { method: 'POST', headers: { ...headers, 'content-type': 'application/json' }, body: JSON.stringify({ sql: text }) }
+    const answer = (await (await fetch(`${broker.http}/api/v1/sql`, init)).json()) as { rows?: unknown[][] }
+    return answer.rows ?? assert.fail(JSON.stringify(answer))
+  }
+
   /** Returns the places of the current rows. The consumer reads last, so that it does not bring the table up to date. */
   const compare = async (topic: string, decode?: Kind['decode'], withPyIceberg = true): Promise<string[]> => {
     python.stdin.write(`${JSON.stringify({ topic, namespace: 'current', withPyIceberg })}\n`)
@@ -72,6 +78,12 @@ test('the current state is the map of a consumer', { skip: noDeltaReaders, concu
       assert.deepEqual(rows.map(row => [row['partition'], row['offset']].map(Number).join('@')).sort(), places, reader)
       if (afters) assert.deepEqual(sorted(rows.map(row => ((row['payload'] ?? row) as Fields)['after'])), afters, reader)
     }
+    const inSql = await sql(`SELECT ${decode ? '*' : `concat("partition", '@', "offset")`} FROM current.${topic}`)
+    assert.deepEqual(
+      decode ? sorted(inSql.map(([id, total]) => ({ id, total }))) : inSql.flat().map(String).sort(),
+      afters ?? places,
+      'SQL',
+    )
     return places
   }
 
@@ -115,13 +127,19 @@ test('the current state is the map of a consumer', { skip: noDeltaReaders, concu
     const values = (keys: string): RecordToEncode[] => Array.from(keys, key => record(key, 'x'))
     await client.produce(topic, 0, values('abcab'))
     assert.deepEqual(await compare(topic), ['0@2', '0@3', '0@4'])
-    const sql = `SELECT 0::INT AS "partition", 1000::BIGINT AS "offset", 'c'::BLOB AS key, 'y'::BLOB AS value`
-    await delta.ask({ op: 'insert-select', table, sql })
+    const appended = `SELECT 0::INT AS "partition", 1000::BIGINT AS "offset", 'c'::BLOB AS key, 'y'::BLOB AS value`
+    await delta.ask({ op: 'insert-select', table, sql: appended })
+    const hasOffset = async (): Promise<boolean> => {
+      const [[last]] = (await sql('SELECT max("offset") FROM current.shared')) as [[number]]
+      assert.ok(last <= 5, 'the offset that the row claims does not count')
+      return last === 5
+    }
+    await eventually('the appended row', hasOffset, 120_000)
     assert.deepEqual(await compare(topic), ['0@3', '0@4', '0@5'])
     await delta.ask({ op: 'zorder', table, columns: ['key'] })
     await delta.ask({ op: 'delete', table, where: '"offset" = 3' })
     await client.produce(topic, 0, values('dddee'))
-    await eventually('consumers see the deletion', async () => (await consumerMap(client, topic, 1)).records === 10)
+    await eventually('consumers see the deletion', async () => (await consumerMap(client, topic, 1)).records === 10, 120_000)
     // PyIceberg cannot skip rows in files that delta-rs has rewritten.
     assert.deepEqual(await compare(topic, undefined, false), ['0@0', '0@10', '0@4', '0@5', '0@8'])
     const { path, objectBytes: size, partitionValues } = [...(await snapshotOf(topic)).allFiles()].find(({ first }) => first === 6)!

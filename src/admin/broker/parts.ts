@@ -1,5 +1,6 @@
 /** What the operations that run in a broker work with. */
 import type { TablePlace } from '../../../storage/attached/source-table.ts'
+import type { CurrentRows } from '../../../storage/current/current-rows.ts'
 import type { Broker } from '../../api/services.ts'
 import type { TableAccess } from '../../http/broker-source.ts'
 import type { HttpSource } from '../../http/http-source.ts'
@@ -10,6 +11,7 @@ export interface AdminParts {
   readonly dispatcher: Pick<Dispatcher, 'dispatch'>
   readonly source: HttpSource
   readonly tables: TableAccess
+  readonly currentRows: CurrentRows
   /** Opens the store of an attached table. */
   readonly placeOf: (address: string) => Promise<TablePlace>
   /** Unix milliseconds. */

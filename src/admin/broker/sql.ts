@@ -53,7 +53,12 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
     const query = { sql, limit, sinceMs: since === undefined ? null : timeOf(since) }
     const warnings: string[] = []
     const topics: Topics = {
-      find: name => findTopic(name, 'READ', context),
+      currentRows: parts.currentRows,
+      async find(name, view) {
+        const topic = await findTopic(name, 'READ', context)
+        view.assertServes?.(topic, broker.config)
+        return topic
+      },
       async open(topic, signal) {
         const warning = checkEarlierRows(topic, context)
         if (warning !== null) warnings.push(warning)
@@ -79,10 +84,16 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
       topicByName(context.parts.broker.journal.state, name) === null || !may('DESCRIBE', name, context) ? name.split('.') : [name],
     )
     const describe = withTopic(async (_, record): Promise<readonly DeltaField[]> => {
+      view.assertServes?.(record, context.parts.broker.config)
       const { snapshot } = await openTable(record, context.parts)
       if (snapshot === null && isAttached(record)) throw noTable(record)
-      const all = fieldsOf(snapshot?.metadata ?? null)
-      return view.columns({ topic: record, fields: isAttached(record) ? attachedFields(all, attachConfigOf(record.configs)) : all })
+      const metadata = snapshot?.metadata ?? null
+      const all = fieldsOf(metadata)
+      return view.columns({
+        topic: record,
+        metadata,
+        fields: isAttached(record) ? attachedFields(all, attachConfigOf(record.configs)) : all,
+      })
     })
     try {
       return { name, columns: columnsOf(await describe({ topic: (await findTopic(topic, 'DESCRIBE', context)).name }, context)) }

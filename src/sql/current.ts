@@ -1,0 +1,89 @@
+/** The view `current.<topic>` (docs/CURRENT.md). The broker finds its rows, as for the Iceberg catalog, and DuckDB gets a bit for each row. */
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { NoCurrentStateError } from '../../storage/current/current-rows.ts'
+import { envelopesOf } from '../../storage/current/envelopes.ts'
+import type { DeltaField } from '../../storage/parquet/foreign/json-text.ts'
+import { templateColumn } from '../../storage/parquet/format/typed-chunks.ts'
+import { whyNoCurrentState } from '../cluster/current-topics.ts'
+import { fileColumn, rowColumn } from './calls.ts'
+import { SqlError } from './errors.ts'
+import { identifier, literal } from './sql-text.ts'
+import type { View, ViewSource } from './view.ts'
+
+/** The rows of a database in Debezium's envelopes. */
+interface After {
+  /** Of the struct, in SQL. */
+  readonly value: string
+  readonly fields: readonly DeltaField[]
+}
+
+export const current: View = {
+  takesSince: () => false,
+
+  assertServes(topic, config) {
+    const reason = whyNoCurrentState(topic, config)
+    if (reason !== null) throw refusal(topic.name, reason)
+  },
+
+  columns(source) {
+    const afters = aftersOf(source)
+    if (afters.length === 0) return source.fields.filter(({ name }) => name !== templateColumn)
+    const byName = Map.groupBy(
+      afters.flatMap(({ fields }) => fields),
+      ({ name }) => name.toLowerCase(),
+    )
+    return Array.from(byName.values(), same => same[0]!)
+  },
+
+  async narrow({ job, topic, table: { state, files }, rows, currentRows }) {
+    if (state === null || files.length === 0) return rows
+    const found = await job.unlessEnded(currentRows.of(state, job.signal)).catch((error: unknown) => {
+      throw error instanceof NoCurrentStateError ? refusal(topic.name, error.message) : error
+    })
+    if (found.size === 0) return `(FROM ${rows} WHERE false)`
+    const bits: Uint8Array[] = []
+    let bytes = 0
+    const starts = files.map(file => {
+      const ofFile = found.get(file)?.bits
+      if (ofFile === undefined) return 'NULL'
+      bits.push(ofFile)
+      bytes += ofFile.length
+      return 8 * (bytes - ofFile.length)
+    })
+    const name = `current ${topic.id}`
+    await writeFile(join(job.folder, name), Buffer.concat(bits))
+    // As a variable the bits are a constant of the plan. A join might copy them for each row.
+    await job.execute(`SET VARIABLE ${identifier(name)} = (SELECT content::BIT FROM read_blob(${literal(name)}))`)
+    const position = `([${starts.join(', ')}]::INTEGER[])[${fileColumn}::BIGINT + 1] + ${rowColumn}::INTEGER`
+    // DuckDB counts from the highest bit of a byte.
+    return `(FROM ${rows} WHERE get_bit(getvariable(${literal(name)}), xor(${position}, 7)) = 1)`
+  },
+
+  select(source, rows) {
+    const [first, second] = aftersOf(source).map(({ value, fields }) => {
+      const columns = fields.map(({ name }) => `${value}[${literal(name)}] AS ${identifier(name)}`)
+      return `SELECT ${columns.join(', ')} FROM ${rows}`
+    })
+    if (second !== undefined) return `${first} WHERE payload['op'] IS NULL UNION ALL BY NAME ${second} WHERE payload['op'] IS NOT NULL`
+    const names = current.columns(source).map(({ name }) => identifier(name))
+    return first ?? `SELECT ${names.join(', ')} FROM ${rows}`
+  },
+}
+
+/** `after` has no column while it has had only nulls, and is JSON text with MongoDB. Then the view has the columns of the topic. */
+function aftersOf({ metadata, fields: columns }: ViewSource): After[] {
+  return (metadata === null ? [] : envelopesOf(metadata)).flatMap(envelope => {
+    const fields = [...envelope, 'after'].reduce(structIn, columns)
+    return fields.length === 0 ? [] : [{ value: envelope.length === 0 ? '"after"' : `payload['after']`, fields }]
+  })
+}
+
+function structIn(fields: readonly DeltaField[], name: string): readonly DeltaField[] {
+  const type = fields.find(field => field.name === name)?.type
+  return type?.kind === 'struct' ? type.fields : []
+}
+
+function refusal(topic: string, reason: string): SqlError {
+  return new SqlError('unsupported', `current.${topic} cannot be served: ${reason}`)
+}
