@@ -8,14 +8,8 @@ import { systematicModes } from './systematic-run.ts'
 Error.stackTraceLimit = 0
 
 test('brokers that crash, sleep and replace each other keep every promise', async () => {
-  const counts: Record<string, number> = {}
-  for (let seed = 1; seed <= 16; seed++) {
-    const world = await runOne('random', seed)
-    assert.deepEqual(world.violations, [], replayCommand('random', seed))
-    for (const [what, n] of Object.entries(world.counts)) counts[what] = (counts[what] ?? 0) + n
-  }
-  // The runs have met what they are for.
-  const met = [
+  // The runs go on until they have met what they are for.
+  const missed = new Set([
     'batches acknowledged',
     'flushes',
     'kill',
@@ -27,8 +21,13 @@ test('brokers that crash, sleep and replace each other keep every promise', asyn
     'close',
     'topics deleted',
     'request timeouts',
-  ]
-  for (const what of met) assert((counts[what] ?? 0) > 0, `no run had ${what}`)
+  ])
+  for (let seed = 1; seed <= 16 || missed.size > 0; seed++) {
+    assert(seed < 100, `no run had ${[...missed].join()}`)
+    const { violations, counts } = await runOne('random', seed)
+    assert.deepEqual(violations, [], replayCommand('random', seed))
+    for (const [what, n] of Object.entries(counts)) if (n > 0) missed.delete(what)
+  }
 })
 
 for (const mode of systematicModes) {
