@@ -20,6 +20,7 @@ export interface Target {
   readonly folder: string
   readonly id: string
   readonly signal: AbortSignal
+  readonly prefetched: (file: TableFile) => Promise<Uint8Array | null>
   /** Waits for a read of the store, or rejects when `signal` aborts. */
   readonly unlessEnded: <T>(read: Promise<T>) => Promise<T>
 }
@@ -35,14 +36,17 @@ export async function copyFiles(table: Table, target: Target): Promise<void> {
   for (const outcome of await Promise.allSettled(loops)) if (outcome.status === 'rejected') throw outcome.reason
 }
 
+/** With `..`, the writer of one table could read the files of another. */
+export function isOutside(key: string): boolean {
+  return isAbsolutePath(key) || key.split('/').includes('..')
+}
+
 function* stepsOf(table: Table, target: Target): Generator<() => Promise<void>> {
   const { folder, id, signal, unlessEnded } = target
   for (const [index, file] of table.files.entries()) {
     const { key, objectBytes, deletionVector } = file
     signal.throwIfAborted()
-    // With `..`, the writer of one table could read the files of another.
-    if (isAbsolutePath(key) || key.split('/').includes('..'))
-      throw new DeltaError('unsupported', `the file ${key} lies outside of the table`)
+    if (isOutside(key)) throw new DeltaError('unsupported', `the file ${key} lies outside of the table`)
     if (!(objectBytes > 0)) throw new DeltaError('corrupt', `the log of the table has an impossible size for ${key}`)
     for (let start = 0; start < objectBytes; start += PIECE_BYTES)
       yield () => copyPiece(table, file, start, join(folder, dataPath(id, index)), target)
@@ -57,7 +61,8 @@ function* stepsOf(table: Table, target: Target): Generator<() => Promise<void>> 
 
 async function copyPiece({ store, location }: Table, file: TableFile, start: number, path: string, target: Target): Promise<void> {
   const end = Math.min(start + PIECE_BYTES, file.objectBytes)
-  const bytes = await target.unlessEnded(store.getRange(`${location}/${file.key}`, start, end))
+  const whole = await target.unlessEnded(target.prefetched(file))
+  const bytes = whole?.subarray(start, end) ?? (await target.unlessEnded(store.getRange(`${location}/${file.key}`, start, end)))
   if (bytes === null) throw new FileGoneError(`the file ${file.key} is gone`)
   if (bytes.length < end - start) throw new DeltaError('corrupt', `the file ${file.key} is shorter than the log of the table says`)
   await using handle = await open(path, constants.O_WRONLY | constants.O_CREAT)

@@ -1,9 +1,11 @@
 /** What the work of a job can do: copy tables into its folder, and run SQL over them in its process. One call at a time. */
+import { setMaxListeners } from 'node:events'
 import { join } from 'node:path'
 import type { Inspection, Selected } from './calls.ts'
 import type { DuckDbProcess } from './child-process.ts'
 import { copyFiles } from './copy.ts'
 import { pastLimit } from './errors.ts'
+import { Prefetch } from './prefetch.ts'
 import { deleteScratch } from './scratch.ts'
 import { identifier } from './sql-text.ts'
 import type { Table } from './tables.ts'
@@ -21,6 +23,7 @@ export class Job {
   /** Aborted when the job has ended, with the reason. */
   readonly signal: AbortSignal
   readonly #parts: JobParts
+  readonly #prefetch = new Prefetch()
   #tables = 0
   #scanBytes = 0
   #copying: Promise<void> = Promise.resolve()
@@ -29,6 +32,8 @@ export class Job {
     this.folder = parts.folder
     this.signal = parts.signal
     this.#parts = parts
+    // Each read of the store listens.
+    setMaxListeners(0, parts.signal)
   }
 
   get scanBytes(): number {
@@ -52,7 +57,13 @@ export class Job {
     const { folder, signal } = this
     const { fields, partitionColumns } = table
     const id = `bayou table ${this.#tables++}`
-    this.#copying = copyFiles(table, { folder, id, signal, unlessEnded: read => this.unlessEnded(read) }).catch(async (error: unknown) => {
+    this.#copying = copyFiles(table, {
+      folder,
+      id,
+      signal,
+      prefetched: file => this.#prefetch.get(file),
+      unlessEnded: read => this.unlessEnded(read),
+    }).catch(async (error: unknown) => {
       await deleteScratch(join(folder, id))
       throw error
     })
@@ -64,6 +75,11 @@ export class Job {
     }))
     await this.unlessEnded(this.#parts.child.call('mount', { id, fields, partitionColumns, files }))
     return identifier(id)
+  }
+
+  /** Begins to fetch files that a later `mount` may need. */
+  prefetch(table: Table, sinceMs: number): void {
+    this.#prefetch.add(table, sinceMs, this.signal)
   }
 
   /** Checks the statement of a user. */

@@ -11,6 +11,7 @@ import { createLogger } from '../../src/logging.ts'
 import { Metrics } from '../../src/metrics/metrics.ts'
 import { realEnv } from '../../src/real-env.ts'
 import { dataPath } from '../../src/sql/calls.ts'
+import { headStart, likelyTopics } from '../../src/sql/head-start.ts'
 import type { Job } from '../../src/sql/job.ts'
 import { runQuery } from '../../src/sql/query.ts'
 import { SqlRunner } from '../../src/sql/runner.ts'
@@ -151,6 +152,24 @@ describe('the process of a query', { concurrency: 2 }, () => {
       run(job => job.mount(outside)),
       /outside of the table/,
     )
+  })
+
+  test('uses the flush and the files of its head start, and survives a wrong guess', async () => {
+    const table = await tableWith(0, 'early.parquet', 'SELECT 7 AS n')
+    const query = { sql: 'SELECT n FROM topics."t" JOIN wrong', sinceMs: null, limit: 1 }
+    const likely = likelyTopics(query.sql).map(id => ({ id }) as TopicRecord)
+    const opened: string[] = []
+    const { rows } = await runnerWith().run(async job => {
+      const open = headStart(job, query, likely, async ({ id }) => {
+        opened.push(id)
+        return id === 't' ? async () => table : assert.fail('no table')
+      })
+      await job.inspect('SELECT 1')
+      await store.delete(['t/early.parquet'])
+      const newest = await open(likely[0]!, job.signal)
+      return await job.select(`SELECT n FROM ${await job.mount(await newest())}`, 1)
+    })
+    assert.deepEqual([opened, rows], [['t', 'wrong'], [[7]]])
   })
 
   test('deletes folders that killed processes have left, and no others', async () => {

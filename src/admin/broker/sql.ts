@@ -15,8 +15,10 @@ import { attachedFields } from '../../sql/attached-fields.ts'
 import type { Column } from '../../sql/calls.ts'
 import { SqlError } from '../../sql/errors.ts'
 import type { SqlErrorKind } from '../../sql/errors.ts'
+import { headStart, likelyTopics } from '../../sql/head-start.ts'
+import type { Job } from '../../sql/job.ts'
 import { runQuery } from '../../sql/query.ts'
-import type { Topics } from '../../sql/query.ts'
+import type { Answer, Topics } from '../../sql/query.ts'
 import { runnerOf } from '../../sql/runner.ts'
 import { typeText } from '../../sql/sql-text.ts'
 import { fieldsOf, tableOf } from '../../sql/tables.ts'
@@ -52,7 +54,7 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
     const startMs = clock.monotonic()
     const query = { sql, limit, sinceMs: since === undefined ? null : timeOf(since) }
     const warnings: string[] = []
-    const topics: Topics = {
+    const topicsOf = (openEarly: Topics['open']): Topics => ({
       currentRows: parts.currentRows,
       async find(name, view) {
         const topic = await findTopic(name, 'READ', context)
@@ -64,13 +66,18 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
         if (warning !== null) warnings.push(warning)
         if (!isAttached(topic) && !broker.config['table.flush.on.read'])
           warnings.push(`The newest records of ${topic.name} may be missing, because table.flush.on.read is false.`)
-        return await open(topic, parts, signal)
+        return await openEarly(topic, signal)
       },
+    })
+    const work = (job: Job): Promise<Answer> => {
+      const named = likelyTopics(sql).flatMap(name => topicByName(broker.journal.state, name) ?? [])
+      const likely = named.filter(topic => !topic.internal && !isAttached(topic) && may('READ', topic.name, context))
+      return runQuery(job, query, topicsOf(headStart(job, query, likely, (topic, signal) => open(topic, parts, signal))))
     }
     const stop = (): void => context.kafka.end()
     stopping.addEventListener('abort', stop, { signal: context.signal })
     try {
-      const answer = await runnerOf(broker).run(job => runQuery(job, query, topics), context.signal)
+      const answer = await runnerOf(broker).run(work, context.signal)
       return { ...answer, warnings: [...warnings, ...answer.warnings], elapsedMs: Math.round(clock.monotonic() - startMs) }
     } catch (error) {
       if (error instanceof SqlError && error.kind === 'failed') broker.log.warn({ err: error }, 'an SQL query has failed')
