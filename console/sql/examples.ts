@@ -6,7 +6,7 @@ export function firstQuery(topic: string): string {
 }
 
 /** Statements by their titles. `columns` is empty while they are not known. */
-export function examplesFor(topic: string, columns: readonly string[]): Record<string, string> {
+export function examplesFor(topic: string, columns: readonly string[], hasCurrent: boolean): Record<string, string> {
   const table = quoteName(topic)
   // An attached table has the columns of its writer.
   if (columns.length > 0 && !columns.includes('timestampType'))
@@ -14,6 +14,6 @@ export function examplesFor(topic: string, columns: readonly string[]): Record<s
   return {
     'Newest records': `SELECT *\nFROM ${table}\nORDER BY timestamp DESC\nLIMIT 100`,
     'Records by minute': `SELECT date_trunc('minute', timestamp) AS minute, count(*) AS records\nFROM ${table}\nGROUP BY minute\nORDER BY minute DESC`,
-    'One row for each key': `SELECT *\nFROM current.${table}\nLIMIT 100`,
+    ...(hasCurrent && { 'One row for each key': `SELECT *\nFROM current.${table}\nLIMIT 100` }),
   }
 }

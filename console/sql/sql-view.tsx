@@ -193,6 +193,8 @@ function useNames(sql: string, topics: readonly string[]): { names: Names; named
 }
 
 function Start({ topic, names, onChoose }: { topic: string | undefined; names: Names; onChoose: (sql: string) => void }): ReactNode {
+  // The broker refuses this for a topic whose retention may delete the last record of a key.
+  const current = useApi('GET /sql/tables/:name', { name: `current.${topic}` }, { enabled: topic !== undefined })
   if (topic === undefined) {
     return (
       <Card>
@@ -203,7 +205,7 @@ function Start({ topic, names, onChoose }: { topic: string | undefined; names: N
     )
   }
   const columns = names.fieldsOf({ topic, isCurrent: false, alias: topic }).map(({ path }) => path.join('.'))
-  const examples = Object.entries(examplesFor(topic, columns)).map(([title, sql]) => (
+  const examples = Object.entries(examplesFor(topic, columns, current.isSuccess)).map(([title, sql]) => (
     <button key={title} type="button" className="button" onClick={() => onChoose(sql)}>
       {title}
     </button>
