@@ -135,8 +135,8 @@ const CONVERSIONS_AT_ONCE = 4
 /** Estimated memory of a fetch that reads from the store, beside the cache. */
 const COLD_BYTES_PER_FETCH = 16 * 1024 * 1024
 const JOURNAL_POLL_MS = 2000
-/** For `journal.retention.ms=auto`. */
-const JOURNAL_RETENTION_MS = 3_600_000
+/** For `journal.retention.ms=auto`. A cluster with few changes keeps its way back to the last release. */
+const AUTO_JOURNAL_TRIM = { retentionMs: 600_000, raiseAfterEntries: 1000 }
 /** Large requests may take this fraction of the JavaScript heap. Their handlers and responses take about as much again. */
 const LARGE_REQUESTS_SHARE = 8
 /** A start is given up after the store has refused all writes for this long. Otherwise it would wait, and clients could not even read. */
@@ -473,8 +473,7 @@ export function engineOptions(config: Config, budget?: LaneBudget): EngineOption
     ...(retention.bytesMax > 0 ? { laneRetention: retention } : {}),
     checkpointIntervalMs: config['lane.checkpoint.interval.ms'],
     journalPollMs: JOURNAL_POLL_MS,
-    journalTrim:
-      journalMs === 'auto' ? { retentionMs: JOURNAL_RETENTION_MS, raisesLevel: false } : { retentionMs: journalMs, raisesLevel: true },
+    journalTrim: journalMs === 'auto' ? AUTO_JOURNAL_TRIM : { retentionMs: journalMs, raiseAfterEntries: 0 },
     cacheBytes: config['cache.bytes'],
     producerExpirationMs: config['producer.id.expiration.ms'],
     retentionCheckIntervalMs: config['log.retention.check.interval.ms'],

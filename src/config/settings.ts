@@ -390,7 +390,7 @@ const laneSettings = {
   'journal.retention.ms': integerOrAuto(
     journalRetentionMinMs,
     7 * day,
-    'Milliseconds for which entries of the journal, which has the metadata, are kept at least. They are deleted only at journal level 4. A number raises the cluster to that level, after which release f4b097e cannot read the store. `auto` is an hour, and raises nothing.',
+    'Milliseconds for which entries of the journal, which has the metadata, are kept at least. Deleting them needs journal level 4, which release f4b097e cannot read. A number raises the cluster to that level at once. `auto` is ten minutes, and raises it when a broker has seen 1,000 new entries since its start.',
   ),
 }
 

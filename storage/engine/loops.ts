@@ -31,11 +31,16 @@ export function every(
 }
 
 /** Starts to trim the journal, whenever `isInCharge` returns true. */
-export function startJournalTrim(services: TopicServices, options: JournalTrimOptions, isInCharge: () => boolean): void {
+export function startJournalTrim(
+  services: Pick<TopicServices, 'store' | 'journal' | 'scope' | 'warn'>,
+  options: JournalTrimOptions,
+  isInCharge: () => boolean,
+): void {
   const { store, journal, scope, warn } = services
   const trimmer = new JournalTrimmer(store, options)
+  const raiseAt = journal.state.version + options.raiseAfterEntries
   const trim = async (): Promise<void> => {
-    if (options.raisesLevel) await reachLevel(journal, trimLevel, scope.signal)
+    if (journal.state.version >= raiseAt) await reachLevel(journal, trimLevel, scope.signal)
     await trimmer.trim(journal.state, isInCharge())
   }
   scope.spawn(async () => {

@@ -15,7 +15,7 @@ export const forwardingLevel = 4
 export const schemasLevel = 4
 /** The level at which a lane may lie in another store than the journal. The first start with `lane.store` raises the cluster to it. */
 export const laneStoresLevel = 4
-/** The level from which on entries of the journal may be deleted. A number for `journal.retention.ms` raises the cluster to it. */
+/** The level from which on entries of the journal may be deleted. */
 export const trimLevel = 4
 
 /** Names partitions that always have the same leader: the id of a topic or of one of its shards (`shards.ts`), or {@link internalBundle}. */

@@ -1,6 +1,7 @@
 /** Old entries of the journal are deleted, and no process takes the gap, or a late write in it, for the journal. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { startJournalTrim } from '../../../storage/engine/loops.ts'
 import type { Env } from '../../../storage/env.ts'
 import { trimLevel } from '../../../storage/journal/cluster-changes.ts'
 import { journalRetentionMinMs, listBases } from '../../../storage/journal/floor.ts'
@@ -11,6 +12,7 @@ import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { MeteredStore } from '../../../storage/objects/metered-store.ts'
 import type { ObjectStore, StoreOperation } from '../../../storage/objects/object-store.ts'
 import { journalBasePrefix, journalKey, journalPrefix, journalSnapshotPrefix } from '../../../storage/paths.ts'
+import { Scope } from '../../../storage/tasks/scope.ts'
 import { realClock, testEnv } from '../../support/env.ts'
 
 function allocate(journal: Journal) {
@@ -216,4 +218,30 @@ test('a poll without news is one GET, and one listing more after a long time', a
     await reader.poll()
   }
   assert.deepEqual(requests, ['get', 'get', 'get', 'list', 'get'])
+})
+
+test('a journal that keeps growing is raised to the level of trims, and a quiet one is not', async () => {
+  const { store, journal, keys } = await clusterAt(2)
+  // The loop sleeps between its looks. Here each sleep lasts until the next call of `look`.
+  let asleep = Promise.withResolvers<(goOn: boolean) => void>()
+  const sleep = () => new Promise<boolean>(wake => asleep.resolve(wake))
+  const scope = Object.assign(new Scope(realClock), { sleep })
+  const look = async (entries: number) => {
+    const wake = await asleep.promise
+    for (let i = 0; i < entries; i++) await allocate(journal)
+    asleep = Promise.withResolvers()
+    wake(true)
+    await asleep.promise
+  }
+  const options = { retentionMs: journalRetentionMinMs, raiseAfterEntries: 20, entriesMin: 5 }
+  startJournalTrim({ store, journal, scope, warn: assert.fail }, options, () => true)
+  await look(19)
+  assert.equal(journal.state.level, 2)
+  await look(1)
+  assert.equal(journal.state.level, trimLevel)
+  await look(10)
+  await look(10)
+  const objects = (await keys(journalPrefix)).length
+  await look(10)
+  assert.equal((await keys(journalPrefix)).length, objects)
 })
