@@ -27,6 +27,7 @@ import { whyNoCurrentState } from '../cluster/current-topics.ts'
 import type { ApiRequest, ApiResponse, Caller } from '../http/api-transport.ts'
 import { catalogError } from '../http/dialects.ts'
 import { RateLimiter } from '../logging.ts'
+import { storeUrlOf } from './store-url.ts'
 
 export interface CatalogParts {
   readonly broker: Broker
@@ -99,7 +100,7 @@ export class CatalogRoutes {
       store,
       env,
       parquet,
-      storeUrl: storeLocation.startsWith('/') ? `file://${storeLocation}` : storeLocation,
+      storeUrl: storeUrlOf(storeLocation, env.variables),
       retentionMs: config['table.deleted.file.retention.ms'],
       published: observer.published,
       cleanUpFailed: (location, err) => broker.log.warn({ location, err }, 'old Iceberg metadata could not be deleted'),
@@ -175,7 +176,6 @@ export class CatalogRoutes {
       if (isAttached(topic))
         throw new NotIcebergError('it is attached, and Bayou writes nothing into tables of other programs; read it as Delta')
       if (this.#broker.storeLocation === 'memory') throw new NotIcebergError('other programs cannot read the store memory:')
-      if (this.#broker.storeLocation.startsWith('az:')) throw new NotIcebergError('the catalog does not support stores on Azure')
       const { url, metadata } = await this.#tables[namespace].load(
         { topicId: topic.id, ...(await this.#fresh.open(topic, signal)) },
         signal,
