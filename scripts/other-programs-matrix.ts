@@ -20,7 +20,7 @@ const limits = [
 /** Returns the paragraphs; `table` makes a table in Markdown. */
 export function otherProgramsMatrix(table: Table): string[] {
   return [
-    '`node test/living/main.ts` runs each operation below with each writer that has it (delta-rs 1.6, DuckDB 1.5, Spark 4.2), beside a producer and consumers, and kills the broker in every fourth job. ' +
+    '`node test/living/main.ts` runs each operation below with each writer that has it (delta-rs 1.6, DuckDB 1.5, Spark 4.1), beside a producer and consumers, and kills the broker in every fourth job. ' +
       'After each job, consumers at the end, from the start and from the middle, and the readers of the table, must see each row once and at the same offset. delta-rs also reads every version in between; with `--all-readers`, all do. It runs in CI.',
     table(
       ['Operation', "Consumers of a topic's own table see", 'Consumers of an attached table see'],

@@ -1,5 +1,6 @@
-"""Jobs of delta-rs, DuckDB and Polars on tables in a folder. Answers each line of JSON with {"ok": rows of strings} or {"error"}: see programs.ts."""
+"""Jobs of delta-rs, DuckDB, Polars and PyIceberg. Answers each line of JSON with {"ok": rows of strings} or {"error"}: see programs.ts."""
 import json
+import os
 import random
 import sys
 from pathlib import Path
@@ -9,6 +10,7 @@ import polars
 import pyarrow as pa
 import pyarrow.parquet as pq
 from deltalake import DeltaTable, Field, write_deltalake
+from pyiceberg.catalog.rest import RestCatalog
 
 sys.path.insert(0, str(Path(__file__).parent.parent / "support"))
 import read_delta
@@ -104,8 +106,30 @@ def by_pathways_rule(table, version, skip_changes):
             yield from ([row[table["id"]]] for row in pq.read_table(folder / unquote(add["path"])).to_pylist())
 
 
+def through_catalog(table, reader, http, topic, snapshotId):
+    columns = (table["id"], table["note"], "partition", "offset")
+    if reader == "PyIceberg":
+        s3 = {"s3.endpoint": os.environ["AWS_ENDPOINT_URL"], "s3.region": os.environ["AWS_REGION"]} if "AWS_ENDPOINT_URL" in os.environ else {}
+        scan = RestCatalog("bayou", uri=f"{http}/iceberg", **s3).load_table(("topics", topic)).scan(selected_fields=columns, snapshot_id=snapshotId)
+        return [[row[name] for name in columns] for batch in scan.to_arrow_batch_reader() for row in batch.to_pylist()]
+    database = read_delta.duckdb_connection("avro", "iceberg")
+    database.execute(f"ATTACH '' AS bayou (TYPE iceberg, ENDPOINT '{http}/iceberg', AUTHORIZATION_TYPE 'none', ACCESS_DELEGATION_MODE 'none')")
+    try:
+        names = ", ".join(f'"{name}"' for name in columns)
+        return database.execute(f'SELECT {names} FROM bayou.topics."{topic}" AT (VERSION => {snapshotId})').fetchall()
+    finally:
+        database.execute("DETACH bayou")
+
+
+def text_of(cell):
+    """As Spark prints it."""
+    return cell.decode() if isinstance(cell, bytes) else "null" if cell is None else str(cell)
+
+
 def run(op, table, **command):
     path = table["path"]
+    if op == "iceberg":
+        return through_catalog(table, **command)
     if op == "pathway":
         return by_pathways_rule(table, command["version"], command["skipChanges"])
     if op == "read" and command["engine"] == "polars":
@@ -125,7 +149,7 @@ def run(op, table, **command):
 
 for line in sys.stdin:
     try:
-        answer = {"ok": [[cell.decode() if isinstance(cell, bytes) else str(cell) for cell in row] for row in run(**json.loads(line))]}
+        answer = {"ok": [[text_of(cell) for cell in row] for row in run(**json.loads(line))]}
     except Exception as error:
         answer = {"error": f"{type(error).__name__}: {error}"}
     print(json.dumps(answer), flush=True)

@@ -5,7 +5,12 @@ import { TopicClient } from '../readers/support.ts'
 import { startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
 
-export class KilledBroker {
+/** Runs a task on a connection of its own, and repeats it if a kill has interrupted it. */
+export interface Connections {
+  use<T>(task: (client: TopicClient, broker: TestBroker) => Promise<T>): Promise<T>
+}
+
+export class KilledBroker implements Connections {
   readonly store: string
   kills = 0
   readonly #log: string
@@ -31,7 +36,7 @@ export class KilledBroker {
     appendFileSync(this.#log, broker.log.map(line => `${JSON.stringify(line)}\n`).join(''))
   }
 
-  /** Runs `task` on a connection of its own. It is repeated only if the broker was killed meanwhile. */
+  /** `task` is repeated only if the broker was killed meanwhile. */
   async use<T>(task: (client: TopicClient, broker: TestBroker) => Promise<T>): Promise<T> {
     for (;;) {
       const current = this.#current

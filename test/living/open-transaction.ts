@@ -8,7 +8,7 @@ import { encodeBatch } from '../../protocol/records/encoder.ts'
 import type { RecordToEncode } from '../../protocol/records/encoder.ts'
 import { eventually } from '../support/broker.ts'
 import type { RawClient } from '../support/raw-client.ts'
-import type { KilledBroker } from './killed-broker.ts'
+import type { Connections } from './killed-broker.ts'
 
 export interface OpenTransaction {
   readonly baseOffset: number
@@ -17,7 +17,7 @@ export interface OpenTransaction {
 
 /** Begins a transaction with one batch. */
 export async function openTransaction(
-  broker: KilledBroker,
+  broker: Connections,
   topic: string,
   partition: number,
   records: readonly RecordToEncode[],
@@ -38,7 +38,7 @@ export async function openTransaction(
   }
 }
 
-function ask<T extends { readonly errorCode: number }>(broker: KilledBroker, request: (client: RawClient) => Promise<T>): Promise<T> {
+function ask<T extends { readonly errorCode: number }>(broker: Connections, request: (client: RawClient) => Promise<T>): Promise<T> {
   const attempt = async (): Promise<T | null> => {
     const answer = await broker.use(({ raw }) => request(raw))
     if (answer.errorCode === KafkaError.NONE) return answer

@@ -19,6 +19,15 @@ export interface Table {
   readonly isBinary: boolean
 }
 
+export const icebergReaders = ['PyIceberg', 'DuckDB', 'Spark'] as const
+
+/** A snapshot of a topic in the catalog of the broker with the HTTP port `http`. */
+export interface IcebergSource {
+  readonly http: string
+  readonly topic: string
+  readonly snapshotId: number
+}
+
 /** Runs while a job that has read the table waits to commit. */
 export type Interlude = () => Promise<void>
 
@@ -55,6 +64,8 @@ const openedPackages = ['java.lang', 'java.lang.invoke', 'java.net', 'java.nio',
 export class Programs {
   readonly #folder: string
   readonly #logStore: LogStore
+  /** The names of those that Spark knows. */
+  readonly #catalogs = new Set<string>()
   #python: Promise<Ask> | undefined
   #spark: Promise<Ask> | undefined
 
@@ -89,7 +100,14 @@ export class Programs {
     const rows = await (reader === 'Spark'
       ? this.sql(`SELECT string(${table.id}), string(${table.note}), partition, offset FROM ${nameOf(table)} ${asOf}`)
       : this.#askPython({ op: 'read', engine: reader === 'delta-rs' ? 'deltalake' : reader.toLowerCase(), table, version }))
-    return rows.map(([id, note, partition, offset]) => ({ id: id!, note: note!, partition: Number(partition), offset: Number(offset) }))
+    return rows.map(placedRowOf)
+  }
+
+  /** As `read`, through the Iceberg catalog. */
+  async readIceberg(reader: (typeof icebergReaders)[number], table: Table, source: IcebergSource): Promise<PlacedRow[]> {
+    if (reader !== 'Spark') return (await this.#askPython({ op: 'iceberg', reader, table, ...source })).map(placedRowOf)
+    const name = `${await this.#sparkCatalog(source.http)}.topics.\`${source.topic}\` VERSION AS OF ${source.snapshotId}`
+    return (await this.sql(`SELECT string(${table.id}), string(${table.note}), partition, offset FROM ${name}`)).map(placedRowOf)
   }
 
   /** The ids that a streaming reader takes for new, from `version` on. Without `skipChanges`, readStream fails if rows were removed. */
@@ -104,6 +122,22 @@ export class Programs {
   /** Runs a statement with Spark. */
   sql(sql: string): Promise<string[][]> {
     return this.#askSpark({ sql })
+  }
+
+  async #sparkCatalog(http: string): Promise<string> {
+    const name = `bayou_${new URL(http).port}`
+    if (this.#catalogs.has(name)) return name
+    const endpoint = process.env['AWS_ENDPOINT_URL']
+    const settings = {
+      '': 'org.apache.iceberg.spark.SparkCatalog',
+      '.type': 'rest',
+      '.uri': `${http}/iceberg`,
+      '.cache-enabled': false,
+      ...(endpoint !== undefined && { '.s3.endpoint': endpoint, '.s3.path-style-access': true }),
+    }
+    for (const [key, value] of Object.entries(settings)) await this.sql(`SET \`spark.sql.catalog.${name}${key}\`=${value}`)
+    this.#catalogs.add(name)
+    return name
   }
 
   async #askPython(command: object, beforeCommit?: Interlude): Promise<string[][]> {
@@ -148,7 +182,7 @@ export class Programs {
 
   #start(name: string, program: string, args: readonly string[], variables = {}): Ask {
     const log = join(this.#folder, `${name}.log`)
-    const env = { ...process.env, ...variables, SPARK_LOCAL_IP: '127.0.0.1' }
+    const env = { ...process.env, ...variables, SPARK_LOCAL_IP: '127.0.0.1', AWS_EC2_METADATA_DISABLED: 'true' }
     const child = spawn(program, args, { cwd: this.#folder, env, stdio: ['pipe', 'pipe', openSync(log, 'a')] })
     process.once('exit', () => child.kill('SIGKILL'))
     const answers = createInterface({ input: child.stdout! })[Symbol.asyncIterator]()
@@ -171,6 +205,10 @@ export class Programs {
 /** The table in Spark's SQL. */
 export function nameOf({ path }: Table): string {
   return `delta.\`${path}\``
+}
+
+function placedRowOf([id, note, partition, offset]: readonly string[]): PlacedRow {
+  return { id: id!, note: note!, partition: Number(partition), offset: Number(offset) }
 }
 
 function literal({ isBinary }: Table, text: string): string {

@@ -7,10 +7,11 @@ import { flushed } from '../readers/support.ts'
 import { eventually } from '../support/broker.ts'
 import { isRefused, streamsOf } from './cases.ts'
 import type { Operation, Reader, TableKind, Writer } from './cases.ts'
+import { loadMetadata } from './catalog/load.ts'
 import { applied, assertAscending, assertOnce, changesBetween, contentOf, idOf, placeOf, replacesAll, without } from './checker.ts'
 import type { Job, PlacedRow, Row } from './checker.ts'
 import type { KilledBroker } from './killed-broker.ts'
-import { nameOf } from './programs.ts'
+import { icebergReaders, nameOf } from './programs.ts'
 import type { Interlude, Programs, Table } from './programs.ts'
 import { Traffic, partitions } from './traffic.ts'
 
@@ -109,6 +110,7 @@ export class Scene {
     if (operation === 'append with a new column') await this.#checkColumn(job)
     if (this.#kind.isAttached) return remarks
     for (const reader of this.#kind.readers) await this.#checkTable(reader, this.#settled)
+    await this.#checkCatalog()
     // A VACUUM without retention leaves no older version to read.
     if (operation === 'VACUUM') return remarks
     const mayRepeat = writer === 'delta-rs' && (operation === 'OPTIMIZE' || operation === 'Z-ORDER')
@@ -290,6 +292,17 @@ export class Scene {
     const found = await this.#stage.programs.read(reader, this.#table, version)
     assertOnce(`${reader} at version ${version}`, found.map(contentOf), rows.map(contentOf))
     assertOnce(`offsets for ${reader} at version ${version}`, found.map(placeOf), [], this.#newestPlaces())
+  }
+
+  async #checkCatalog(): Promise<void> {
+    const { broker, programs } = this.#stage
+    const topic = this.#topic
+    const [http, { snapshots }] = await broker.use(async (_, current) => [current.http, await loadMetadata(current.http, topic)] as const)
+    for (const reader of icebergReaders.filter(name => name !== 'Spark' || this.#kind.readers.includes(name))) {
+      const found = await programs.readIceberg(reader, this.#table, { http, topic, snapshotId: snapshots.at(-1)!['snapshot-id'] })
+      assertOnce(`${reader} through the catalog`, found.map(contentOf), this.#settled.rows.map(contentOf))
+      assertOnce(`offsets for ${reader} through the catalog`, found.map(placeOf), [], this.#newestPlaces())
+    }
   }
 
   /** The values of an appended column are in the table, and in messages that are JSON. */

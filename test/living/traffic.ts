@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { RecordToEncode } from '../../protocol/records/encoder.ts'
 import type { PlainRecord } from '../readers/support.ts'
 import type { PlacedRow, Row } from './checker.ts'
-import type { KilledBroker } from './killed-broker.ts'
+import type { Connections } from './killed-broker.ts'
 import { openTransaction } from './open-transaction.ts'
 
 export const partitions = [0, 1]
@@ -13,7 +13,7 @@ const FIRST_PAUSE_MS = 150
 const PAUSE_GROWTH = 1.4
 
 export class Traffic {
-  readonly #broker: KilledBroker
+  readonly #broker: Connections
   readonly #topic: string
   /** Id and note are key and value, instead of fields of a JSON value. */
   readonly #isBinary: boolean
@@ -21,7 +21,7 @@ export class Traffic {
   readonly #next = partitions.map(() => 0)
   #hasAborted = false
 
-  constructor(broker: KilledBroker, topic: string, isBinary: boolean) {
+  constructor(broker: Connections, topic: string, isBinary: boolean) {
     this.#broker = broker
     this.#topic = topic
     this.#isBinary = isBinary

@@ -47,17 +47,24 @@ def options_for(table):
     return storage_options() if table.startswith("s3://") else None
 
 
-def duckdb_connection():
+def load_extensions(con, names):
+    """From their Python packages: nothing is downloaded."""
+    import duckdb
+
+    site = os.path.dirname(os.path.dirname(duckdb.__file__))
+    for name in names:
+        found = glob.glob(f"{site}/duckdb_extension_{name}/**/{name}.duckdb_extension", recursive=True)
+        con.execute(f"LOAD '{found[0]}'")
+
+
+def duckdb_connection(*more_extensions):
     global _duckdb
     if _duckdb is None:
         import duckdb
 
         # A small thread pool: the tests of several people share few cores. Times are compared in UTC.
-        con = duckdb.connect(config={"threads": "2"})
-        site = os.path.dirname(os.path.dirname(duckdb.__file__))
-        for name in ("httpfs", "delta"):
-            found = glob.glob(f"{site}/duckdb_extension_{name}/**/{name}.duckdb_extension", recursive=True)
-            con.execute(f"LOAD '{found[0]}'")
+        con = duckdb.connect(config={"threads": "2", "autoinstall_known_extensions": "false"})
+        load_extensions(con, ("httpfs", "delta"))
         con.execute("SET TimeZone='UTC'")
         if os.environ.get("AWS_ENDPOINT_URL"):
             url = os.environ["AWS_ENDPOINT_URL"]
@@ -71,6 +78,7 @@ def duckdb_connection():
                 )
             )
         _duckdb = con
+    load_extensions(_duckdb, more_extensions)
     return _duckdb
 
 
