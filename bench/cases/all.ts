@@ -8,6 +8,7 @@ import { consumeCases } from './consume.ts'
 import { costCases } from './costs.ts'
 import { freshnessCases } from './freshness.ts'
 import { frontCases } from './front.ts'
+import { icebergCases } from './iceberg.ts'
 import { jsonCases } from './json.ts'
 import { latencyCases } from './latency.ts'
 import { otherWriterCases } from './other-writers.ts'
@@ -25,6 +26,7 @@ export const cases: readonly Case[] = [
   ...consumeCases,
   ...burstCases,
   ...freshnessCases,
+  ...icebergCases,
   ...otherWriterCases,
   ...jsonCases,
   ...schemaCases,
