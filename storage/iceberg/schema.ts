@@ -79,12 +79,20 @@ export function numberFields(columns: readonly DeltaField[], before: readonly Ic
   return { fields, lastId: last, keepsAll: kept === countOf(before) }
 }
 
+/** With a change data feed, Spark leaves these in data files. They have the greatest ids that are not reserved, which no schema reaches. */
+const feedColumns: readonly MappedField[] = ['_change_type', '__is_cdc'].map((name, at) => ({ 'field-id': 2147483447 - at, names: [name] }))
+
+/** PyIceberg refuses a file with a column that is not mapped. */
+export function nameMapping(fields: readonly IcebergField[]): MappedField[] {
+  return [...mapped(fields), ...feedColumns.filter(({ names }) => !fields.some(({ name }) => names.includes(name)))]
+}
+
 /** Arrow's writers call the elements of lists `item`. */
-export function nameMapping(fields: readonly Child[], isList = false): MappedField[] {
+function mapped(fields: readonly Child[], isList = false): MappedField[] {
   return fields.map(({ id, name, type }) => ({
     'field-id': id,
     names: isList ? [name, 'item'] : [name],
-    ...(typeof type !== 'string' && { fields: nameMapping(childrenOf(type), type.type === 'list') }),
+    ...(typeof type !== 'string' && { fields: mapped(childrenOf(type), type.type === 'list') }),
   }))
 }
 

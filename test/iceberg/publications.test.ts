@@ -194,6 +194,25 @@ test('groups that follow the changes of a table equal those that are made anew',
   }
 })
 
+test('the columns that a change data feed leaves in files are mapped once', async () => {
+  const table = new Table()
+  for (const [columns, id] of [
+    [{}, 2147483447],
+    [{ _change_type: 'string' }, 11],
+  ] as const) {
+    table.setColumns(columns)
+    const properties = (await table.broker().load())['properties'] as Record<string, string>
+    const mapping = JSON.parse(properties['schema.name-mapping.default']!) as { names: string[] }[]
+    assert.deepEqual(
+      mapping.filter(({ names }) => names[0]!.startsWith('_')),
+      [
+        { 'field-id': id, names: ['_change_type'] },
+        { 'field-id': 2147483446, names: ['__is_cdc'] },
+      ],
+    )
+  }
+})
+
 test('a deleted folder is written anew', async () => {
   const table = new Table()
   const broker = table.broker()

@@ -110,7 +110,7 @@ export class Scene {
     if (operation === 'append with a new column') await this.#checkColumn(job)
     if (this.#kind.isAttached) return remarks
     for (const reader of this.#kind.readers) await this.#checkTable(reader, this.#settled)
-    await this.#checkCatalog()
+    if (this.#kind.name === 'json') await this.#checkCatalog()
     // A VACUUM without retention leaves no older version to read.
     if (operation === 'VACUUM') return remarks
     const mayRepeat = writer === 'delta-rs' && (operation === 'OPTIMIZE' || operation === 'Z-ORDER')
