@@ -6,6 +6,7 @@ import type { Case } from './case.ts'
 import { clusterCases } from './cluster.ts'
 import { consumeCases } from './consume.ts'
 import { costCases } from './costs.ts'
+import { currentCases } from './current.ts'
 import { freshnessCases } from './freshness.ts'
 import { frontCases } from './front.ts'
 import { icebergCases } from './iceberg.ts'
@@ -27,6 +28,7 @@ export const cases: readonly Case[] = [
   ...burstCases,
   ...freshnessCases,
   ...icebergCases,
+  ...currentCases,
   ...otherWriterCases,
   ...jsonCases,
   ...schemaCases,

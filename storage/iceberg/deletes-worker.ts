@@ -14,7 +14,7 @@ import {
   vectorFromArray,
 } from 'apache-arrow'
 import { answerJobs } from '../answer-jobs.ts'
-import { stepBack, upkeepSteps } from '../background-thread.ts'
+import { stepBack } from '../background-thread.ts'
 import { DeletedRows } from '../parquet/deleted-rows.ts'
 import { isLibraryTrap } from '../parquet/errors.ts'
 import { writeTable } from '../parquet/parquet-library.ts'
@@ -48,5 +48,5 @@ function encode(job: DeletesJob): DeleteFile {
   return { parquet: writeTable(tableToIPC(new Table(batch), 'stream'), 'zstd', ROW_GROUP_ROWS), rows: length }
 }
 
-stepBack(upkeepSteps)
+stepBack()
 answerJobs(encode, () => [], isLibraryTrap)
