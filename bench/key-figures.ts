@@ -1,8 +1,9 @@
 /** The key figures (docs/PERFORMANCE.md): what the store costs, and the speed beside Apache Kafka. */
 import { dataSets } from './json-documents.ts'
+import { readTargets } from './read-targets.ts'
 import type { Report } from './results.ts'
-import { Run, checks, targetTable } from './target-table.ts'
-import type { Check, Target } from './target-table.ts'
+import { Run, besideKafka, checks, targetTable } from './target-table.ts'
+import type { Target } from './target-table.ts'
 
 const targets: readonly Target[] = [
   {
@@ -47,8 +48,7 @@ const targets: readonly Target[] = [
     target: 'p99 ≤ 60 ms',
     measured: run => checks({ label: '', value: run.get('many-partitions-1000', 'p99Ms'), unit: 'ms', most: 60 }),
   },
-  catchUp('the write-ahead log', 'catch-up-1k', 0.7, 2),
-  catchUp('the table', 'catch-up-tables-1k', 0.3, 5),
+  ...readTargets,
   produce('100 B', 'produce-100', 0.8),
   produce('1 KiB', 'produce-1k', 0.6),
   bursts('70k'),
@@ -168,20 +168,6 @@ function appended(table: string, name: string): Target {
   }
 }
 
-function catchUp(source: string, name: string, least: number, cpuMost: number): Target {
-  return {
-    figure: `catching up from ${source}, 1 KiB, reading batch headers only`,
-    target: `≥ ${least} × Kafka; CPU ≤ ${cpuMost} s/GB`,
-    measured: run =>
-      checks(...besideKafka(run, name, 'megabytesPerSecond', { label: '', unit: 'MB/s', least }), {
-        label: 'CPU',
-        value: run.get(name, 'cpuSecondsPerGb'),
-        unit: 's/GB',
-        most: cpuMost,
-      }),
-  }
-}
-
 function produce(size: string, name: string, least: number): Target {
   return {
     figure: `unthrottled produce, ${size}, one partition and sixteen`,
@@ -204,14 +190,4 @@ function bursts(rate: string): Target {
         ...besideKafka(run, `bursts-${rate}`, 'p99Ms', { label: 'p99', unit: 'ms', most: 1.5 }),
       ),
   }
-}
-
-/** Returns Bayou's figure and its ratio to Kafka's, to which the bounds apply. Returns nothing if Kafka was not measured. */
-function besideKafka(run: Run, name: string, key: string, { label, unit, ...bounds }: Omit<Check, 'value'>): Check[] {
-  const ratio = run.ratio(name, key, 'kafka')
-  if (ratio === undefined) return []
-  return [
-    { label, value: run.get(name, key), unit },
-    { label: '', value: ratio, unit: '×', ...bounds },
-  ]
 }

@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- [run] [flags]` measures; `report FILE…` and `key-figures FILE…` write documents from the JSON files of runs.
  *
- * A run first measures the limit of the store, then each case on a fresh broker, for Bayou and its peers one after the other. It prints a
+ * A run first measures the limit of the store, then each case on a fresh broker, for Bayou and its peers in turns. It prints a
  * table on stdout; the JSON file has all figures.
  */
 import { spawnSync } from 'node:child_process'
@@ -91,7 +91,7 @@ async function run(): Promise<void> {
     // Without --store, a case runs on the stores for which the published tables show it.
     const here = options.store === undefined ? chosen.filter(one => one.stores.includes(name)) : chosen
     if (here.length === 0) continue
-    limits[name] = await runStore(name, here, equipment, runOptions, [...results], async result => {
+    limits[name] = await runStore(name, here, equipment, runOptions, async result => {
       results.push(result)
       await save()
     })

@@ -76,7 +76,22 @@ export async function residentMb(pid: number): Promise<number> {
 
 /** CPU seconds of the whole process since its start. */
 export async function cpuSecondsOf(pid: number): Promise<number> {
-  return (await timesOf(pid)).total
+  return (await statOf(pid))?.seconds ?? 0
+}
+
+/** CPU seconds of the child processes of this one that have ended. */
+export async function endedChildrenSeconds(): Promise<number> {
+  return (await statOf(process.pid))?.childrenSeconds ?? 0
+}
+
+interface Stat {
+  readonly name: string
+  readonly seconds: number
+  readonly childrenSeconds: number
+}
+
+async function statOf(pid: number): Promise<Stat | null> {
+  return parseStat(await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => ''))
 }
 
 interface Times {
@@ -90,13 +105,14 @@ async function timesOf(pid: number): Promise<Times> {
     const stat = parseStat(await readFile(`/proc/${pid}/task/${id}/stat`, 'utf8').catch(() => ''))
     if (stat !== null) threads.set(Number(id), { ...stat, name: Number(id) === pid ? 'main' : stat.name })
   }
-  return { total: parseStat(await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => ''))?.seconds ?? 0, threads }
+  return { total: await cpuSecondsOf(pid), threads }
 }
 
-/** proc(5): the name is in parentheses, utime and stime are fields 14 and 15. */
-function parseStat(text: string): { name: string; seconds: number } | null {
+/** proc(5): the name is in parentheses, utime and stime are fields 14 and 15, those of children 16 and 17. */
+function parseStat(text: string): Stat | null {
   const match = /^\d+ \((.*)\) (.*)$/s.exec(text)
   if (match === null) return null
   const fields = match[2]!.split(' ')
-  return { name: match[1]!, seconds: (Number(fields[11]) + Number(fields[12])) / ticksPerSecond }
+  const seconds = (at: number): number => (Number(fields[at]) + Number(fields[at + 1])) / ticksPerSecond
+  return { name: match[1]!, seconds: seconds(11), childrenSeconds: seconds(13) }
 }

@@ -1,10 +1,11 @@
 /** The JSON file of a run: every repeat of every case, the machine, and the limits of the stores. */
 import type { Column, Theme } from './cases/case.ts'
 import type { Numbers, Spread } from './stats.ts'
+import { median } from './stats.ts'
 import type { StoreLimit, StoreName } from './stores.ts'
 import type { Subject } from './target.ts'
 
-/** One case of one subject on one store. Apache Kafka keeps its data on its own disk, so its figures are repeated for every store. */
+/** One case of one subject on one store. Apache Kafka keeps its data on its own disk, and takes its turns beside every store. */
 export interface Result {
   readonly store: StoreName
   readonly subject: Subject
@@ -47,9 +48,16 @@ export const subjectNames: Readonly<Record<Subject, string>> = {
   'delta-queue': 'delta-rs as a queue',
 }
 
-/** Ratio of Bayou's median to that of the peer. Undefined if one of them is missing or the peer's is 0. */
+/**
+ * Ratio of Bayou's figure to that of the peer: the median of the ratios of their turns, or the ratio of their medians if they have different
+ * numbers of repeats. Undefined if one of them is missing or the peer's is 0.
+ */
 export function ratioTo(peer: Result | undefined, bayou: Result | undefined, key: string): number | undefined {
-  const theirs = peer?.spreads[key]?.median
-  const ours = bayou?.spreads[key]?.median
-  return theirs === undefined || ours === undefined || theirs === 0 ? undefined : ours / theirs
+  if (peer === undefined || bayou === undefined) return undefined
+  const pairs =
+    peer.repeats.length === bayou.repeats.length
+      ? bayou.repeats.map((ours, turn) => [ours[key], peer.repeats[turn]![key]])
+      : [[bayou.spreads[key]?.median, peer.spreads[key]?.median]]
+  const ratios = pairs.map(([ours = Number.NaN, theirs = Number.NaN]) => ours / theirs).filter(ratio => Number.isFinite(ratio))
+  return ratios.length === 0 ? undefined : median(ratios)
 }

@@ -1,6 +1,6 @@
 /**
- * Runs each case for one subject after the other, so that figures that are compared were measured within minutes. A failure is reported,
- * and the next case runs.
+ * Runs the subjects of each case in turns, so that figures that are compared were measured one right after the other. A failure is
+ * reported, and the next case runs.
  */
 import { spawnSync } from 'node:child_process'
 import type { Case, CaseContext } from './cases/case.ts'
@@ -36,7 +36,6 @@ export async function runStore(
   chosen: readonly Case[],
   equipment: Equipment,
   options: RunOptions,
-  earlier: readonly Result[],
   keep: (result: Result) => Promise<void>,
 ): Promise<StoreLimit> {
   const store = await openBenchStore(name)
@@ -47,15 +46,9 @@ export async function runStore(
     )
     console.log('| case | subject | result | peak memory, MB | CPU s (main) | PUTs | written per byte |\n|---|---|---|--:|--:|--:|--:|')
     for (const one of chosen) {
-      for (const subject of one.subjects) {
-        if (!isThere(subject, one, store, equipment)) continue
-        const known =
-          subject === 'kafka'
-            ? earlier.find(result => result.name === one.name && result.subject === subject && result.error === undefined)
-            : undefined
-        // Kafka keeps its data on its own disk: whatever the store, its figures are the same.
-        const result = known === undefined ? await measure(one, subject, { store, limit }, equipment, options) : { ...known, store: name }
-        if (known === undefined) print(result)
+      const subjects = one.subjects.filter(subject => isThere(subject, one, store, equipment))
+      for (const result of await measureInTurns(one, subjects, { store, limit }, equipment, options)) {
+        print(result)
         await keep(result)
       }
     }
@@ -78,18 +71,26 @@ interface Place {
   readonly limit: StoreLimit
 }
 
-async function measure(one: Case, subject: Subject, place: Place, equipment: Equipment, options: RunOptions): Promise<Result> {
-  const repeats: Numbers[] = []
-  let failure: string | null = null
-  for (let i = 0; i < options.repeats && failure === null; i++) {
-    try {
-      repeats.push(await runOnce(one, subject, place, equipment, options))
-    } catch (error) {
-      failure = error instanceof Error ? error.message : String(error)
+/** Runs each subject once in each repeat. A subject that has failed is left out of the next ones. */
+async function measureInTurns(
+  one: Case,
+  subjects: readonly Subject[],
+  place: Place,
+  equipment: Equipment,
+  options: RunOptions,
+): Promise<Result[]> {
+  const runs = subjects.map(subject => ({ subject, repeats: [] as Numbers[], failure: null as string | null }))
+  for (let i = 0; i < options.repeats; i++) {
+    for (const run of runs.filter(({ failure }) => failure === null)) {
+      try {
+        run.repeats.push(await runOnce(one, run.subject, place, equipment, options))
+      } catch (error) {
+        run.failure = error instanceof Error ? error.message : String(error)
+      }
     }
   }
   const { name, theme, about, columns } = one
-  return {
+  return runs.map(({ subject, repeats, failure }) => ({
     store: place.store.name,
     subject,
     name,
@@ -99,7 +100,7 @@ async function measure(one: Case, subject: Subject, place: Place, equipment: Equ
     repeats,
     spreads: spreads(repeats),
     ...(failure !== null && { error: failure }),
-  }
+  }))
 }
 
 /** Runs a case once. Ends brokers that it left running when it failed. */

@@ -27,6 +27,8 @@ export type StoreName = (typeof storeNames)[number]
 
 export interface BenchStore {
   readonly name: StoreName
+  /** The process of MinIO; a directory has none. */
+  readonly pid?: number
   /** Returns the URL of an empty place in the store, for one broker. */
   freshUrl(): string
   /** Environment of a process that uses the store. */
@@ -57,6 +59,7 @@ export async function openBenchStore(name: StoreName): Promise<BenchStore> {
   const { AWS_ENDPOINT_URL: endpoint, AWS_REGION: region, AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env
   return {
     name,
+    pid: minio.pid,
     env,
     freshUrl: () => `s3://${minio.bucket}/bench-${++count}`,
     open: url => openStore(url, realEnv, { s3: { endpoint, region, credentials: { accessKeyId, secretAccessKey } } }),

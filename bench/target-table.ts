@@ -1,4 +1,4 @@
-/** A table of performance targets, and whether a run met them. Ratios are of medians within one run. */
+/** A table of performance targets, and whether a run met them. A ratio compares the turns of one run. */
 import type { Report, Result } from './results.ts'
 import { ratioTo } from './results.ts'
 import { round } from './stats.ts'
@@ -58,6 +58,16 @@ export function checks(...all: readonly Check[]): Measured | null {
     text: known.map(({ label, value, unit }) => `${label}${label === '' ? '' : ' '}${round(value)} ${unit}`).join(', '),
     met: known.every(({ value, most = Number.POSITIVE_INFINITY, least = Number.NEGATIVE_INFINITY }) => value <= most && value >= least),
   }
+}
+
+/** Returns Bayou's figure and its ratio to Kafka's, to which the bounds apply. Returns nothing if Kafka was not measured. */
+export function besideKafka(run: Run, name: string, key: string, { label, unit, ...bounds }: Omit<Check, 'value'>): Check[] {
+  const ratio = run.ratio(name, key, 'kafka')
+  if (ratio === undefined) return []
+  return [
+    { label, value: run.get(name, key), unit },
+    { label: '', value: ratio, unit: '×', ...bounds },
+  ]
 }
 
 /** Returns one row per target, with two columns for each store. A figure that the run does not have is left blank. */

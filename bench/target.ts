@@ -14,6 +14,8 @@ export interface Target {
   /** The URL of Bayou's HTTP port. */
   readonly http?: string
   readonly pid: number
+  /** The process of its object store, if that has one. */
+  readonly storePid?: number
   /** Where it keeps its data. `start({ url })` with this value starts a broker on them again. */
   readonly store: string
   /** The newest version of Kafka whose requests it understands; undefined if that is the current one. */
@@ -63,6 +65,7 @@ export async function startBayou(store: BenchStore, options: TargetOptions = {})
     address: broker.address,
     http: broker.http,
     pid: broker.process.pid ?? 0,
+    ...(store.pid !== undefined && { storePid: store.pid }),
     store: url,
     async metrics() {
       const response = await fetch(`${broker.http}/metrics`, { signal: AbortSignal.timeout(30_000) })

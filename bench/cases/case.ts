@@ -75,6 +75,8 @@ export const bandwidth: Column = { key: 'megabytesPerSecond', title: 'bandwidth'
 export const cores: Column = { key: 'cpuCores', title: 'CPU of the broker', unit: 'cores', better: 'lower' }
 export const cpuPerGb: Column = { key: 'cpuSecondsPerGb', title: 'CPU of the broker', unit: 's/GB', better: 'lower' }
 export const mainPerGb: Column = { key: 'mainSecondsPerGb', title: 'its main thread', unit: 's/GB', better: 'lower' }
+export const storePerGb: Column = { key: 'storeSecondsPerGb', title: 'CPU of the store', unit: 's/GB', better: 'lower' }
+export const clientPerGb: Column = { key: 'clientSecondsPerGb', title: 'CPU of the client', unit: 's/GB', better: 'lower' }
 export const putRate: Column = { key: 'putsPerSecond', title: 'PUTs', unit: '1/s', better: 'lower' }
 export const lanePutRate: Column = { key: 'lanePutsPerSecond', title: 'PUTs of the lane', unit: '1/s', better: 'lower' }
 

@@ -1,13 +1,17 @@
 /** Consume cases: records just written, records in the tables, and a backlog while producers continue. */
 import type { LoadResult } from '../load.ts'
+import { kcatConsume } from '../peers/kcat.ts'
 import { median } from '../stats.ts'
 import type { StoreName } from '../stores.ts'
-import type { Case } from './case.ts'
-import { bandwidth, bayouAlone, brokers, cpuPerGb, recordRate, withKafka } from './case.ts'
-import { MB, Meter, commitsEvery, flushed, load, rates, secondsOf, sizeKey, sizeName } from './parts.ts'
+import type { Target } from '../target.ts'
+import type { Case, CaseContext, Column } from './case.ts'
+import { bandwidth, bayouAlone, brokers, clientPerGb, cpuPerGb, mainPerGb, recordRate, storePerGb, withKafka } from './case.ts'
+import { MB, Meter, atRest, commitsEvery, flushed, load, rates, secondsOf, sizeKey, sizeName } from './parts.ts'
 
 /** Less than what Bayou keeps in memory by default. */
 const hotBytes = 90 * MB
+
+const readColumns: readonly [Column, ...Column[]] = [bandwidth, cpuPerGb, mainPerGb, storePerGb, clientPerGb]
 
 export const consumeCases: readonly Case[] = [
   hotCase(100),
@@ -23,6 +27,9 @@ export const consumeCases: readonly Case[] = [
   catchUpCase(100, { fromTables: true }),
   catchUpCase(1024, { fromTables: true }),
   catchUpCase(1024, { fromTables: true, partitions: 16 }),
+  readBackCase(100),
+  readBackCase(1024),
+  restedCase(1024),
   coldCase('consume-cold-100', 2_000_000, 500_000),
   coldCase('consume-cold-10m', 10_000_000, 10_000_000, true),
   {
@@ -133,6 +140,63 @@ function catchUpCase(size: number, { partitions = 1, fromTables = false }: Catch
       return { ...rates(read), ...cost }
     },
   }
+}
+
+function readBackCase(size: number): Case {
+  return {
+    name: `read-back-${sizeKey(size)}`,
+    theme: 'Consume',
+    about: `franz-go decodes 1 GB of ${sizeName(size)} right after it was produced, while flushes and merges are due`,
+    subjects: withKafka,
+    stores: ['minio'],
+    columns: readColumns,
+    async run(context) {
+      const target = await context.start()
+      const whole = await Meter.start(target)
+      const records = await produceBacklog(context, target, size)
+      const meter = await Meter.start(target)
+      const read = await load(context, target, 'consume', { topic: 'behind', records })
+      const cost = await meter.stop((records * size) / MB)
+      const { rssPeakMb } = await whole.stop()
+      await target.kill()
+      return { ...rates(read), ...cost, rssPeakMb: rssPeakMb! }
+    },
+  }
+}
+
+function restedCase(size: number): Case {
+  return {
+    name: `read-rested-${sizeKey(size)}`,
+    theme: 'Consume',
+    about: `kcat reads 1 GB of ${sizeName(size)} from a broker at rest`,
+    subjects: withKafka,
+    stores: ['minio'],
+    columns: readColumns,
+    async run(context) {
+      const target = await context.start()
+      const whole = await Meter.start(target)
+      const records = await produceBacklog(context, target, size)
+      await atRest(target)
+      const megabytes = (records * size) / MB
+      const meter = await Meter.start(target)
+      const seconds = await kcatConsume(target.address, 'behind', records)
+      const cost = await meter.stop(megabytes)
+      const { rssPeakMb } = await whole.stop()
+      await target.stop()
+      return { megabytesPerSecond: megabytes / seconds, recordsPerSecond: records / seconds, ...cost, rssPeakMb: rssPeakMb! }
+    },
+  }
+}
+
+/** Warms the broker up with another topic, then fills the topic `behind` as fast as possible. Returns the number of its records. */
+async function produceBacklog(context: CaseContext, target: Target, size: number): Promise<number> {
+  const fill = async (topic: string, bytes: number): Promise<number> => {
+    await load(context, target, 'create', { topic })
+    return (await load(context, target, 'produce', { topic, size, records: Math.floor(bytes / size), seconds: 120, warmup: 0 })).records!
+  }
+  await fill('warm-up', (context.quick ? 50 : 200) * MB)
+  await load(context, target, 'consume', { topic: 'warm-up' })
+  return await fill('behind', (context.quick ? 500 : 1000) * MB)
 }
 
 function coldCase(name: string, full: number, quick: number, onRequest = false): Case {

@@ -1,7 +1,7 @@
 /** Functions that cases share: they run the load, wait for the tables, and measure what a broker costs meanwhile. */
 import type { LoadFlags, LoadMode, LoadResult } from '../load.ts'
 import { runLoad } from '../load.ts'
-import { UsageSampler } from '../process-usage.ts'
+import { UsageSampler, cpuSecondsOf, endedChildrenSeconds } from '../process-usage.ts'
 import type { Usage } from '../process-usage.ts'
 import type { Numbers } from '../stats.ts'
 import type { Target, TargetOptions } from '../target.ts'
@@ -9,6 +9,7 @@ import type { CaseContext } from './case.ts'
 
 export const MB = 1e6
 const catchUpMsMax = 180_000
+const restingCores = 0.05
 
 /** Options that make Bayou commit to its tables every `ms`. */
 export function commitsEvery(ms: number): TargetOptions {
@@ -37,19 +38,44 @@ export async function flushed(target: Target): Promise<void> {
   }
 }
 
+/** Waits until the tables have caught up and the broker has been nearly idle for a second: flushes and merges are over. */
+export async function atRest(target: Target): Promise<void> {
+  await flushed(target)
+  const end = performance.now() + catchUpMsMax
+  for (;;) {
+    const before = await cpuSecondsOf(target.pid)
+    await sleep(1000)
+    if ((await cpuSecondsOf(target.pid)) - before < restingCores) return
+    if (performance.now() > end) throw new Error('the broker did not come to rest within three minutes')
+  }
+}
+
 /** Records that are durable and not yet in the tables. */
 export async function unflushedRecords(target: Target): Promise<number> {
   return (await target.metrics())['bayou_flush_lag_records'] ?? 0
 }
 
-/** Measures what a broker costs: CPU time and memory, and for Bayou also the requests and bytes of the store. */
+/** CPU seconds of the processes around a broker. */
+interface Neighbours {
+  readonly store: number
+  /** The programs that the bench has run to their end. */
+  readonly clients: number
+}
+
+async function neighboursOf({ storePid }: Target): Promise<Neighbours> {
+  return { store: storePid === undefined ? 0 : await cpuSecondsOf(storePid), clients: await endedChildrenSeconds() }
+}
+
+/** Measures what a broker costs: CPU time and memory, for Bayou the requests and bytes of the store, and the CPU time of store and clients. */
 export class Meter {
   readonly #target: Target
   readonly #usage: UsageSampler
   readonly #before: Readonly<Record<string, number>>
+  readonly #neighbours: Neighbours
   readonly #startedAt = performance.now()
 
-  private constructor(target: Target, usage: UsageSampler, before: Readonly<Record<string, number>>) {
+  private constructor(target: Target, usage: UsageSampler, before: Readonly<Record<string, number>>, neighbours: Neighbours) {
+    this.#neighbours = neighbours
     this.#target = target
     this.#usage = usage
     this.#before = before
@@ -57,7 +83,7 @@ export class Meter {
 
   static async start(target: Target): Promise<Meter> {
     const before = await target.metrics()
-    return new Meter(target, await UsageSampler.start(target.pid), before)
+    return new Meter(target, await UsageSampler.start(target.pid), before, await neighboursOf(target))
   }
 
   /** Returns the costs. If `megabytes` is set (the amount produced or read), they include the CPU time per GB. */
@@ -65,10 +91,14 @@ export class Meter {
     const seconds = (performance.now() - this.#startedAt) / 1000
     const used = await this.#usage.stop()
     const bayou = this.#target.subject === 'bayou'
+    const { store, clients } = await neighboursOf(this.#target)
+    const perGb = (key: string, cpuSeconds: number): Numbers => (megabytes === undefined ? {} : { [key]: (cpuSeconds / megabytes) * 1000 })
     return {
       ...costs(used, seconds, bayou),
-      ...(megabytes !== undefined && { cpuSecondsPerGb: (used.cpuSeconds / megabytes) * 1000 }),
-      ...(megabytes !== undefined && bayou && { mainSecondsPerGb: (used.mainSeconds / megabytes) * 1000 }),
+      ...perGb('cpuSecondsPerGb', used.cpuSeconds),
+      ...(bayou && perGb('mainSecondsPerGb', used.mainSeconds)),
+      ...(this.#target.storePid !== undefined && perGb('storeSecondsPerGb', store - this.#neighbours.store)),
+      ...perGb('clientSecondsPerGb', clients - this.#neighbours.clients),
       ...(bayou && written(this.#before, await this.#target.metrics(), seconds)),
     }
   }

@@ -29,6 +29,17 @@ describe('report of the bench', () => {
     assert.doesNotMatch(text, /NaN|undefined|^\|.*\| p50, ms \|/m)
   })
 
+  it('a ratio of subjects that ran in turns is the median of the ratios of the turns', () => {
+    const turns = (subject: Subject, ms: number[]): Result =>
+      result(
+        'bursts-10k',
+        subject,
+        ms.map(p99Ms => ({ p99Ms })),
+      )
+    const text = renderTables(report([turns('bayou', [10, 20, 90]), turns('kafka', [5, 40, 30])]))
+    assert.match(text, /^\| `bursts-10k` \| p99, ms \|.* \| 2 × \|$/m)
+  })
+
   it('tells what has no figures instead of leaving it out', () => {
     const failed: Result = { ...result('bursts-250k', 'nisshi', []), error: '3 of 7 records arrived\nmore' }
     const text = renderTables(report([result('bursts-250k', 'bayou', [{ p99Ms: 30 }]), failed]))
