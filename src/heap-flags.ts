@@ -5,15 +5,12 @@
  * derive the limit from both sizes, and let garbage grow to a share of the live memory.
  */
 import { readFileSync, readdirSync } from 'node:fs'
-import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { stepBack } from '../storage/background-thread.ts'
 
-const garbagePercentMin = 20
-const garbagePercentMax = 100
-/** Garbage that a small heap may collect before a full collection. A fifth of it would cause many collections that free little. */
-const garbageBytes = 64 * 1024 * 1024
-const followMs = 1000
+/** The share of the live memory that garbage may reach before a full collection. */
+const garbagePercent = 40
 /**
  * Name of V8's helper threads, which mark the heap and compile, and how many steps of nice(2) their priority is below the main thread's.
  */
@@ -23,13 +20,12 @@ const helperSteps = 5
 /** Must be called before worker threads start, so that their heaps use the same flags. V8 ignores flags that it does not know. */
 export function tuneHeap(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
+  setFlagsFromString(`--heap-growing-percent=${garbagePercent}`)
   // Objects that wait for a PUT survive a young collection, so V8 would allocate all of their kind in the old generation. There they keep
   // the young objects that they refer to alive until the next full collection.
   setFlagsFromString('--no-allocation-site-pretenuring')
   // Only for heaps that are created from now on: little survives in worker threads.
   setFlagsFromString('--max-semi-space-size=4')
-  followHeap()
-  setInterval(followHeap, followMs).unref()
   stepBackHelpers()
 }
 
@@ -47,13 +43,6 @@ function stepBackHelpers(): void {
       // The thread has ended, or the system does not allow the change. Then it keeps its priority, which only costs some latency.
     }
   }
-}
-
-/** Lets garbage grow to `garbageBytes`, but at most to the size of the live memory and at least to a fifth of it. */
-function followHeap(): void {
-  const { used_heap_size: heapBytes, external_memory: externalBytes } = getHeapStatistics()
-  const percent = Math.round((100 * garbageBytes) / (heapBytes + externalBytes))
-  setFlagsFromString(`--heap-growing-percent=${Math.min(garbagePercentMax, Math.max(garbagePercentMin, percent))}`)
 }
 
 /**
