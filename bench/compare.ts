@@ -5,7 +5,7 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
-import { MB, flushed } from './cases/parts.ts'
+import { MB, commitsEvery, flushed } from './cases/parts.ts'
 import { buildLoad, runLoad } from './load.ts'
 import type { LoadFlags, LoadMode, LoadResult } from './load.ts'
 import { UsageSampler } from './process-usage.ts'
@@ -21,21 +21,27 @@ const { values: options, positionals: checkouts } = parseArgs({
     size: { type: 'string', default: '1024' },
     partitions: { type: 'string', default: '1' },
     seconds: { type: 'string', default: '1' },
+    rate: { type: 'string', default: '250000' },
     rounds: { type: 'string', default: '12' },
   },
 })
 
 const size = Number(options.size)
-const modes = ['produce', 'consume', 'scan'] as const
+const modes = ['produce', 'consume', 'scan', 'bursts'] as const
 const warmUpRounds = 2
 /** What consumers read in a turn: less than what Bayou keeps in memory by default. */
 const consumedBytes = 90 * MB
+
+type Figures = Readonly<Record<string, (result: LoadResult) => number>>
+const rateFigures: Figures = { 'MB/s': result => result.megabytesPerSecond! }
+const latencyFigures: Figures = { 'ms p50': result => result.latencyMs!.p50, 'ms p99': result => result.latencyMs!.p99 }
 
 async function main(): Promise<void> {
   const storeName = storeNames.find(name => name === options.store)
   const mode = modes.find(name => name === options.mode)
   if (storeName === undefined || mode === undefined || checkouts.length < 2) {
-    throw new Error(`usage: [--store NAME] [--mode ${modes.join('|')}] [--size B] [--partitions N] [--seconds S] [--rounds N] CHECKOUT…`)
+    const flags = '[--size B] [--partitions N] [--rate N] [--seconds S] [--rounds N]'
+    throw new Error(`usage: [--store NAME] [--mode ${modes.join('|')}] ${flags} CHECKOUT…`)
   }
   const program = await buildLoad(line => console.error(line))
   const store = await openBenchStore(storeName)
@@ -43,20 +49,23 @@ async function main(): Promise<void> {
   try {
     for (const checkout of checkouts) {
       const { startBayou } = (await import(pathToFileURL(resolve(checkout, 'bench/target.ts')).href)) as { startBayou: StartBroker }
-      const target = await startBayou(store)
+      const target = await startBayou(store, mode === 'bursts' ? commitsEvery(100) : {})
       targets.push(target)
       await load(program, target, 'create')
-      if (mode !== 'produce') await load(program, target, 'produce', { records: Math.floor(consumedBytes / (size + 10)), seconds: 60 })
+      if (mode === 'consume' || mode === 'scan')
+        await load(program, target, 'produce', { records: Math.floor(consumedBytes / (size + 10)), seconds: 60 })
     }
     await inTurns(program, targets, mode, warmUpRounds)
     const samplers = await Promise.all(targets.map(({ pid }) => UsageSampler.start(pid)))
     const results = await inTurns(program, targets, mode, Number(options.rounds))
-    const rates = results.map(own => own.map(result => result.megabytesPerSecond!))
-    for (const [i, own] of rates.entries()) {
+    for (const [i, own] of results.entries()) {
       const { cpuSeconds, mainSeconds, rssPeakMb } = await samplers[i]!.stop()
-      const gigabytes = results[i]!.reduce((sum, { valueBytes = consumedBytes }) => sum + valueBytes, 0) / 1e9
+      const gigabytes = own.reduce((sum, { valueBytes = consumedBytes }) => sum + valueBytes, 0) / 1e9
       const cpu = `CPU ${round(cpuSeconds / gigabytes)} s/GB (main thread ${round(mainSeconds / gigabytes)})`
-      console.log(`${checkouts[i]}: ${round(median(own))} MB/s, ${ratioOf(own, rates[0]!)}, ${cpu}, ${round(rssPeakMb)} MB`)
+      const figures = Object.entries(mode === 'bursts' ? latencyFigures : rateFigures).map(
+        ([unit, of]) => `${round(median(own.map(of)))} ${unit}, ${ratioOf(own.map(of), results[0]!.map(of))}`,
+      )
+      console.log(`${checkouts[i]}: ${figures.join(', ')}, ${cpu}, ${round(rssPeakMb)} MB`)
     }
   } finally {
     for (const target of targets) await target.kill()
@@ -76,8 +85,8 @@ async function inTurns(program: string, targets: readonly Target[], mode: LoadMo
 }
 
 async function load(program: string, target: Target, mode: LoadMode, flags: LoadFlags = {}): Promise<LoadResult> {
-  const { partitions, seconds } = options
-  const result = await runLoad(program, mode, { brokers: target.address, topic: 'c', size, partitions, seconds, warmup: 0, ...flags })
+  const { partitions, rate, seconds } = options
+  const result = await runLoad(program, mode, { brokers: target.address, topic: 'c', size, partitions, rate, seconds, warmup: 0, ...flags })
   if (mode === 'produce') await flushed(target)
   return result
 }

@@ -11,7 +11,18 @@ import type { Quantiles } from './stats.ts'
 const run = promisify(execFile)
 const sources = fileURLToPath(new URL('./load/', import.meta.url))
 
-export type LoadMode = 'create' | 'latency' | 'produce' | 'blast' | 'consume' | 'scan' | 'bursts' | 'spread' | 'transact' | 'attack'
+export type LoadMode =
+  | 'create'
+  | 'latency'
+  | 'produce'
+  | 'blast'
+  | 'consume'
+  | 'scan'
+  | 'bursts'
+  | 'spread'
+  | 'transact'
+  | 'attack'
+  | 'groups'
 
 /** Output of the program. Each mode sets the fields that it measures. */
 export interface LoadResult {

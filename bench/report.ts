@@ -2,6 +2,7 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { renderGrowth } from './growth-table.ts'
 import { renderKeyFigures } from './key-figures.ts'
 import { plotsOf } from './plots.ts'
 import type { Plot } from './plots.ts'
@@ -26,7 +27,9 @@ export async function writeKeyFigures(files: readonly string[], folder = docs): 
   const report = await readReports(files)
   const document = join(folder, 'PERFORMANCE.md')
   const parts = [head(report, false), renderKeyFigures(report), await writePlots(report, folder)]
-  await writeFile(document, replacePart(await readFile(document, 'utf8'), 'key figures', parts.join('\n\n')))
+  const text = replacePart(await readFile(document, 'utf8'), 'key figures', parts.join('\n\n'))
+  const growth = renderGrowth(report)
+  await writeFile(document, growth === null ? text : replacePart(text, 'growth', growth))
 }
 
 /** Replaces the plots in the folder, and returns the Markdown that shows them. */

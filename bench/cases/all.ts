@@ -9,6 +9,7 @@ import { costCases } from './costs.ts'
 import { currentCases } from './current.ts'
 import { freshnessCases } from './freshness.ts'
 import { frontCases } from './front.ts'
+import { growthCases } from './growth.ts'
 import { icebergCases } from './iceberg.ts'
 import { jsonCases } from './json.ts'
 import { latencyCases } from './latency.ts'
@@ -33,6 +34,7 @@ export const cases: readonly Case[] = [
   ...jsonCases,
   ...schemaCases,
   ...scaleCases,
+  ...growthCases,
   ...adminCases,
   ...clusterCases,
   ...frontCases,

@@ -1,26 +1,17 @@
 /** What loads of a large table in the Iceberg catalog cost a producer of another topic. */
-import { realEnv } from '../../src/real-env.ts'
-import { encodeCommit } from '../../storage/delta/actions.ts'
-import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-engine.ts'
-import { loadTable } from '../../storage/delta/load.ts'
-import { encodeStats } from '../../storage/delta/stats.ts'
-import type { ObjectStore } from '../../storage/objects/object-store.ts'
-import { deltaCommitKey } from '../../storage/paths.ts'
 import { loadMetadata } from '../../test/living/catalog/load.ts'
 import { TopicClient } from '../../test/readers/support.ts'
 import { median, quantiles } from '../stats.ts'
 import type { Case } from './case.ts'
 import { bayouAlone, minios, p99 } from './case.ts'
+import { send, startWithFiles } from './many-files.ts'
 import { load, secondsOf, sleep } from './parts.ts'
 
 const FILES = 100_000
-const FILES_IN_COMMIT = 1000
 /** With and without loads, so that both meet the same load of the machine. */
 const TURNS = 8
 const FIRST_LOAD_SECONDS = 6
 const topic = 'large'
-/** A merge would look for the files, which exist only in the log. */
-const unmerged = { args: ['--table-compaction-enable', 'false'] }
 
 export const icebergCases: readonly Case[] = [
   {
@@ -38,22 +29,12 @@ export const icebergCases: readonly Case[] = [
       { key: 'loadMs', title: 'later loads', unit: 'ms', better: 'lower' },
     ],
     async run(context) {
-      const first = await context.start(unmerged)
-      for (const name of [topic, 'one']) await load(context, first, 'create', { topic: name })
-      const writer = await TopicClient.connect(first)
-      for (let sent = 0; sent < FILES; sent += 10 * FILES_IN_COMMIT) await send(writer, 10 * FILES_IN_COMMIT)
-      writer.close()
-      await loadMetadata(first.http!, topic)
-      await first.stop()
-      const store = await context.store.open(first.store)
-      await splitFiles(store)
-      await store.close()
-
-      const target = await context.start({ ...unmerged, url: first.store })
+      const target = await startWithFiles(context, topic, FILES)
+      await load(context, target, 'create', { topic: 'one' })
       const client = await TopicClient.connect(target)
       let files = FILES
       const timeLoad = async (): Promise<number> => {
-        await send(client, 1)
+        await send(client, topic, 1)
         const startedMs = performance.now()
         const found = Number((await loadMetadata(target.http!, topic)).snapshots.at(-1)!.summary['total-data-files'])
         if (found <= files) throw new Error(`the table has ${found} files, but had ${files} before the last record`)
@@ -62,7 +43,7 @@ export const icebergCases: readonly Case[] = [
       }
       const produce = async (seconds = secondsOf(context, 2, 1)): Promise<readonly number[]> =>
         (await load(context, target, 'latency', { topic: 'one', seconds, warmup: 0.25, samples: true })).samplesMs!
-      await send(client, 1)
+      await send(client, topic, 1)
       await produce()
       // Each request for the metrics begins a new maximum.
       const longestDelayMs = async (): Promise<number> => 1000 * (await target.metrics())['nodejs_eventloop_lag_max_seconds']!
@@ -95,30 +76,3 @@ export const icebergCases: readonly Case[] = [
     },
   },
 ]
-
-async function send(client: TopicClient, length: number): Promise<void> {
-  await client.produce(
-    topic,
-    0,
-    Array.from({ length }, () => ({ timestamp: Date.now(), key: null, value: Buffer.from('x') })),
-  )
-}
-
-/** Replaces the files of the table by one for each record, in commits like those of a broker. */
-async function splitFiles(store: ObjectStore): Promise<void> {
-  const location = `topics/${topic}`
-  const { snapshot } = await loadTable(store, realEnv.clock, location, new InlineCheckpointEngine())
-  const now = Date.now()
-  const removes = Array.from(snapshot.allFiles(), ({ path }) => ({ path, dataChange: false, deletionTimestamp: now }))
-  for (let first = 0, version = snapshot.version + 1; first < FILES; first += FILES_IN_COMMIT, version++) {
-    const adds = Array.from({ length: FILES_IN_COMMIT }, (_, at) => {
-      const offset = first + at
-      const times = { minTimestampMs: now, maxTimestampMs: now }
-      const stats = encodeStats({ numRecords: 1, minOffset: offset, maxOffset: offset, partitions: { min: 0, max: 0 }, ...times })
-      const path = `data/${realEnv.uuid()}.parquet`
-      return { path, partitionValues: {}, size: 1000, modificationTime: now - FILES + offset, dataChange: false, stats }
-    })
-    const commitInfo = { operation: 'OPTIMIZE', bayouCommitId: realEnv.uuid() }
-    await store.put(deltaCommitKey(location, version), [encodeCommit({ commitInfo, adds, removes: first === 0 ? removes : [] })])
-  }
-}

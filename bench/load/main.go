@@ -5,7 +5,7 @@
 // Modes: create (a topic), latency (one record in flight), produce (as fast as it goes), blast (the same from batches that were encoded
 // once), consume (all there is), scan (the same, counting batches by their headers), bursts (open loop, end to end; -smooth spreads the
 // records evenly), spread (open loop over -topics topics and -connections producers, until acknowledged), transact (one transaction
-// after the other), attack (clients without a user, at -rate connections per second).
+// after the other), attack (clients without a user, at -rate connections per second), groups (-connections groups of one member).
 // Every mode ends by itself: after -seconds, or after -timeout at the latest.
 package main
 
@@ -87,7 +87,7 @@ func main() {
 
 	modes := map[string]func(options) (map[string]any, error){
 		"create": create, "latency": latency, "produce": produce, "blast": blast, "consume": consume, "scan": scan, "bursts": bursts,
-		"spread": spread, "transact": transact, "attack": attack,
+		"spread": spread, "transact": transact, "attack": attack, "groups": groups,
 	}
 	mode, ok := modes[os.Args[1]]
 	if !ok {

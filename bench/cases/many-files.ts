@@ -1,0 +1,57 @@
+/** A topic whose table has as many files as a case needs. They exist only in its log. */
+import { realEnv } from '../../src/real-env.ts'
+import { encodeCommit } from '../../storage/delta/actions.ts'
+import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-engine.ts'
+import { loadTable } from '../../storage/delta/load.ts'
+import { encodeStats } from '../../storage/delta/stats.ts'
+import type { ObjectStore } from '../../storage/objects/object-store.ts'
+import { deltaCommitKey } from '../../storage/paths.ts'
+import { TopicClient } from '../../test/readers/support.ts'
+import type { Target } from '../target.ts'
+import type { CaseContext } from './case.ts'
+import { load } from './parts.ts'
+
+const FILES_IN_COMMIT = 1000
+/** A merge would look for the files. */
+const unmerged = ['--table-compaction-enable', 'false']
+
+/** `files` is a multiple of a thousand. */
+export async function startWithFiles(context: CaseContext, topic: string, files: number, args: readonly string[] = []): Promise<Target> {
+  const first = await context.start({ args: unmerged })
+  await load(context, first, 'create', { topic })
+  const writer = await TopicClient.connect(first)
+  for (let sent = 0; sent < files; sent += FILES_IN_COMMIT) await send(writer, topic, FILES_IN_COMMIT)
+  writer.close()
+  await first.stop()
+  const store = await context.store.open(first.store)
+  await splitFiles(store, topic, files)
+  await store.close()
+  return await context.start({ args: [...unmerged, ...args], url: first.store })
+}
+
+export async function send(client: TopicClient, topic: string, length: number): Promise<void> {
+  await client.produce(
+    topic,
+    0,
+    Array.from({ length }, () => ({ timestamp: Date.now(), key: null, value: Buffer.from('x') })),
+  )
+}
+
+/** Replaces the files of the table by one for each record, in commits like those of a broker. */
+async function splitFiles(store: ObjectStore, topic: string, files: number): Promise<void> {
+  const location = `topics/${topic}`
+  const { snapshot } = await loadTable(store, realEnv.clock, location, new InlineCheckpointEngine())
+  const now = Date.now()
+  const removes = Array.from(snapshot.allFiles(), ({ path }) => ({ path, dataChange: false, deletionTimestamp: now }))
+  for (let first = 0, version = snapshot.version + 1; first < files; first += FILES_IN_COMMIT, version++) {
+    const adds = Array.from({ length: FILES_IN_COMMIT }, (_, at) => {
+      const offset = first + at
+      const times = { minTimestampMs: now, maxTimestampMs: now }
+      const stats = encodeStats({ numRecords: 1, minOffset: offset, maxOffset: offset, partitions: { min: 0, max: 0 }, ...times })
+      const path = `data/${realEnv.uuid()}.parquet`
+      return { path, partitionValues: {}, size: 1000, modificationTime: now - files + offset, dataChange: false, stats }
+    })
+    const commitInfo = { operation: 'OPTIMIZE', bayouCommitId: realEnv.uuid() }
+    await store.put(deltaCommitKey(location, version), [encodeCommit({ commitInfo, adds, removes: first === 0 ? removes : [] })])
+  }
+}
