@@ -4,6 +4,7 @@ import { readTargets } from './read-targets.ts'
 import type { Report } from './results.ts'
 import { Run, besideKafka, checks, targetTable } from './target-table.ts'
 import type { Target } from './target-table.ts'
+import { writeTargets } from './write-targets.ts'
 
 const targets: readonly Target[] = [
   {
@@ -49,8 +50,7 @@ const targets: readonly Target[] = [
     measured: run => checks({ label: '', value: run.get('many-partitions-1000', 'p99Ms'), unit: 'ms', most: 60 }),
   },
   ...readTargets,
-  produce('100 B', 'produce-100', 0.8),
-  produce('1 KiB', 'produce-1k', 0.6),
+  ...writeTargets,
   bursts('70k'),
   bursts('250k'),
   {
@@ -164,18 +164,6 @@ function appended(table: string, name: string): Target {
       checks(
         { label: 'p50', value: run.get(name, 'p50Ms'), unit: 'ms', most: 150 },
         { label: 'p99', value: run.get(name, 'p99Ms'), unit: 'ms', most: 500 },
-      ),
-  }
-}
-
-function produce(size: string, name: string, least: number): Target {
-  return {
-    figure: `unthrottled produce, ${size}, one partition and sixteen`,
-    target: `≥ ${least} × Kafka`,
-    measured: run =>
-      checks(
-        ...besideKafka(run, name, 'megabytesPerSecond', { label: 'one', unit: 'MB/s', least }),
-        ...besideKafka(run, `${name}-16p`, 'megabytesPerSecond', { label: 'sixteen', unit: 'MB/s', least }),
       ),
   }
 }

@@ -22,11 +22,11 @@ interface Measured {
 /** Looks up the medians of one store in a report. */
 export class Run {
   readonly #report: Report
-  readonly #store: StoreName
+  readonly store: StoreName
 
   constructor(report: Report, store: StoreName) {
     this.#report = report
-    this.#store = store
+    this.store = store
   }
 
   get(name: string, key: string, subject: Subject = 'bayou'): number | undefined {
@@ -38,7 +38,7 @@ export class Run {
   }
 
   #find(name: string, subject: Subject): Result | undefined {
-    return this.#report.results.find(result => result.name === name && result.store === this.#store && result.subject === subject)
+    return this.#report.results.find(result => result.name === name && result.store === this.store && result.subject === subject)
   }
 }
 

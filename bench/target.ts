@@ -1,5 +1,5 @@
 /** The interface of a broker that is measured: Bayou or a peer. */
-import { startTestBroker } from '../test/support/broker.ts'
+import { listenerAddress, startTestBroker } from '../test/support/broker.ts'
 import type { BenchStore } from './stores.ts'
 
 /** The systems that are measured. */
@@ -11,6 +11,8 @@ export interface Target {
   readonly subject: BrokerSubject
   /** host:port of the Kafka listener. */
   readonly address: string
+  /** host:port of another listener of Bayou. */
+  readonly addressOf?: (listener: string) => string
   /** The URL of Bayou's HTTP port. */
   readonly http?: string
   readonly pid: number
@@ -63,6 +65,7 @@ export async function startBayou(store: BenchStore, options: TargetOptions = {})
   return {
     subject: 'bayou',
     address: broker.address,
+    addressOf: listener => listenerAddress(broker, listener),
     http: broker.http,
     pid: broker.process.pid ?? 0,
     ...(store.pid !== undefined && { storePid: store.pid }),

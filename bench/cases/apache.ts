@@ -4,8 +4,8 @@ import type { KafkaTool } from '../peers/kafka-tools.ts'
 import type { Numbers } from '../stats.ts'
 import type { Target } from '../target.ts'
 import type { Case, CaseContext, Column } from './case.ts'
-import { bandwidth, p50, p99, recordRate, withKafka } from './case.ts'
-import { Meter, load } from './parts.ts'
+import { bandwidth, clientPerGb, cpuPerGb, lanePutRate, p50, p99, recordRate, storePerGb, withKafka } from './case.ts'
+import { MB, Meter, load } from './parts.ts'
 
 const topic = 'apache'
 const shape = { theme: "Apache Kafka's own tools", subjects: withKafka, stores: ['minio'], needs: 'kafka-tools' } as const
@@ -14,8 +14,9 @@ export const apacheCases: readonly Case[] = [
   toolCase(
     'apache-producer',
     'ProducerPerformance, 100 B, as fast as it goes, acks=all, its defaults otherwise',
-    [recordRate, bandwidth, p50, p99],
-    (context, target) => produce(context, target, context.quick ? 1_000_000 : 3_000_000),
+    [recordRate, bandwidth, p50, p99, lanePutRate, cpuPerGb, storePerGb, clientPerGb],
+    (context, target) => produce(context, target, recordsOf(context)),
+    context => (recordsOf(context) * 100) / MB,
   ),
   {
     ...toolCase(
@@ -23,7 +24,7 @@ export const apacheCases: readonly Case[] = [
       'ConsumerPerformance, 100 B, after ProducerPerformance, without the time of the rebalance',
       [recordRate, bandwidth],
       async (context, target) => {
-        const records = context.quick ? 1_000_000 : 3_000_000
+        const records = recordsOf(context)
         await produce(context, target, records)
         return parseConsumerPerformance(
           await tool(context, 'ConsumerPerformance', [
@@ -43,11 +44,16 @@ export const apacheCases: readonly Case[] = [
   ),
 ]
 
+function recordsOf({ quick }: CaseContext): number {
+  return quick ? 1_000_000 : 3_000_000
+}
+
 function toolCase(
   name: string,
   about: string,
   columns: readonly [Column, ...Column[]],
   run: (context: CaseContext, target: Target) => Promise<Numbers>,
+  megabytesOf?: (context: CaseContext) => number,
 ): Case {
   return {
     ...shape,
@@ -59,7 +65,7 @@ function toolCase(
       await load(context, target, 'create', { topic })
       const meter = await Meter.start(target)
       const numbers = await run(context, target)
-      const cost = await meter.stop()
+      const cost = await meter.stop(megabytesOf?.(context))
       await target.stop()
       return { ...numbers, ...cost }
     },

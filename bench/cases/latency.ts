@@ -1,51 +1,27 @@
 /** One record at a time, on one connection and on sixteen, and one transaction at a time. */
-import type { LoadResult } from '../load.ts'
-import type { Numbers } from '../stats.ts'
+import { kafkajsLatencies } from '../peers/kafkajs-latency.ts'
+import type { Numbers, Quantiles } from '../stats.ts'
 import { median, quantiles } from '../stats.ts'
 import { putLatencies } from '../stores.ts'
-import type { Case } from './case.ts'
+import type { StoreName } from '../stores.ts'
+import type { Target } from '../target.ts'
+import type { Case, CaseContext } from './case.ts'
 import { brokers, cores, lanePutRate, minios, p50, p99, withKafka } from './case.ts'
 import { Meter, commitsEvery, load, secondsOf } from './parts.ts'
 
 export const latencyCases: readonly Case[] = [
-  {
-    name: 'latency',
-    theme: 'Latency',
-    about: 'one record of 100 B after the other, acks=all, one in flight; raw conditional PUTs of 4 KiB alternate with it',
-    subjects: brokers,
-    stores: [...minios, 'dir', 's3-standard', 's3-standard-slow', 's3-express'],
-    columns: [
-      p50,
-      p99,
-      { key: 'ratioP50', title: 'p50 over a raw PUT', unit: '×', better: 'lower' },
-      { key: 'ratioP99', title: 'p99 over a raw PUT', unit: '×', better: 'lower' },
-    ],
-    async run(context) {
-      const target = await context.start(commitsEvery(1000))
-      const objects = await context.store.open(context.store.freshUrl())
-      await load(context, target, 'create', { topic: 'one' })
-      const raw: number[] = []
-      const produced: LoadResult[] = []
-      const meter = await Meter.start(target)
-      const slices = context.quick ? 2 : 4
-      const seconds = secondsOf(context, 10, 4) / slices
-      for (let i = 0; i < slices; i++) {
-        raw.push(...(await putLatencies(objects, seconds / 2)))
-        produced.push(await load(context, target, 'latency', { topic: 'one', seconds: seconds + 0.5, warmup: 0.5 }))
-      }
-      const cost = await meter.stop()
-      await objects.close()
-      await target.stop()
-      const put = quantiles(raw)
-      const times = {
-        p50Ms: median(produced.map(slice => slice.latencyMs!.p50)),
-        p99Ms: median(produced.map(slice => slice.latencyMs!.p99)),
-      }
-      // Kafka does not write to this store, so a ratio to its raw PUTs would mean nothing.
-      const ratios: Numbers = target.subject === 'kafka' ? {} : { ratioP50: times.p50Ms / put.p50, ratioP99: times.p99Ms / put.p99 }
-      return { ...times, ...ratios, rawP50Ms: put.p50, rawP99Ms: put.p99, ...cost }
+  latencyCase(
+    'latency',
+    'franz-go',
+    [...minios, 'dir', 's3-standard', 's3-standard-slow', 's3-express'],
+    async (context, target, seconds) => {
+      const { latencyMs } = await load(context, target, 'latency', { topic: 'one', seconds: seconds + 0.5, warmup: 0.5 })
+      return latencyMs!
     },
-  },
+  ),
+  latencyCase('latency-kafkajs', 'kafkajs', ['minio', 'dir'], async (_, target, seconds) =>
+    quantiles(await kafkajsLatencies(target.address, 'one', seconds)),
+  ),
   {
     name: 'unbatched',
     theme: 'Latency',
@@ -66,6 +42,51 @@ export const latencyCases: readonly Case[] = [
   transactionsCase('transactions-1', 1, 1),
   transactionsCase('transactions', 10, 4),
 ]
+
+function latencyCase(
+  name: string,
+  client: string,
+  stores: readonly StoreName[],
+  produce: (context: CaseContext, target: Target, seconds: number) => Promise<Pick<Quantiles, 'p50' | 'p99'>>,
+): Case {
+  return {
+    name,
+    theme: 'Latency',
+    about: `one record of 100 B after the other with ${client}, acks=all, one in flight; raw conditional PUTs of 4 KiB alternate with it`,
+    subjects: brokers,
+    stores,
+    columns: [
+      p50,
+      p99,
+      { key: 'ratioP50', title: 'p50 over a raw PUT', unit: '×', better: 'lower' },
+      { key: 'ratioP99', title: 'p99 over a raw PUT', unit: '×', better: 'lower' },
+    ],
+    async run(context) {
+      const target = await context.start(commitsEvery(1000))
+      const objects = await context.store.open(context.store.freshUrl())
+      await load(context, target, 'create', { topic: 'one' })
+      // Runtimes compile a function after hundreds or thousands of calls.
+      await produce(context, target, context.quick ? 2 : 5)
+      const raw: number[] = []
+      const produced: Pick<Quantiles, 'p50' | 'p99'>[] = []
+      const meter = await Meter.start(target)
+      const slices = context.quick ? 2 : 4
+      const seconds = secondsOf(context, 8, 4) / slices
+      for (let i = 0; i < slices; i++) {
+        raw.push(...(await putLatencies(objects, seconds / 2)))
+        produced.push(await produce(context, target, seconds))
+      }
+      const cost = await meter.stop()
+      await objects.close()
+      await target.stop()
+      const put = quantiles(raw)
+      const times = { p50Ms: median(produced.map(slice => slice.p50)), p99Ms: median(produced.map(slice => slice.p99)) }
+      // Kafka does not write to this store, so a ratio to its raw PUTs would mean nothing.
+      const ratios: Numbers = target.subject === 'kafka' ? {} : { ratioP50: times.p50Ms / put.p50, ratioP99: times.p99Ms / put.p99 }
+      return { ...times, ...ratios, rawP50Ms: put.p50, rawP99Ms: put.p99, ...cost }
+    },
+  }
+}
 
 function transactionsCase(name: string, records: number, partitions: number): Case {
   const content = records === 1 ? 'one record of 100 B' : `${records} records of 100 B in ${partitions} partitions`

@@ -3,7 +3,7 @@ import type { LoadMode } from '../load.ts'
 import type { Subject } from '../target.ts'
 import type { StoreName } from '../stores.ts'
 import type { Case } from './case.ts'
-import { bandwidth, brokers, cpuPerGb, mainPerGb, minios, recordRate, withKafka } from './case.ts'
+import { bandwidth, brokers, clientPerGb, cpuPerGb, mainPerGb, minios, recordRate, storePerGb, withKafka } from './case.ts'
 import { MB, Meter, flushed, load, rates, secondsOf, sizeKey, sizeName, unflushedRecords } from './parts.ts'
 
 interface Shape {
@@ -54,6 +54,8 @@ function produceCase({ size, codec, partitions = 1, mode = 'produce', onRequest 
       { key: 'ratioBandwidth', title: 'of the raw PUT bandwidth', unit: '×', better: 'higher' },
       cpuPerGb,
       mainPerGb,
+      storePerGb,
+      clientPerGb,
     ],
     async run(context) {
       const target = await context.start()

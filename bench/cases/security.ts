@@ -19,6 +19,14 @@ const authorizationSources = /\/src\/(api\/(guard|access-\w+)|security\/authoriz
 export const securityCases: readonly Case[] = [
   {
     ...secured,
+    name: 'produce-tls',
+    about: 'unthrottled, 1 KiB, to two listeners of one broker in turns: with TLS 1.3 and without',
+    stores: ['minio', 'dir'],
+    columns: [{ key: 'ratioPlaintext', title: 'of the rate without TLS', unit: '×', better: 'higher' }, bandwidth],
+    run: producesInTurns,
+  },
+  {
+    ...secured,
     name: 'security-tls',
     about: 'unthrottled, 1 KiB, with TLS 1.3 and without',
     columns: [
@@ -68,6 +76,34 @@ export const securityCases: readonly Case[] = [
     },
   },
 ]
+
+async function producesInTurns(context: CaseContext): Promise<Numbers> {
+  const { cert, key } = await (await createAuthority()).issue([{ shortName: 'CN', value: 'broker' }])
+  const target = await context.start({
+    args: [
+      '--listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0',
+      `--ssl-keystore-certificate-chain=${cert}`,
+      `--ssl-keystore-key=${key}`,
+    ],
+  })
+  await load(context, target, 'create', { topic: 'p' })
+  // Each turn begins with the backlog of the one before it.
+  const rate = async (tls: boolean): Promise<number> => {
+    const brokers = target.addressOf!(tls ? 'SSL' : 'PLAINTEXT')
+    return (await load(context, target, 'produce', { topic: 'p', size: 1024, brokers, tls, seconds: 1.5, warmup: 0.3 })).megabytesPerSecond!
+  }
+  for (const tls of [false, true]) await rate(tls)
+  const meter = await Meter.start(target)
+  const rounds: { readonly plain: number; readonly tls: number }[] = []
+  for (let round = 0; round < (context.quick ? 2 : 4); round++) rounds.push({ plain: await rate(false), tls: await rate(true) })
+  const cost = await meter.stop()
+  await target.stop()
+  return {
+    megabytesPerSecond: median(rounds.map(({ tls }) => tls)),
+    ratioPlaintext: median(rounds.map(({ plain, tls }) => tls / plain)),
+    ...cost,
+  }
+}
 
 /** Starts a broker with SASL, and creates the topic. */
 async function start(context: CaseContext, tls: boolean, options: TargetOptions = {}): Promise<Target> {
