@@ -74,10 +74,11 @@ export class FrameAssembler {
     return this.#chunk === null ? 0 : this.#chunk.length - this.#position
   }
 
-  /** Adds bytes that have arrived. Only allowed after `next` has returned null. After `keep`, the caller may reuse a shared chunk. */
+  /** Adds bytes that have arrived. They are copied if earlier ones are unread. After `keep`, the caller may reuse a shared chunk. */
   push(chunk: Buffer, shared = false): void {
-    this.#chunk = chunk
-    this.#chunkIsShared = shared
+    const unread = this.#chunk?.subarray(this.#position)
+    this.#chunk = unread === undefined ? chunk : Buffer.concat([unread, chunk])
+    this.#chunkIsShared = shared && unread === undefined
     this.#position = 0
   }
 
