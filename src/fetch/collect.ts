@@ -116,7 +116,6 @@ async function readStoreFor(
   } finally {
     timer.cancel()
     signal.removeEventListener('abort', end)
-    over.abort()
   }
 }
 

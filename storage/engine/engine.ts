@@ -98,7 +98,9 @@ export class StorageEngine implements PartitionHost {
     const shared = { ...deps, incarnation, isReadOnly, signal: scope.signal, warn: observer.warn.bind(observer) }
     const { laneRetention } = deps.options
     this.retainedLane =
-      laneRetention === undefined || isReadOnly ? null : new LaneRetention(deps.store, deps.env.clock, this.lane, laneRetention)
+      laneRetention === undefined || isReadOnly
+        ? null
+        : new LaneRetention(deps.store, deps.env.clock, this.lane, laneRetention, () => this.#delayMerges())
     this.#writer = new LaneWriter({
       store: deps.store,
       env: deps.env,
@@ -235,10 +237,14 @@ export class StorageEngine implements PartitionHost {
   /** Calls back when `hasRoom` is true or the lane takes no more entries. Producers do not call it, but wait in `appends`. */
   whenRoom(callback: () => void): void {
     if (this.#writer.state !== 'open') return callback()
-    if (!this.hasRoom) this.#services.maintenance.budget.giveWay(this.env.clock.monotonic())
+    if (!this.hasRoom) this.#delayMerges()
     this.#backlog.whenRoom(() => {
       this.#writer.whenRoom(callback)
     })
+  }
+
+  #delayMerges(): void {
+    this.#services.maintenance.budget.giveWay(this.env.clock.monotonic())
   }
 
   /** The topics that this process serves; of a split topic, each shard that it serves. */

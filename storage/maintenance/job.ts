@@ -37,7 +37,7 @@ export interface MaintainedTable {
   isTrimDue: boolean
   /** Monotonic time of our last commit; null once the table was merged as a quiet one. */
   committedAtMs: number | null
-  /** `left`: a merge has given way to producers. `due`: the next look merges, even if producers wait. */
+  /** `left`: a merge has given way to clients. `due`: the next look merges in any case. */
   merges: 'done' | 'left' | 'due'
   /** The table is quiet and merged, and its log has not been given a last checkpoint. */
   awaitsCheckpoint: boolean
@@ -93,7 +93,7 @@ export interface MaintenanceDependencies extends RewritingDependencies {
   readonly budget: MaintenanceBudget
 }
 
-/** For this long after producers had to wait, large merges run only in the looks that the check of each minute causes. */
+/** For this long after producers had to wait or a consumer was catching up, large merges run only in the looks that the check of each minute causes. */
 const GIVE_WAY_MS = 10_000
 
 /** What the maintenance of all tables shares. */
@@ -102,7 +102,7 @@ export class MaintenanceBudget {
   readonly looks = new Slots(1)
   #givesWayUntilMs = -Infinity
 
-  /** To be called when a producer has to wait. Large merges would take processor and store from the lane and the flushes. */
+  /** To be called when a producer has to wait or a consumer is catching up. Large merges would take processor and store from them. */
   giveWay(nowMs: number): void {
     this.#givesWayUntilMs = nowMs + GIVE_WAY_MS
   }

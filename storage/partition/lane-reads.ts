@@ -1,6 +1,6 @@
 /**
  * Reads flushed batches from the segments that the lane keeps for a while: consumers that are minutes behind get the bytes that the producers
- * sent, without decoding. An extent is one ranged GET. The next ones of a sequential reader are fetched in advance.
+ * sent, without decoding. Neighbouring extents share a ranged GET, a span. The next ones of a sequential reader are fetched in advance.
  */
 import { BATCH_HEADER_SIZE, MAGIC_V2, baseOffset, batchSize, computeCrc, crc, lastOffset, magic } from '../../protocol/records/batch.ts'
 import { LaneObjectMissingError } from '../lane/read-batches.ts'
@@ -15,8 +15,14 @@ import type { ReadRequest } from './types.ts'
 
 /** Number of responses for which a sequential reader's extents are fetched in advance, to hide the latency of the store. */
 const RESPONSES_AHEAD = 2
-/** A smaller share of an extent is copied, so that a client that takes its response late does not keep the whole extent in memory. */
-const SHARE_MIN = 1 / 4
+/** A smaller share of a span is copied, so that a client that takes its response late does not keep the whole span in memory. */
+const SHARE_MIN = 1 / 5
+/** Below the size from which the allocator maps fresh pages for a buffer (ADR 40). */
+const SPAN_BYTES_MAX = 4 * 1024 * 1024 - 4096
+/** The cache holds at least so many spans of several extents. */
+const SPANS_MIN = 8
+/** A span is abandoned if it is not read while the cache serves this many times its own size. */
+const ABANDONED_AFTER = 8
 
 /** The lane of this process, which keeps its newest segments for consumers. */
 export interface RetainedLane {
@@ -34,6 +40,8 @@ export interface LaneReadsConfig {
   readonly lane: LaneId
   /** Limit on what is fetched in advance or kept for other readers. */
   readonly bytesMax: number
+  /** Called when a consumer keeps reading from the store. */
+  readonly catchingUp: () => void
 }
 
 /** Whole batches, one after the other. */
@@ -46,11 +54,15 @@ export interface LaneChunks {
 
 export class LaneReads {
   readonly #config: LaneReadsConfig
-  /** Extents in memory by their place in the lane: first those that were read to their end, then the others, the longest unused first. */
-  readonly #read = new Map<string, FetchedExtent>()
-  readonly #unread = new Map<string, FetchedExtent>()
+  /** Spans in memory or on their way, by the place of each of their extents. */
+  readonly #spans = new Map<string, Span>()
+  /** The same spans: those that were read to their end, and the others; the longest unused first. */
+  readonly #read = new Set<Span>()
+  readonly #unread = new Set<Span>()
   #bytes = 0
   #unreadBytes = 0
+  /** Bytes of all responses so far. The age of spans is measured in them. */
+  #servedBytes = 0
 
   constructor(config: LaneReadsConfig) {
     this.#config = config
@@ -63,95 +75,125 @@ export class LaneReads {
 
   /**
    * Returns batches of `extents`, which are consecutive ones of `retained` and begin with the requested offset. Their memory is added to
-   * `held`, for the caller to release. Throws LaneObjectMissingError, SegmentCorruptError and StoreErrors.
+   * `held`, for the caller to release. Nothing is fetched in advance from `memoryStart` on. Throws LaneObjectMissingError,
+   * SegmentCorruptError and StoreErrors.
    */
   async read(
     retained: RetainedBatches,
     extents: readonly LaneExtent[],
-    { fromOffset, maxBytes, atLeastOne }: ReadRequest,
+    memoryStart: Offset,
+    request: ReadRequest,
     held: BatchMemory[],
   ): Promise<LaneChunks> {
-    const isSequential = this.#find(extents[0]!) !== null || fromOffset === extents[0]!.firstOffset
-    const wanted = extents.map(extent => {
-      const fetched = this.#fetch(extent)
-      fetched.enter()
-      return fetched
-    })
-    if (isSequential) this.#fetchAhead(retained, extents.at(-1)!.lastOffset + 1, RESPONSES_AHEAD * maxBytes)
+    const { fromOffset, maxBytes, atLeastOne } = request
+    const parts = this.#fetch(extents, this.#ahead(retained, extents, memoryStart, request))
     const chunks: Uint8Array[] = []
     let bytes = 0
     let endOffset = fromOffset
     try {
-      for (const fetched of wanted) {
+      for (const { span, start, end } of parts) {
         // What is there already is enough for a response.
-        const content = fetched.content ?? (await fetched.arrives.catch(error => (bytes > 0 ? null : Promise.reject(error))))
+        const content = span.content ?? (await span.arrives.catch(error => (bytes > 0 ? null : Promise.reject(error))))
         if (content === null) break
-        const slice = sliceOf(content, endOffset, maxBytes - bytes, atLeastOne && bytes === 0)
+        const batches = content.subarray(start - span.start, end - span.start)
+        const slice = sliceOf(batches, endOffset, maxBytes - bytes, atLeastOne && bytes === 0)
         if (slice === null) break
-        chunks.push(
-          slice.end - slice.start < content.length * SHARE_MIN ? content.slice(slice.start, slice.end) : fetched.share(slice, held),
-        )
-        bytes += slice.end - slice.start
+        const chunk = batches.subarray(slice.start, slice.end)
+        chunks.push(chunk.length < span.bytes * SHARE_MIN ? chunk.slice() : span.share(chunk, held))
+        bytes += chunk.length
         endOffset = slice.endOffset
-        if (slice.end < content.length) break
-        this.#wasRead(fetched)
+        if (slice.end < batches.length) break
+        if (end === span.end) this.#wasRead(span)
       }
     } finally {
-      for (const fetched of wanted) fetched.leave()
+      for (const { span } of parts) span.leave()
     }
+    this.#servedBytes += bytes
     return { chunks, bytes, endOffset }
   }
 
-  #find(extent: LaneExtent): FetchedExtent | null {
-    const place = placeOf(extent)
-    return this.#unread.get(place) ?? this.#read.get(place) ?? null
+  /** Returns the extents after `wanted` that are to be fetched in advance. */
+  #ahead(retained: RetainedBatches, wanted: readonly LaneExtent[], memoryStart: Offset, request: ReadRequest): LaneExtent[] {
+    const isContinued = this.#has(wanted[0]!)
+    if (!isContinued && request.fromOffset !== wanted[0]!.firstOffset) return []
+    const missingWithin = (bytes: number): LaneExtent[] =>
+      retained.from(wanted.at(-1)!.lastOffset + 1, bytes).filter(extent => extent.firstOffset < memoryStart && !this.#has(extent))
+    const soon = missingWithin(RESPONSES_AHEAD * request.maxBytes)
+    if (soon.length === 0) return soon
+    this.#expire()
+    // What readers still need must not be pushed out: with many readers, there is less in advance for each.
+    const room = this.#config.bytesMax / 2 - this.#unreadBytes - bytesOf(wanted.filter(extent => !this.#has(extent)))
+    if (!isContinued) return within(soon, room)
+    this.#config.catchingUp()
+    // Fewer and larger requests, sent together, cost broker and store less. Half of the room is left for other readers.
+    const more = missingWithin(RESPONSES_AHEAD * request.maxBytes + room / 2)
+    return within(more, Math.min(room, Math.max(bytesOf(soon), room / 2)))
   }
 
-  #fetch(extent: LaneExtent): FetchedExtent {
-    const known = this.#find(extent)
-    if (known !== null) return known
-    const fetched = new FetchedExtent(extent, this.#load(extent))
-    this.#unread.set(fetched.place, fetched)
-    this.#bytes += fetched.bytes
-    this.#unreadBytes += fetched.bytes
-    // The next reader tries again.
-    fetched.arrives.catch(() => this.#drop(fetched))
+  #has(extent: LaneExtent): boolean {
+    return this.#spans.has(placeOf(extent))
+  }
+
+  /** Requests the extents that are missing, neighbours together. Returns the parts of spans with `wanted`; the caller must leave each. */
+  #fetch(wanted: readonly LaneExtent[], ahead: readonly LaneExtent[]): Part[] {
+    const missing = [...wanted.filter(extent => !this.#has(extent)), ...ahead]
+    for (const extents of neighbours(missing, Math.min(SPAN_BYTES_MAX, this.#config.bytesMax / SPANS_MIN))) this.#add(extents)
+    const parts: Part[] = []
+    for (const extent of wanted) {
+      const span = this.#spans.get(placeOf(extent))!
+      const last = parts.at(-1)
+      if (last?.span === span) last.end = extent.end
+      else parts.push({ span, start: extent.start, end: extent.end })
+    }
+    for (const { span } of parts) {
+      span.enter()
+      span.usedAt = this.#servedBytes
+      if (this.#unread.delete(span)) this.#unread.add(span)
+    }
     this.#trim()
-    return fetched
+    return parts
   }
 
-  #fetchAhead(retained: RetainedBatches, fromOffset: Offset, bytes: number): void {
-    for (const extent of retained.from(fromOffset, bytes)) {
-      // What readers still need must not be pushed out: with many readers, there is less in advance for each.
-      if (this.#unreadBytes + extent.end - extent.start > this.#config.bytesMax / 2) return
-      this.#fetch(extent)
+  #add(extents: readonly LaneExtent[]): void {
+    const span = new Span(extents, this.#load(joined(extents)), this.#servedBytes)
+    for (const place of span.places) this.#spans.set(place, span)
+    this.#unread.add(span)
+    this.#bytes += span.bytes
+    this.#unreadBytes += span.bytes
+    // The next reader tries again.
+    span.arrives.catch(() => this.#drop(span))
+  }
+
+  /** Another reader may follow, so the span stays as long as there is room. */
+  #wasRead(span: Span): void {
+    if (this.#unread.delete(span)) this.#unreadBytes -= span.bytes
+    else if (!this.#read.delete(span)) return
+    this.#read.add(span)
+  }
+
+  /** Drops what was fetched for readers that have stopped. It would otherwise take the room for fetching in advance for ever. */
+  #expire(): void {
+    for (const span of this.#unread) {
+      if (this.#servedBytes - span.usedAt <= ABANDONED_AFTER * this.#config.bytesMax) return
+      this.#drop(span)
     }
   }
 
-  /** Another reader may follow, so the extent stays as long as there is room. */
-  #wasRead(fetched: FetchedExtent): void {
-    if (this.#unread.delete(fetched.place)) this.#unreadBytes -= fetched.bytes
-    else if (!this.#read.delete(fetched.place)) return
-    this.#read.set(fetched.place, fetched)
-  }
-
   #trim(): void {
-    for (const extents of [this.#read, this.#unread]) {
-      for (const fetched of extents.values()) {
+    for (const spans of [this.#read, this.#unread]) {
+      for (const span of spans) {
         if (this.#bytes <= this.#config.bytesMax) return
-        this.#drop(fetched)
+        this.#drop(span)
       }
     }
   }
 
-  #drop(fetched: FetchedExtent): void {
-    if (this.#unread.get(fetched.place) === fetched) {
-      this.#unread.delete(fetched.place)
-      this.#unreadBytes -= fetched.bytes
-    } else if (this.#read.get(fetched.place) === fetched) this.#read.delete(fetched.place)
-    else return
-    this.#bytes -= fetched.bytes
-    fetched.leave()
+  #drop(span: Span): void {
+    if (this.#unread.delete(span)) this.#unreadBytes -= span.bytes
+    else if (!this.#read.delete(span)) return
+    for (const place of span.places) this.#spans.delete(place)
+    this.#bytes -= span.bytes
+    span.leave()
   }
 
   async #load(extent: LaneExtent): Promise<Uint8Array> {
@@ -166,21 +208,33 @@ export class LaneReads {
   }
 }
 
-/** An extent that is in memory or on its way. Its memory is released when neither the cache nor a reader or response needs it. */
-class FetchedExtent {
-  readonly place: string
-  readonly bytes: number
+/** Bytes [start, end) of the segment of a span. */
+interface Part {
+  readonly span: Span
+  readonly start: number
+  end: number
+}
+
+/** The extents of one GET, in memory or on their way. Its memory is released when neither the cache nor a reader or response needs it. */
+class Span {
+  readonly places: readonly string[]
+  readonly start: number
+  readonly end: number
   readonly arrives: Promise<Uint8Array>
   /** Null until it has arrived. */
   content: Uint8Array | null = null
+  /** The bytes that had been served when it was requested or last read. */
+  usedAt: number
   /** Null if the garbage collector frees the bytes. */
   #memory: BatchMemory | null = null
   /** The cache, and readers that wait. */
   #users = 1
 
-  constructor(extent: LaneExtent, loaded: Promise<Uint8Array>) {
-    this.place = placeOf(extent)
-    this.bytes = extent.end - extent.start
+  constructor(extents: readonly LaneExtent[], loaded: Promise<Uint8Array>, usedAt: number) {
+    this.places = extents.map(placeOf)
+    this.start = extents[0]!.start
+    this.end = extents.at(-1)!.end
+    this.usedAt = usedAt
     this.arrives = loaded.then(content => {
       this.content = content
       // A small answer of a store may share its buffer with others.
@@ -191,6 +245,10 @@ class FetchedExtent {
     })
   }
 
+  get bytes(): number {
+    return this.end - this.start
+  }
+
   enter(): void {
     this.#users++
   }
@@ -199,14 +257,42 @@ class FetchedExtent {
     if (--this.#users === 0) this.#memory?.release()
   }
 
-  /** A view for a response, which holds the memory until it was sent. */
-  share({ start, end }: Slice, held: BatchMemory[]): Uint8Array {
+  /** Lets a response hold the memory of `view`, a part of the content, until it was sent. */
+  share(view: Uint8Array, held: BatchMemory[]): Uint8Array {
     if (this.#memory !== null) {
       this.#memory.hold()
       held.push(this.#memory)
     }
-    return this.content!.subarray(start, end)
+    return view
   }
+}
+
+/** Groups extents of one partition that lie one after the other in a segment, up to `bytesMax` in a group. */
+function neighbours(extents: readonly LaneExtent[], bytesMax: number): LaneExtent[][] {
+  const groups: LaneExtent[][] = []
+  for (const extent of extents) {
+    const group = groups.at(-1) ?? []
+    const last = group.at(-1)
+    const follows = last?.seq === extent.seq && last.end === extent.start && last.lastOffset + 1 === extent.firstOffset
+    if (follows && extent.end - group[0]!.start <= bytesMax) group.push(extent)
+    else groups.push([extent])
+  }
+  return groups
+}
+
+function joined(extents: readonly LaneExtent[]): LaneExtent {
+  const { end, lastOffset: last } = extents.at(-1)!
+  return { ...extents[0]!, end, lastOffset: last }
+}
+
+/** The first extents, as far as they fit into `bytes`. */
+function within(extents: readonly LaneExtent[], bytes: number): LaneExtent[] {
+  let left = bytes
+  return extents.filter(({ start, end }) => (left -= end - start) >= 0)
+}
+
+function bytesOf(extents: readonly LaneExtent[]): number {
+  return extents.reduce((sum, { start, end }) => sum + end - start, 0)
 }
 
 /** With the end, because an extent grows while its segment is flushed. */

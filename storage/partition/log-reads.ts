@@ -271,7 +271,7 @@ export class LogReads {
     }
     const held: BatchMemory[] = []
     try {
-      const { chunks, bytes, endOffset } = await reads.read(retained, extents, request, held)
+      const { chunks, bytes, endOffset } = await reads.read(retained, extents, log.kept.memoryStart, request, held)
       if (log.state !== 'open') {
         releaseAll(held)
         return { kind: log.state }

@@ -42,12 +42,13 @@ export class LaneRetention implements RetainedLane {
   #bytes = 0
   #firstSeq = 0
 
-  constructor(store: ObjectStore, clock: Pick<Clock, 'monotonic'>, lane: LaneId, options: LaneRetentionOptions) {
+  /** `catchingUp`: see `LaneReadsConfig`. */
+  constructor(store: ObjectStore, clock: Pick<Clock, 'monotonic'>, lane: LaneId, options: LaneRetentionOptions, catchingUp: () => void) {
     this.lane = lane
     this.#clock = clock
     this.#options = options
     this.extentBytesMin = Math.max(options.requestBytesMin, options.bytesMax / EXTENTS_MAX)
-    this.reads = new LaneReads({ store, lane, bytesMax: options.cacheBytes })
+    this.reads = new LaneReads({ store, lane, bytesMax: options.cacheBytes, catchingUp })
   }
 
   /** Size of the segments that are kept. */

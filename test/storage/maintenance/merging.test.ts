@@ -112,3 +112,27 @@ test('large merges give way while producers wait, and are made up for without fu
   }
   return env.run(run())
 })
+
+test('large merges give way while a consumer catches up from the lane, but not for more than a minute', () => {
+  const env = new SimEnv(1)
+  const run = async (): Promise<void> => {
+    const laneRetention = { bytesMax: 10_000_000, ageMaxMs: 3_600_000, requestBytesMin: 1, cacheBytes: 40_000 }
+    const options = { cacheBytes: 0, laneRetention, maintenance: { ...engineOptions.maintenance, compaction: true } }
+    const segment = { ...config.segment, bytes: 40_000 }
+    const broker = await TestBroker.start(env, new MemoryStore({ clock: env.clock }), { options, segment })
+    const topic = await broker.createTopic('orders', 2)
+    const { table } = broker.engine.topic(topic)!
+    const sharedFiles = (): number => Array.from(table.snapshot.sharedFiles()).length
+    let fromOffset = 0
+    const readOn = () => broker.log(topic).read({ fromOffset: fromOffset++, maxBytes: 1, atLeastOne: true, isolation: 'readUncommitted' })
+    for (let n = 0; n < 150; n++) {
+      await Promise.all([0, 1].map(partition => broker.produce(topic, ['x'.repeat(4000)], partition)))
+      await broker.flushed(topic)
+      if (n >= 5 && n % 2 === 0) await readOn()
+    }
+    assert.equal(sharedFiles(), 150)
+    for (let second = 0; second < 70; second++) await Promise.all([readOn(), env.clock.sleep(1000)])
+    assert.ok(sharedFiles() < 150, 'no file was merged')
+  }
+  return env.run(run())
+})
