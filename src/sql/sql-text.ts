@@ -5,6 +5,11 @@ export function identifier(name: string): string {
   return `"${name.replaceAll('"', '""')}"`
 }
 
+/** DuckDB ignores the case of ASCII letters in names, even in quotes, and of no others. */
+export function folded(name: string): string {
+  return name.replace(/[A-Z]+/g, letters => letters.toLowerCase())
+}
+
 export function literal(text: string | null): string {
   if (text === null) return 'NULL'
   const quoted = `'${text.replaceAll("'", "''")}'`

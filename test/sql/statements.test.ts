@@ -22,6 +22,8 @@ test('all tables of a statement are found, with their places', async () => {
     'WITH a AS (FROM a), b AS (FROM A) FROM B, c': 'a c',
     'WITH a AS (SELECT 1) FROM a, topics.a': 'topics/a',
     'FROM (WITH a AS (SELECT 1) FROM a), a': 'a',
+    // The Kelvin sign, whose lower case is k in Unicode but not in DuckDB.
+    'WITH "\u212A" AS (SELECT 1) FROM k': 'k',
     'WITH RECURSIVE r AS (FROM a UNION ALL FROM r) FROM r': 'a',
     'WITH RECURSIVE r(k) USING KEY (k) AS (SELECT 1 UNION ALL FROM recurring.r) FROM r, recurring.bills': 'recurring/bills',
     'FROM a UNION BY NAME FROM b ORDER BY (FROM c)': 'a b c',
@@ -66,6 +68,10 @@ test('anything but one query over tables is refused', async () => {
     'WITH c AS (INSERT INTO a VALUES (1)) SELECT 1': /cannot contain INSERT/,
     "SELECT (FROM system.main.READ_TEXT('f'))": /read_text is not allowed/,
     "FROM query('SELECT 1')": /query is not allowed/,
+    "SELECT json_serialize_plan('FROM f', optimize := true)": /json_serialize_plan is not allowed/,
+    "SELECT ('FROM f').JSON_serialize_plan()": /json_serialize_plan is not allowed/,
+    'SELECT stats(n) FROM a': /stats is not allowed/,
+    'WITH "*/*.parquet" AS (SELECT 1) FROM recurring."*/*.parquet"': /cannot have a slash/,
     'SHOW TABLES': /SHOW is not supported/,
     'SELEC 1': /syntax error at or near "SELEC"/,
   }))

@@ -5,6 +5,7 @@
 import type { DuckDBConnection } from '@duckdb/node-api'
 import type { Inspection, TableReference } from '../calls.ts'
 import { SqlError } from '../errors.ts'
+import { folded } from '../sql-text.ts'
 import { asSelect } from './as-select.ts'
 
 interface Node {
@@ -33,6 +34,8 @@ const TABLE_FUNCTIONS = new Set([
   'duckdb_types',
   'pg_timezone_names',
 ])
+/** These show values that views hide: the first plans a text as SQL, and the second has bounds that include deleted rows. */
+const REFUSED_FUNCTIONS = new Set(['json_serialize_plan', 'stats'])
 const ONLY_QUERIES = 'SELECT, WITH, FROM, VALUES, DESCRIBE, SUMMARIZE, PIVOT, UNPIVOT and EXPLAIN are possible.'
 
 /** Rejects with SqlError, or with DuckDB's error for wrong syntax. */
@@ -62,13 +65,15 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
     // A common table expression is visible in those after it, and in itself only on the recursive side.
     let visible = ctes
     for (const { key, value } of node.cte_map?.map ?? []) {
+      // DuckDB reads a name that it does not find as a path, and all copies are in folders.
+      if (/[/\\]/.test(key)) throw new SqlError('invalid', 'the name of a common table expression cannot have a slash')
       visit(value, visible)
-      visible = [...visible, key.toLowerCase()]
+      visible = [...visible, folded(key)]
     }
     for (const [name, child] of Object.entries(node)) {
       if (typeof child !== 'object' || child === null || name === 'cte_map') continue
       const isRecursive = node.type === 'RECURSIVE_CTE_NODE' && name === 'right'
-      if (isRecursive) visit(child as Node, [...visible, String(node['cte_name']).toLowerCase()])
+      if (isRecursive) visit(child as Node, [...visible, folded(String(node['cte_name']))])
       else visit(child as Node, visible)
     }
   }
@@ -83,7 +88,7 @@ async function treeOf(connection: DuckDBConnection, sql: string): Promise<Tree> 
 
 /** `recurring.NAME` has all rows so far of a recursive one. */
 function namesCte(path: readonly string[], ctes: readonly string[]): boolean {
-  const parts = path.map(part => part.toLowerCase())
+  const parts = path.map(folded)
   return ctes.includes(parts.at(-1)!) && (parts.length === 1 || (parts.length === 2 && parts[0] === 'recurring'))
 }
 
@@ -98,8 +103,10 @@ function assertReading(node: Node): void {
       'SHOW is not supported',
       'Each topic is a table: bayou topics list shows them, and DESCRIBE their columns.',
     )
+  if (type === 'FUNCTION' && REFUSED_FUNCTIONS.has(functionOf(node)))
+    throw new SqlError('invalid', `the function ${functionOf(node)} is not allowed`)
   if (type === 'TABLE_FUNCTION') {
-    const name = String((node['function'] as Node)['function_name']).toLowerCase()
+    const name = functionOf(node['function'] as Node)
     if (!TABLE_FUNCTIONS.has(name))
       throw new SqlError(
         'invalid',
@@ -109,8 +116,12 @@ function assertReading(node: Node): void {
   }
 }
 
+function functionOf(node: Node): string {
+  return folded(String(node['function_name']))
+}
+
 function takesBytesAsText(node: Node): boolean {
-  const isJson = node.type === 'FUNCTION' && /^(->>?|json_\w+)$/.test(String(node['function_name']))
+  const isJson = node.type === 'FUNCTION' && /^(->>?|json_\w+)$/.test(functionOf(node))
   const operand = isJson ? ((node['arguments'] as Node[] | undefined)?.[0]?.['expression'] as Node | undefined) : undefined
   return /^(key|value)$/i.test((operand?.['column_names'] as string[] | undefined)?.at(-1) ?? '')
 }
