@@ -193,7 +193,7 @@ function useNames(sql: string, topics: readonly string[]): { names: Names; named
 }
 
 function Start({ topic, names, onChoose }: { topic: string | undefined; names: Names; onChoose: (sql: string) => void }): ReactNode {
-  // The broker refuses this for a topic whose retention may delete the last record of a key.
+  // The broker refuses this for an attached topic.
   const current = useApi('GET /sql/tables/:name', { name: `current.${topic}` }, { enabled: topic !== undefined })
   if (topic === undefined) {
     return (

@@ -4,14 +4,14 @@ import { isAttached } from '../../storage/journal/locations.ts'
 import type { Config } from '../config/settings.ts'
 import { logConfigOf } from './topic-log-config.ts'
 
-/** Returns the reason why a topic has none, for the user; or null if it has one. */
+/** Returns the reason why a topic has no complete one, for the user; or null if it has one. */
 export function whyNoCurrentState(topic: TopicRecord, config: Config): string | null {
   if (isAttached(topic)) return 'it is attached, so its table has rows and no history of keys; query the table itself'
   const { compaction, retention } = logConfigOf(topic.configs, config)
   if (compaction !== undefined || retention === undefined || retention.tableMs === -1 || (retention.ms < 0 && retention.bytes < 0))
     return null
   return (
-    'its retention deletes the last record of a key that does not change, so the key would be missing; ' +
+    'its retention deletes the last record of a key that does not change; ' +
     'set cleanup.policy=compact or bayou.table.retention.ms=-1 for the topic'
   )
 }

@@ -20,6 +20,10 @@ export interface TableReference {
 
 export interface Inspection {
   readonly references: readonly TableReference[]
+  /** All parts of the names that may be columns or their fields, as they are written. */
+  readonly columnNames: readonly string[]
+  /** Those that are no error if their table lacks them: a subquery takes a column of the query around it, and `user` is also a function. */
+  readonly unsureNames: readonly string[]
   /** Whether the statement applies a JSON function to `key` or `value`, which returns null for a BLOB. */
   readonly readsBytesAsText: boolean
 }

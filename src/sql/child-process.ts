@@ -14,18 +14,24 @@ const WATCH_MS = 20
 const NICENESS = 5
 const STDERR_LENGTH_MAX = 4000
 
+interface PendingCall {
+  readonly resolve: (result: never) => void
+  readonly reject: (error: SqlError) => void
+  readonly rows: unknown[][]
+}
+
 export class DuckDbProcess {
   readonly #child: ChildProcess
   readonly #limits: ChildLimits
   readonly #clock: Clock
   readonly #fail: (error: SqlError) => void
   readonly #closed = Promise.withResolvers<void>()
-  #pending: { readonly resolve: (result: never) => void; readonly rows: unknown[][] } | null = null
+  #pending: PendingCall | null = null
   #watch: Timer | null = null
   #stderr = ''
   #isEnded = false
 
-  /** Any error ends the job: `fail` gets it, and the call that is pending never resolves. */
+  /** An invalid statement rejects its call. Any other error ends the job: `fail` gets it, and the pending call never settles. */
   constructor(folder: string, limits: ChildLimits, clock: Clock, fail: (error: SqlError) => void) {
     this.#limits = limits
     this.#clock = clock
@@ -50,8 +56,8 @@ export class DuckDbProcess {
 
   /** One at a time. The rows of `select` are added to `rows`. */
   call<Name extends keyof Calls>(name: Name, input: Parameters<Calls[Name]>[0], rows: unknown[][] = []): Promise<ReturnType<Calls[Name]>> {
-    return new Promise(resolve => {
-      this.#pending = { resolve, rows }
+    return new Promise((resolve, reject) => {
+      this.#pending = { resolve, reject, rows }
       // If that fails, the process has ended, and `close` has the reason.
       if (this.#child.connected) this.#child.send({ name, input }, () => {})
     })
@@ -67,8 +73,11 @@ export class DuckDbProcess {
   }
 
   #receive(reply: Reply): void {
-    if ('error' in reply) this.#fail(new SqlError(reply.error.kind, reply.error.message, reply.error.hint))
-    else if ('rows' in reply) for (const row of reply.rows) this.#pending?.rows.push(row)
+    if ('error' in reply) {
+      const error = new SqlError(reply.error.kind, reply.error.message, reply.error.hint)
+      if (error.kind === 'invalid') this.#pending?.reject(error)
+      else this.#fail(error)
+    } else if ('rows' in reply) for (const row of reply.rows) this.#pending?.rows.push(row)
     else this.#pending?.resolve(reply.result as never)
   }
 

@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { NoCurrentStateError } from '../../storage/current/current-rows.ts'
 import { envelopesOf } from '../../storage/current/envelopes.ts'
+import { isAttached } from '../../storage/journal/locations.ts'
 import type { DeltaField } from '../../storage/parquet/foreign/json-text.ts'
 import { templateColumn } from '../../storage/parquet/format/typed-chunks.ts'
 import { whyNoCurrentState } from '../cluster/current-topics.ts'
@@ -21,10 +22,14 @@ interface After {
 export const current: View = {
   takesSince: () => false,
 
-  assertServes(topic, config) {
+  check(topic, config) {
     const reason = whyNoCurrentState(topic, config)
-    if (reason !== null) throw refusal(topic.name, reason)
+    if (reason === null) return null
+    if (isAttached(topic)) throw refusal(topic.name, reason)
+    return `current.${topic.name} may lack keys: ${reason}.`
   },
+
+  hasRecords: source => aftersOf(source).length === 0,
 
   columns(source) {
     const afters = aftersOf(source)

@@ -1,12 +1,13 @@
 /** The job of a user's query: finds its topics, mounts their tables, defines the names of the statement as views, and runs it. */
 import type { CurrentRows } from '../../storage/current/current-rows.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
-import { isAttached } from '../../storage/journal/locations.ts'
 import { FileGoneError } from '../../storage/partition/fetch-ahead.ts'
 import type { Column, TableReference } from './calls.ts'
 import { SqlError } from './errors.ts'
 import { bytesOf } from './job.ts'
 import type { Job } from './job.ts'
+import { withJsonFields } from './json-fields.ts'
+import type { RecordsView } from './json-fields.ts'
 import { withRenames } from './renames.ts'
 import type { Rename } from './renames.ts'
 import { identifier } from './sql-text.ts'
@@ -60,8 +61,8 @@ const COPY_TRIES = 3
 const RESERVED = new Set(['system', 'temp', 'memory', 'main', 'information_schema', 'pg_catalog'])
 
 export async function runQuery(job: Job, { sql, sinceMs, limit }: Query, topics: Topics): Promise<Answer> {
-  const { references, readsBytesAsText } = await job.inspect(sql)
-  const names = await namesOf(references, topics)
+  const inspection = await job.inspect(sql)
+  const names = await namesOf(inspection.references, topics)
   const sources = await openAll(job, names, sinceMs, topics)
   job.assertRoomFor(Array.from(sources.values(), ({ table }) => table))
   for (const source of sources.values()) await mount(job, source)
@@ -69,26 +70,27 @@ export async function runQuery(job: Job, { sql, sinceMs, limit }: Query, topics:
   const warnings: string[] = []
   const definitions: string[] = []
   const renames: Rename[] = []
+  const ofRecords: RecordsView[] = []
   for (const [index, name] of names.entries()) {
     const { view, topic } = name
     const { rows: all, table } = sources.get(topic.id)!
     const rows = (await view.narrow?.({ job, topic, table, rows: all, currentRows: topics.currentRows })) ?? all
     const isCut = sinceMs !== null && view.takesSince(topic)
     if (sinceMs !== null && !isCut) warnings.push(`"since" does not apply to ${name.path.join('.')}: all its rows count.`)
-    const select = view.select(
-      { topic, fields: table.fields, metadata: table.state?.metadata ?? null },
-      isCut ? `(FROM ${rows} WHERE "timestamp" >= ${timeText(sinceMs)})` : rows,
-    )
+    const source = { topic, fields: table.fields, metadata: table.state?.metadata ?? null }
+    const select = view.select(source, isCut ? `(FROM ${rows} WHERE "timestamp" >= ${timeText(sinceMs)})` : rows)
     const path = keepsName(name, names) ? name.path : [`bayou view ${index}`]
     for (let parts = 1; parts < path.length; parts++) definitions.push(`CREATE SCHEMA IF NOT EXISTS ${pathText(path.slice(0, parts))}`)
     definitions.push(`CREATE OR REPLACE VIEW ${pathText(path)} AS ${select}`)
     if (path !== name.path) renames.push(...name.references.map(reference => ({ reference, to: pathText(path) })))
+    if (view.hasRecords(source)) ofRecords.push({ topic: topic.name, name: pathText(path), select, fields: table.fields })
   }
   if (definitions.length > 0) await job.execute(definitions.join(';\n'))
 
-  const { columns, rows, cutAt } = await job.select(withRenames(sql, renames), limit)
+  const select = () => job.select(withRenames(sql, renames), limit)
+  const { columns, rows, cutAt } = await withJsonFields({ job, views: ofRecords, inspection, warnings }, select)
   if (cutAt === 'bytes') warnings.push(`The result ends after ${rows.length} rows, because it may have at most 16 MiB.`)
-  if (readsBytesAsText && names.some(({ topic }) => !isAttached(topic)))
+  if (inspection.readsBytesAsText && ofRecords.length > 0)
     warnings.push('The key and the value of a record are bytes: JSON functions need decode(value).')
   const tables = Array.from(sources.values(), ({ topic, table }) => ({
     name: topic.name,

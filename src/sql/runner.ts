@@ -40,7 +40,7 @@ export class SqlRunner {
 
   /**
    * Settles when the process and the folder are gone. Rejects with SqlError, with an error of `work`, or with the reason of `signal`, which
-   * must abort when the broker stops. The first error of DuckDB ends the job.
+   * must abort when the broker stops.
    */
   async run<T>(work: (job: Job) => Promise<T>, signal: AbortSignal): Promise<T> {
     const { metrics } = this.#parts

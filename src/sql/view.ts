@@ -28,10 +28,12 @@ export interface MountedTopic {
 export interface View {
   /** Whether `since` leaves out earlier records. */
   takesSince(topic: TopicRecord): boolean
-  /** Throws SqlError if the topic cannot be seen this way. */
-  assertServes?(topic: TopicRecord, config: Config): void
+  /** Throws SqlError if the topic cannot be seen this way. Returns a warning or null. */
+  check?(topic: TopicRecord, config: Config): string | null
   /** Returns a relation with fewer rows, for `select`. */
   narrow?(mounted: MountedTopic): Promise<string>
+  /** Whether its columns are those of a topic's own table, with the message in `value` or in typed columns. */
+  hasRecords(source: ViewSource): boolean
   columns(source: ViewSource): readonly DeltaField[]
   /** `rows` is a relation with the fields of the table, `fileColumn` and `rowColumn`. May throw SqlError. */
   select(source: ViewSource, rows: string): string

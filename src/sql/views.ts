@@ -8,6 +8,7 @@ import type { View } from './view.ts'
 const records: View = {
   // The columns of an attached table are those of its writer.
   takesSince: topic => !isAttached(topic),
+  hasRecords: ({ topic }) => !isAttached(topic),
   columns: ({ topic, fields }) => fields.filter(({ name }) => isAttached(topic) || name !== templateColumn),
   select(source, rows) {
     const names = records.columns(source).map(({ name }) => identifier(name))

@@ -64,10 +64,11 @@ test('other topics keep their columns, and views of several topics and of record
   assert.partialDeepStrictEqual(await ask('', { sql }), { status: 200, rows: [[1, 'd', 'b', 0, 0, 2]] })
 })
 
-test('a topic whose retention deletes keys is refused with the reason', async () => {
+test('a topic whose retention deletes keys has the map of its consumers, and a warning', async () => {
   await cluster.createTopic('expiring', leader!)
-  for (const { status, error } of [await ask('', { sql: 'FROM current.expiring' }), await ask('/tables/current.expiring')]) {
-    assert.equal(status, 400)
-    assert.match(error, /current\.expiring cannot be served: its retention/)
-  }
+  await client.produce('expiring', 0, [record('a', { n: 1 }), record('b', { n: 2 }), record('a', { n: 3 }), record('b', null)])
+  const { rows, warnings } = await ask('', { sql: 'SELECT key, n FROM current.expiring' })
+  assert.deepEqual(rows, [['a', 3]])
+  assert.match(warnings[0]!, /^current\.expiring may lack keys: its retention .* cleanup\.policy=compact/)
+  assert.equal((await ask('/tables/current.expiring')).status, 200)
 })

@@ -96,6 +96,31 @@ describe('queries', { concurrency: 2 }, () => {
     assert.partialDeepStrictEqual(columns, [{ name: 'user.id', type: 'BIGINT' }])
   })
 
+  test('fields of JSON in a topic of bytes can be named, and those that typed columns lack are reported', async () => {
+    const topic = 'plain'
+    const values = ['{"country":"fr","amount":3.5,"user":{"id":1}}', '{"amount":1,"country":"fr","a/b":18446744073709551615}', 'text']
+    await topicWith(topic, [...values, '{"country":"de","amount":2,"user":{"id":2,"tags":["x"]}}'])
+    const sql = 'SELECT country, sum(amount) FROM plain GROUP BY 1 ORDER BY 1'
+    const parsed = await api.call('POST /sql', { sql })
+    assert.deepEqual(parsed.rows.flat(), ['de', 2, 'fr', 4.5, null, null])
+    assert.match(
+      parsed.warnings.join(),
+      /^plain stores bytes, so "amount", "country" came from the JSON in value \(values that are no JSON: 1\)/,
+    )
+    const nested = 'SELECT min(p.USER.id - 5), max("a/b"), max(p.user.tags[1]) FROM plain p'
+    assert.deepEqual(await rowsOf(api, nested), [[-4, '18446744073709551615', 'x']])
+    const correlated = "FROM (VALUES ('fr'), ('it')) AS asked(country) WHERE country IN (SELECT country FROM plain)"
+    assert.deepEqual(await rowsOf(api, correlated), [['fr']])
+    await refused(rowsOf(api, 'SELECT county FROM plain'), 400, 'INVALID_SQL', /"county" not found/)
+
+    await api.call('PATCH /topics/:topic/configs', { topic, configs: json })
+    await cluster.sync()
+    await api.call('POST /topics/:topic/records', { topic, records: [{ value: '{"country":"it","amount":7,"new":1}' }] })
+    const mixed = await api.call('POST /sql', { sql: 'SELECT sum(amount), sum("new") FROM plain' })
+    assert.deepEqual(mixed.rows, [[7, 1]])
+    assert.match(mixed.warnings.join(), /^Some rows of plain have a field only in value, and NULL in its column \("amount": 3\)\./)
+  })
+
   test('only committed records count', async t => {
     const id = await topicWith('payments', [])
     const kafka = new Kafka({ brokers: [leader.address], logLevel: logLevel.NOTHING, retry: { retries: 20 } })
@@ -245,6 +270,7 @@ describe('queries', { concurrency: 2 }, () => {
     assert.deepEqual(await rowsOf(alice, 'FROM part'), [[1, { city: 'Oslo' }]])
     const { columns } = await alice.call('GET /sql/tables/:name', { name: 'part' })
     assert.equal(columns.map(({ name }) => name).join(), 'id,user,user.city')
+    await refused(rowsOf(alice, 'FROM current.part'), 400, 'TABLE_NOT_READABLE', /it is attached/)
     await refused(rowsOf(alice, 'FROM late'), 403, 'CLUSTER_AUTHORIZATION_FAILED', /bayou\.attach\.from/)
   })
 })

@@ -40,6 +40,12 @@ test('all tables of a statement are found, with their places', async () => {
     assert.equal(await tablesOf(sql), tables, sql)
 })
 
+test('names that might silently stand for something else than a field of a message are found', async () => {
+  const sql = 'SELECT a FROM t, (SELECT b, t.c, 1 AS d FROM u GROUP BY d) WHERE User = 1 AND e IN (SELECT f FROM u JOIN v USING (g))'
+  const { columnNames, unsureNames } = await inspect(connection, sql)
+  assert.deepEqual([columnNames.toSorted().join(' '), unsureNames.toSorted().join(' ')], ['User a b c d e f g t', 'User b f'])
+})
+
 test('a table gets another name in a statement, and keeps its alias', async () => {
   const sql = `SELECT 'é a' FROM a, "a" b, a AS a2(x), a: a, s . "a"`
   const renames = (await inspect(connection, sql)).references.map(reference => ({ reference, to: 'v' }))
@@ -79,7 +85,7 @@ test('anything but one query over tables is refused', async () => {
 })
 
 test('names and texts stay what they are in generated SQL', async () => {
-  const text = fc.string({ unit: fc.constantFrom(...'\'"\\;-/*$ \né😀a\0'), minLength: 1 })
+  const text = fc.string({ unit: fc.constantFrom(...Array.from('\'"\\;-/*$ \né😀a\0')), minLength: 1 })
   const property = fc.asyncProperty(text, async value => {
     const name = `n${value.replaceAll('\0', '')}`
     const reader = await connection.runAndReadAll(`SELECT ${literal(value)} AS ${identifier(name)}`)

@@ -58,7 +58,8 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
       currentRows: parts.currentRows,
       async find(name, view) {
         const topic = await findTopic(name, 'READ', context)
-        view.assertServes?.(topic, broker.config)
+        const warning = view.check?.(topic, broker.config) ?? null
+        if (warning !== null) warnings.push(warning)
         return topic
       },
       async open(topic, signal) {
@@ -78,7 +79,7 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
     stopping.addEventListener('abort', stop, { signal: context.signal })
     try {
       const answer = await runnerOf(broker).run(work, context.signal)
-      return { ...answer, warnings: [...warnings, ...answer.warnings], elapsedMs: Math.round(clock.monotonic() - startMs) }
+      return { ...answer, warnings: [...new Set([...warnings, ...answer.warnings])], elapsedMs: Math.round(clock.monotonic() - startMs) }
     } catch (error) {
       if (error instanceof SqlError && error.kind === 'failed') broker.log.warn({ err: error }, 'an SQL query has failed')
       throw apiErrorOf(error)
@@ -91,7 +92,7 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
       topicByName(context.parts.broker.journal.state, name) === null || !may('DESCRIBE', name, context) ? name.split('.') : [name],
     )
     const describe = withTopic(async (_, record): Promise<readonly DeltaField[]> => {
-      view.assertServes?.(record, context.parts.broker.config)
+      view.check?.(record, context.parts.broker.config)
       const { snapshot } = await openTable(record, context.parts)
       if (snapshot === null && isAttached(record)) throw noTable(record)
       const metadata = snapshot?.metadata ?? null

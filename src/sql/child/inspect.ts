@@ -11,6 +11,8 @@ import { asSelect } from './as-select.ts'
 interface Node {
   readonly type?: unknown
   readonly qualified_name?: { readonly path?: readonly string[] }
+  readonly column_names?: readonly string[]
+  readonly using_columns?: readonly string[]
   readonly query_location?: number
   readonly query_location_length?: number
   readonly cte_map?: { readonly map?: readonly { readonly key: string; readonly value: Node }[] }
@@ -78,7 +80,21 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
     }
   }
   visit(statements[0]!, [])
-  return { references, readsBytesAsText }
+  return { references, ...columnNamesOf(statements[0]!), readsBytesAsText }
+}
+
+function columnNamesOf(statement: Node): Pick<Inspection, 'columnNames' | 'unsureNames'> {
+  const [all, unsure, aliases] = [new Set<string>(), new Set<string>(), new Set<string>()]
+  const visit = (node: Node, isInSubquery: boolean): void => {
+    const { column_names: parts = [], using_columns: joined = [], alias } = node
+    for (const name of [...parts, ...joined]) all.add(name)
+    if (parts.length === 1 && (isInSubquery || folded(parts[0]!) === 'user')) unsure.add(parts[0]!)
+    if (typeof alias === 'string') aliases.add(folded(alias))
+    for (const [name, child] of Object.entries(node))
+      if (typeof child === 'object' && child !== null) visit(child as Node, isInSubquery || name === 'subquery')
+  }
+  visit(statement, false)
+  return { columnNames: [...all], unsureNames: [...unsure].filter(name => !aliases.has(folded(name))) }
 }
 
 async function treeOf(connection: DuckDBConnection, sql: string): Promise<Tree> {
@@ -123,5 +139,5 @@ function functionOf(node: Node): string {
 function takesBytesAsText(node: Node): boolean {
   const isJson = node.type === 'FUNCTION' && /^(->>?|json_\w+)$/.test(functionOf(node))
   const operand = isJson ? ((node['arguments'] as Node[] | undefined)?.[0]?.['expression'] as Node | undefined) : undefined
-  return /^(key|value)$/i.test((operand?.['column_names'] as string[] | undefined)?.at(-1) ?? '')
+  return /^(key|value)$/i.test(operand?.column_names?.at(-1) ?? '')
 }
