@@ -9,6 +9,21 @@ import type { TurnClock } from '../../storage/turns.ts'
 export const PIECE_SIZE = 1024 * 1024
 const VALUE_SIZE = 8
 
+/** A list whose items are JSON already. Millions of small values would hold the event loop even in `sizeOf`. */
+export class EncodedList {
+  /** Each has one item, or several with commas between them. */
+  readonly runs: readonly string[]
+
+  constructor(runs: readonly string[]) {
+    this.runs = runs
+  }
+
+  /** For a list that is small enough to be encoded at once. */
+  toJSON(): unknown {
+    return JSON.parse(`[${this.runs.join(',')}]`)
+  }
+}
+
 /** About the length of the JSON of plain data, without escapes. */
 export function sizeOf(value: unknown): number {
   if (typeof value === 'string') return VALUE_SIZE + value.length
@@ -33,7 +48,11 @@ export async function* jsonPieces(value: unknown, clock: TurnClock, pieceSize = 
 
 function* partsOf(value: unknown, sizeMax: number): Generator<string> {
   if (sizeOf(value) <= Math.max(sizeMax, VALUE_SIZE)) yield JSON.stringify(value ?? null)
-  else if (typeof value === 'string') {
+  else if (value instanceof EncodedList) {
+    yield '['
+    for (const [index, run] of value.runs.entries()) yield index === 0 ? run : `,${run}`
+    yield ']'
+  } else if (typeof value === 'string') {
     yield '"'
     // The halves of a pair of surrogates become two escapes, which a parser joins again.
     for (let at = 0; at < value.length; at += sizeMax) yield JSON.stringify(value.slice(at, at + sizeMax)).slice(1, -1)

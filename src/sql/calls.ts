@@ -63,6 +63,7 @@ export interface Column {
 
 export interface Selected {
   readonly columns: Column[]
+  readonly rowCount: number
   /** The limit at which the rows end, if there are more. */
   readonly cutAt: 'rows' | 'bytes' | null
 }
@@ -84,6 +85,7 @@ export interface Calls {
 export type Call = { [Name in keyof Calls]: { readonly name: Name; readonly input: Parameters<Calls[Name]>[0] } }[keyof Calls]
 
 export type Reply =
-  | { readonly rows: unknown[][] }
+  /** As JSON, with commas between them. */
+  | { readonly rows: string }
   | { readonly result: unknown }
   | { readonly error: { readonly kind: SqlErrorKind; readonly message: string; readonly hint: string | undefined } }

@@ -17,7 +17,7 @@ const STDERR_LENGTH_MAX = 4000
 interface PendingCall {
   readonly resolve: (result: never) => void
   readonly reject: (error: SqlError) => void
-  readonly rows: unknown[][]
+  readonly rows: string[]
 }
 
 export class DuckDbProcess {
@@ -54,8 +54,8 @@ export class DuckDbProcess {
     if (pid !== undefined) void this.#restrain(pid)
   }
 
-  /** One at a time. The rows of `select` are added to `rows`. */
-  call<Name extends keyof Calls>(name: Name, input: Parameters<Calls[Name]>[0], rows: unknown[][] = []): Promise<ReturnType<Calls[Name]>> {
+  /** One at a time. The rows of `select` are added to `rows`, as the process sends them. */
+  call<Name extends keyof Calls>(name: Name, input: Parameters<Calls[Name]>[0], rows: string[] = []): Promise<ReturnType<Calls[Name]>> {
     return new Promise((resolve, reject) => {
       this.#pending = { resolve, reject, rows }
       // If that fails, the process has ended, and `close` has the reason.
@@ -77,7 +77,7 @@ export class DuckDbProcess {
       const error = new SqlError(reply.error.kind, reply.error.message, reply.error.hint)
       if (error.kind === 'invalid') this.#pending?.reject(error)
       else this.#fail(error)
-    } else if ('rows' in reply) for (const row of reply.rows) this.#pending?.rows.push(row)
+    } else if ('rows' in reply) this.#pending?.rows.push(reply.rows)
     else this.#pending?.resolve(reply.result as never)
   }
 

@@ -92,9 +92,15 @@ export class Job {
     await this.unlessEnded(this.#parts.child.call('execute', { sql }))
   }
 
-  /** A statement of a user must have passed `inspect`. */
+  /** For small results. */
   async select(sql: string, limit: number): Promise<Selected & { readonly rows: unknown[][] }> {
-    const rows: unknown[][] = []
+    const selected = await this.selectJson(sql, limit)
+    return { ...selected, rows: JSON.parse(`[${selected.rows.join(',')}]`) as unknown[][] }
+  }
+
+  /** A statement of a user must have passed `inspect`. Each of `rows` is the JSON of some rows, with commas between them. */
+  async selectJson(sql: string, limit: number): Promise<Selected & { readonly rows: string[] }> {
+    const rows: string[] = []
     return { ...(await this.unlessEnded(this.#parts.child.call('select', { sql, limit }, rows))), rows }
   }
 

@@ -25,7 +25,8 @@ export interface JsonFieldsParts {
   readonly warnings: string[]
 }
 
-const UNKNOWN_NAME = /^Binder Error: .*(Referenced (column|table) .* not found|does not have a column|does not exist on|before it is defined)/
+const UNKNOWN_NAME =
+  /^Binder Error: .*(Referenced (column|table) .* not found|does not have a column|does not exist on|before it is defined)/
 const DOCUMENT = `TRY_CAST(decode("value", 'replace') AS JSON)`
 const FIELDS_MAX = 1000
 /** A field with a longer description, such as a map with ids as keys, stays JSON. */
@@ -50,7 +51,7 @@ export async function withJsonFields<T>({ job, views, inspection, warnings }: Js
 async function addJsonFields(job: Job, views: readonly RecordsView[], names: readonly string[]): Promise<string[]> {
   const warnings: string[] = []
   for (const { topic, name, select, fields } of views) {
-    if (hasTypedColumns(fields)) continue
+    if (hasTypedColumns(fields) || !fields.some(field => field.name === 'value')) continue
     const documents = `(SELECT "value", ${DOCUMENT} AS document FROM (${select}))`
     const keys = await keysAmong(job, documents, names)
     if (keys.length === 0) continue

@@ -32,7 +32,8 @@ export interface Topics {
 
 export interface Answer {
   readonly columns: Column[]
-  readonly rows: unknown[][]
+  /** As `Job.selectJson` returns them. */
+  readonly rows: string[]
   readonly truncated: boolean
   readonly tables: { name: string; version: number | null; files: number; bytes: number }[]
   readonly warnings: string[]
@@ -87,9 +88,9 @@ export async function runQuery(job: Job, { sql, sinceMs, limit }: Query, topics:
   }
   if (definitions.length > 0) await job.execute(definitions.join(';\n'))
 
-  const select = () => job.select(withRenames(sql, renames), limit)
-  const { columns, rows, cutAt } = await withJsonFields({ job, views: ofRecords, inspection, warnings }, select)
-  if (cutAt === 'bytes') warnings.push(`The result ends after ${rows.length} rows, because it may have at most 16 MiB.`)
+  const select = () => job.selectJson(withRenames(sql, renames), limit)
+  const { columns, rows, rowCount, cutAt } = await withJsonFields({ job, views: ofRecords, inspection, warnings }, select)
+  if (cutAt === 'bytes') warnings.push(`The result ends after ${rowCount} rows, because it may have at most 16 MiB.`)
   if (inspection.readsBytesAsText && ofRecords.length > 0)
     warnings.push('The key and the value of a record are bytes: JSON functions need decode(value).')
   const tables = Array.from(sources.values(), ({ topic, table }) => ({

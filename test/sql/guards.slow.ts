@@ -145,7 +145,7 @@ describe('the process of a query', { concurrency: 2 }, () => {
     const { run } = runnerWith()
     const over = (tables: Table[]) =>
       run(job => runQuery(job, query, { find: async () => topic, open: async () => async () => tables.shift()! }))
-    assert.partialDeepStrictEqual(await over([...versions]), { rows: [[true]], tables: [{ version: 2 }] })
+    assert.partialDeepStrictEqual(await over([...versions]), { rows: ['[true]'], tables: [{ version: 2 }] })
     await assert.rejects(over([versions[0]!, versions[0]!]), /old\.parquet is gone/)
     const outside = { ...versions[1]!, files: [{ ...versions[1]!.files[0]!, key: '../t/new.parquet' }] }
     await assert.rejects(

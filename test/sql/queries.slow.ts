@@ -121,6 +121,12 @@ describe('queries', { concurrency: 2 }, () => {
     assert.match(mixed.warnings.join(), /^Some rows of plain have a field only in value, and NULL in its column \("amount": 3\)\./)
   })
 
+  test('a result that is sent in pieces is whole', async () => {
+    const { rows } = await api.call('POST /sql', { sql: `SELECT range, repeat('é"😀', 100) FROM range(5000)`, limit: 5000 })
+    const expected = Array.from({ length: 5000 }, (_, n) => [n, 'é"😀'.repeat(100)])
+    assert.deepEqual(rows, expected)
+  })
+
   test('only committed records count', async t => {
     const id = await topicWith('payments', [])
     const kafka = new Kafka({ brokers: [leader.address], logLevel: logLevel.NOTHING, retry: { retries: 20 } })

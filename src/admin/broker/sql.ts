@@ -11,6 +11,7 @@ import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
 import { FileGoneError } from '../../../storage/partition/fetch-ahead.ts'
 import { logDenial } from '../../api/audit.ts'
 import { attachConfigOf } from '../../cluster/attachments.ts'
+import { EncodedList } from '../../http/json-pieces.ts'
 import { attachedFields } from '../../sql/attached-fields.ts'
 import type { Column } from '../../sql/calls.ts'
 import { SqlError } from '../../sql/errors.ts'
@@ -79,7 +80,14 @@ export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = 
     stopping.addEventListener('abort', stop, { signal: context.signal })
     try {
       const answer = await runnerOf(broker).run(work, context.signal)
-      return { ...answer, warnings: [...new Set([...warnings, ...answer.warnings])], elapsedMs: Math.round(clock.monotonic() - startMs) }
+      // The response has it as a list of rows.
+      const rows = new EncodedList(answer.rows) as unknown as unknown[][]
+      return {
+        ...answer,
+        rows,
+        warnings: [...new Set([...warnings, ...answer.warnings])],
+        elapsedMs: Math.round(clock.monotonic() - startMs),
+      }
     } catch (error) {
       if (error instanceof SqlError && error.kind === 'failed') broker.log.warn({ err: error }, 'an SQL query has failed')
       throw apiErrorOf(error)

@@ -8,9 +8,9 @@ import { inspect } from './inspect.ts'
 import { jsonValue } from './json-values.ts'
 import { disabledOptimizers, mount } from './mount.ts'
 
-type SendRows = (rows: unknown[][]) => Promise<void>
+type SendRows = (rows: string) => Promise<void>
 
-/** The broker parses a message in one turn of its event loop. */
+/** The broker receives a message in one turn of its event loop. */
 const MESSAGE_BYTES = 128 * 1024
 /** Node and DuckDB without any data. Of the rest, a third is for what `memory_limit` does not count. */
 const IDLE_BYTES = 128 * 1024 * 1024
@@ -66,23 +66,23 @@ export class Database {
     const result = await this.#connection.stream(sql)
     const types = result.columnTypes()
     const columns = result.columnNames().map((name, index) => ({ name, type: types[index]!.alias ?? types[index]!.toString() }))
-    let batch: unknown[][] = []
+    let batch: string[] = []
     let [count, bytes, sentBytes] = [0, 0, 0]
     const ended = async (cutAt: Selected['cutAt']): Promise<Selected> => {
-      await this.#sendRows(batch)
+      if (batch.length > 0) await this.#sendRows(batch.join(','))
       result.closeSync()
-      return { columns, cutAt }
+      return { columns, rowCount: count, cutAt }
     }
     for await (const chunk of result) {
       for (let index = 0; index < chunk.rowCount; index++, count++) {
         if (count === limit) return await ended('rows')
-        const row = chunk.getRowValues(index).map((value, column) => jsonValue(value, types[column]!))
-        bytes += Buffer.byteLength(JSON.stringify(row)) + 1
+        const row = JSON.stringify(chunk.getRowValues(index).map((value, column) => jsonValue(value, types[column]!)))
+        bytes += Buffer.byteLength(row) + 1
         if (bytes > resultBytesMax && count > 0) return await ended('bytes')
         if (bytes > resultBytesMax) throw new SqlError('result', 'the first row has more than 16 MiB', 'Select less, or parts of values.')
         batch.push(row)
         if (bytes - sentBytes < MESSAGE_BYTES) continue
-        await this.#sendRows(batch)
+        await this.#sendRows(batch.join(','))
         batch = []
         sentBytes = bytes
       }
@@ -92,6 +92,8 @@ export class Database {
 
   #explained(error: Error): SqlError {
     const { memoryBytes, spillBytes } = this.#limits
+    if (/Max expression depth limit|^Maximum call stack size/.test(error.message))
+      return new SqlError('invalid', 'the statement is nested too deeply, or joins too many tables')
     const message = error.message
       .replace(/^Failed to [\w ]+: /, '')
       .replace(/\s*Stack Trace:.*/s, '')
