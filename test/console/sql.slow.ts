@@ -40,6 +40,12 @@ describe('SQL in the console', needsBrowser, () => {
     assert.deepEqual(await rowsOf(page, 'Result').allInnerTexts(), [`${markup}\t0`, 'fr\t-3', 'NULL\t-3'])
     const [download] = await Promise.all([page.waitForEvent('download'), button(page, 'CSV').click()])
     assert.equal(await readFile(await download.path(), 'utf8'), `\uFEFF"country","total"\r\n"'${markup}",0\r\n"fr",-3\r\n,-3\r\n`)
+    const [json] = await Promise.all([page.waitForEvent('download'), button(page, 'JSON').click()])
+    assert.deepEqual(JSON.parse(await readFile(await json.path(), 'utf8')), [
+      { country: markup, total: 0 },
+      { country: 'fr', total: -3 },
+      { country: null, total: -3 },
+    ])
     await button(page, 'Chart').click()
     await sees(field(page, 'Bars'), markup)
     await assertAccessible(page)
