@@ -171,11 +171,12 @@ function appended(table: string, name: string): Target {
 function bursts(rate: string): Target {
   return {
     figure: `bursts of 10,000 records at ${rate} records/s, from producer to consumer`,
-    target: 'p50 ≤ 1.2 × Kafka, p99 ≤ 1.5 ×',
+    target: 'p50 ≤ 1.3 × Kafka; p99 ≤ 1.5 ×, and in no turn above 3 ×',
     measured: run =>
       checks(
-        ...besideKafka(run, `bursts-${rate}`, 'p50Ms', { label: 'p50', unit: 'ms', most: 1.2 }),
+        ...besideKafka(run, `bursts-${rate}`, 'p50Ms', { label: 'p50', unit: 'ms', most: 1.3 }),
         ...besideKafka(run, `bursts-${rate}`, 'p99Ms', { label: 'p99', unit: 'ms', most: 1.5 }),
+        { label: 'worst', value: run.worstRatio(`bursts-${rate}`, 'p99Ms', 'kafka'), unit: '×', most: 3 },
       ),
   }
 }

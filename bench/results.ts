@@ -52,12 +52,12 @@ export const subjectNames: Readonly<Record<Subject, string>> = {
  * Ratio of Bayou's figure to that of the peer: the median of the ratios of their turns, or the ratio of their medians if they have different
  * numbers of repeats. Undefined if one of them is missing or the peer's is 0.
  */
-export function ratioTo(peer: Result | undefined, bayou: Result | undefined, key: string): number | undefined {
+export function ratioTo(peer: Result | undefined, bayou: Result | undefined, key: string, summarize = median): number | undefined {
   if (peer === undefined || bayou === undefined) return undefined
   const pairs =
     peer.repeats.length === bayou.repeats.length
       ? bayou.repeats.map((ours, turn) => [ours[key], peer.repeats[turn]![key]])
       : [[bayou.spreads[key]?.median, peer.spreads[key]?.median]]
   const ratios = pairs.map(([ours = Number.NaN, theirs = Number.NaN]) => ours / theirs).filter(ratio => Number.isFinite(ratio))
-  return ratios.length === 0 ? undefined : median(ratios)
+  return ratios.length === 0 ? undefined : summarize(ratios)
 }

@@ -37,6 +37,11 @@ export class Run {
     return ratioTo(this.#find(name, peer), this.#find(name, 'bayou'), key)
   }
 
+  /** The highest ratio of a turn. */
+  worstRatio(name: string, key: string, peer: Subject): number | undefined {
+    return ratioTo(this.#find(name, peer), this.#find(name, 'bayou'), key, ratios => Math.max(...ratios))
+  }
+
   #find(name: string, subject: Subject): Result | undefined {
     return this.#report.results.find(result => result.name === name && result.store === this.store && result.subject === subject)
   }
