@@ -153,7 +153,9 @@ function readBackCase(size: number): Case {
     async run(context) {
       const target = await context.start()
       const whole = await Meter.start(target)
-      const records = await produceBacklog(context, target, size)
+      const records = await produceBacklog(context, target, size, (topic, count) =>
+        load(context, target, 'consume', { topic, records: count }),
+      )
       const meter = await Meter.start(target)
       const read = await load(context, target, 'consume', { topic: 'behind', records })
       const cost = await meter.stop((records * size) / MB)
@@ -175,7 +177,7 @@ function restedCase(size: number): Case {
     async run(context) {
       const target = await context.start()
       const whole = await Meter.start(target)
-      const records = await produceBacklog(context, target, size)
+      const records = await produceBacklog(context, target, size, (topic, count) => kcatConsume(target.address, topic, count))
       await atRest(target)
       const megabytes = (records * size) / MB
       const meter = await Meter.start(target)
@@ -188,14 +190,19 @@ function restedCase(size: number): Case {
   }
 }
 
-/** Warms the broker up with another topic, then fills the topic `behind` as fast as possible. Returns the number of its records. */
-async function produceBacklog(context: CaseContext, target: Target, size: number): Promise<number> {
+/** Warms the broker up by `read`s of another topic, then fills the topic `behind` as fast as possible. Returns the number of its records. */
+async function produceBacklog(
+  context: CaseContext,
+  target: Target,
+  size: number,
+  read: (topic: string, records: number) => Promise<unknown>,
+): Promise<number> {
   const fill = async (topic: string, bytes: number): Promise<number> => {
     await load(context, target, 'create', { topic })
     return (await load(context, target, 'produce', { topic, size, records: Math.floor(bytes / size), seconds: 120, warmup: 0 })).records!
   }
-  await fill('warm-up', (context.quick ? 50 : 200) * MB)
-  await load(context, target, 'consume', { topic: 'warm-up' })
+  const records = await fill('warm-up', (context.quick ? 50 : 250) * MB)
+  for (let i = 0; i < (context.quick ? 1 : 4); i++) await read('warm-up', records)
   return await fill('behind', (context.quick ? 500 : 1000) * MB)
 }
 

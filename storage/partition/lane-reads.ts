@@ -15,6 +15,11 @@ import type { ReadRequest } from './types.ts'
 
 /** Number of responses for which a sequential reader's extents are fetched in advance, to hide the latency of the store. */
 const RESPONSES_AHEAD = 2
+/**
+ * Requests that are sent together cost broker and store less. So a reader that continues fetches this share of what is free in this share of
+ * the cache at once.
+ */
+const BURST_SHARE = 3 / 4
 /** A smaller share of a span is copied, so that a client that takes its response late does not keep the whole span in memory. */
 const SHARE_MIN = 1 / 5
 /** Below the size from which the allocator maps fresh pages for a buffer (ADR 40). */
@@ -121,13 +126,14 @@ export class LaneReads {
     const soon = missingWithin(RESPONSES_AHEAD * request.maxBytes)
     if (soon.length === 0) return soon
     this.#expire()
+    const { bytesMax, catchingUp } = this.#config
+    if (isContinued) catchingUp()
     // What readers still need must not be pushed out: with many readers, there is less in advance for each.
-    const room = this.#config.bytesMax / 2 - this.#unreadBytes - bytesOf(wanted.filter(extent => !this.#has(extent)))
-    if (!isContinued) return within(soon, room)
-    this.#config.catchingUp()
-    // Fewer and larger requests, sent together, cost broker and store less. Half of the room is left for other readers.
-    const more = missingWithin(RESPONSES_AHEAD * request.maxBytes + room / 2)
-    return within(more, Math.min(room, Math.max(bytesOf(soon), room / 2)))
+    const needed = this.#unreadBytes + bytesOf(wanted.filter(extent => !this.#has(extent)))
+    const next = within(soon, bytesMax / 2 - needed)
+    if (!isContinued || next.length < soon.length) return next
+    const burstBytes = Math.max(bytesOf(soon), BURST_SHARE * (BURST_SHARE * bytesMax - needed))
+    return within(missingWithin(RESPONSES_AHEAD * request.maxBytes + burstBytes), burstBytes)
   }
 
   #has(extent: LaneExtent): boolean {
