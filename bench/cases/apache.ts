@@ -24,7 +24,7 @@ export const apacheCases: readonly Case[] = [
       'ConsumerPerformance, 100 B, after ProducerPerformance, without the time of the rebalance',
       [recordRate, bandwidth],
       async (context, target) => {
-        const records = recordsOf(context)
+        const records = context.quick ? 1_000_000 : 3_000_000
         await produce(context, target, records)
         return parseConsumerPerformance(
           await tool(context, 'ConsumerPerformance', [
@@ -45,7 +45,7 @@ export const apacheCases: readonly Case[] = [
 ]
 
 function recordsOf({ quick }: CaseContext): number {
-  return quick ? 1_000_000 : 3_000_000
+  return quick ? 1_000_000 : 2_000_000
 }
 
 function toolCase(
@@ -88,7 +88,7 @@ async function produce(context: CaseContext, target: Target, records: number): P
       '--command-property',
       'acks=all',
       '--warmup-records',
-      String(records / 5),
+      String(records / 2),
     ]),
   )
 }
