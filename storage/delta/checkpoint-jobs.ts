@@ -47,8 +47,6 @@ export type CheckpointAnswer =
       readonly adds: number
       readonly addBytes: number
       readonly removes: number
-      /** The version checksum file of the same state; null if none is written for this table. */
-      readonly checksum: string | null
     }
   /** `oldestKeptMs`: time of the oldest tombstone that has not expired or exceeds the limit; null if there is none. */
   | { readonly kind: 'expired'; readonly paths: readonly string[]; readonly oldestKeptMs: number | null }
@@ -90,21 +88,7 @@ function build(state: LogState, removedSinceMs: number): CheckpointAnswer {
   let addBytes = 0
   for (const add of state.adds.values()) addBytes += add.size
   const adds = state.adds.size
-  return {
-    kind: 'built',
-    parquet,
-    actions,
-    adds,
-    addBytes,
-    removes: actions - adds - state.txns.size - 2,
-    checksum: checksumOf(state, addBytes),
-  }
-}
-
-/** Delta PROTOCOL, "Version Checksum File". Table features would require further fields. */
-function checksumOf({ protocol, metadata, adds }: LogState, tableSizeBytes: number): string | null {
-  if (protocol!.writerFeatures !== undefined) return null
-  return JSON.stringify({ tableSizeBytes, numFiles: adds.size, numMetadata: 1, numProtocol: 1, metadata, protocol })
+  return { kind: 'built', parquet, actions, adds, addBytes, removes: actions - adds - state.txns.size - 2 }
 }
 
 /** Actions that say nothing about the state of a table. Checkpoints of old writers have them. */

@@ -55,10 +55,6 @@ export function checkpointKey(location: string, version: number): string {
   return `${deltaLogPrefix(location)}${digits20(version)}.checkpoint.parquet`
 }
 
-export function checksumKey(location: string, version: number): string {
-  return `${deltaLogPrefix(location)}${digits20(version)}.crc`
-}
-
 /** No log gets that far, and sums of two versions stay exact. */
 const versionMax = 2 ** 50
 

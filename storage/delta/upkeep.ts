@@ -19,7 +19,7 @@ import type { CheckpointHint } from './checkpoint-hint.ts'
 import { readCheckpoint } from './checkpoint-parts.ts'
 import { DeltaError } from './errors.ts'
 import { readLogBytes } from './load.ts'
-import { checkpointKey, checksumKey, completeCheckpoints, listLogFiles } from './log-files.ts'
+import { checkpointKey, completeCheckpoints, listLogFiles } from './log-files.ts'
 import type { LogFile } from './log-files.ts'
 import { durationProperty, protectedBefore } from './schema.ts'
 import type { DeltaTable } from './table.ts'
@@ -323,8 +323,6 @@ export class TableUpkeep {
         return { kind: 'disagrees' }
       }
       await this.#writeCheckpoint(target, built.parquet)
-      // Readers take protocol and metadata from it, which spares them a pass over the checkpoint.
-      if (built.checksum !== null) await this.#store.putIfAbsent(checksumKey(table.location, target), [Buffer.from(built.checksum)])
       await this.#writeHint(target, built)
       this.#leftUpTo = -1
       table.noteCheckpoint({ version: target, tombstones: built.removes })

@@ -9,6 +9,7 @@ Serving:    read_delta.py serve
             One JSON command per line of input, one JSON line of output each: {"ok": ...} or {"error": "..."}.
             {"op": "summary" | "rows" | "count", "engine", "table", "version"?, "where"?}
             {"op": "query", "engine", "table", "sql"}, where {} stands for the table
+            {"op": "attached-columns", "table"}: the columns that DuckDB sees, which keeps the table attached from the first call on
             {"op": "insert", "table", "rows": [{…}], "mode"?: "overwrite", "partition_by"?}: rows of any columns, with deltalake
             {"op": "insert-select", "table", "sql", "mode"?}: the result of a query of DuckDB, with deltalake
             {"op": "optimize" | "zorder" | "vacuum" | "delete" | "update" | "append" | "checkpoint" | "properties" | "constraint" | "unconstrain" | "restore" |
@@ -167,6 +168,12 @@ def rows_of(engine, table, version=None, where=None):
     ]
 
 
+def attached_columns(table):
+    con = duckdb_connection()
+    con.execute(f"ATTACH IF NOT EXISTS '{table}' AS kept (TYPE delta)")
+    return [name for name, *_ in con.execute("DESCRIBE kept").fetchall()]
+
+
 def append(engine, table, partition, values):
     """Appends rows without offset, the way people do who know only the values."""
     import pyarrow as pa
@@ -269,6 +276,8 @@ def run(command):
         return read(*arguments, command.get("version"), command.get("where"))
     if op == "query":
         return query(*arguments, command.get("version"), command["sql"])[0]
+    if op == "attached-columns":
+        return attached_columns(command["table"])
     if op == "insert":
         return insert(command["table"], command["rows"], command.get("mode", "append"), command.get("partition_by"))
     if op == "insert-select":

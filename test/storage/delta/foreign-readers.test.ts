@@ -8,7 +8,6 @@ import type { RecordToEncode } from '../../../protocol/records/encoder.ts'
 import type { AddFile } from '../../../storage/delta/actions.ts'
 import { compactionChange, planCompaction } from '../../../storage/delta/compaction.ts'
 import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
-import { checksumKey } from '../../../storage/delta/log-files.ts'
 import { flushAppId } from '../../../storage/delta/app-ids.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
 import { TableUpkeep } from '../../../storage/delta/upkeep.ts'
@@ -168,11 +167,7 @@ for (const place of places)
         const version = await topic.flush(n % 2 === 0 ? [0, 1] : [0], 10)
         history[version] = { 0: topic.next(0), ...(topic.next(1) > 0 ? { 1: topic.next(1) } : {}) }
         await agree(history[version])
-        if (n !== 1 && n !== 3) continue
-        assert.equal((await topic.upkeep.checkpoint()).kind, 'written')
-        const { bytes, fileCount, metadata, protocol } = topic.table.snapshot
-        const checksum: unknown = JSON.parse(Buffer.from((await topic.store.get(checksumKey(location, version)))!).toString())
-        assert.deepEqual(checksum, { tableSizeBytes: bytes, numFiles: fileCount, numMetadata: 1, numProtocol: 1, metadata, protocol })
+        if (n === 1 || n === 3) assert.equal((await topic.upkeep.checkpoint()).kind, 'written')
       }
       for (const [version, expected] of history.entries()) await agree(expected, version)
       await topic.store.delete([0, 1, 2, 3].map(version => deltaCommitKey(location, version)))
@@ -303,3 +298,23 @@ for (const place of places)
       assert.match(topic.table.suspended ?? '', /not supported/)
     })
   })
+
+test('DuckDB keeps seeing a column that was added after the last checkpoint', { skip: noDeltaReaders }, async t => {
+  const root = await mkdtemp(join(tmpdir(), 'bayou-delta-'))
+  const topic = new Topic(await openStore(root, testEnv()))
+  const reader = new DeltaReader()
+  t.after(async () => {
+    await reader.close()
+    await topic.store.close()
+    await rm(root, { recursive: true, force: true })
+  })
+  const table = `${root}/${location}`
+  await topic.table.create({ topicId, name: 'orders' }, topic.env.uuid())
+  await topic.flush([0], 10)
+  assert.equal((await topic.upkeep.checkpoint()).kind, 'written')
+  await reader.ask({ op: 'insert-select', table, sql: 'SELECT 1 AS added' })
+  for (let n = 0; n < 2; n++) {
+    assert.match(String(await reader.ask({ op: 'attached-columns', table })), /,added$/)
+    await topic.flush([0], 10)
+  }
+})
