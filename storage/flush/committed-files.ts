@@ -1,12 +1,13 @@
 /**
- * Watches over recent commits for about a minute, and keeps the bytes of their data files (P4, P7).
+ * Watches over recent commits for about a minute, and keeps the bytes of their data files for ten, because a VACUUM of Spark takes minutes
+ * (P4, P7).
  *
  * A VACUUM without retention deletes all files that the version it began with does not refer to, also those that were committed since.
  * delta-rs and Spark write "VACUUM END" into the log afterwards. Then the files are checked, and those that are gone are written again.
  * This is done a last time when the process stops or is replaced, because its successor does not have the bytes. The same timer makes the
  * table look for commits that another writer has replaced (`delta/recent-commits.ts`).
  *
- * Memory and time are bounded. A file is lost if a VACUUM deletes it more than a minute after its commit, if it is too large to be kept, or
+ * Memory and time are bounded. A file is lost if a VACUUM deletes it when its bytes are no longer kept, if it is too large to be kept, or
  * if this process dies at the same time.
  */
 import type { DeltaTable } from '../delta/table.ts'
@@ -37,7 +38,9 @@ export interface CommittedFilesDependencies {
 
 /** Bytes kept over all tables. A file larger than a quarter of this is not kept. */
 const BYTES_MAX = 32 * 1024 * 1024
-const AGE_MAX_MS = 60_000
+const AGE_MAX_MS = 600_000
+/** Time after a commit in which its table is checked. Later, the next commit or reader notices a VACUUM. */
+const WATCHED_MS = 60_000
 /** Time from a commit to the first check of its table. It doubles with each further check, up to the second value. */
 const LOOK_AFTER_MS = 5000
 const LOOK_AFTER_MAX_MS = 20_000
@@ -100,6 +103,7 @@ export class CommittedFiles {
   /** `DeltaTable.vacuums` when the files were last found in the store. */
   #vacuums: number
   #isArmed = false
+  #lastKeptAtMs = -Infinity
   /** Time until the next check. */
   #lookAfterMs = LOOK_AFTER_MS
 
@@ -110,7 +114,7 @@ export class CommittedFiles {
     topic.scope.defer(async () => {
       // A commit that is under way may still need the bytes.
       void topic.scope.idle().then(() => this.#dropBefore(Infinity))
-      if (deps.scope.isClosed && this.#files.size > 0) await deps.kept.lastLooks.run(() => this.#lookLast())
+      if (deps.scope.isClosed && this.#isWatched) await deps.kept.lastLooks.run(() => this.#lookLast())
     })
   }
 
@@ -118,7 +122,9 @@ export class CommittedFiles {
   keep(files: readonly CommittedFile[]): void {
     if (this.#topic.scope.isClosed) return
     this.#lookAfterMs = LOOK_AFTER_MS
-    this.#deps.kept.add(files, this.#files, this.#deps.env.clock.monotonic())
+    const nowMs = this.#deps.env.clock.monotonic()
+    if (files.length > 0) this.#lastKeptAtMs = nowMs
+    this.#deps.kept.add(files, this.#files, nowMs)
     if (this.#isVacuumed) this.vacuumed()
     this.#arm()
   }
@@ -152,6 +158,10 @@ export class CommittedFiles {
 
   get #isVacuumed(): boolean {
     return this.#vacuums !== this.#topic.table.vacuums
+  }
+
+  get #isWatched(): boolean {
+    return this.#files.size > 0 && this.#deps.env.clock.monotonic() - this.#lastKeptAtMs <= WATCHED_MS
   }
 
   async #lookLast(): Promise<void> {
@@ -190,8 +200,10 @@ export class CommittedFiles {
       this.#lookAfterMs = LOOK_AFTER_MS
       await this.#look()
     }
-    this.#dropBefore(this.#deps.env.clock.monotonic() - AGE_MAX_MS)
-    if (this.#files.size > 0 || topic.table.recentCommits.length > 0) this.#arm()
+    const nowMs = this.#deps.env.clock.monotonic()
+    this.#dropBefore(nowMs - AGE_MAX_MS)
+    if (this.#isWatched || topic.table.recentCommits.length > 0) this.#arm()
+    else if (this.#files.size > 0) topic.scope.schedule(this.#lastKeptAtMs + AGE_MAX_MS - nowMs, () => this.#dropBefore(nowMs))
   }
 
   /** After a VACUUM, writes files again that are gone. Never rejects: what failed is tried again at the next check. */

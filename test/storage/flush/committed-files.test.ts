@@ -92,6 +92,20 @@ test('it is back as well when nothing is committed any more', () =>
     assert.ok(await world.exists(key))
   }))
 
+test('it is back after a VACUUM that took minutes', () =>
+  inWorld(async world => {
+    const key = await world.flush()
+    await world.env.clock.sleep(120_000)
+    await world.vacuum('START')
+    await world.flush()
+    await world.env.clock.sleep(400_000)
+    await world.store.delete([key])
+    await world.vacuum('END')
+    await world.flush()
+    await world.env.clock.sleep(10)
+    assert.ok(await world.exists(key))
+  }))
+
 test('it is back as soon as a reader has seen the VACUUM in the log', () =>
   inWorld(async world => {
     const key = await world.flush()
@@ -146,7 +160,6 @@ test('what is kept is bounded in bytes and in time, and a quiet table costs noth
     await world.flush(9 * 1024 * 1024)
     assert.equal(world.kept.bytes, 28 * 1024 * 1024)
     await world.env.clock.sleep(90_000)
-    assert.equal(world.kept.bytes, 0)
     let requests = 0
     const get = world.store.get.bind(world.store)
     world.store.get = async key => {
@@ -155,6 +168,7 @@ test('what is kept is bounded in bytes and in time, and a quiet table costs noth
     }
     await world.env.clock.sleep(600_000)
     assert.equal(requests, 0)
+    assert.equal(world.kept.bytes, 0)
     // Each flush of a table that rests costs five more requests.
     await world.flush()
     requests = 0
