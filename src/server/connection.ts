@@ -78,6 +78,8 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
   #closeReason = ''
   /** A request of the pipeline will end the connection: what follows it is ignored. */
   #over = false
+  /** True once the direction from the client is closed. */
+  #hasClientClosed = false
   /** False once the direction to the client is closed. */
   #isSending = true
   #overdraftSpent = false
@@ -120,7 +122,10 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     this.#socket.setNoDelay(true)
     this.#socket.setKeepAlive(true, 60_000)
     if (direct === null) socket.on('data', chunk => this.#guard(() => this.#received(chunk)))
-    this.#socket.on('end', () => this.#guard(() => this.end('closed by the client')))
+    this.#socket.on('end', () => {
+      this.#hasClientClosed = true
+      this.#guard(() => this.#endAfterLastRequest())
+    })
     this.#socket.on('error', error => this.destroy(error.message))
     this.#socket.on('close', () => this.destroy('closed by the client'))
     this.#socket.resume()
@@ -374,8 +379,9 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     this.#parsing = false
     if (this.#unsent.bytes > 0) this.#unsent.send()
     else this.#returnOverdraft()
-    if (this.#state !== 'open') return
     if (this.#over) this.#forgetFrames()
+    this.#endAfterLastRequest()
+    if (this.#state !== 'open') return
     if (this.#over || this.#mayStart()) {
       this.#resumeSocket()
       return
@@ -388,6 +394,11 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
       this.#waitingForBudget = true
       this.#deps.budget.wait(this)
     }
+  }
+
+  /** With TLS the end of the stream can arrive during a pause. Requests before it still count: those with acks=0 are not sent again. */
+  #endAfterLastRequest(): void {
+    if (this.#hasClientClosed && !this.#frames.mayHaveFrame) this.end('closed by the client')
   }
 
   #mayStart(): boolean {

@@ -74,6 +74,11 @@ export class FrameAssembler {
     return this.#chunk === null ? 0 : this.#chunk.length - this.#position
   }
 
+  /** False if `next` needs more bytes. */
+  get mayHaveFrame(): boolean {
+    return this.#chunk !== null || (this.#frame !== null && this.#received === this.#length)
+  }
+
   /** Adds bytes that have arrived. They are copied if earlier ones are unread. After `keep`, the caller may reuse a shared chunk. */
   push(chunk: Buffer, shared = false): void {
     const unread = this.#chunk?.subarray(this.#position)

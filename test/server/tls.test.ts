@@ -19,7 +19,17 @@ import type { KafkaServer } from '../../src/server/server.ts'
 import { TlsAcceptor } from '../../src/server/tls-acceptor.ts'
 import { createAuthority, folderWith } from '../support/certificates.ts'
 import type { Authority, Certificate } from '../support/certificates.ts'
-import { RawClient, correlationId, decodeEcho, echoFrame, echoHandler, eventually, recordingLogger, startTestServer } from './harness.ts'
+import {
+  RawClient,
+  correlationId,
+  decodeEcho,
+  echoFrame,
+  echoHandler,
+  eventually,
+  gate,
+  recordingLogger,
+  startTestServer,
+} from './harness.ts'
 
 let authority: Authority
 let server: Certificate
@@ -41,13 +51,14 @@ interface TlsServer {
   readonly lines: ReturnType<typeof recordingLogger>['lines']
 }
 
-/** Serves an echo whose answers contain the principal. */
-async function startTlsServer(t: TestContext, settings: Partial<Config> = {}): Promise<TlsServer> {
+const principalEcho = echoHandler((request, { principal }) =>
+  request.payload.length > 0 ? request : { id: request.id, payload: Buffer.from(principalText(principal)) },
+)
+
+/** Serves an echo, by default one whose answers contain the principal. */
+async function startTlsServer(t: TestContext, settings: Partial<Config> = {}, echo = principalEcho): Promise<TlsServer> {
   const { log, lines } = recordingLogger()
   const { clock } = realEnv
-  const echo = echoHandler((request, { principal }) =>
-    request.payload.length > 0 ? request : { id: request.id, payload: Buffer.from(principalText(principal)) },
-  )
   const { server: served } = await startTestServer(t, [echo], {}, log)
   const own = {
     'ssl.keystore.certificate.chain': server.cert,
@@ -86,6 +97,26 @@ async function principalOf(t: TestContext, port: number, options: ConnectionOpti
   const [frame] = client.frames
   return frame === undefined ? null : Buffer.from(decodeEcho(frame, 1).payload).toString()
 }
+
+test('requests that wait when their client closes are handled, as those of a producer with acks=0 must be', async t => {
+  const [first, closed] = [gate(), gate()]
+  const handled: number[] = []
+  const holding = echoHandler((request, context) => {
+    handled.push(request.id)
+    first.open()
+    const release = context.holdLater()
+    void closed.promise.then(() => setImmediate(release))
+    return request
+  })
+  const { port } = await startTlsServer(t, {}, holding)
+  const client = await secured(t, port)
+  client.write(echoFrame(0))
+  await first.promise
+  // The socket is paused, so its next read has these requests and the end of the stream.
+  client.socket.end(Buffer.concat([1, 2, 3].map(id => echoFrame(id))), () => closed.open())
+  await client.receiveEnd()
+  assert.deepEqual(handled, [0, 1, 2, 3])
+})
 
 test('requests and answers of all sizes pass in order, with both versions of TLS', async t => {
   const { port } = await startTlsServer(t)
