@@ -39,8 +39,8 @@ function readableCommitId(bytes: Uint8Array, version: LogVersion): string | null
   }
 }
 
-export async function writeSnapshot(store: ObjectStore, state: JournalState): Promise<void> {
-  await store.put(journalSnapshotKey(state.version), [encodeSnapshot(state)])
+export async function writeSnapshot(store: ObjectStore, state: JournalState, encoded = encodeSnapshot(state)): Promise<void> {
+  await store.put(journalSnapshotKey(state.version), [encoded])
   const snapshots = await store.list(journalSnapshotPrefix)
   await store.delete(snapshots.slice(0, -snapshotsKept).map(object => object.key))
 }

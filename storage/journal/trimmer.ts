@@ -4,6 +4,7 @@ import type { ObjectStore } from '../objects/object-store.ts'
 import { journalBaseKey, journalKey, journalPrefix } from '../paths.ts'
 import type { LogVersion } from '../types.ts'
 import { listBases } from './floor.ts'
+import { writeSnapshot } from './snapshots.ts'
 import type { JournalState } from './state.ts'
 import { encodeSnapshot } from './state.ts'
 
@@ -30,8 +31,8 @@ export class JournalTrimmer {
   }
 
   /**
-   * Writes `state` as a base, and deletes what precedes the newest base that was due at the previous call. So calls must be the retention
-   * apart. A broker that is not in charge only notes the version. Throws StoreError.
+   * Writes `state` as a snapshot and as a base, and deletes what precedes the newest base that was due at the previous call. So calls must be
+   * the retention apart. A broker that is not in charge only notes the version. Throws StoreError.
    */
   async trim(state: JournalState, isInCharge: boolean): Promise<void> {
     const { version, keptUpTo } = state
@@ -42,7 +43,10 @@ export class JournalTrimmer {
     const floor = bases.findLast(base => base.version <= aged && base.version < version)?.version ?? 0
     // Otherwise a broker that is restarted often would add a base each time.
     if (floor === 0 && bases.length > 0) return
-    await this.#store.put(journalBaseKey(version, floor), [encodeSnapshot(state)])
+    const encoded = encodeSnapshot(state)
+    // A snapshot is of no use once its entry is deleted, and a start without one reads all entries from before the raise.
+    await writeSnapshot(this.#store, state, encoded)
+    await this.#store.put(journalBaseKey(version, floor), [encoded])
     await this.#deleteEntries(keptUpTo, floor)
     const outdated = bases.flatMap(base => (base.version < floor ? [base.key] : []))
     if (outdated.length > 0) await this.#store.delete(outdated)

@@ -20,7 +20,7 @@ function allocate(journal: Journal) {
 }
 
 /** A store with a broker that appends and trims. Entry 1 creates the cluster, and entry 2 raises it to `level`. */
-async function clusterAt(level = trimLevel) {
+async function clusterAt(level = trimLevel, snapshotEveryChanges = 7) {
   const store = new MemoryStore()
   let [nowMs, seed] = [0, 1n]
   /** The clocks that are named stand still. */
@@ -28,7 +28,7 @@ async function clusterAt(level = trimLevel) {
     ...testEnv(seed++),
     clock: { ...realClock, now: () => nowMs, monotonic: () => nowMs, ...Object.fromEntries(stopped.map(name => [name, () => 0])) },
   })
-  const journal = await Journal.open(store, envOf(), { snapshotEveryChanges: 7 })
+  const journal = await Journal.open(store, envOf(), { snapshotEveryChanges })
   await journal.append(() => [{ type: 'cluster-created', clusterId: 'C' }])
   await journal.append(state => raisesTo(state, level))
   const trimmer = new JournalTrimmer(store, { entriesMin: 5 })
@@ -205,6 +205,19 @@ test('one whole snapshot or base is enough, and without any the start is refused
   await assert.rejects(open(), { kind: 'invalid', message: /0003.json is missing/ })
   await store.delete([1, 2].map(journalKey))
   await assert.rejects(open(), { kind: 'invalid', message: /0001.json is missing/ })
+})
+
+test('a trim leaves a usable snapshot, so a start needs neither the bases nor the entries from before the raise', async () => {
+  const { store, journal, keys, pass, open } = await clusterAt(trimLevel - 1, 60)
+  await pass(5)
+  await journal.append(state => raisesTo(state, trimLevel))
+  await pass(4)
+  let gets = 0
+  const door = new MeteredStore(store, realClock, ({ operation }) => void (gets += Number(operation === 'get')))
+  assert.deepEqual((await open(door)).state, journal.state)
+  assert.equal(gets, 3, 'the snapshot, its entry and the next one')
+  await store.delete(await keys(journalBasePrefix))
+  assert.deepEqual((await open()).state, journal.state)
 })
 
 test('a poll without news is one GET, and one listing more after a long time', async () => {
