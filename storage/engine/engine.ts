@@ -100,7 +100,9 @@ export class StorageEngine implements PartitionHost {
     this.retainedLane =
       laneRetention === undefined || isReadOnly
         ? null
-        : new LaneRetention(deps.store, deps.env.clock, this.lane, laneRetention, () => this.#delayMerges())
+        : new LaneRetention(deps.store, deps.env.clock, this.lane, laneRetention, () =>
+            this.#services.maintenance.budget.giveWayToConsumer(deps.env.clock.monotonic()),
+          )
     this.#writer = new LaneWriter({
       store: deps.store,
       env: deps.env,
@@ -237,14 +239,10 @@ export class StorageEngine implements PartitionHost {
   /** Calls back when `hasRoom` is true or the lane takes no more entries. Producers do not call it, but wait in `appends`. */
   whenRoom(callback: () => void): void {
     if (this.#writer.state !== 'open') return callback()
-    if (!this.hasRoom) this.#delayMerges()
+    if (!this.hasRoom) this.#services.maintenance.budget.giveWay(this.env.clock.monotonic())
     this.#backlog.whenRoom(() => {
       this.#writer.whenRoom(callback)
     })
-  }
-
-  #delayMerges(): void {
-    this.#services.maintenance.budget.giveWay(this.env.clock.monotonic())
   }
 
   /** The topics that this process serves; of a split topic, each shard that it serves. */

@@ -95,16 +95,28 @@ export interface MaintenanceDependencies extends RewritingDependencies {
 
 /** For this long after producers had to wait or a consumer was catching up, large merges run only in the looks that the check of each minute causes. */
 const GIVE_WAY_MS = 10_000
+/** Consumers that are behind for longer read at their own pace. Those looks alone would not keep up with a busy topic meanwhile. */
+const CATCH_UP_MS_MAX = 60_000
 
 /** What the maintenance of all tables shares. */
 export class MaintenanceBudget {
   /** One look runs at a time, so that maintenance takes at most one worker thread from flushing. */
   readonly looks = new Slots(1)
   #givesWayUntilMs = -Infinity
+  /** The first and the last read of the time in which consumers have been catching up without a pause. */
+  readonly #catchUp = { firstMs: -Infinity, lastMs: -Infinity }
 
-  /** To be called when a producer has to wait or a consumer is catching up. Large merges would take processor and store from them. */
+  /** To be called when a producer has to wait. Large merges would take processor and store from it. */
   giveWay(nowMs: number): void {
     this.#givesWayUntilMs = nowMs + GIVE_WAY_MS
+  }
+
+  /** To be called when a consumer keeps reading from the store. */
+  giveWayToConsumer(nowMs: number): void {
+    const catchUp = this.#catchUp
+    if (nowMs - catchUp.lastMs > GIVE_WAY_MS) catchUp.firstMs = nowMs
+    catchUp.lastMs = nowMs
+    if (nowMs + GIVE_WAY_MS <= catchUp.firstMs + CATCH_UP_MS_MAX) this.giveWay(nowMs)
   }
 
   givesWay(nowMs: number): boolean {

@@ -136,3 +136,23 @@ test('large merges give way while a consumer catches up from the lane, but not f
   }
   return env.run(run())
 })
+
+test('merges keep up with the flushes beside a consumer that stays behind', () => {
+  const env = new SimEnv(1)
+  const run = async (): Promise<void> => {
+    const laneRetention = { bytesMax: 10_000_000, ageMaxMs: 3_600_000, requestBytesMin: 1, cacheBytes: 40_000 }
+    const options = { cacheBytes: 0, laneRetention, maintenance: { ...engineOptions.maintenance, compaction: true } }
+    const segment = { ...config.segment, bytes: 40_000 }
+    const broker = await TestBroker.start(env, new MemoryStore({ clock: env.clock }), { options, segment })
+    const topic = await broker.createTopic('orders', 2)
+    const read = fromOffset => broker.log(topic).read({ fromOffset, maxBytes: 1, atLeastOne: true, isolation: 'readUncommitted' })
+    for (let n = 0; n < 200; n++) {
+      await Promise.all([0, 1].map(partition => broker.produce(topic, ['x'.repeat(4000)], partition)))
+      await Promise.all([broker.flushed(topic), env.clock.sleep(600)])
+      if (n >= 5) assert.equal((await read(n - 5)).source, 'lane')
+    }
+    const { length } = broker.engine.topic(topic)!.table.snapshot.sharedFiles()
+    assert.ok(length < 32, `${length} files are not merged`)
+  }
+  return env.run(run())
+})
