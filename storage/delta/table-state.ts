@@ -8,7 +8,9 @@ export interface TableState {
   readonly version: number
   readonly protocol: Protocol
   readonly metadata: Metadata
-  /** In no particular order. */
+  /** The same for all versions until the table is loaded again: a key for what they can share. */
+  readonly lineage: WeakKey
+  /** In the order in which they were added to the snapshot. */
   readonly files: readonly TableFile[]
   /** See `SnapshotView`. */
   partitionSpan(file: TableFile): PartitionSpan | undefined
@@ -22,7 +24,7 @@ export function stateOf({ location, snapshot }: { readonly location: string; rea
   if (known?.version === snapshot.version) return known
   const { version, protocol, metadata } = snapshot
   const partitionSpan = (file: TableFile): PartitionSpan | undefined => snapshot.partitionSpan(file)
-  const state = { location, version, protocol, metadata, files: [...snapshot.allFiles()], partitionSpan }
+  const state = { location, version, protocol, metadata, lineage: snapshot, files: [...snapshot.allFiles()], partitionSpan }
   states.set(snapshot, state)
   return state
 }

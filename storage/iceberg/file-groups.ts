@@ -21,13 +21,18 @@ const GROUP_FILES_MAX = 8 * GROUP_FILES
 const SORTED_AT_ONCE = 1024
 const STEP_FILES = 128
 
-/** Remembers the group of each file, so that the next version of a table costs only a look-up for each file of an unchanged group. */
-export class FileGrouper {
-  readonly #groups = new WeakMap<TableFile, FileGroup>()
+interface Grouping {
+  readonly files: readonly TableFile[]
+  readonly groups: readonly FileGroup[]
+}
 
-  /** Oldest first. Throws NotIcebergError. */
+/** Follows the versions of one table. A file of an unchanged group costs one comparison of references. */
+export class FileGrouper {
+  #last: Grouping = { files: [], groups: [] }
+
+  /** Oldest first. Quick if the files that stay keep their order and new ones come last. Throws NotIcebergError. */
   async group(files: readonly TableFile[], turns: Turns): Promise<FileGroup[]> {
-    const { whole, loose } = await this.#divide(files, turns)
+    const { whole, loose } = await divide(this.#last, files, turns)
     const groups: FileGroup[] = []
     let open: TableFile[] = []
     const add = async (sorted: readonly TableFile[]): Promise<void> => {
@@ -35,7 +40,7 @@ export class FileGrouper {
         if (at % STEP_FILES === 0 && turns.isOver) await turns.next()
         open.push(file)
         if (!isFull(open)) continue
-        groups.push(await this.#groupOf(open, turns))
+        groups.push(await groupOf(open, turns))
         open = []
       }
     }
@@ -47,39 +52,45 @@ export class FileGrouper {
       else await add(await merge(group.files, loose.slice(start, next), turns))
     }
     await add(loose.slice(next))
-    return open.length === 0 ? groups : [...groups, await this.#groupOf(open, turns)]
+    if (open.length > 0) groups.push(await groupOf(open, turns))
+    this.#last = { files, groups }
+    return groups
   }
+}
 
-  /** Returns the known groups of which no file is missing, and all other files; both oldest first. */
-  async #divide(files: readonly TableFile[], turns: Turns): Promise<{ whole: FileGroup[]; loose: TableFile[] }> {
-    const found = new Map<FileGroup | undefined, TableFile[]>()
-    for (let at = 0; at < files.length; at++) {
-      if (at % STEP_FILES === 0 && turns.isOver) await turns.next()
-      const group = this.#groups.get(files[at]!)
-      const members = found.get(group)
-      if (members === undefined) found.set(group, [files[at]!])
-      else members.push(files[at]!)
+/** Returns the groups of which no file is missing now, and all other files; both oldest first. */
+async function divide(before: Grouping, files: readonly TableFile[], turns: Turns): Promise<{ whole: FileGroup[]; loose: TableFile[] }> {
+  const removed = new Set<TableFile>()
+  const broken = new Set<FileGroup>()
+  let kept = 0
+  for (let at = 0; at < before.files.length; at++) {
+    if (at % STEP_FILES === 0 && turns.isOver) await turns.next()
+    const file = before.files[at]!
+    if (file === files[kept]) kept++
+    else {
+      removed.add(file)
+      broken.add(before.groups.find(group => byAge(group.files.at(-1)!, file) > 0)!)
     }
-    const whole = [...found.keys()].filter((group): group is FileGroup => group?.files.length === found.get(group)!.length)
-    for (const group of whole) found.delete(group)
-    whole.sort((a, b) => byAge(a.files[0]!, b.files[0]!))
-    return { whole, loose: await sort(([] as TableFile[]).concat(...found.values()), turns) }
   }
+  const loose = files.slice(kept)
+  for (const group of broken) {
+    if (turns.isOver) await turns.next()
+    for (const file of group.files) if (!removed.has(file)) loose.push(file)
+  }
+  return { whole: before.groups.filter(group => !broken.has(group)), loose: await sort(loose, turns) }
+}
 
-  async #groupOf(files: readonly TableFile[], turns: Turns): Promise<FileGroup> {
-    const hash = createHash('sha256')
-    let bytes = 0
-    for (const [at, file] of files.entries()) {
-      if (at % STEP_FILES === 0 && turns.isOver) await turns.next()
-      if (dataFileKey('', file) === null) throw new NotIcebergError(`its file ${file.path} lies outside of its folder`)
-      if (file.objectBytes < 0) throw new NotIcebergError(`its log has an impossible size for the file ${file.path}`)
-      hash.update(`${file.path} ${file.objectBytes}\n`)
-      bytes += file.objectBytes
-    }
-    const group = { files, hash: hash.digest('base64url'), bytes, withVector: files.filter(file => file.deletionVector !== null) }
-    for (const file of files) this.#groups.set(file, group)
-    return group
+async function groupOf(files: readonly TableFile[], turns: Turns): Promise<FileGroup> {
+  const hash = createHash('sha256')
+  let bytes = 0
+  for (const [at, file] of files.entries()) {
+    if (at % STEP_FILES === 0 && turns.isOver) await turns.next()
+    if (dataFileKey('', file) === null) throw new NotIcebergError(`its file ${file.path} lies outside of its folder`)
+    if (file.objectBytes < 0) throw new NotIcebergError(`its log has an impossible size for the file ${file.path}`)
+    hash.update(`${file.path} ${file.objectBytes}\n`)
+    bytes += file.objectBytes
   }
+  return { files, hash: hash.digest('base64url'), bytes, withVector: files.filter(file => file.deletionVector !== null) }
 }
 
 export function hashOf(...values: readonly unknown[]): string {

@@ -61,6 +61,8 @@ const LOADS_AT_ONCE = 8
 /** An attempt fails if another broker publishes an older version first. */
 const ATTEMPTS_MAX = 8
 const APPEND_MS = 30_000
+/** A produce takes several turns of the event loop, and waits for a slice in each. */
+const TURN_MS = 1
 /** Data files with delete files, each of which the metadata file names. */
 const PARTLY_DELETED_MAX = 10_000
 
@@ -71,8 +73,8 @@ export class IcebergTables {
   /** By location, in the order of their last use. */
   readonly #tables = new Map<string, OpenTable>()
   readonly #contents = new WeakMap<TableState, Content>()
-  readonly #allFiles = new FileGrouper()
-  readonly #currentFiles = new FileGrouper()
+  /** By `TableState.lineage`. */
+  readonly #groupers = new WeakMap<WeakKey, Readonly<Record<'all' | 'current', FileGrouper>>>()
   readonly #loads = new Slots(LOADS_AT_ONCE)
   readonly #cleanUps = new Serial()
 
@@ -137,7 +139,7 @@ export class IcebergTables {
   async #contentOf(source: SourceTable, state: TableState): Promise<Content> {
     const known = this.#contents.get(state)
     if (known !== undefined) return known
-    const groups = await this.#allFiles.group(state.files, new Turns(this.#parts.env.clock))
+    const groups = await this.#groupersOf(state).all.group(state.files, this.#turns())
     const vectors = groups.flatMap(({ withVector }) => withVector)
     if (vectors.length > PARTLY_DELETED_MAX)
       throw new NotIcebergError(
@@ -159,7 +161,7 @@ export class IcebergTables {
   ): Promise<Published> {
     const { env } = this.#parts
     const current = (await this.#parts.current?.of(state)) ?? null
-    const groups = current === null ? content.groups : await this.#groupsOf(current)
+    const groups = current === null ? content.groups : await this.#groupsOf(state, current)
     const before = newest?.publication ?? null
     const [number, url, shape] = [(newest?.number ?? 0) + 1, this.#urlOf(source), shapeOf(state, before)]
     // Readers refuse a history that goes back in time, and clocks of brokers differ.
@@ -167,6 +169,7 @@ export class IcebergTables {
     const writer = new SnapshotWriter(
       { ...this.#parts, encodeDeletes: job => this.#deletes.run(job) },
       { number, timestampMs, url, folder: this.#folder, state, shape, groups, current, reusable: before?.bayou.parts ?? {} },
+      this.#turns(),
     )
     const discard = (): Promise<void> => writer.discard().catch((error: unknown) => this.#parts.cleanUpFailed(source.location, error))
     const snapshot = await writer.write().catch(async (error: unknown) => {
@@ -186,15 +189,24 @@ export class IcebergTables {
     return result
   }
 
-  async #groupsOf(current: CurrentFiles): Promise<FileGroup[]> {
-    const turns = new Turns(this.#parts.env.clock)
+  async #groupsOf(state: TableState, current: CurrentFiles): Promise<FileGroup[]> {
+    const turns = this.#turns()
     let partlyDeleted = 0
     for (const rows of current.values()) {
       if (turns.isOver) await turns.next()
       if (!areAllCurrent(rows) && ++partlyDeleted > PARTLY_DELETED_MAX)
         throw new NotIcebergError(`more than ${PARTLY_DELETED_MAX} of its files have outdated rows; compaction or merging leaves fewer`)
     }
-    return await this.#currentFiles.group([...current.keys()], turns)
+    return await this.#groupersOf(state).current.group([...current.keys()], turns)
+  }
+
+  #groupersOf({ lineage }: TableState): Readonly<Record<'all' | 'current', FileGrouper>> {
+    if (!this.#groupers.has(lineage)) this.#groupers.set(lineage, { all: new FileGrouper(), current: new FileGrouper() })
+    return this.#groupers.get(lineage)!
+  }
+
+  #turns(): Turns {
+    return new Turns(this.#parts.env.clock, TURN_MS)
   }
 
   /** Engines take two tables with one UUID for the same. */

@@ -13,7 +13,7 @@ import { StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import { digits20 } from '../paths.ts'
-import { Turns } from '../turns.ts'
+import type { Turns } from '../turns.ts'
 import { NotIcebergError } from './errors.ts'
 import { hashOf } from './file-groups.ts'
 import type { FileGroup } from './file-groups.ts'
@@ -65,10 +65,10 @@ export class SnapshotWriter {
   /** Of the columns that have bounds; undefined for one that another writer has dropped or changed. */
   readonly #ids: Readonly<Record<'partition' | 'offset' | 'timestamp', number | undefined>>
 
-  constructor(deps: WriterDependencies, plan: SnapshotPlan) {
+  constructor(deps: WriterDependencies, plan: SnapshotPlan, turns: Turns) {
     this.#deps = deps
     this.#plan = plan
-    this.#turns = new Turns(deps.env.clock)
+    this.#turns = turns
     const idOf = (name: string, type: string): number | undefined =>
       plan.shape.schema.fields.find(field => field.name === name && field.type === type)?.id
     this.#ids = { partition: idOf('partition', 'int'), offset: idOf('offset', 'long'), timestamp: idOf('timestamp', 'timestamptz') }

@@ -194,6 +194,20 @@ test('groups that follow the changes of a table equal those that are made anew',
   }
 })
 
+test('groups do not depend on the order of the files, or on the version before', async () => {
+  const table = new Table()
+  const random = seededRandom(3)
+  const grouper = new FileGrouper()
+  table.add(3000)
+  for (let round = 0; round < 20; round++) {
+    const share = [1, 0.999, 0.5, 0][round % 4]!
+    const files = [...table.snapshot.allFiles()].filter(() => random() < share)
+    files.push(...files.splice(0, round % 3 === 0 ? random() * files.length : 0))
+    const hashesOf = async (by: FileGrouper) => (await by.group(files, new Turns(realClock))).map(({ hash }) => hash)
+    assert.deepEqual(await hashesOf(grouper), await hashesOf(new FileGrouper()))
+  }
+})
+
 test('the columns that a change data feed leaves in files are mapped once', async () => {
   const table = new Table()
   for (const [columns, id] of [
