@@ -111,14 +111,14 @@ export class FaultyStore implements ObjectStore {
     if (this.#dead) return never()
     const rule = this.#ruleFor(operation, key)
     const fate = rule === null ? 'well' : this.#drawFate(rule, operation)
-    const cause = new StoreError(rule?.error ?? 'unavailable', `${operation} ${key}: ${fate}`)
+    const cause = (): StoreError => new StoreError(rule?.error ?? 'unavailable', `${operation} ${key}: ${fate}`)
     const delayMs = rule?.delayMs === undefined ? 0 : between(this.#env, rule.delayMs)
     await this.#sleep(delayMs)
     const reply = async (): Promise<T> => {
       await this.#sleep(delayMs / 2)
       if (this.#dead) return never()
-      if (lost !== undefined) return lost(cause)
-      throw cause
+      if (lost !== undefined) return lost(cause())
+      throw cause()
     }
     // If the process died during the delay, the request may have been sent before.
     if (this.#dead && (operation === 'get' || this.#env.random() < 0.5)) return never()
@@ -126,7 +126,7 @@ export class FaultyStore implements ObjectStore {
       case 'failBefore':
         this.counts.failBefore++
         if (this.#dead) return never()
-        throw cause
+        throw cause()
       case 'landLate':
         this.counts.landLate++
         this.#land(between(this.#env, rule?.lateMs ?? [10, 10_000]), effect)
