@@ -2,7 +2,7 @@
  * A soak: one broker on a directory under a light load in which topics, groups, producers and connections come and go. Memory and objects
  * must level off. Linux only.
  *
- *   node bench/soak.ts [--minutes 120] [--out soak.jsonl] [--visit-seconds 3] [--sample-seconds 60] [-- flags of the broker]
+ *   node bench/soak.ts [--minutes 120] [--out soak.jsonl] [--visit-seconds 3] [--sample-seconds 47] [-- flags of the broker]
  *   node bench/soak.ts --summary soak.jsonl
  */
 import { appendFile, readFile, writeFile } from 'node:fs/promises'
@@ -41,7 +41,8 @@ const { values, positionals } = parseArgs({
   options: {
     minutes: { type: 'string', default: '120' },
     'visit-seconds': { type: 'string', default: '3' },
-    'sample-seconds': { type: 'string', default: '60' },
+    // The number of segments rises and falls once a minute. Samples at that pace would show its drifting phase as growth.
+    'sample-seconds': { type: 'string', default: '47' },
     out: { type: 'string', default: 'soak.jsonl' },
     summary: { type: 'string' },
   },

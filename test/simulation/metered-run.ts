@@ -44,8 +44,8 @@ export class MeteredRun {
   readonly troubles: string[]
   /** Time from each append until the batch was durable, milliseconds. */
   readonly produceMs: number[] = []
-  readonly #journal: Journal
-  readonly #member: ClusterMember
+  readonly journal: Journal
+  readonly member: ClusterMember
   readonly #counts: Map<string, RequestCount>
   #countedFromMs = 0
   #isProducing = true
@@ -62,8 +62,8 @@ export class MeteredRun {
     this.env = env
     this.memory = memory
     this.engine = engine
-    this.#journal = journal
-    this.#member = member
+    this.journal = journal
+    this.member = member
     this.#counts = counts
     this.troubles = troubles
   }
@@ -127,7 +127,7 @@ export class MeteredRun {
   async produce(name: string, { topics, partitions, everyMs, bytes }: Load): Promise<void> {
     const ids = Array.from({ length: topics }, () => this.env.uuid())
     await this.env.run(
-      this.#journal.append(() =>
+      this.journal.append(() =>
         ids.map((id, n) => ({
           type: 'topic-created',
           topic: { id, name: `${name}-${n}`, partitions, configs: {}, location: `topics/${name}-${n}`, createdMs: 0, internal: false },
@@ -142,7 +142,7 @@ export class MeteredRun {
         const send = (): void => {
           if (!this.#isProducing) return
           this.env.clock.schedule(everyMs * (0.5 + this.env.random()), send)
-          void this.#member.admit(this.env.clock.monotonic())
+          void this.member.admit(this.env.clock.monotonic())
           const sentMs = this.env.nowMs
           const outcome = log.append(this.#batch(value), { origin: 'client' })
           if (outcome.kind !== 'appended') return void this.troubles.push(`append: ${outcome.kind}`)

@@ -90,6 +90,21 @@ simulated('a deleted topic lets go of the lane, and its objects are removed twic
   assert.notEqual(next.journal.state.topics.get(again)!.location, 'topics/passing')
 })
 
+simulated('the id of a purged topic is forgotten', async (env, store) => {
+  const broker = await TestBroker.start(env, store, never)
+  const id = await broker.createTopic('passing')
+  const again = { ...broker.journal.state.topics.get(id)!, location: 'topics/again' }
+  await broker.deleteTopic(id)
+  await env.clock.sleep(61_000)
+  // Ids are never used twice. Here that shows whether the engine still takes this one for purged.
+  await broker.journal.append(() => [{ type: 'topic-created', topic: again }])
+  broker.engine.syncTopics()
+  await store.put('topics/again/data/file.parquet', [new Uint8Array(1)])
+  await broker.deleteTopic(id)
+  await env.clock.sleep(61_000)
+  assert.deepEqual(await keysOf(store, 'topics/again/'), [])
+})
+
 simulated('a purge that a crash interrupted is finished by the next start', async (env, store) => {
   const broker = await TestBroker.start(env, store)
   const topic = await broker.createTopic('passing')
