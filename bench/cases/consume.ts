@@ -143,67 +143,60 @@ function catchUpCase(size: number, { partitions = 1, fromTables = false }: Catch
 }
 
 function readBackCase(size: number): Case {
-  return {
+  return backlogCase(size, {
     name: `read-back-${sizeKey(size)}`,
-    theme: 'Consume',
     about: `franz-go decodes 1 GB of ${sizeName(size)} right after it was produced, while flushes and merges are due`,
-    subjects: withKafka,
-    stores: ['minio'],
-    columns: readColumns,
-    async run(context) {
-      const target = await context.start()
-      const whole = await Meter.start(target)
-      const records = await produceBacklog(context, target, size, (topic, count) =>
-        load(context, target, 'consume', { topic, records: count }),
-      )
-      const meter = await Meter.start(target)
-      const read = await load(context, target, 'consume', { topic: 'behind', records })
-      const cost = await meter.stop((records * size) / MB)
-      const { rssPeakMb } = await whole.stop()
-      await target.kill()
-      return { ...rates(read), ...cost, rssPeakMb: rssPeakMb! }
-    },
-  }
+    read: async (context, target, topic, records) => (await load(context, target, 'consume', { topic, records })).seconds!,
+  })
 }
 
 function restedCase(size: number): Case {
-  return {
+  return backlogCase(size, {
     name: `read-rested-${sizeKey(size)}`,
-    theme: 'Consume',
     about: `kcat reads 1 GB of ${sizeName(size)} from a broker at rest`,
+    waitsForRest: true,
+    read: (_context, target, topic, records) => kcatConsume(target.address, topic, records),
+  })
+}
+
+interface Backlog {
+  readonly name: string
+  readonly about: string
+  readonly waitsForRest?: boolean
+  /** Reads the first records of a topic. Returns the seconds that this took. */
+  readonly read: (context: CaseContext, target: Target, topic: string, records: number) => Promise<number>
+}
+
+/** Warms the broker up by reads of another topic, fills a topic as fast as possible, and times one read of it. */
+function backlogCase(size: number, { name, about, waitsForRest = false, read }: Backlog): Case {
+  return {
+    name,
+    theme: 'Consume',
+    about,
     subjects: withKafka,
     stores: ['minio'],
     columns: readColumns,
     async run(context) {
       const target = await context.start()
       const whole = await Meter.start(target)
-      const records = await produceBacklog(context, target, size, (topic, count) => kcatConsume(target.address, topic, count))
-      await atRest(target)
+      const fill = async (topic: string, bytes: number): Promise<number> => {
+        await load(context, target, 'create', { topic })
+        const options = { topic, size, records: Math.floor(bytes / size), seconds: 120, warmup: 0 }
+        return (await load(context, target, 'produce', options)).records!
+      }
+      const warmUpRecords = await fill('warm-up', (context.quick ? 50 : 250) * MB)
+      for (let i = 0; i < (context.quick ? 1 : 4); i++) await read(context, target, 'warm-up', warmUpRecords)
+      const records = await fill('behind', (context.quick ? 500 : 1000) * MB)
+      if (waitsForRest) await atRest(target)
       const megabytes = (records * size) / MB
       const meter = await Meter.start(target)
-      const seconds = await kcatConsume(target.address, 'behind', records)
+      const seconds = await read(context, target, 'behind', records)
       const cost = await meter.stop(megabytes)
       const { rssPeakMb } = await whole.stop()
-      await target.stop()
+      await target.kill()
       return { megabytesPerSecond: megabytes / seconds, recordsPerSecond: records / seconds, ...cost, rssPeakMb: rssPeakMb! }
     },
   }
-}
-
-/** Warms the broker up by `read`s of another topic, then fills the topic `behind` as fast as possible. Returns the number of its records. */
-async function produceBacklog(
-  context: CaseContext,
-  target: Target,
-  size: number,
-  read: (topic: string, records: number) => Promise<unknown>,
-): Promise<number> {
-  const fill = async (topic: string, bytes: number): Promise<number> => {
-    await load(context, target, 'create', { topic })
-    return (await load(context, target, 'produce', { topic, size, records: Math.floor(bytes / size), seconds: 120, warmup: 0 })).records!
-  }
-  const records = await fill('warm-up', (context.quick ? 50 : 250) * MB)
-  for (let i = 0; i < (context.quick ? 1 : 4); i++) await read('warm-up', records)
-  return await fill('behind', (context.quick ? 500 : 1000) * MB)
 }
 
 function coldCase(name: string, full: number, quick: number, onRequest = false): Case {
