@@ -207,7 +207,15 @@ function propertyBlocker(configuration: Readonly<Record<string, string>>): strin
 /** Columns that are never null in rows that Bayou writes. */
 const neverNull = new Set(['partition', 'offset', 'timestampType'])
 
+/** Each flush asks several times, and a schema may have thousands of columns. */
+const schemaBlockers = new WeakMap<Metadata, string | null>()
+
 function schemaBlocker(metadata: Metadata): string | null {
+  if (!schemaBlockers.has(metadata)) schemaBlockers.set(metadata, findSchemaBlocker(metadata))
+  return schemaBlockers.get(metadata) ?? null
+}
+
+function findSchemaBlocker(metadata: Metadata): string | null {
   if (metadata.format.provider !== 'parquet') return `the table's files are ${metadata.format.provider}`
   if (metadata.partitionColumns.join() !== layoutOf(metadata).partitionColumns.join()) {
     return `the table is partitioned by (${metadata.partitionColumns.join(', ')}), and Bayou can only write to one that is partitioned by (partition) or not at all`
