@@ -8,7 +8,7 @@ import { startWithFiles } from './many-files.ts'
 import { Meter, load, secondsOf, sleep } from './parts.ts'
 
 const RATE = 2000
-/** Longer than the first rebalance of a group, and than the first flush of a thousand tables. */
+/** Longer than the first rebalance of a group. New topics still commit more often afterwards: their intervals take a minute to grow. */
 const WARM_UP_SECONDS = 8
 const topic = 'g'
 
