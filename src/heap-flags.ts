@@ -26,6 +26,9 @@ export function tuneHeap(): void {
   setFlagsFromString('--no-allocation-site-pretenuring')
   // Only for heaps that are created from now on: little survives in worker threads.
   setFlagsFromString('--max-semi-space-size=4')
+  // Their live memory is small, so the pages of each data file would exceed the share of garbage. V8 marks nothing below this size of the
+  // heap, and twice that with the memory outside of it.
+  setFlagsFromString('--initial-old-space-size=32')
   stepBackHelpers()
 }
 

@@ -27,7 +27,7 @@ export interface FileLayout {
   /** Bytes of keys, values and headers, uncompressed. */
   readonly rowGroupBytes?: number
   /**
-   * Copies the pages of each finished row group into one buffer. Otherwise a page may take twice its size in memory until the file is
+   * Copies the pages of each finished row group into one buffer. Otherwise a page may take more memory than its size until the file is
    * finished, which is too much for large files.
    */
   readonly packed?: boolean

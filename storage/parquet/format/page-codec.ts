@@ -47,6 +47,8 @@ const dictionaryPage = 2
 /** Twice the largest request, and so more than any record. */
 const pageBytesMax = 512 * 1024 * 1024
 const pagesMax = 250_000
+/** A compressed page that fills less of its buffer is copied, because pages stay in memory until their file is written. */
+const usedPartMin = 7 / 8
 
 /** The pages of an uncompressed column chunk, compressed at a zstd level. Throws RangeError on bytes that are no pages. */
 export function compressPages(chunk: Uint8Array, level: number): Page[] {
@@ -55,14 +57,14 @@ export function compressPages(chunk: Uint8Array, level: number): Page[] {
   )
 }
 
-/** Compresses the body of a page into memory of its own, of at most twice its size. `level` is that of zstd. */
+/** Compresses the body of a page into memory of its own. `level` is that of zstd. */
 export function compressBody(plain: Uint8Array, compression: PageCompression, level: number): Uint8Array {
   if (compression === 'none') return plain.slice()
   if (compression === 'snappy') return compressSnappyBlock(plain)
   // Space for the largest possible output (ZSTD_compressBound). Growing the buffer piece by piece costs more than compressing an easy page.
   const chunkSize = plain.length + (plain.length >> 8) + 512
   const body = zstdCompressSync(plain, { params: { [constants.ZSTD_c_compressionLevel]: level }, pledgedSrcSize: plain.length, chunkSize })
-  if (body.length * 2 >= chunkSize) return body
+  if (body.length >= chunkSize * usedPartMin) return body
   const copy = new Uint8Array(body)
   release(body)
   return copy

@@ -36,7 +36,7 @@ import type { TopicColumn } from '../topic-schema.ts'
 
 /** Bytes of keys, values or headers that make up a page, roughly. */
 const pageBytes = 1024 * 1024
-/** Files up to this size are one piece: they are kept for a while, and a page may take twice its size in memory. */
+/** Files up to this size are one piece: they are kept for a while, and a page may take more memory than its size. */
 const wholeBytesMax = 8 * 1024 * 1024
 /** Pages of fewer bytes may lie in memory that is shared, and are copied. */
 const pieceBytesMin = 256 * 1024
