@@ -348,7 +348,7 @@ const laneSettings = {
     usual['lane.linger.ms'],
     0,
     minute,
-    'Milliseconds for which a segment of the write-ahead log collects batches while another segment is being written. If none is being written, it does not wait.',
+    'Milliseconds for which a segment of the write-ahead log collects batches while another segment is being written. If none is being written, it waits only for producers that send again as soon as they are acknowledged: at most 5 ms, and not at all with 0.',
   ),
   'lane.inflight.max': integer(usual['lane.inflight.max'], 1, 64, 'Most segments of the write-ahead log that are written at a time.'),
   'lane.interval.ms': integer(

@@ -4,7 +4,8 @@
  * object of another process at our next number ends the lane: nothing at or after it is ever called durable) and P8.
  *
  * When a segment is written:
- * - nothing in flight: at the end of the turn of the event loop, so that what one poll of the sockets brought shares a PUT;
+ * - nothing in flight: at the end of the turn of the event loop, so that what one poll of the sockets brought shares a PUT; or a moment
+ *   later, if more batches are about to follow those that were just acknowledged (`followers.ts`);
  * - something in flight: when it is full, or `lingerMs` after its first batch, while fewer than `inflightMax` PUTs run;
  * - in either case not before the pacer allows it, unless it is full: each PUT costs money.
  *
@@ -21,6 +22,7 @@ import type { ObjectStore } from '../objects/object-store.ts'
 import { laneSegmentKey } from '../paths.ts'
 import { backoffMs } from '../tasks/retry.ts'
 import type { LogVersion } from '../types.ts'
+import { Followers } from './followers.ts'
 import { controlPayloadBytesMax, segmentControlBytesMax, segmentControlsMax, segmentObjectBytesMax, segmentRowsMax } from './limits.ts'
 import { Pacer } from './pacer.ts'
 import { commitIdOf, controlRowBytes, encodeSegment, segmentHeaderBytes, segmentRowBytes } from './segment.ts'
@@ -64,6 +66,7 @@ export class LaneWriter {
   readonly #options: LaneOptions
   readonly #resender: Resender | undefined
   readonly #pacer: Pacer
+  readonly #followers = new Followers()
   #state: LaneState = 'open'
   /** Segments of which the entries are neither durable nor failed yet, in the order of their numbers. Only the last one can be open. */
   readonly #segments: Segment[] = []
@@ -156,6 +159,10 @@ export class LaneWriter {
     }
     segment.entries.push(entry)
     segment.batchBytes += bytes
+    if (this.#followers.arrived(segment.entries.length) && this.#inflight === 0) {
+      this.#disarm()
+      this.#pump()
+    }
     this.#account(segment, bytes + segmentRowBytes)
     if (segment.batchBytes >= segmentBytesMax) this.#seal(segment)
     return true
@@ -213,8 +220,7 @@ export class LaneWriter {
   abandon(): void {
     if (this.#state !== 'fenced') this.#state = 'closed'
     this.#abandoned = true
-    this.#timer?.cancel()
-    this.#timer = null
+    this.#disarm()
     for (const segment of this.#segments) segment.abort?.abort()
     this.#settle()
   }
@@ -262,8 +268,7 @@ export class LaneWriter {
       if (segment.phase === 'open') return this.#arm(segment)
       this.#start(segment)
     }
-    this.#timer?.cancel()
-    this.#timer = null
+    this.#disarm()
   }
 
   /** `inflightMax` is small, so the first that was not started is near the front. */
@@ -273,15 +278,15 @@ export class LaneWriter {
   }
 
   /**
-   * Sets the timer that seals an open segment: at the end of this turn if nothing is in flight, else when its linger time is over. If the
-   * PUTs of the last time were many, it is later.
+   * Sets the timer that seals an open segment: at the end of this turn if nothing is in flight, else when its linger time is over. Followers
+   * and the pacer can make it later.
    */
   #arm(segment: Segment): void {
     const prompt = this.#inflight === 0
     if (this.#timer !== null && (this.#timerIsPrompt || !prompt)) return
     this.#timer?.cancel()
     this.#timerIsPrompt = prompt
-    const dueMs = Math.max(prompt ? 0 : segment.openedAtMs + this.#options.lingerMs, this.#pacer.dueMs)
+    const dueMs = Math.max(prompt ? this.#followers.dueMs : segment.openedAtMs + this.#options.lingerMs, this.#pacer.dueMs)
     const delayMs = Math.max(0, dueMs - this.#env.clock.monotonic())
     this.#timer = this.#env.clock.schedule(delayMs, () => {
       this.#timer = null
@@ -289,12 +294,17 @@ export class LaneWriter {
     })
   }
 
-  #start(segment: Segment): void {
+  #disarm(): void {
     this.#timer?.cancel()
     this.#timer = null
+  }
+
+  #start(segment: Segment): void {
+    this.#disarm()
     segment.phase = 'writing'
     segment.startedAtMs = this.#env.clock.monotonic()
     this.#pacer.started(segment.startedAtMs)
+    this.#followers.started(segment.openedAtMs)
     segment.abort = new AbortController()
     this.#inflight++
     void this.#write(segment, segment.abort.signal).then(outcome => this.#written(segment, outcome))
@@ -336,7 +346,9 @@ export class LaneWriter {
     switch (outcome.kind) {
       case 'created': {
         segment.phase = 'durable'
-        const millis = this.#env.clock.monotonic() - segment.startedAtMs
+        const nowMs = this.#env.clock.monotonic()
+        const millis = nowMs - segment.startedAtMs
+        if (this.#options.lingerMs > 0) this.#followers.acknowledged(segment.entries.length, segment.batchBytes, millis, nowMs)
         this.#observer?.segmentWritten(segment.objectBytes, segment.entries.length, millis)
         break
       }
@@ -357,8 +369,7 @@ export class LaneWriter {
     for (const segment of this.#segments) if (segment.seq >= seq) segment.abort?.abort()
     if (this.#state === 'fenced') return
     this.#state = 'fenced'
-    this.#timer?.cancel()
-    this.#timer = null
+    this.#disarm()
     this.#log('error', 'the lane is fenced: another broker took over', { ...this.lane, seq })
     this.#guarded(() => this.#onFenced?.(seq))
   }
