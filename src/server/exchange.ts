@@ -6,8 +6,8 @@ import type { ClientConnection, Endpoint, RequestContext } from './handler.ts'
 import type { Place } from './large-requests.ts'
 import { slackBytesMax } from './frame-assembler.ts'
 
-/** Frames smaller than this are left to the garbage collector. */
-const memoryBytesMin = 16 * 1024
+/** Frames smaller than this are left to the garbage collector. Those of Java's producer are just below 16 KiB by default. */
+const memoryBytesMin = 8 * 1024
 
 /** What an exchange needs of its connection. */
 export interface ExchangeOwner {
