@@ -13,6 +13,8 @@ import { textsOf } from '../partition/support.ts'
 
 const parquet = new InlineParquet()
 const settings = { flushIntervalMs: 1000, options: { checkpointIntervalMs: 3000, cacheBytes: 0 } }
+/** The bytes of committed files stay in memory for ten minutes. */
+const UNTIL_FILES_ARE_DROPPED_MS = 700_000
 
 function simulated(name: string, body: (env: SimEnv, store: MemoryStore) => Promise<void>): void {
   test(name, () => {
@@ -49,7 +51,7 @@ simulated(
     const first = await TestBroker.start(env, store, settings)
     const topic = await first.createTopic('orders')
     await produceSlowly(env, first, topic, ['a', 'b'])
-    await env.clock.sleep(200_000)
+    await env.clock.sleep(UNTIL_FILES_ARE_DROPPED_MS)
     await store.delete(await keysOf(store, 'topics/orders/'))
     await produceSlowly(env, first, topic, ['c', 'd', 'e'])
     await first.flushed(topic)
@@ -67,7 +69,7 @@ simulated(
   },
 )
 
-simulated('what was committed within a minute before the folder was removed is written again from memory', async (env, store) => {
+simulated('what was committed shortly before the folder was removed is written again from memory', async (env, store) => {
   const broker = await TestBroker.start(env, store, settings)
   const topic = await broker.createTopic('orders')
   await produceSlowly(env, broker, topic, ['a', 'b', 'c'])
@@ -81,7 +83,7 @@ simulated('where only the log was removed, all files are in the new one', async 
   const broker = await TestBroker.start(env, store, settings)
   const topic = await broker.createTopic('orders')
   await produceSlowly(env, broker, topic, ['a', 'b', 'c'])
-  await env.clock.sleep(200_000)
+  await env.clock.sleep(UNTIL_FILES_ARE_DROPPED_MS)
   await store.delete(await keysOf(store, 'topics/orders/_delta_log/'))
   await produceSlowly(env, broker, topic, ['d', 'e'])
   await broker.flushed(topic)
@@ -113,7 +115,7 @@ for (const sharesFiles of [false, true]) {
     const first = await TestBroker.start(env, store, keeping)
     const topic = await first.createTopic('orders', 2)
     await produceSlowly(env, first, topic, ['a', 'b'])
-    await env.clock.sleep(200_000)
+    await env.clock.sleep(UNTIL_FILES_ARE_DROPPED_MS)
     await first.produce(topic, ['x'], 1)
     // The segments of the first records are collected.
     await produceSlowly(env, first, topic, ['c', 'd', 'e', 'f', 'g', 'h'])
