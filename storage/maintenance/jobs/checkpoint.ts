@@ -1,5 +1,6 @@
 /** Writes checkpoints of the Delta log: after many commits, and a last one when the table has gone quiet. */
 import type { DeltaTable } from '../../delta/table.ts'
+import { StoreError } from '../../objects/object-store.ts'
 import type { MaintainedTable, MaintenanceJob } from '../job.ts'
 
 /** Readers take longer for so many commits than for a checkpoint. */
@@ -12,10 +13,15 @@ export const checkpointJob: MaintenanceJob = {
     const { upkeep, topic } = table
     const isLast = isLastDue(table)
     if (isLast) table.awaitsCheckpoint = false
-    await upkeep.learnCheckpoint()
-    if (!upkeep.checkpointDue && !(isLast && isWorthCheckpoint(topic.table))) return null
-    const outcome = await upkeep.checkpoint()
-    return outcome.kind === 'written' ? outcome : null
+    try {
+      await upkeep.learnCheckpoint()
+      if (!upkeep.checkpointDue && !(isLast && isWorthCheckpoint(topic.table))) return null
+      const outcome = await upkeep.checkpoint()
+      return outcome.kind === 'written' ? outcome : null
+    } catch (error) {
+      if (isLast && error instanceof StoreError) table.awaitsCheckpoint = true
+      throw error
+    }
   },
 }
 

@@ -1,6 +1,7 @@
 /** Merges small data files, and all that is worth it once the table has gone quiet. `delta/compaction.ts` chooses the files. */
 import { compactionChange, mergedBytesMax, planArrangement, planCompaction, planOf, quietTable } from '../../delta/compaction.ts'
 import type { CompactionPlan } from '../../delta/compaction.ts'
+import { StoreError } from '../../objects/object-store.ts'
 import { Turns } from '../../turns.ts'
 import { arrange, splitByShard } from '../arrangement.ts'
 import type { MaintainedTable, MaintenanceDependencies, MaintenanceJob } from '../job.ts'
@@ -21,12 +22,19 @@ export const mergeJob: MaintenanceJob = {
   name: 'compaction',
   isDue: (table, occasion) => occasion === 'look' || (occasion === 'minute' && (table.merges === 'due' || hasGoneQuiet(table))),
   async run(table, deps) {
+    const { committedAtMs } = table
     const isQuiet = hasGoneQuiet(table)
     if (isQuiet) {
       table.committedAtMs = null
       table.awaitsCheckpoint = true
     }
-    return deps.options.compaction ? await merge(table, isQuiet, deps) : null
+    try {
+      return deps.options.compaction ? await merge(table, isQuiet, deps) : null
+    } catch (error) {
+      // No commit may follow that would make the merge due again.
+      if (error instanceof StoreError) table.committedAtMs ??= committedAtMs
+      throw error
+    }
   },
 }
 

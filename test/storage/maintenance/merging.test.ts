@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { attributes, isControl, iterateBatches, lastOffset } from '../../../protocol/records/batch.ts'
 import { recordsOf } from '../../../protocol/records/record.ts'
+import { FaultyStore } from '../../../storage/objects/faulty-store.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import type { StoredPartitionLog } from '../../../storage/partition/log.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
@@ -88,6 +89,33 @@ for (const partitions of [1, 3]) {
       assert.deepEqual(await filesAfter(10, 200), [10, 1])
       assert.deepEqual(await filesAfter(4, 1), [5, 2])
       assert.equal(table.checkpoint.version, 11, 'the first merge has a checkpoint; the commits after it are too few for another')
+    }
+    return env.run(run())
+  })
+}
+
+for (const [what, rule, files] of [
+  ['merge', { prefix: 'topics/orders/data/', fromMs: 250_000 }, 10],
+  ['checkpoint', { prefix: 'topics/orders/_delta_log/00000000000000000011.checkpoint' }, 1],
+] as const) {
+  test(`the ${what} of a quiet table is made up for after the store has failed for a while`, () => {
+    const env = new SimEnv(1)
+    const run = async (): Promise<void> => {
+      const store = new FaultyStore(new MemoryStore({ clock: env.clock }), env, [{ ...rule, failBefore: 1, untilMs: 900_000 }])
+      const options = { maintenance: { ...engineOptions.maintenance, compaction: true } }
+      const broker = await TestBroker.start(env, store, { options })
+      const topic = await broker.createTopic('orders')
+      const { table } = broker.engine.topic(topic)!
+      for (let n = 0; n < 10; n++) {
+        await broker.produce(topic, [env.uuid()])
+        await env.clock.sleep(20_000)
+      }
+      await env.clock.sleep(890_000 - env.nowMs)
+      assert.equal(table.snapshot.fileCount, files)
+      assert.ok(table.checkpoint.version < 11)
+      await env.clock.sleep(300_000)
+      assert.equal(table.snapshot.fileCount, 1)
+      assert.ok(table.checkpoint.version >= 10)
     }
     return env.run(run())
   })
