@@ -7,7 +7,7 @@
 import type { Clock } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey } from '../paths.ts'
-import { inTurns } from '../turns.ts'
+import { STEP_ITEMS, inTurns } from '../turns.ts'
 import type { PartitionRange } from '../types.ts'
 import type { Commit, CommitInfo } from './actions.ts'
 import { logFileBytesLimit, parseCommit, parseCommitInTurns } from './actions.ts'
@@ -138,6 +138,7 @@ export async function loadTable(
     const newest = new Map<number | 'joint', VersionedCommit>()
     const others: LoadedTable['others'][number][] = []
     const versions = listing.commits.filter(version => version > snapshot.version)
+    let filesInTurn = 0
     for await (const { index, key, bytes } of readInOrder(
       store,
       versions.map(version => deltaCommitKey(location, version)),
@@ -148,6 +149,11 @@ export async function loadTable(
       }
       const commit = await parseCommitInTurns(bytes, key, clock)
       await inTurns(clock, snapshot.applyInSteps(version, commit))
+      // Commits that were fetched together would otherwise share a turn, however many files they have in all.
+      if ((filesInTurn += commit.adds.length + commit.removes.length) >= STEP_ITEMS) {
+        filesInTurn = 0
+        await clock.sleep(0)
+      }
       const id = commit.commitInfo?.bayouCommitId
       if (typeof id !== 'string') continue
       commitIds.set(id, version)
