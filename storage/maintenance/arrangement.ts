@@ -47,7 +47,7 @@ export async function arrange(
   }
   if (!plan.files.every(({ path }) => table.snapshot.hasFile(path))) return false
   const files = await recentInputsOf(topic, plan.files, deps)
-  const merged = await parquet.mergeShared({ files, blockPartitions, compression: options.parquetCompression })
+  const merged = await parquet.mergeShared({ files, ownsBytes: true, blockPartitions, compression: options.parquetCompression })
   assertArrangedFrom(before, merged)
   const written: NewFile[] = []
   for (const one of merged) {

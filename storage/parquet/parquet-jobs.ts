@@ -48,18 +48,21 @@ interface OneFile {
   readonly file: ParquetInput
 }
 
-interface Files {
-  readonly files: readonly ParquetInput[]
-}
-
-interface OverlappingFiles {
-  /** One file, or several of one partition whose offsets overlap: they are read as if they were one. */
-  readonly file: ParquetInput | readonly ParquetInput[]
+interface OwnedBytes {
   /**
-   * Set if no one else uses the bytes of `file`, or those that its reader returns. Their memory is then moved to the thread instead of
+   * Set if no one else uses the bytes of the files, or those that their readers return. Their memory is then moved to the thread instead of
    * copied: the bytes are empty afterwards.
    */
   readonly ownsBytes?: boolean
+}
+
+interface Files extends OwnedBytes {
+  readonly files: readonly ParquetInput[]
+}
+
+interface OverlappingFiles extends OwnedBytes {
+  /** One file, or several of one partition whose offsets overlap: they are read as if they were one. */
+  readonly file: ParquetInput | readonly ParquetInput[]
 }
 
 interface Batches {

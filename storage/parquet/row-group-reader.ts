@@ -156,6 +156,8 @@ export class RowGroupReader {
       // Values of a page that was not compressed lie in the bytes of the file, which belong to the caller.
       if (view?.kind === 'bytes' && this.#bytes !== null && view.bytes.buffer !== this.#bytes.buffer) release(view.bytes)
     }
+    // The templates of typed values are used after their row group, and lie in its bytes unless these are compressed.
+    if (this.#bytes !== null && !this.#hasTypedValues) this.#reader.spent?.(this.#bytes)
     this.#bytes = null
     this.#columns.clear()
     this.#typedGroup = null

@@ -80,6 +80,7 @@ async function merge(table: MaintainedTable, isQuiet: boolean, deps: Maintenance
       const inputs = await recentInputsOf(topic, plan.files, deps)
       const merged = await parquet.mergeByOffset({
         files: inputs,
+        ownsBytes: true,
         partitionColumn: topic.table.snapshot.layout.partitionColumn(partition),
         compression: options.parquetCompression,
       })

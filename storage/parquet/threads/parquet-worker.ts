@@ -119,7 +119,7 @@ async function work({ job, name, options, files, batches }: Job): Promise<unknow
       if (releasesFiles) toRelease.push(bytes)
       return bytes
     }
-    return { ...file, read }
+    return { ...file, read, spent: release }
   })
   const result = await parquet.runWith(name, options, {
     files: priority === 'long' ? readers.map(readCourteously) : readers,

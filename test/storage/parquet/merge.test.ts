@@ -82,6 +82,27 @@ test('a large merged file takes no more memory than its bytes', async () => {
   for (const piece of pieces!) if (piece.length > 64 * 1024) assert.equal(piece.buffer.byteLength, piece.length)
 })
 
+test('a merge hands back the row groups that it has read, and does not use their bytes afterwards', async () => {
+  const json = { format: 'json', table: [], added: [], columnsMax: 10 }
+  const texts = Array.from({ length: 30 }, (_, n) => `{"a": ${n}}`)
+  const batches = texts.map((text, baseOffset) =>
+    encodeBatch({ baseOffset, records: [{ timestamp: 1, key: utf8(text), value: utf8(text) }] }),
+  )
+  for (const typed of [{}, { values: json }]) {
+    let spentGroups = 0
+    const spent = (bytes: Uint8Array) => void (bytes.fill(0xee), spentGroups++)
+    const files = await Promise.all(
+      [0, 10, 20].map(async at => {
+        const file = joinBody((await parquet.encode({ batches: batches.slice(at, at + 10), compression: 'none', ...typed })).parquet!)
+        return { size: file.length, read: async (start: number, end: number) => new Uint8Array(file.subarray(start, end)), spent }
+      }),
+    )
+    const merged = await parquet.mergeByOffset({ files, compression: 'none' })
+    assert.deepEqual(await rowsOf(joinBody(merged.parquet!)), plainRecords(batches))
+    assert.equal(spentGroups, 'values' in typed ? 0 : 3)
+  }
+})
+
 test('overlapping files are read as if they were one, without being merged first', async () => {
   const batches = plainBatches(30, 10)
   const files = [0, 1, 2].map(rest => batches.filter((_, i) => i % 3 === rest))
