@@ -37,7 +37,7 @@ export interface MaintainedTable {
   isTrimDue: boolean
   /** Monotonic time of our last commit; null once the table was merged as a quiet one. */
   committedAtMs: number | null
-  /** `left`: a merge has given way to clients. `due`: the next look merges in any case. */
+  /** `left`: a merge has given way to clients, or the store has failed. `due`: the next look merges in any case. */
   merges: 'done' | 'left' | 'due'
   /** The table is quiet and merged, and its log has not been given a last checkpoint. */
   awaitsCheckpoint: boolean

@@ -19,7 +19,7 @@ export const checkpointJob: MaintenanceJob = {
       const outcome = await upkeep.checkpoint()
       return outcome.kind === 'written' ? outcome : null
     } catch (error) {
-      if (isLast && error instanceof StoreError) table.awaitsCheckpoint = true
+      if (isLast && error instanceof StoreError && error.retriable) table.awaitsCheckpoint = true
       throw error
     }
   },

@@ -32,7 +32,10 @@ export const mergeJob: MaintenanceJob = {
       return deps.options.compaction ? await merge(table, isQuiet, deps) : null
     } catch (error) {
       // No commit may follow that would make the merge due again.
-      if (error instanceof StoreError) table.committedAtMs ??= committedAtMs
+      if (error instanceof StoreError && error.retriable) {
+        table.committedAtMs ??= committedAtMs
+        table.merges = 'left'
+      }
       throw error
     }
   },

@@ -121,6 +121,24 @@ for (const [what, rule, files] of [
   })
 }
 
+test('a quiet table does not get a merged file each minute while the store denies its commit', () => {
+  const env = new SimEnv(1)
+  const run = async (): Promise<void> => {
+    const inner = new MemoryStore({ clock: env.clock })
+    const denied = { prefix: 'topics/orders/_delta_log/', operations: ['putIfAbsent'], failBefore: 1, error: 'denied' } as const
+    const options = { maintenance: { ...engineOptions.maintenance, compaction: true } }
+    const broker = await TestBroker.start(env, new FaultyStore(inner, env, [{ ...denied, fromMs: 250_000 }]), { options })
+    const topic = await broker.createTopic('orders')
+    for (let n = 0; n < 10; n++) {
+      await broker.produce(topic, [env.uuid()])
+      await env.clock.sleep(20_000)
+    }
+    await env.clock.sleep(1_200_000)
+    assert.equal((await inner.list('topics/orders/data/')).length, 11)
+  }
+  return env.run(run())
+})
+
 test('large merges give way while producers wait, and are made up for without further commits', () => {
   const env = new SimEnv(1)
   const run = async (): Promise<void> => {
