@@ -23,6 +23,8 @@ interface Bars {
   readonly unit: string
   readonly key: string
   readonly names: RegExp
+  /** Without such a case, the plot would only repeat another one. */
+  readonly needs?: RegExp
   readonly store: StoreName
 }
 
@@ -41,6 +43,7 @@ const bars: readonly Bars[] = [
     unit: 'records/s',
     key: 'recordsPerSecond',
     names: /^produce-(100|1k)(-lz4|-zstd)?$/,
+    needs: /-(lz4|zstd)$/,
     store: 'minio',
   },
   {
@@ -79,8 +82,9 @@ export function plotsOf(report: Report): readonly Plot[] {
   return [...bars.flatMap(one => barsOf(report, one)), ...lines.flatMap(one => linesOf(report, one)), ...storesPlot(report)]
 }
 
-function barsOf(report: Report, { file, title, unit, key, names, store }: Bars): Plot[] {
+function barsOf(report: Report, { file, title, unit, key, names, needs = names, store }: Bars): Plot[] {
   const results = report.results.filter(result => result.store === store && names.test(result.name) && result.spreads[key] !== undefined)
+  if (!results.some(({ name }) => needs.test(name))) return []
   return grouped({ file, title, unit }, [...new Set(results.map(({ name }) => name))], (name, subject) =>
     spreadOf(results, one => one.name === name && one.subject === subject, key),
   )
