@@ -6,7 +6,7 @@ import { bundleOf, bundlesOf } from '../../storage/journal/cluster-state.ts'
 import type { JournalChange, TopicRecord } from '../../storage/journal/entries.ts'
 import { brokersBelow, raisesTo } from '../../storage/journal/levels.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
-import { shardConfig, shardCount, shardWidth, shardsProblem } from '../../storage/journal/shards.ts'
+import { levelOfShards, shardConfig, shardCount, shardIndexOf, shardWidth, shardsProblem } from '../../storage/journal/shards.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import { topicError } from './topic-outcome.ts'
 import type { TopicError } from './topic-outcome.ts'
@@ -18,8 +18,7 @@ export function perBundle<T>(topic: TopicRecord, valueOf: (bundle: BundleId) => 
     return () => value
   }
   const values = bundlesOf(topic).map(bundle => valueOf(bundle))
-  const width = shardWidth(topic)
-  return partition => values[Math.floor(partition / width)]!
+  return partition => values[shardIndexOf(topic, partition)]!
 }
 
 /**
@@ -34,9 +33,10 @@ export function allowShards(state: JournalState, before: TopicRecord | null, aft
   const isGrowing = before !== null && before.partitions < after.partitions
   if (problem !== null) return topicError(isGrowing ? KafkaError.INVALID_PARTITIONS : KafkaError.INVALID_CONFIG, problem)
   // Also for a single shard: a broker of an earlier release would add partitions to it.
-  if (!hasWidth || state.level >= shardsLevel) return []
-  const behind = brokersBelow(state, shardsLevel)
-  if (behind.length === 0) return raisesTo(state, shardsLevel)
+  const level = Math.max(shardsLevel, levelOfShards(after))
+  if (!hasWidth || state.level >= level) return []
+  const behind = brokersBelow(state, level)
+  if (behind.length === 0) return raisesTo(state, level)
   const reason = `${shardConfig} needs all brokers to run a release that can split topics. Upgrade these brokers: ${behind.join(', ')}.`
   return topicError(KafkaError.POLICY_VIOLATION, reason)
 }

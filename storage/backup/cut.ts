@@ -105,7 +105,7 @@ export async function takeCut(source: CutSource): Promise<Cut> {
     logAtCut,
     () => {
       const topic = [...journal.state.topics.values()].find(({ name }) => name === transactions.topic)
-      return topic === undefined ? [] : shardOf(topic, topic.id).partitions
+      return topic === undefined ? [] : lanes.shard(topic.id, internalBundle, withLeaders(journal.state)).partitions
     },
     current,
   )

@@ -1,9 +1,11 @@
 /** Reads the lanes of a cluster that may be running, without fencing them: first their checkpoints, and then, as often as asked, what follows. */
 import { bundlesOf, noLeader, sourceOf } from '../journal/cluster-state.ts'
 import type { Hop } from '../journal/cluster-state.ts'
-import { internalBundle, shardsLevel } from '../journal/cluster-changes.ts'
+import { shardsLevel } from '../journal/cluster-changes.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
-import { storedTopics } from '../journal/kept-topics.ts'
+import { isInternalBundle } from '../journal/internal-bundles.ts'
+import { storedTopicOfShard, storedTopics } from '../journal/kept-topics.ts'
+import { partitionsOf } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
 import { checkpointSeqs, newestCheckpoint, readTransfer } from '../lane/checkpoint-store.ts'
 import { listSegments } from '../lane/listing.ts'
@@ -13,9 +15,12 @@ import type { ObjectStore } from '../objects/object-store.ts'
 import type { PartitionCheckpoint, UnflushedBatch } from '../partition/partition-checkpoint.ts'
 import { laneSegmentKey } from '../paths.ts'
 import { CheckpointReader } from '../recovery/checkpoint-codec.ts'
+import type { ShardStates } from '../recovery/checkpoint-codec.ts'
 import { LaneTail } from '../recovery/lane-tail.ts'
+import { byNewShards } from '../recovery/resharded-transfer.ts'
 import type { TopicCommit } from '../topic/control-rows.ts'
 import type { LogVersion, Offset, Uuid } from '../types.ts'
+import { hasPartition } from '../types.ts'
 import { BackupError, StaleCutError } from './errors.ts'
 
 /** A partition with all its batches from `flushedOffset` on. `topicId` is that of its shard. */
@@ -33,7 +38,7 @@ export interface TailBatch extends UnflushedBatch {
 
 interface Source {
   readonly lane: LaneId
-  readonly checkpoint: CheckpointReader
+  readonly checkpoint: ShardStates
   /** The first segment that was not read; null for a transfer. */
   endSeq: LogVersion | null
   /** By shard, in the order of the lane. */
@@ -76,6 +81,7 @@ export class LaneReader {
 
   /** Throws StaleCutError unless all that was acknowledged in a bundle up to the state `later` is in the lanes that are read here. */
   assertFollows(bundle: BundleId, later: JournalState): void {
+    if (!later.leaders.has(bundle)) throw new StaleCutError('the shards of a topic were joined')
     const { leader, epoch, hops } = later.leaders.get(bundle)!
     const before = this.#state.leaders.get(bundle)
     const isSame = before === undefined ? hops.length === 0 : before.leader === leader && before.epoch === epoch
@@ -99,11 +105,15 @@ export class LaneReader {
       const empty = { topicId: shardId, partition, logStartOffset: 0, nextOffset: 0, flushedOffset: 0, epochs: [], batches: [] }
       return partitions.get(partition) ?? partitions.set(partition, empty).get(partition)!
     }
+    // Before a split, the lanes had more partitions under this id.
+    const range = partitionsOf(storedTopicOfShard(later, shardId)!, shardId)
     for (const source of sources) {
-      const endSeq = bundle === internalBundle ? Infinity : source.heldSeq
-      for (const batch of source.batches.get(shardId) ?? []) if (batch.ref.seq < endSeq) append(tailOf(batch.partition), batch)
+      const endSeq = isInternalBundle(bundle) ? Infinity : source.heldSeq
+      for (const batch of source.batches.get(shardId) ?? [])
+        if (batch.ref.seq < endSeq && hasPartition(range, batch.partition)) append(tailOf(batch.partition), batch)
     }
     for (const { partition, offset } of sources.flatMap(({ logStarts }) => logStarts.filter(({ topicId }) => topicId === shardId))) {
+      if (!hasPartition(range, partition)) continue
       const tail = tailOf(partition)
       tail.logStartOffset = Math.max(tail.logStartOffset, Math.min(offset, tail.nextOffset))
     }
@@ -125,7 +135,8 @@ export class LaneReader {
         : { seq: null, body: await readTransfer(this.#store, lane, hop.transfer.number) }
     if (found === null) throw new StaleCutError(`the lane ${brokerId}/${incarnation} has no checkpoint`)
     if (typeof found.body === 'string') throw new StaleCutError(found.body)
-    const checkpoint = new CheckpointReader(found.body)
+    const stored = new CheckpointReader(found.body)
+    const checkpoint = hop.transfer?.isResharded === true ? byNewShards(stored, this.#state) : stored
     this.#sources.set(sourceOf(hop), { lane, checkpoint, endSeq: found.seq, batches: new Map(), logStarts: [], heldSeq: Infinity })
   }
 

@@ -1,9 +1,9 @@
 /** What each broker carries: partitions according to the journal, and traffic according to heartbeats. Plans change it as they grow. */
-import { internalBundle } from '../journal/cluster-changes.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { liveIncarnations } from '../journal/cluster-state.ts'
 import type { IncarnationRecord } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
+import { internalBundles } from '../journal/internal-bundles.ts'
 import { partitionsOf, shardIdsOf } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { Incarnation } from '../types.ts'
@@ -49,7 +49,7 @@ export class Loads {
     // After a move, the average of the old leader falls as that of the new one rises. Their sum is right at all times.
     for (const { bundles } of reports.values()) for (const [id, rate] of bundles) this.#rates.set(id, (this.#rates.get(id) ?? 0) + rate)
     // The partitions of internal topics do not count: they are many, whether they are used or not.
-    this.#add({ id: internalBundle, partitions: 0, traffic: 0, rack: undefined })
+    for (const id of internalBundles(state.leaders)) this.#add({ id, partitions: 0, traffic: 0, rack: undefined })
     for (const topic of state.topics.values()) if (!topic.internal) for (const bundle of idleBundlesOf(topic)) this.#add(bundle)
     // Kept topics weigh nothing, but a drain moves them.
     for (const topic of state.keptTopics.values())

@@ -5,7 +5,7 @@
  *
  * A bundle without hops has nothing to recover, and is served at once.
  */
-import type { BundleId } from '../journal/cluster-changes.ts'
+import type { BundleId, Resharding } from '../journal/cluster-changes.ts'
 import { leadsAt } from '../journal/cluster-state.ts'
 import { withLeaders } from '../journal/state.ts'
 import type { JournalState } from '../journal/state.ts'
@@ -15,7 +15,8 @@ import { recover } from '../recovery/recovery.ts'
 import type { RecoveryDependencies } from '../recovery/recovery.ts'
 import type { Settlement } from '../recovery/settlement.ts'
 import { resumeTables } from '../recovery/table-resumption.ts'
-import type { Transfers } from '../recovery/transfers.ts'
+import type { Destination, Transfers } from '../recovery/transfers.ts'
+import { canReshard } from '../recovery/transfers.ts'
 import { retry } from '../tasks/retry.ts'
 import { withTimeout } from '../timeout.ts'
 import type { LedTopic } from '../topic/led-topic.ts'
@@ -104,21 +105,31 @@ export class LedBundles {
    * Gives those of the bundles that are `serving` to another broker. Resolves when they have left, or when this process is fenced or stops.
    * If `to` no longer serves, they arrive here again. Several moves may run at once.
    */
-  async move(bundles: readonly BundleId[], to: Incarnation): Promise<void> {
+  move(bundles: readonly BundleId[], to: Incarnation): Promise<void> {
+    return this.#send(bundles, to)
+  }
+
+  /** Splits or joins shards, like a move. Nothing happens unless all of them are `serving` and the journal would take it. */
+  async reshard(resharding: Resharding): Promise<void> {
+    if (canReshard(this.#deps.journal.state, resharding)) await this.#send(resharding.bundles, resharding)
+  }
+
+  async #send(bundles: readonly BundleId[], to: Destination): Promise<void> {
     const { env, topics, transfers, settlement, observer, signal } = this.#deps
     const served = (): LedBundle[] => [...new Set(bundles)].flatMap(id => (this.statusOf(id) === 'serving' ? [this.#bundles.get(id)!] : []))
     const flushes = served().flatMap(({ id }) => topics.of(id).map(topic => topic.flushNow()))
     await withTimeout(env.clock, FLUSH_WAIT_MS, Promise.all(flushes))
     const leaving = served()
-    if (leaving.length === 0 || signal.aborted || this.#deps.isReadOnly) return
+    if (leaving.length < (typeof to === 'number' ? 1 : bundles.length) || signal.aborted || this.#deps.isReadOnly) return
     const startedMs = env.clock.monotonic()
     for (const led of leaving) led.status = 'leaving'
     for (const { id } of leaving) settlement.forget(id)
     this.#announce(leaving)
     const moved = leaving.flatMap(({ id }) => topics.of(id))
     await transfers.send(new Map(leaving.map(({ id, epoch }) => [id, epoch])), moved, to)
+    const toIncarnation = typeof to === 'number' ? to : to.into.map(({ leader }) => leader)
     if (!signal.aborted)
-      observer.info('moved', { topics: moved.length, toIncarnation: to, millis: Math.round(env.clock.monotonic() - startedMs) })
+      observer.info('moved', { topics: moved.length, toIncarnation, millis: Math.round(env.clock.monotonic() - startedMs) })
   }
 
   /** This process is fenced or stops: all bundles are `elsewhere`. */
@@ -137,7 +148,7 @@ export class LedBundles {
     if (leaders !== this.#seen) {
       this.#seen = leaders
       for (const led of this.#bundles.values()) {
-        if (isReadOnly || leadsAt(leaders, led.id, incarnation, led.epoch)) continue
+        if (isReadOnly ? !this.#isResharded(led.id) : leadsAt(leaders, led.id, incarnation, led.epoch)) continue
         this.#bundles.delete(led.id)
         settlement.forget(led.id)
         topics.release(led.id)
@@ -146,7 +157,7 @@ export class LedBundles {
       }
       for (const [id, { leader, epoch, hops }] of leaders) {
         if ((leader !== incarnation && !isReadOnly) || this.#bundles.has(id)) continue
-        const led: LedBundle = { id, epoch, status: hops.length > 0 || !this.#isStarted ? 'arriving' : 'serving' }
+        const led: LedBundle = { id, epoch, status: hops.length > 0 || !this.#isStarted || isReadOnly ? 'arriving' : 'serving' }
         this.#bundles.set(id, led)
         changed.push(led)
       }
@@ -154,6 +165,12 @@ export class LedBundles {
     if (this.#isStarted) topics.sync({ isForced: changed.length > 0 })
     this.#announce(changed)
     return changed.some(({ status }) => status === 'arriving')
+  }
+
+  /** Whether an open topic of the bundle has other shards by now. */
+  #isResharded(bundle: BundleId): boolean {
+    const { journal, topics } = this.#deps
+    return topics.of(bundle).some(({ record }) => (journal.state.topics.get(record.id) ?? record).shards !== record.shards)
   }
 
   #arriving(): LedBundle[] {

@@ -25,11 +25,13 @@ export const fieldIdsLevel = 5
 export const keptTopicsLevel = 5
 /** The level at which there may be links to other clusters. The first link raises the cluster to it. */
 export const linksLevel = 5
+/** The level at which partitions may change their shard, and a topic may have more than 16. The first split raises the cluster to it. */
+export const reshardingLevel = 5
 
-/** Names partitions that always have the same leader: the id of a topic or of one of its shards (`shards.ts`), or {@link internalBundle}. */
+/** Names partitions that always have the same leader: the id of a topic or of one of its shards (`shards.ts`), or an internal bundle. */
 export type BundleId = string
 
-/** The bundle of all internal topics. Its leader is the coordinator of all groups and transactions. */
+/** The first bundle of the internal topics (`internal-bundles.ts`). Its leader also does the work that a cluster needs once. */
 export const internalBundle: BundleId = 'internal'
 
 /** An advertised listener. */
@@ -80,6 +82,22 @@ export interface TransferRef {
   readonly number: number
   /** Their batches are in segments below it. */
   readonly endSeq: LogVersion
+  /** Set if its partitions may belong to other shards than those under whose ids it has them. */
+  readonly isResharded?: true
+}
+
+/** A shard has the partitions from `first` up to the next shard. Its id is this variant of the topic's id. */
+export interface ShardStart {
+  readonly first: number
+  readonly variant: number
+}
+
+/** A split or a join. For internal bundles, `first` is a slot. */
+export interface Resharding {
+  /** Neighbouring shards of one topic, in the order of their partitions. */
+  readonly bundles: readonly BundleId[]
+  /** The shards that get these partitions, in the same order. */
+  readonly into: readonly { readonly first: number; readonly leader: Incarnation }[]
 }
 
 /** `replaced`: a process with the same broker id has started. `silent`: its heartbeat has stopped. `stopped`: it has ended in order. */
@@ -120,6 +138,8 @@ export type ClusterChange =
       readonly bundles: readonly BundleId[]
       readonly transfer: TransferRef
     }
+  /** A planned move into other shards. One whose leader does not serve stays with `from`. */
+  | ({ readonly type: 'bundles-resharded'; readonly from: Incarnation; readonly transfer: TransferRef } & Resharding)
   /** The bundle should be led by this broker whenever it serves. Without `brokerId`, it may be led by any. Its leader moves it. */
   | { readonly type: 'bundle-assigned'; readonly bundle: BundleId; readonly brokerId?: number }
   /** The lane of their leader has all that a recovery of these bundles needs. */
@@ -145,6 +165,11 @@ export function decodeClusterChange(type: string, fields: JsonFields): ClusterCh
     case 'bundles-moved': {
       const transfer = decodeTransferRef(fields.object('transfer'))
       return { type, from: fields.count('from'), to: fields.count('to'), bundles: fields.stringList('bundles'), transfer }
+    }
+    case 'bundles-resharded': {
+      const transfer = decodeTransferRef(fields.object('transfer'))
+      const into = fields.list('into', shard => ({ first: shard.count('first'), leader: shard.count('leader') }))
+      return { type, from: fields.count('from'), bundles: fields.stringList('bundles'), into, transfer }
     }
     case 'bundle-assigned':
       return { type, bundle: fields.string('bundle'), ...(fields.has('brokerId') && { brokerId: fields.count('brokerId') }) }
@@ -191,5 +216,5 @@ function decodeSession(fields: JsonFields): Session {
 }
 
 export function decodeTransferRef(fields: JsonFields): TransferRef {
-  return { number: fields.count('number'), endSeq: fields.count('endSeq') }
+  return { number: fields.count('number'), endSeq: fields.count('endSeq'), ...(fields.has('isResharded') && { isResharded: true }) }
 }

@@ -4,11 +4,13 @@
  */
 import { assertNever } from '../types.ts'
 import type { Incarnation, LogVersion } from '../types.ts'
-import { clusterLevel, internalBundle, leadersLevel, shardsLevel } from './cluster-changes.ts'
+import { clusterLevel, internalBundle, leadersLevel, reshardingLevel, shardsLevel } from './cluster-changes.ts'
 import type { BundleId, ClusterChange, FenceReason } from './cluster-changes.ts'
-import { isLive, liveIncarnations, noLeader } from './cluster-state.ts'
+import { isLive, liveIncarnations, noLeader, sourceOf } from './cluster-state.ts'
 import type { ClusterState, Hop, IncarnationRecord, Leadership } from './cluster-state.ts'
 import type { TopicRecord } from './entries.ts'
+import { withInternalShards } from './internal-bundles.ts'
+import { resharded } from './resharding.ts'
 import { shardIdsOf, topicOfShard } from './shards.ts'
 
 type Change<Type> = Extract<ClusterChange, { type: Type }>
@@ -19,6 +21,7 @@ export interface ClusterDraft {
   incarnations(): Map<Incarnation, IncarnationRecord>
   leaders(): Map<BundleId, Leadership>
   assignments(): Map<BundleId, number>
+  topics(): Map<string, TopicRecord>
   setLevel(level: number): void
 }
 
@@ -48,6 +51,8 @@ export class ClusterFold {
         return this.#retire(change.incarnation)
       case 'bundles-moved':
         return this.#move(version, change)
+      case 'bundles-resharded':
+        return this.#reshard(version, change)
       case 'bundle-assigned':
         return this.#assign(change)
       case 'bundles-settled':
@@ -156,6 +161,29 @@ export class ClusterFold {
   #move(version: LogVersion, { from, to, bundles, transfer }: Change<'bundles-moved'>): boolean {
     if (!this.#leadsAll(from, bundles) || (to !== from && !this.#isServing(to))) return false
     this.#pass(version, [...new Set(bundles)], to, { incarnation: from, transfer })
+    return true
+  }
+
+  #reshard(version: LogVersion, change: Change<'bundles-resharded'>): boolean {
+    const { from, bundles, transfer } = change
+    const after = this.#state.level >= reshardingLevel && this.#leadsAll(from, bundles) ? resharded(this.#state, change) : null
+    if (after === null) return false
+    const leaders = this.#draft.leaders()
+    const before = bundles.map(id => leaders.get(id)!)
+    // The transfer may refer to the lanes of all earlier hops.
+    const earlier = new Map(before.flatMap(({ hops }) => hops).map(hop => [`${sourceOf(hop)} ${hop.epoch}`, hop]))
+    const last: Hop = {
+      incarnation: from,
+      transfer: { ...transfer, isResharded: true },
+      epoch: Math.max(...before.map(({ epoch }) => epoch)),
+    }
+    const hops = [...[...earlier.values()].sort((a, b) => a.epoch - b.epoch), last]
+    for (const id of bundles) leaders.delete(id)
+    for (const id of bundles) if (this.#state.assignments.has(id)) this.#draft.assignments().delete(id)
+    for (const [id, wanted] of after.leaders) leaders.set(id, { leader: this.#isServing(wanted) ? wanted : from, epoch: version, hops })
+    const topics = this.#draft.topics()
+    if (after.topic !== null) topics.set(after.topic.id, after.topic)
+    else for (const topic of topics.values()) if (topic.internal) topics.set(topic.id, withInternalShards(topic, leaders))
     return true
   }
 

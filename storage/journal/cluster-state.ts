@@ -1,17 +1,18 @@
 /** The part of the journal's state that says which brokers run and what they lead, and its form in snapshots. */
 import type { Incarnation, Uuid } from '../types.ts'
-import { decodeLevel, decodeRegistration, decodeTransferRef, fenceReasons, internalBundle } from './cluster-changes.ts'
+import { decodeLevel, decodeRegistration, decodeTransferRef, fenceReasons } from './cluster-changes.ts'
 import type { BundleId, Registration, TransferRef } from './cluster-changes.ts'
 import type { TopicRecord } from './entries.ts'
+import { internalBundleAt } from './internal-bundles.ts'
 import type { JsonFields } from './json-fields.ts'
-import { shardIdOf, shardIdsOf } from './shards.ts'
+import { shardIdOf, shardIdsOf, variantIn } from './shards.ts'
 
 export interface ClusterState {
   /** See `clusterLevel`. */
   readonly level: number
   /** Broker processes whose lane has not been retired, the oldest first. */
   readonly incarnations: ReadonlyMap<Incarnation, IncarnationRecord>
-  /** From level 2 on: the internal bundle, and all shards that are not purged. */
+  /** From level 2 on: the internal bundles, and all shards that are not purged. */
   readonly leaders: ReadonlyMap<BundleId, Leadership>
   /** The ids of the brokers to which bundles are assigned. */
   readonly assignments: ReadonlyMap<BundleId, number>
@@ -49,16 +50,16 @@ export interface Hop {
 export const noLeader: Incarnation = 0
 
 export function bundleOf(topic: TopicRecord, partition: number): BundleId {
-  return topic.internal ? internalBundle : shardIdOf(topic, partition)
+  return bundleOfShard(topic, shardIdOf(topic, partition))
 }
 
 /** In the order of their partitions. */
 export function bundlesOf(topic: TopicRecord): readonly BundleId[] {
-  return topic.internal ? [internalBundle] : shardIdsOf(topic)
+  return topic.internal ? shardIdsOf(topic).map(id => bundleOfShard(topic, id)) : shardIdsOf(topic)
 }
 
-export function bundleOfShard({ internal }: TopicRecord, shardId: Uuid): BundleId {
-  return internal ? internalBundle : shardId
+export function bundleOfShard({ id, internal }: TopicRecord, shardId: Uuid): BundleId {
+  return internal ? internalBundleAt(variantIn(id, shardId)) : shardId
 }
 
 /** Whether an incarnation still leads a bundle at this epoch. One that has left and returned has a later epoch. */

@@ -6,7 +6,7 @@ import type { LogEntry } from '../log/put-if-absent-log.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { Incarnation, LogVersion, Uuid } from '../types.ts'
 import { decodeClusterChange } from './cluster-changes.ts'
-import type { ClusterChange } from './cluster-changes.ts'
+import type { ClusterChange, ShardStart } from './cluster-changes.ts'
 import { decodeErasureChange } from './erasures.ts'
 import type { ErasureChange } from './erasures.ts'
 import type { JsonFields } from './json-fields.ts'
@@ -114,6 +114,8 @@ export interface TopicRecord {
   readonly deletion?: Deletion
   /** Set if a link has made the topic, as long as that link exists. */
   readonly mirror?: Mirror
+  /** Set from its first split or join on. Until then the shards follow from its config. Added partitions go to the last shard. */
+  readonly shards?: readonly ShardStart[]
 }
 
 export interface Deletion {
@@ -225,6 +227,9 @@ export function decodeTopic(fields: JsonFields): TopicRecord {
     ...(fields.has('configsOwner') && { configsOwner: fields.string('configsOwner') }),
     ...(fields.has('deletion') && { deletion: decodeDeletion(fields.object('deletion')) }),
     ...(fields.has('mirror') && { mirror: decodeMirror(fields.object('mirror')) }),
+    ...(fields.has('shards') && {
+      shards: fields.list('shards', shard => ({ first: shard.count('first'), variant: shard.count('variant') })),
+    }),
   }
 }
 

@@ -5,15 +5,19 @@
  * a shard by its id, and treat it like a topic of its own. Only the table is shared.
  */
 import type { PartitionRange, Uuid } from '../types.ts'
+import { reshardingLevel, shardsLevel } from './cluster-changes.ts'
+import type { ShardStart } from './cluster-changes.ts'
 import type { TopicRecord } from './entries.ts'
 
 /** The topic config with the number of consecutive partitions in a shard. Without it, a topic is one shard. */
 export const shardConfig = 'bayou.shard.partitions'
 
-/** Each shard commits to the table, and a Delta log on S3 takes fewer than ten commits a second. A power of two, for `variantOf`. */
-export const SHARDS_MAX = 16
+/** The values of one character of an id (`variantOf`). */
+export const SHARDS_MAX = 64
+/** The most that brokers below `reshardingLevel` understand. */
+const FIXED_SHARDS_MAX = 16
 
-type Shape = Pick<TopicRecord, 'partitions' | 'configs'>
+type Shape = Pick<TopicRecord, 'partitions' | 'configs' | 'shards'>
 
 const BASE64URL = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
 /** The character of an id in which those of the shards differ. */
@@ -21,7 +25,7 @@ const VARIED_AT = 20
 
 const idsByTopic = new WeakMap<TopicRecord, readonly Uuid[]>()
 
-/** The most partitions in one shard; Infinity if the topic has no such limit. */
+/** The partitions of a shard according to the config; Infinity without it. Only `shardsOf` tells the shards after a split or a join. */
 export function shardWidth({ configs }: Pick<TopicRecord, 'configs'>): number {
   const width = Number(configs[shardConfig] ?? 0)
   return Number.isInteger(width) && width > 0 ? width : Infinity
@@ -31,21 +35,33 @@ export function shardCount(topic: Shape): number {
   return shardIndexOf(topic, topic.partitions - 1) + 1
 }
 
+/** In the order of their partitions. */
+export function shardsOf(topic: Shape): readonly ShardStart[] {
+  const width = Math.min(shardWidth(topic), topic.partitions)
+  return topic.shards ?? Array.from({ length: shardCount(topic) }, (_, index) => ({ first: index * width, variant: index }))
+}
+
 /** The number of the shard that has a partition, counted from 0. */
-export function shardIndexOf(topic: Pick<TopicRecord, 'configs'>, partition: number): number {
-  return Math.floor(partition / shardWidth(topic))
+export function shardIndexOf(topic: Pick<TopicRecord, 'configs' | 'shards'>, partition: number): number {
+  const { shards } = topic
+  if (shards === undefined) return Math.floor(partition / shardWidth(topic))
+  let index = 0
+  for (let step = SHARDS_MAX / 2; step >= 1; step /= 2)
+    if (index + step < shards.length && shards[index + step]!.first <= partition) index += step
+  return index
 }
 
 /** In the order of their partitions. */
 export function shardIdsOf(topic: TopicRecord): readonly Uuid[] {
   let ids = idsByTopic.get(topic)
-  if (ids === undefined) idsByTopic.set(topic, (ids = Array.from({ length: shardCount(topic) }, (_, index) => variantOf(topic.id, index))))
+  if (ids === undefined) idsByTopic.set(topic, (ids = shardsOf(topic).map(({ variant }) => variantOf(topic.id, variant))))
   return ids
 }
 
-/** The id of the shard that has a partition. That of the first shard if there is no such partition. */
+/** The id of the shard that has a partition. That of some shard if there is no such partition. */
 export function shardIdOf(topic: TopicRecord, partition: number): Uuid {
-  return topic.configs[shardConfig] === undefined ? topic.id : (shardIdsOf(topic)[shardIndexOf(topic, partition)] ?? topic.id)
+  if (topic.shards === undefined && topic.configs[shardConfig] === undefined) return topic.id
+  return shardIdsOf(topic)[shardIndexOf(topic, partition)] ?? topic.id
 }
 
 /** Whether it is a whole topic, or the first shard of one. */
@@ -53,11 +69,14 @@ export function isFirstShard({ id, topicId }: { readonly id: Uuid; readonly topi
   return id === topicId
 }
 
-/** The partitions of a shard of the topic. */
+/** The partitions of a shard of the topic; none if it was joined to another. */
 export function partitionsOf(topic: TopicRecord, shardId: Uuid): PartitionRange {
-  const width = Math.min(shardWidth(topic), topic.partitions)
-  const first = shardId === topic.id ? 0 : shardIdsOf(topic).indexOf(shardId) * width
-  return { first, end: Math.min(first + width, topic.partitions) }
+  const { shards, partitions } = topic
+  const index = shardId === topic.id ? 0 : shardIdsOf(topic).indexOf(shardId)
+  if (index === -1) return { first: partitions, end: partitions }
+  if (shards !== undefined) return { first: shards[index]!.first, end: shards[index + 1]?.first ?? partitions }
+  const width = Math.min(shardWidth(topic), partitions)
+  return { first: index * width, end: Math.min((index + 1) * width, partitions) }
 }
 
 /** Finds the topic that has a shard. One lookup for the first shard, and up to `SHARDS_MAX` otherwise. */
@@ -66,13 +85,14 @@ export function topicOfShard(topics: ReadonlyMap<Uuid, TopicRecord>, shardId: Uu
   if (whole !== undefined || topics.size === 0 || shardId.length <= VARIED_AT) return whole
   for (let index = 1; index < SHARDS_MAX; index++) {
     const topic = topics.get(variantOf(shardId, index))
-    if (topic !== undefined && index < shardCount(topic)) return topic
+    if (topic !== undefined && shardIdsOf(topic).includes(shardId)) return topic
   }
   return undefined
 }
 
 /** Why a topic cannot get this shape, for its administrator; null if it can. `before` is null for a new topic. */
 export function shardsProblem(before: Shape | null, after: Shape & Pick<TopicRecord, 'internal'>): string | null {
+  if (after.shards !== undefined) return null
   const count = shardCount(after)
   if (count > 1 && after.internal) return `An internal topic cannot be split with ${shardConfig}.`
   if (count > SHARDS_MAX)
@@ -83,7 +103,18 @@ export function shardsProblem(before: Shape | null, after: Shape & Pick<TopicRec
     : `Partitions cannot change their shard: ${shardConfig} must be at least ${before.partitions}. Partitions that are added afterwards form new shards.`
 }
 
+/** The level of the cluster that the shards of a topic need. */
+export function levelOfShards(topic: Shape): number {
+  const count = shardCount(topic)
+  return topic.shards !== undefined || count > FIXED_SHARDS_MAX ? reshardingLevel : count > 1 ? shardsLevel : 1
+}
+
+/** Which variant of the topic's id a shard has. */
+export function variantIn(topicId: Uuid, shardId: Uuid): number {
+  return topicId === shardId ? 0 : BASE64URL.indexOf(topicId[VARIED_AT]!) ^ BASE64URL.indexOf(shardId[VARIED_AT]!)
+}
+
 /** Its own inverse. */
-function variantOf(id: Uuid, index: number): Uuid {
+export function variantOf(id: Uuid, index: number): Uuid {
   return index === 0 ? id : id.slice(0, VARIED_AT) + BASE64URL[BASE64URL.indexOf(id[VARIED_AT]!) ^ index] + id.slice(VARIED_AT + 1)
 }

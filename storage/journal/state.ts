@@ -6,7 +6,7 @@
 import { encodeChecked, parseChecked } from '../checked-json.ts'
 import { upgradeSnapshot } from '../old-formats/journal-snapshots.ts'
 import type { LogVersion, Uuid } from '../types.ts'
-import { keptTopicsLevel, leadersLevel, linksLevel, shardsLevel, trimLevel } from './cluster-changes.ts'
+import { keptTopicsLevel, leadersLevel, linksLevel, trimLevel } from './cluster-changes.ts'
 import { ClusterFold } from './cluster-fold.ts'
 import { decodeCluster, encodeCluster } from './cluster-state.ts'
 import type { ClusterState } from './cluster-state.ts'
@@ -16,6 +16,7 @@ import { decodeErasure, erasureAfter, erasuresLevel } from './erasures.ts'
 import type { RunningErasure } from './erasures.ts'
 import { holdResource, holdTopic, lengthOf, resourceLength } from './holdings.ts'
 import type { Holding, Holdings } from './holdings.ts'
+import { withInternalShards } from './internal-bundles.ts'
 import type { JsonFields } from './json-fields.ts'
 import { jsonFields } from './json-fields.ts'
 import { storedTopic, storedTopics } from './kept-topics.ts'
@@ -23,7 +24,7 @@ import type { KeptTopic, StoredTopics } from './kept-topics.ts'
 import { decodeLink, isMirror, withoutMirror } from './links.ts'
 import type { LinkRecord } from './links.ts'
 import { isRemembered, locationKey } from './locations.ts'
-import { shardCount, shardIdsOf, shardsProblem, topicOfShard } from './shards.ts'
+import { levelOfShards, shardIdsOf, shardsProblem, topicOfShard } from './shards.ts'
 
 export type { ResourceRecord }
 export { lengthOf }
@@ -135,6 +136,7 @@ export class JournalFold {
     incarnations: () => this.#map('incarnations'),
     leaders: () => this.#map('leaders'),
     assignments: () => this.#map('assignments'),
+    topics: () => this.#map('topics'),
     setLevel: level => (this.#state = { ...this.#state, level }),
   })
 
@@ -172,7 +174,7 @@ export class JournalFold {
         this.#state = { ...state, clusterId: change.clusterId }
         return true
       case 'topic-created':
-        if (!this.#createTopic(change.topic)) return false
+        if (!this.#createTopic(change.topic.internal ? withInternalShards(change.topic, state.leaders) : change.topic)) return false
         this.#cluster.topicCreated(change.topic, change.leader, change.shardLeaders)
         return true
       case 'topic-kept': {
@@ -222,7 +224,7 @@ export class JournalFold {
       }
       case 'partitions-created': {
         const topic = state.topics.get(change.id)
-        if (topic === undefined || change.partitions <= topic.partitions) return false
+        if (topic === undefined || change.partitions <= topic.partitions || (topic.internal && topic.shards !== undefined)) return false
         const grown = { ...topic, partitions: change.partitions, ...(change.owner !== undefined && { partitionsOwner: change.owner }) }
         if (!this.#reshape(topic, grown)) return false
         this.#cluster.partitionsCreated(grown, change.shardLeaders)
@@ -319,7 +321,7 @@ export class JournalFold {
 
   /** Sets the record of a topic, unless it cannot have these shards. */
   #reshape(before: TopicRecord | null, after: TopicRecord): boolean {
-    if (shardsProblem(before, after) !== null || (shardCount(after) > 1 && this.#state.level < shardsLevel)) return false
+    if (shardsProblem(before, after) !== null || this.#state.level < levelOfShards(after)) return false
     this.#map('topics').set(after.id, after)
     if (before !== null) holdTopic(this.#holdings, before, -1)
     holdTopic(this.#holdings, after, 1)

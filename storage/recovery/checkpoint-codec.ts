@@ -172,8 +172,15 @@ function encodeCommitLine({ topicId, version, commitId, body }: TopicCommit): Ui
   return Buffer.from(`${JSON.stringify(line)}\n`)
 }
 
+/** What a checkpoint or a transfer has, by shard. */
+export interface ShardStates {
+  readonly asOf: LogVersion
+  partitions(shardIds: Iterable<Uuid>): Iterable<PartitionCheckpoint>
+  commits(shardIds: Iterable<Uuid>): TopicCommit[]
+}
+
 /** Decodes the lines of some topics, because each of several successors needs only a part of a checkpoint. */
-export class CheckpointReader {
+export class CheckpointReader implements ShardStates {
   /** The checkpoint has all bundles that the journal had given to its writer up to this version. Infinity if it lacks none. */
   readonly asOf: LogVersion
   readonly #format: number

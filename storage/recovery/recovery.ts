@@ -20,10 +20,12 @@ import type { LaneId } from '../lane/types.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { backoffMs } from '../tasks/retry.ts'
 import type { Incarnation, LogVersion, Uuid } from '../types.ts'
+import type { ShardStates } from './checkpoint-codec.ts'
 import { followsLosses, quarantine, readLaneSource, readTransferSource } from './hop-source.ts'
 import type { HopSource } from './hop-source.ts'
 import type { MoveOffers } from './move-offers.ts'
 import type { LostObject, RecoveredState } from './recovered-state.ts'
+import { byNewShards } from './resharded-transfer.ts'
 
 export interface RecoveryDependencies {
   readonly store: ObjectStore
@@ -90,11 +92,12 @@ class Attempt {
 
   async #follow(topicIds: ReadonlySet<Uuid>, hops: readonly Hop[]): Promise<RecoveredState> {
     const sources: HopSource[] = []
-    let base: HopSource['checkpoint'] = null
+    let base: ShardStates | null = null
     for (let at = hops.length - 1; at >= 0 && base === null; at--) {
       const source = await this.#source(hops[at]!)
       sources.unshift(source)
       if (source.checkpoint !== null && (at === 0 || source.checkpoint.asOf >= hops[at]!.epoch)) base = source.checkpoint
+      if (base !== null && hops[at]!.transfer?.isResharded === true) base = byNewShards(base, this.#state)
     }
     const isWanted = ({ topicId }: { readonly topicId: Uuid }): boolean => topicIds.has(topicId)
     const lost = sources.flatMap(source => source.lost)

@@ -2,13 +2,17 @@
  * The old leader's side of planned moves. It seals the logs, waits until what they have accepted is durable, writes their state to a
  * transfer, and names that in the journal. The transfer and the segments that it refers to stay until no hop names it (P5).
  *
- * Sealed logs are never opened again. If the target has gone meanwhile, the bundles move to their old leader, which recovers them.
+ * Sealed logs are never opened again. If the target has gone meanwhile, or a split no longer fits, the bundles move to their old leader,
+ * which recovers them.
  */
 import type { Env } from '../env.ts'
-import type { BundleId, TransferRef } from '../journal/cluster-changes.ts'
+import type { BundleId, Resharding, TransferRef } from '../journal/cluster-changes.ts'
+import { reshardingLevel } from '../journal/cluster-changes.ts'
 import { leadsAt, openHops } from '../journal/cluster-state.ts'
 import type { JournalChange } from '../journal/entries.ts'
 import type { Journal } from '../journal/journal.ts'
+import { brokersBelow, raisesTo } from '../journal/levels.ts'
+import { resharded } from '../journal/resharding.ts'
 import type { JournalState } from '../journal/state.ts'
 import { writeTransfer } from '../lane/checkpoint-store.ts'
 import type { LaneWriter } from '../lane/lane-writer.ts'
@@ -34,6 +38,9 @@ export interface TransfersConfig {
 
 /** Bundles with the epochs at which they are led. */
 export type Epochs = ReadonlyMap<BundleId, number>
+
+/** One broker for all bundles, or the shards that replace them. */
+export type Destination = Incarnation | Resharding
 
 export class Transfers {
   readonly #deps: TransfersConfig
@@ -62,7 +69,7 @@ export class Transfers {
   }
 
   /** Moves bundles, whose topics are `topics`. Resolves when the journal has the move, or when this process is fenced or stops. */
-  async send(bundles: Epochs, topics: readonly LedTopic[], to: Incarnation): Promise<void> {
+  async send(bundles: Epochs, topics: readonly LedTopic[], to: Destination): Promise<void> {
     const { store, journal, writer, checkpoints, offers, signal } = this.#deps
     for (const topic of topics) topic.seal()
     if (topics.some(topic => topic.hasPending)) await writer.flush()
@@ -72,11 +79,12 @@ export class Transfers {
     const segments = unflushedSegments(topics, writer.lane.incarnation)
     checkpoints.hold(segments)
     const body = await checkpoints.encodeTransfer(topics)
-    offers.offerTransfer(to, transfer.number, body)
+    const leaders = new Set(typeof to === 'number' ? [to] : to.into.map(({ leader }) => leader))
+    for (const leader of leaders) offers.offerTransfer(leader, transfer.number, body)
     await this.#insist(() => writeTransfer(store, writer.lane, transfer.number, body))
     await this.#insist(() => journal.append(state => this.#changes(state, bundles, to, transfer), { signal }))
     if (signal.aborted) return
-    offers.offerEntries(to)
+    for (const leader of leaders) offers.offerEntries(leader)
     this.#decided.set(transfer.number, segments)
   }
 
@@ -93,11 +101,15 @@ export class Transfers {
     }
   }
 
-  #changes({ leaders, incarnations }: JournalState, epochs: Epochs, to: Incarnation, transfer: TransferRef): JournalChange[] {
+  #changes(state: JournalState, epochs: Epochs, to: Destination, transfer: TransferRef): JournalChange[] {
+    const { leaders, incarnations } = state
     const from = this.#deps.writer.lane.incarnation
     const bundles = [...epochs.keys()].filter(id => leadsAt(leaders, id, from, epochs.get(id)!))
     if (bundles.length === 0) return []
-    return [{ type: 'bundles-moved', from, to: incarnations.get(to)?.status === 'serving' ? to : from, bundles, transfer }]
+    if (typeof to !== 'number' && bundles.length === epochs.size && canReshard(state, to))
+      return [...raisesTo(state, reshardingLevel), { type: 'bundles-resharded', from, bundles: to.bundles, into: to.into, transfer }]
+    const target = typeof to === 'number' && incarnations.get(to)?.status === 'serving' ? to : from
+    return [{ type: 'bundles-moved', from, to: target, bundles, transfer }]
   }
 
   /** Repeats a write also if the store refuses it: no other way leads to logs that accept records. */
@@ -111,6 +123,11 @@ export class Transfers {
       if (!when(error)) throw error
     })
   }
+}
+
+/** Whether the journal would take a split or a join of its leader now. */
+export function canReshard(state: JournalState, resharding: Resharding): boolean {
+  return brokersBelow(state, reshardingLevel).length === 0 && resharded(state, resharding) !== null
 }
 
 function unflushedSegments(topics: readonly LedTopic[], incarnation: Incarnation): ReadonlySet<LogVersion> {

@@ -7,6 +7,7 @@ import { internalBundle } from '../journal/cluster-changes.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { bundleOfShard } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
+import { isInternalBundle } from '../journal/internal-bundles.ts'
 import { storedTopic, storedTopicOfShard, storedTopics } from '../journal/kept-topics.ts'
 import { isAttached } from '../journal/locations.ts'
 import { isFirstShard, shardIdsOf, topicOfShard } from '../journal/shards.ts'
@@ -63,7 +64,7 @@ export class OpenTopics {
 
   /** The open topics of a bundle. */
   of(bundle: BundleId): LedTopic[] {
-    if (bundle === internalBundle) return [...this.values()].filter(({ record }) => record.internal)
+    if (isInternalBundle(bundle)) return [...this.values()].filter(topic => topic.bundle === bundle)
     const topic = this.get(bundle)
     return topic === null ? [] : [topic]
   }
@@ -123,7 +124,10 @@ export class OpenTopics {
 
   #shardsOf(bundle: BundleId): { readonly id: Uuid; readonly record: TopicRecord }[] {
     const { state } = this.#services.journal
-    if (bundle === internalBundle) return [...state.topics.values()].flatMap(record => (record.internal ? [{ id: record.id, record }] : []))
+    if (isInternalBundle(bundle)) {
+      const internal = [...state.topics.values()].filter(record => record.internal)
+      return internal.flatMap(record => shardIdsOf(record).flatMap(id => (bundleOfShard(record, id) === bundle ? [{ id, record }] : [])))
+    }
     const record = storedTopicOfShard(state, bundle)
     return record === undefined ? [] : [{ id: bundle, record }]
   }

@@ -1,7 +1,10 @@
 /** How the fold assigns the shards of a topic to brokers, and which shapes of a topic it refuses. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { bundleOf } from '../../../storage/journal/cluster-state.ts'
 import type { JournalChange, TopicRecord } from '../../../storage/journal/entries.ts'
+import { internalBundleOf } from '../../../storage/journal/internal-bundles.ts'
+import { raisesTo } from '../../../storage/journal/levels.ts'
 import { SHARDS_MAX, partitionsOf, shardConfig, shardIdOf, shardIdsOf, topicOfShard } from '../../../storage/journal/shards.ts'
 import { applyEntry, decodeSnapshot, emptyJournalState, encodeSnapshot } from '../../../storage/journal/state.ts'
 import type { JournalState } from '../../../storage/journal/state.ts'
@@ -79,6 +82,63 @@ test('a change is void if a partition would change its shard, or if there would 
     ['4', undefined, undefined, '5'],
   )
   assert.deepEqual([widthAfter(topic(4, 2), 3), widthAfter(topic(4, 2), 4), widthAfter(topic(4, 2))], ['2', '2', '2'])
-  const full = after(cluster(3), raise, { type: 'topic-created', topic: topic(SHARDS_MAX, 1) })
-  assert.equal(after(full, { type: 'partitions-created', id, partitions: SHARDS_MAX + 1 }).topics.get(id)!.partitions, SHARDS_MAX)
+  for (const [level, most] of [
+    [3, 16],
+    [5, SHARDS_MAX],
+  ]) {
+    const full = after(cluster(level), ...raisesTo(cluster(level), level), { type: 'topic-created', topic: topic(most, 1) })
+    assert.equal(after(full, { type: 'partitions-created', id, partitions: most + 1 }).topics.get(id)!.partitions, most)
+  }
+})
+
+const resharding = (from, bundles, ...into) => ({
+  type: 'bundles-resharded',
+  from,
+  bundles,
+  into: into.map(([first, leader]) => ({ first, leader })),
+  transfer: { number: 0, endSeq: 0 },
+})
+const rangesOf = ({ topics }) => shardIdsOf(topics.get(id)).map(shard => Object.values(partitionsOf(topics.get(id), shard)).join('-'))
+const newest = () => after(cluster(5, 5), ...raisesTo(cluster(5, 5), 5))
+
+test('a leader splits and joins its shards, and the others keep their ids', () => {
+  const split = after(after(newest(), { type: 'topic-created', topic: topic(10) }), resharding(2, [id], [0, 2], [7, 4]))
+  const again = after(split, resharding(2, [id], [0, 2], [3, 99]))
+  assert.deepEqual(
+    [rangesOf(again), leadersOf(again)],
+    [
+      ['0-3', '3-7', '7-10'],
+      [2, 2, 4],
+    ],
+  )
+  const [, second, third] = shardIdsOf(again.topics.get(id))
+  assert.equal(third, shardIdsOf(split.topics.get(id))[1])
+  assert.deepEqual(
+    [2, 3, 6, 7].map(partition => shardIdOf(again.topics.get(id), partition)),
+    [id, second, second, third],
+  )
+  assert.deepEqual(decodeSnapshot(encodeSnapshot(again)), again)
+  const misfits = [
+    resharding(2, [second, third], [3, 2]),
+    resharding(2, [second, id], [3, 2]),
+    resharding(2, [second], [4, 2]),
+    resharding(2, [second], [3, 2], [7, 2]),
+    resharding(2, [second], [3, 2], [3, 2]),
+    resharding(2, [second]),
+    resharding(2, []),
+  ]
+  for (const misfit of misfits) assert.deepEqual(after(again, misfit).leaders, again.leaders)
+  const joined = after(again, resharding(2, [id, second], [0, 2]), { type: 'partitions-created', id, partitions: 12 })
+  assert.deepEqual([rangesOf(joined), joined.leaders.has(second), topicOfShard(joined.topics, second)], [['0-7', '7-12'], false, undefined])
+})
+
+test('an internal topic has the shards of the internal bundles, whether it is created before or after their split', () => {
+  const split = resharding(2, ['internal'], [0, 2], [1, 4], [13, 4], [32, 2], [63, 4])
+  for (const partitions of [1, 3, 50, 64, 200]) {
+    const created = { type: 'topic-created', topic: { ...topic(partitions), internal: true } }
+    const [before, later] = [after(newest(), created, split), after(newest(), split, created)]
+    assert.deepEqual([before.topics, before.leaders], [later.topics, later.leaders])
+    for (let partition = 0; partition < partitions; partition++)
+      assert.equal(bundleOf(later.topics.get(id), partition), internalBundleOf(later.leaders, partition, partitions))
+  }
 })

@@ -1,0 +1,40 @@
+/** Splits and joins: which shards a topic has after some neighbouring ones were replaced (docs/CLUSTER.md, "Splits and joins"). */
+import type { Incarnation, Uuid } from '../types.ts'
+import type { BundleId, Resharding, ShardStart } from './cluster-changes.ts'
+import type { TopicRecord } from './entries.ts'
+import { SLOTS, firstSlots, internalBundleAt, isInternalBundle } from './internal-bundles.ts'
+import { SHARDS_MAX, shardsOf, topicOfShard, variantOf } from './shards.ts'
+
+export interface Resharded {
+  /** With its new shards. Null for the internal topics, whose shards follow from their bundles. */
+  readonly topic: TopicRecord | null
+  /** The new bundles with the leaders that are asked for. The first has the id of the first old one. */
+  readonly leaders: ReadonlyMap<BundleId, Incarnation>
+}
+
+interface State {
+  readonly topics: ReadonlyMap<Uuid, TopicRecord>
+  readonly leaders: ReadonlyMap<BundleId, unknown>
+}
+
+/** Returns null if the change does not fit the state. */
+export function resharded(state: State, { bundles, into }: Resharding): Resharded | null {
+  if (bundles.length === 0) return null
+  const topic = isInternalBundle(bundles[0]!) ? null : topicOfShard(state.topics, bundles[0]!)
+  if (topic === undefined || topic?.internal === true) return null
+  const before = topic === null ? firstSlots(state.leaders).map(slot => ({ first: slot, variant: slot })) : shardsOf(topic)
+  const idOf = ({ variant }: ShardStart): BundleId => (topic === null ? internalBundleAt(variant) : variantOf(topic.id, variant))
+  const ids = before.map(idOf)
+  const at = ids.indexOf(bundles[0]!)
+  if (bundles.some((id, i) => ids[at + i] !== id) || into[0]?.first !== before[at]!.first) return null
+  const end = before[at + bundles.length]?.first ?? topic?.partitions ?? SLOTS
+  if (into.some(({ first }, i) => first >= (into[i + 1]?.first ?? end))) return null
+  const taken = new Set(before.toSpliced(at + 1, bundles.length - 1).map(({ variant }) => variant))
+  const variants = [before[at]!.variant, ...Array.from({ length: SHARDS_MAX }, (_, variant) => variant).filter(one => !taken.has(one))]
+  if (into.length > variants.length) return null
+  const made = into.map(({ first }, i) => ({ first, variant: topic === null ? first : variants[i]! }))
+  return {
+    topic: topic && { ...topic, shards: before.toSpliced(at, bundles.length, ...made) },
+    leaders: new Map(made.map((shard, i) => [idOf(shard), into[i]!.leader])),
+  }
+}
