@@ -17,7 +17,7 @@ export interface MemberOptions {
   readonly idleAfterMs?: number
 }
 
-export type MoveReason = 'drain' | 'assignment' | 'rack' | 'traffic' | 'partitions'
+export type MoveReason = 'drain' | 'assignment' | 'rack' | 'traffic' | 'partitions' | 'slots'
 
 export interface MemberObserver extends Pick<EngineObserver, 'info' | 'warn'> {
   /** This broker has given bundles to another one. */

@@ -3,7 +3,7 @@ import type { BundleId } from '../journal/cluster-changes.ts'
 import { liveIncarnations } from '../journal/cluster-state.ts'
 import type { IncarnationRecord } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
-import { internalBundles } from '../journal/internal-bundles.ts'
+import { internalBundles, slotsOf } from '../journal/internal-bundles.ts'
 import { partitionsOf, shardIdsOf } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { Incarnation } from '../types.ts'
@@ -12,8 +12,8 @@ import type { Traffic } from './heartbeat-object.ts'
 /** The topic config that names the rack in which the leader should be. */
 export const rackConfig = 'bayou.rack'
 
-const measures = ['partitions', 'traffic'] as const
-/** `traffic` is in bytes per second. */
+const measures = ['partitions', 'traffic', 'slots'] as const
+/** `traffic` is in bytes per second. `slots` are those of internal bundles, and stand for their groups and transactional ids. */
 export type Measure = (typeof measures)[number]
 
 export interface BundleLoad extends Readonly<Record<Measure, number>> {
@@ -24,6 +24,8 @@ export interface BundleLoad extends Readonly<Record<Measure, number>> {
 }
 
 export interface BrokerLoad extends IncarnationRecord, Record<Measure, number> {}
+
+export const weightless = { partitions: 0, traffic: 0, slots: 0, rack: undefined }
 
 /** Kept between entries of the journal, because the loads of tens of thousands of shards are summed up after each. */
 const idleBundles = new WeakMap<TopicRecord, readonly BundleLoad[]>()
@@ -42,6 +44,7 @@ export class Loads {
     const brokers = liveIncarnations(state).map(broker => ({
       ...broker,
       partitions: 0,
+      slots: 0,
       traffic: reports.get(broker.incarnation)?.rest ?? 0,
     }))
     this.#brokers = new Map(brokers.map(broker => [broker.incarnation, broker]))
@@ -49,13 +52,14 @@ export class Loads {
     // After a move, the average of the old leader falls as that of the new one rises. Their sum is right at all times.
     for (const { bundles } of reports.values()) for (const [id, rate] of bundles) this.#rates.set(id, (this.#rates.get(id) ?? 0) + rate)
     // The partitions of internal topics do not count: they are many, whether they are used or not.
-    for (const id of internalBundles(state.leaders)) this.#add({ id, partitions: 0, traffic: 0, rack: undefined })
+    for (const id of internalBundles(state.leaders)) {
+      const { first, end } = slotsOf(state.leaders, id)
+      this.#add({ ...weightless, id, slots: end - first })
+    }
     for (const topic of state.topics.values()) if (!topic.internal) for (const bundle of idleBundlesOf(topic)) this.#add(bundle)
     // Kept topics weigh nothing, but a drain moves them.
-    for (const topic of state.keptTopics.values())
-      for (const id of shardIdsOf(topic)) this.#add({ id, partitions: 0, traffic: 0, rack: undefined })
-    for (const topic of state.deletedTopics.values())
-      for (const id of shardIdsOf(topic)) this.#add({ id, partitions: 0, traffic: 0, rack: undefined, isDeleted: true })
+    for (const topic of state.keptTopics.values()) for (const id of shardIdsOf(topic)) this.#add({ ...weightless, id })
+    for (const topic of state.deletedTopics.values()) for (const id of shardIdsOf(topic)) this.#add({ ...weightless, id, isDeleted: true })
   }
 
   /** Undefined unless the incarnation is live. */
@@ -107,7 +111,7 @@ function idleBundlesOf(topic: TopicRecord): readonly BundleLoad[] {
   if (bundles === undefined) {
     bundles = shardIdsOf(topic).map(id => {
       const { first, end } = partitionsOf(topic, id)
-      return { id, partitions: end - first, traffic: 0, rack: topic.configs[rackConfig] }
+      return { ...weightless, id, partitions: end - first, rack: topic.configs[rackConfig] }
     })
     idleBundles.set(topic, bundles)
   }

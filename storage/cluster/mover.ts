@@ -1,9 +1,9 @@
 /** Moves bundles of this process to other brokers: at once if they must not stay, and from time to time for balance. */
 import { atOnce } from '../at-once.ts'
 import type { LedBundles } from '../engine/led-bundles.ts'
-import { internalBundle } from '../journal/cluster-changes.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { liveIncarnations } from '../journal/cluster-state.ts'
+import { isInternalBundle } from '../journal/internal-bundles.ts'
 import { storedTopicOfShard } from '../journal/kept-topics.ts'
 import type { Incarnation } from '../types.ts'
 import { Alarm, peersOf, within } from './context.ts'
@@ -35,6 +35,7 @@ const explanations: Readonly<Record<MoveReason, string>> = {
   rack: 'it is in their rack',
   traffic: 'it has less traffic',
   partitions: 'it has fewer partitions',
+  slots: 'it coordinates fewer groups',
 }
 
 export class Mover {
@@ -130,7 +131,7 @@ export class Mover {
     const ids = moves.map(({ bundle }) => bundle)
     const names = ids.slice(0, NAMED_MAX).map(id => storedTopicOfShard(journal.state, id)?.name ?? '(internal topics)')
     observer.info(`moving topics to broker ${to.brokerId}, because ${explanations[reason]}`, { count: ids.length, topics: names })
-    if (reason === 'drain' && ids.includes(internalBundle)) await env.clock.sleep(COORDINATOR_GRACE_MS, signal)
+    if (reason === 'drain' && ids.some(isInternalBundle)) await env.clock.sleep(COORDINATOR_GRACE_MS, signal)
     await bundles.move(ids, to.incarnation)
     observer.moved?.(reason, ids.filter(id => journal.state.leaders.get(id)?.leader === to.incarnation).length)
   }

@@ -2,7 +2,7 @@
 import type { TopicRecord } from '../journal/entries.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { Incarnation, Uuid } from '../types.ts'
-import { Loads, rackConfig } from './loads.ts'
+import { Loads, rackConfig, weightless } from './loads.ts'
 import { place } from './plans.ts'
 
 export class Placement {
@@ -17,7 +17,7 @@ export class Placement {
       this.#chosen.clear()
     }
     if (!this.#chosen.has(id))
-      this.#chosen.set(id, place(this.#loads, { id, partitions, traffic: 0, rack: configs[rackConfig] })?.incarnation)
+      this.#chosen.set(id, place(this.#loads, { ...weightless, id, partitions, rack: configs[rackConfig] })?.incarnation)
     return this.#chosen.get(id)
   }
 }

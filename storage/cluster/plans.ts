@@ -1,6 +1,6 @@
 /** Decides which broker should lead a bundle (docs/CLUSTER.md, "Heartbeats and balance"). Each function enters its plan in `loads`. */
-import { internalBundle } from '../journal/cluster-changes.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
+import { SLOTS } from '../journal/internal-bundles.ts'
 import type { Incarnation } from '../types.ts'
 import type { MoveReason } from './context.ts'
 import type { BrokerLoad, BundleLoad, Loads, Measure } from './loads.ts'
@@ -16,7 +16,7 @@ export const BUSY_BROKER = 1024 * 1024
 /** Bytes per second below which a bundle counts by its partitions alone. */
 const BUSY_BUNDLE = 4 * 1024
 /** Differences between two brokers below this share of the mean are left as they are. */
-const TOLERANCE: Readonly<Record<Measure, number>> = { partitions: 0.2, traffic: 0.4 }
+const TOLERANCE: Readonly<Record<Measure, number>> = { partitions: 0.2, traffic: 0.4, slots: 0.2 }
 /** A bundle moves only if it is at most this share of the difference, so that noise cannot make the way back look better. */
 const GAP_SHARE_MAX = 0.75
 /** Bundles in one plan. It bounds the size of journal entries and transfers, and the time for which producers wait. */
@@ -29,7 +29,7 @@ const HOPS_MAX = { rack: 8, assignment: 128 }
 
 /** Gives a bundle to the least loaded broker that may lead it. Returns undefined if there is none. */
 export function place(loads: Loads, bundle: BundleLoad, from?: BrokerLoad): BrokerLoad | undefined {
-  const to = least(loads.allowed(bundle), bundle.traffic >= BUSY_BUNDLE ? 'traffic' : 'partitions')
+  const to = least(loads.allowed(bundle), isOneOfCoordinators(bundle) ? 'slots' : bundle.traffic >= BUSY_BUNDLE ? 'traffic' : 'partitions')
   if (to !== undefined) loads.shift(bundle, from, to)
   return to
 }
@@ -58,9 +58,9 @@ export function requiredMoves(loads: Loads, own: BrokerLoad, bundles: readonly B
 }
 
 /**
- * The moves that bring `own` down to the mean, first of traffic and then of partitions. Each narrows the difference between two brokers,
- * and none for partitions gives its target a reason to move for traffic, so they come to an end. The internal topics stay, because their
- * move interrupts all groups.
+ * The moves that bring `own` down to the mean, first of traffic and then of partitions and slots. Each narrows the difference between two
+ * brokers, and none of the latter gives its target a reason to move for traffic, so they come to an end. Internal topics that are not spread
+ * stay, because their move interrupts all groups.
  */
 export function balancingMoves(loads: Loads, own: BrokerLoad, bundles: readonly BundleLoad[]): Move[] {
   const moves = new Map<BundleId, Move>()
@@ -69,7 +69,7 @@ export function balancingMoves(loads: Loads, own: BrokerLoad, bundles: readonly 
     if (loads.targets.every(to => own[measure] - to[measure] <= TOLERANCE[measure] * mean)) return
     for (const bundle of bundles.toSorted((a, b) => b[measure] - a[measure] || a.traffic - b.traffic)) {
       if (own[measure] <= mean || moves.size === MOVES_MAX) return
-      if (bundle.id === internalBundle || moves.has(bundle.id)) continue
+      if ((bundle.slots > 0 && !isOneOfCoordinators(bundle)) || bundle[measure] === 0 || moves.has(bundle.id)) continue
       const fits = (to: BrokerLoad): boolean => bundle[measure] <= GAP_SHARE_MAX * (own[measure] - to[measure]) && accepts(to, bundle)
       const to = least(loads.allowed(bundle).filter(fits), measure)
       if (to === undefined) continue
@@ -79,8 +79,13 @@ export function balancingMoves(loads: Loads, own: BrokerLoad, bundles: readonly 
   }
   if (own.traffic >= BUSY_BROKER) shed('traffic', (_, { traffic }) => traffic >= BUSY_BUNDLE)
   const trafficMax = Math.max(GAP_SHARE_MAX * BUSY_BROKER, loads.mean('traffic'))
-  shed('partitions', (to, { traffic }) => traffic < BUSY_BUNDLE || to.traffic + traffic <= trafficMax)
+  for (const measure of ['partitions', 'slots'] as const)
+    shed(measure, (to, { traffic }) => traffic < BUSY_BUNDLE || to.traffic + traffic <= trafficMax)
   return [...moves.values()]
+}
+
+function isOneOfCoordinators({ slots }: BundleLoad): boolean {
+  return slots > 0 && slots < SLOTS
 }
 
 /** Among equals, the one with fewer partitions, and then the oldest. */

@@ -6,6 +6,8 @@ import type { Traffic } from './heartbeat-object.ts'
 
 /** The time constant of the averages. It is the same for all brokers, because their averages are added. */
 const AVERAGE_MS = 30_000
+/** A request for a coordinator takes about as much time of the main thread as so many bytes of records. */
+const REQUEST_BYTES = 16 * 1024
 
 export class TrafficMeter {
   readonly #clock: Clock
@@ -36,7 +38,7 @@ export class TrafficMeter {
       else this.#rates.set(id, rate * kept)
     }
     for (const topic of this.#topics()) {
-      const total = topic.bytesIn + topic.bytesOut
+      const total = topic.bytesIn + topic.bytesOut + topic.requests * REQUEST_BYTES
       const bytes = total - (this.#counted.get(topic) ?? 0)
       if (bytes === 0) continue
       this.#counted.set(topic, total)

@@ -34,6 +34,22 @@ export function firstSlots(leaders: Bundles): number[] {
   return internalBundles(leaders).map(name => slots.get(name)!)
 }
 
+/** The slots of a bundle. */
+export function slotsOf(leaders: Bundles, bundle: BundleId): { readonly first: number; readonly end: number } {
+  const first = slots.get(bundle)!
+  let end = first + 1
+  while (end < SLOTS && !leaders.has(names[end]!)) end++
+  return { first, end }
+}
+
+const spread = new WeakMap<Bundles, boolean>()
+
+/** Whether there are several internal bundles. Only for states that no longer change, because the result is cached. */
+export function isSpread(leaders: Bundles): boolean {
+  if (!spread.has(leaders)) spread.set(leaders, internalBundles(leaders).length > 1)
+  return spread.get(leaders)!
+}
+
 /** The bundle that has a partition of an internal topic with `count` partitions, or will have it when the topic is created. */
 export function internalBundleOf(leaders: Bundles, partition: number, count: number): BundleId {
   let slot = Math.floor((partition * SLOTS) / count)

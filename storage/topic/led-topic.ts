@@ -87,6 +87,8 @@ export class LedTopic implements TableOwner, ScheduledTopic, RetainedTopic, Repa
   bytesIn = 0
   /** Bytes of batches that this leader has sent to consumers. */
   bytesOut = 0
+  /** Of an internal topic: requests that its coordinator has got. */
+  requests = 0
   /** Moves of log starts that are not durable yet. */
   pendingControls = 0
   checkedFiles: readonly string[] | null = null
