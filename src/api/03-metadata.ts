@@ -97,7 +97,10 @@ function resolve(
 async function create(name: string, request: MetadataRequest, broker: Broker, context: RequestContext): Promise<TopicResult> {
   if (await broker.links.willMirror(name)) return failed(name, KafkaError.LEADER_NOT_AVAILABLE)
   const created = await broker.topics.autoCreate(name, ownerOf(context.principal))
-  if (created.kind === 'ok') return describe(created.topic, request, broker, context)
+  if (created.kind === 'ok') {
+    if (!broker.leaders.isAlone) await broker.announcer.announce([])
+    return describe(created.topic, request, broker, context)
+  }
   // Clients retry after LEADER_NOT_AVAILABLE until the topic exists.
   return failed(name, created.code === KafkaError.REQUEST_TIMED_OUT ? KafkaError.LEADER_NOT_AVAILABLE : created.code)
 }

@@ -32,6 +32,8 @@ export interface Needs {
 
 export interface RoutingRule {
   readonly needs: (needs: Needs, request: never) => void
+  /** Set for what every client asks again and again. Beyond a budget of reads, the state that is known answers it. */
+  readonly isLookUp?: true
   /** Set if other brokers must know of the change before the client does. Returns the ids of the topics that were created. */
   readonly announces?: (response: never) => readonly string[]
   /** How long the response waits for a broker that does not answer, if longer than the interval of its polls. */
@@ -47,6 +49,7 @@ const byPartitionIndex = ({ partitionIndex }: { readonly partitionIndex: number 
 
 const nothing: RoutingRule = { needs: () => undefined }
 const journal: RoutingRule = { needs: needs => needs.journal() }
+const lookUp: RoutingRule = { ...journal, isLookUp: true }
 const changes: RoutingRule = { ...journal, announces: () => [] }
 const coordinator: RoutingRule = { needs: needs => needs.coordinator() }
 const administersGroups: RoutingRule = {
@@ -155,6 +158,12 @@ const rules: Readonly<Record<string, RoutingRule>> = {
   AlterShareGroupOffsets: administersGroups,
   DeleteShareGroupOffsets: administersGroups,
 
+  Metadata: lookUp,
+  FindCoordinator: lookUp,
+  DescribeCluster: lookUp,
+  DescribeTopicPartitions: lookUp,
+  DescribeConfigs: lookUp,
+
   CreateTopics: { ...journal, announces: ({ topics }: CreateTopicsResponse) => topics.flatMap(({ topicId }) => topicId ?? []) },
   DeleteTopics: { ...changes, announceWaitMs: JOURNAL_LEASE_MS },
   CreatePartitions: changes,
@@ -165,6 +174,7 @@ const rules: Readonly<Record<string, RoutingRule>> = {
   AlterClientQuotas: changes,
   AlterUserScramCredentials: changes,
   AlterPartitionReassignments: changes,
+  ElectLeaders: changes,
 
   // A client that is not authenticated causes no request to the store.
   ApiVersions: nothing,

@@ -8,6 +8,7 @@ import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { bundleOf } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { shardCount } from '../../storage/journal/shards.ts'
+import { peerBroker } from '../security/principal.ts'
 import type { RegisteredHandler } from '../server/dispatch.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { routingRuleOf } from './routing-rules.ts'
@@ -22,7 +23,7 @@ export interface Forwarding {
 
 /** Returns the handler with the waiting in front of it, and the hints for clients behind it. */
 export function routed(handler: RegisteredHandler, forwarding: Forwarding | null = null): RegisteredHandler {
-  const { needs, hint, announces, announceWaitMs } = routingRuleOf(handler.api.name)
+  const { needs, hint, announces, announceWaitMs, isLookUp } = routingRuleOf(handler.api.name)
   const unmet = (request: unknown, broker: Broker, context: RequestContext, isForwarded = false): UnmetNeeds => {
     const found = new UnmetNeeds(broker, context, isForwarded)
     needs(found, request as never)
@@ -45,6 +46,8 @@ export function routed(handler: RegisteredHandler, forwarding: Forwarding | null
     handle(request, services, context) {
       const broker = services as Broker
       if (forwarding?.takes(request, context) === true) return forward(forwarding, request, broker, context)
+      // The look-ups of other brokers are announcements.
+      if (isLookUp && context.principal !== peerBroker && !broker.leaders.grantLookUpRead()) return answer(request, broker, context)
       const { isJournalDue, isLeaseDue, moving } = unmet(request, broker, context)
       if (!isJournalDue && !isLeaseDue && moving === null) return answer(request, broker, context)
       const wait = async (): Promise<void> => {

@@ -8,11 +8,15 @@ import type { Journal } from '../../storage/journal/journal.ts'
 /** The mean time between two reads at least, and the reads that may follow each other without a pause. */
 const INTERVAL_MS = 50
 const BURST = 40
+/** The same interval for the reads of look-ups. */
+const LOOK_UP_INTERVAL_MS = 1000
+/** A broker that runs polls more often, and a change that it was not told of is acknowledged after this time. */
+const STALE_MS = 2000
 /** After this time, requests are answered from the state that is known. */
 const READ_WAIT_MS = 1000
 
 export class JournalReads {
-  readonly #journal: Pick<Journal, 'poll'>
+  readonly #journal: Pick<Journal, 'poll' | 'polledMs'>
   readonly #clock: Clock
   /** Resolved by the read that begins next; null if no request waits for one. */
   #next: PromiseWithResolvers<void> | null = null
@@ -21,8 +25,9 @@ export class JournalReads {
   #isAway = false
   /** Monotonic time before which no read begins. */
   #allowedMs = -Infinity
+  #lookUpAllowedMs = -Infinity
 
-  constructor(journal: Pick<Journal, 'poll'>, clock: Clock) {
+  constructor(journal: Pick<Journal, 'poll' | 'polledMs'>, clock: Clock) {
     this.#journal = journal
     this.#clock = clock
   }
@@ -32,6 +37,14 @@ export class JournalReads {
     const { promise } = (this.#next ??= Promise.withResolvers())
     if (!this.#isRunning) void this.#run()
     return this.#isAway ? Promise.resolve() : promise
+  }
+
+  /** Returns whether a look-up should wait for a `read`, and charges it to the budget of look-ups if so. */
+  grantLookUp(): boolean {
+    const nowMs = this.#clock.monotonic()
+    if (nowMs < this.#lookUpAllowedMs) return nowMs - this.#journal.polledMs > STALE_MS
+    this.#lookUpAllowedMs = Math.max(this.#lookUpAllowedMs, nowMs - BURST * LOOK_UP_INTERVAL_MS) + LOOK_UP_INTERVAL_MS
+    return true
   }
 
   async #run(): Promise<void> {

@@ -146,6 +146,11 @@ export class Leaders {
     await this.#reads.read()
   }
 
+  /** Returns whether a look-up should wait for `refresh`. Each call counts as a look-up. */
+  grantLookUpRead(): boolean {
+    return !this.isAlone && this.#reads.grantLookUp()
+  }
+
   /** Whether a client that asks here for this bundle may know of an entry that this broker has not read. */
   mayBeNews(bundle: BundleId): boolean {
     return this.#deps.bundles.statusOf(bundle) === 'elsewhere' && !this.#justLeft.has(bundle)

@@ -34,6 +34,8 @@ export interface ChangeOptions {
   readonly timeoutMs?: number
   /** Only its link changes the partitions of a mirror, and the configs that follow the source. */
   readonly isByLink?: true
+  /** Clients repeat the use of a missing topic without end, so its refusal must cost no request to the store. */
+  readonly isByUse?: true
   /** The principal that asks for the change. */
   readonly owner?: Owner
 }

@@ -147,6 +147,7 @@ export class Topics {
       return 'kind' in changes ? changes : { kind: 'ok', topic: built }
     }
     const planned = build(journal.state)
+    if ('kind' in planned && options.isByUse) return planned.reason
     if ('location' in planned && !planned.internal && !isAttaching) isVacant = await this.#deps.engine.isVacant(planned.location)
     if (!isVacant) log.warn({ topic: name }, 'the folder named after a new topic holds files of another program: its table goes elsewhere')
     const outcome = await appendChange(
@@ -196,7 +197,7 @@ export class Topics {
       const partitions = (this.#creating.size + 1) * this.#deps.config['num.partitions']
       if (partitions > partitionsPerRequestMax(this.#deps.config) && !isInternalTopic(name))
         return error(KafkaError.POLICY_VIOLATION, EXCESSIVE_PARTITIONS)
-      creating = this.create(usedTopic(name, this.#deps.config), { owner }).finally(() => this.#creating.delete(name))
+      creating = this.create(usedTopic(name, this.#deps.config), { owner, isByUse: true }).finally(() => this.#creating.delete(name))
       this.#creating.set(name, creating)
     }
     const outcome = await creating

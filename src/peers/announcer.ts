@@ -1,16 +1,20 @@
 /**
  * Makes the other brokers read the journal after an administrator has changed something, so that the change is in force everywhere when it
- * is acknowledged. The message is a Metadata request, before which a broker reads the journal anyway.
+ * is acknowledged, and after this broker has changed who leads. The message is a Metadata request, before which a broker always reads the
+ * journal if it comes from another broker.
  */
 import { Metadata } from '../../protocol/messages/03-metadata.ts'
+import { peersOf } from '../../storage/cluster/context.ts'
 import type { Clock } from '../../storage/env.ts'
-import type { TopicRecord } from '../../storage/journal/entries.ts'
+import type { JournalChange, TopicRecord } from '../../storage/journal/entries.ts'
+import type { Journal } from '../../storage/journal/journal.ts'
 import type { Incarnation } from '../../storage/types.ts'
 import type { Peers } from './peers.ts'
 import type { Leaders } from '../cluster/leaders.ts'
 
 export interface AnnouncerConfig {
   readonly peers: Pick<Peers, 'send'>
+  readonly journal: Pick<Journal, 'state' | 'newestEntries' | 'watch'>
   readonly leaders: Leaders
   readonly clock: Clock
   readonly incarnation: Incarnation
@@ -29,9 +33,12 @@ export class Announcer {
   readonly #deps: AnnouncerConfig
   readonly #next = new Map<Incarnation, Announcement>()
   readonly #busy = new Set<Incarnation>()
+  #seenVersion: number
 
   constructor(deps: AnnouncerConfig) {
     this.#deps = deps
+    this.#seenVersion = deps.journal.state.version
+    deps.journal.watch(() => this.#tellOfLeaders())
   }
 
   /**
@@ -47,6 +54,14 @@ export class Announcer {
     const told = others.map(async ({ incarnation }) => (await this.#tell(incarnation, byLeader.get(incarnation) ?? [])) || polled)
     await Promise.race([Promise.all(told), polled])
     over.abort()
+  }
+
+  #tellOfLeaders(): void {
+    const { journal, incarnation: own } = this.#deps
+    const news = journal.newestEntries.filter(({ version }) => version > this.#seenVersion)
+    this.#seenVersion = journal.state.version
+    if (!news.some(({ entry }) => entry.changes.some(change => announcerOf(change) === own))) return
+    for (const { incarnation, status } of peersOf(journal.state, own)) if (status === 'serving') void this.#tell(incarnation, [])
   }
 
   #tell(to: Incarnation, created: readonly TopicRecord[]): Promise<boolean> {
@@ -68,4 +83,11 @@ export class Announcer {
     }
     this.#busy.delete(to)
   }
+}
+
+/** Returns the writer of a change after which clients look for another leader; null for other changes. */
+function announcerOf(change: JournalChange): Incarnation | null {
+  if (change.type === 'bundles-moved') return change.from
+  if (change.type === 'incarnation-draining') return change.incarnation
+  return change.type === 'incarnation-fenced' ? change.by : null
 }

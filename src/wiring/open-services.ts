@@ -95,7 +95,7 @@ export function startCoordinators(
     telemetry: new ClientTelemetry({ env, resourceConfigs, pushed: (clientId, points) => metrics.clientMetrics(clientId, points) }),
     leaders,
     zones: new Zones({ config, journal, leaders }),
-    announcer: new Announcer({ peers, leaders, clock: env.clock, incarnation: engine.incarnation, pollMs: JOURNAL_POLL_MS }),
+    announcer: new Announcer({ peers, journal, leaders, clock: env.clock, incarnation: engine.incarnation, pollMs: JOURNAL_POLL_MS }),
     coordinators,
     shareLeader: coordinators.shareLeader,
     get groups() {

@@ -12,13 +12,14 @@ function scene(pollMs: number) {
     await env.clock.sleep(store.pollMs)
     return 0
   }
-  const reads = new JournalReads({ poll }, env.clock)
+  const journal = { poll, polledMs: 0 }
+  const reads = new JournalReads(journal, env.clock)
   const waits: number[] = []
   const read = (): void => {
     const startedMs = env.clock.monotonic()
     void reads.read().then(() => waits.push(env.clock.monotonic() - startedMs))
   }
-  return { env, store, read, waits }
+  return { env, store, read, waits, journal, reads }
 }
 
 test('requests during a read share the next one', async () => {
@@ -46,4 +47,17 @@ test('requests wait once for a silent store, and again when it is back', async (
     await env.run(env.clock.sleep(ms))
   }
   assert.deepEqual(waits, [1000, 500, 0, 10])
+})
+
+test('look-ups get one read a second after a burst, and any that a broker needs which has stood still', async () => {
+  const { env, journal, reads } = scene(1)
+  let granted = 0
+  for (let ms = 0; ms < 10_000; ms += 5) {
+    journal.polledMs = env.clock.monotonic()
+    if (reads.grantLookUp()) granted++
+    await env.run(env.clock.sleep(5))
+  }
+  assert.equal(granted, 50)
+  await env.run(env.clock.sleep(2001))
+  for (let i = 0; i < 10; i++) assert.ok(reads.grantLookUp())
 })
