@@ -35,12 +35,14 @@ export class Loads {
   /** The brokers that take bundles. */
   readonly targets: readonly BrokerLoad[]
   readonly #brokers: ReadonlyMap<Incarnation, BrokerLoad>
+  readonly #leaders: JournalState['leaders']
   readonly #rates = new Map<BundleId, number>()
   readonly #led = new Map<Incarnation, BundleLoad[]>()
 
   /** The `excluded` brokers are no targets. */
   constructor(state: JournalState, reports: ReadonlyMap<Incarnation, Traffic>, excluded: ReadonlySet<Incarnation>) {
     this.state = state
+    this.#leaders = state.leaders
     const brokers = liveIncarnations(state).map(broker => ({
       ...broker,
       partitions: 0,
@@ -52,8 +54,8 @@ export class Loads {
     // After a move, the average of the old leader falls as that of the new one rises. Their sum is right at all times.
     for (const { bundles } of reports.values()) for (const [id, rate] of bundles) this.#rates.set(id, (this.#rates.get(id) ?? 0) + rate)
     // The partitions of internal topics do not count: they are many, whether they are used or not.
-    for (const id of internalBundles(state.leaders)) {
-      const { first, end } = slotsOf(state.leaders, id)
+    for (const id of internalBundles(this.#leaders)) {
+      const { first, end } = slotsOf(this.#leaders, id)
       this.#add({ ...weightless, id, slots: end - first })
     }
     for (const topic of state.topics.values()) if (!topic.internal) for (const bundle of idleBundlesOf(topic)) this.#add(bundle)
@@ -95,7 +97,7 @@ export class Loads {
   }
 
   #add(idle: BundleLoad): void {
-    const leader = this.state.leaders.get(idle.id)?.leader
+    const leader = this.#leaders.get(idle.id)?.leader
     if (leader === undefined) return
     const traffic = this.#rates.get(idle.id)
     const bundle = traffic === undefined ? idle : { ...idle, traffic }
