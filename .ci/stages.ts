@@ -133,7 +133,12 @@ export const suites: readonly Suite[] = [
     name: 'simulations',
     paths: /^(storage\/(cluster|journal|lane|engine|flush|maintenance)|test\/simulation)\//,
     always: [simulation(1), stage('returns', 90, 'node test/simulation/returns/main.ts --step 29')],
-    more: [simulation(2), simulation(3), ...thirds('simulation-tests', 150, matching('test/simulation/**/*.slow.ts'))],
+    more: [
+      simulation(2),
+      simulation(3),
+      stage('wide', 120, 'node test/simulation/wide/main.ts --from 2 --seeds 10', 'node test/simulation/wide/main.ts --brokers 10'),
+      ...thirds('simulation-tests', 150, matching('test/simulation/**/*.slow.ts')),
+    ],
   },
   {
     name: 'readers',

@@ -39,6 +39,7 @@ import { sendOffer } from './peers/offer-move.ts'
 import type { Schemas } from './http/registry/schemas.ts'
 import { warnOfIdleAcls } from './security/acl-warnings.ts'
 import type { Acl } from './security/acls.ts'
+import type { Dispatcher } from './server/dispatch.ts'
 import { openHttp } from './wiring/open-http.ts'
 import { FoundSilentError, drainBeforeStop } from './wiring/open-member.ts'
 import { openLaneStores } from './cluster/open-lane-stores.ts'
@@ -60,6 +61,7 @@ export interface RunningBroker {
   readonly incarnation: number
   /** What its handlers work with. */
   readonly services: Broker
+  readonly dispatcher: Dispatcher
   /** What its HTTP port serves. */
   readonly httpServices: readonly Service[]
   /** Resolves when the broker cannot go on: another one took over. Never rejects. */
@@ -208,6 +210,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     nodeId: broker.node.id,
     incarnation: engine.incarnation,
     services: broker,
+    dispatcher,
     httpServices: http?.services ?? [],
     fatal: fatal.promise.then(async error => ((await member.wasFoundSilent()) ? new FoundSilentError() : error)),
     async stop() {

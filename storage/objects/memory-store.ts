@@ -23,7 +23,7 @@ export class MemoryStore implements ObjectStore {
   readonly endpoint = null
   readonly #objects = new Map<string, StoredObject>()
   readonly #options: MemoryStoreOptions
-  /** Keys in order, rebuilt by the first list after a deletion. */
+  /** Keys in order; null until the first list. */
   #ordered: string[] | null = null
 
   constructor(options: MemoryStoreOptions = {}) {
@@ -81,7 +81,7 @@ export class MemoryStore implements ObjectStore {
   async delete(keys: readonly string[]): Promise<void> {
     for (const key of keys) assertKey(key)
     return this.#run('delete', keys[0] ?? '', () => {
-      for (const key of keys) if (this.#objects.delete(key)) this.#ordered = null
+      for (const key of keys) if (this.#objects.delete(key)) this.#ordered?.splice(firstIndex(this.#ordered, key, ''), 1)
     })
   }
 

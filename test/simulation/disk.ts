@@ -18,7 +18,7 @@ import { laneSegmentKey } from '../../storage/paths.ts'
 import type { Clock } from '../../storage/env.ts'
 
 /** Objects that may be overwritten. */
-const hints = /\/_last_checkpoint$|^meta\/tables$|^meta\/(snapshots|bases)\/|^meta\/brokers\/|^quarantine\//
+const hints = /\/_last_checkpoint$|^meta\/tables$|^meta\/(snapshots|bases|state)\/|^meta\/brokers\/|^quarantine\//
 
 interface LaneBook {
   readonly name: string

@@ -81,7 +81,14 @@ export class SimBroker {
   #closing = false
   #tasks = 0
 
-  constructor(world: World, name: string, settings: BrokerSettings, rules: readonly FaultRule[]) {
+  /** `start` takes the place of the start of a bare engine. It must set `engine` and `journal`. */
+  constructor(
+    world: World,
+    name: string,
+    settings: BrokerSettings,
+    rules: readonly FaultRule[],
+    start?: (own: SimBroker) => Promise<void>,
+  ) {
     this.#world = world
     this.name = name
     this.settings = settings
@@ -91,7 +98,7 @@ export class SimBroker {
       world.note(`${name} ${how} at ${this.process.steps}`)
       if (how === 'kill') this.door.crash()
     })
-    this.started = this.#start().catch((error: unknown) => {
+    this.started = (start?.(this) ?? this.#start()).catch((error: unknown) => {
       this.failed = error
       this.process.kill()
       world.note(`${name} could not start: ${String(error)}`)

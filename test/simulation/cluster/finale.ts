@@ -63,7 +63,7 @@ async function comeToRest(world: ClusterWorld, hurries: boolean): Promise<boolea
 }
 
 /** What is still to happen; null if nothing is. */
-function unrest(world: ClusterWorld): string | null {
+export function unrest(world: ClusterWorld): string | null {
   const { journal } = world.disk
   const living = world.brokers.filter(({ process, fenced }) => process.alive && !fenced)
   for (const { name, serving, engine, journal: known } of living) {
@@ -82,7 +82,7 @@ function unrest(world: ClusterWorld): string | null {
   return living.some(broker => broker.isBusy) ? 'a move or a drain has not ended' : null
 }
 
-async function compareAll(world: ClusterWorld): Promise<void> {
+export async function compareAll(world: ClusterWorld): Promise<void> {
   for (const topic of existing(world)) {
     const transactions = world.transactions.get(topic)
     if (transactions === undefined) await compare(world, [topic], true)

@@ -1,0 +1,80 @@
+/** Connections in virtual time. Their frames are the real ones, and go to the dispatcher of a broker. */
+import { decodeResponseFrame, encodeRequestFrame } from '../../../protocol/messages/header.ts'
+import type { Api } from '../../../protocol/schema/api.ts'
+import type { RunningBroker } from '../../../src/broker.ts'
+import type { Principal } from '../../../src/security/principal.ts'
+import { Exchange } from '../../../src/server/exchange.ts'
+import { Guest } from '../../../src/server/guest.ts'
+import type { ClientConnection } from '../../../src/server/handler.ts'
+import type { SimBroker } from '../sim-broker.ts'
+import type { SimEnv } from '../sim-env.ts'
+
+export type Callable<In, Out> = Api<unknown, In, Out, never>
+
+/** A broker that has started. */
+export interface Host {
+  readonly broker: SimBroker
+  readonly running: RunningBroker
+  readonly connections: Set<SimConnection>
+}
+
+const LENGTH_BYTES = 4
+
+export class SimConnection extends Guest {
+  override readonly connection: ClientConnection = {
+    idleMs: 0,
+    lacksMemory: false,
+    end: () => this.close(),
+    stopSending: () => this.close(),
+  }
+  readonly #env: SimEnv
+  readonly #host: Host
+  /** The same for all its frames, which keeps them in order. */
+  readonly #delayMs: number
+  readonly #pending = new Set<(response: null) => void>()
+
+  constructor(env: SimEnv, host: Host, principal: Principal) {
+    const endpoint = host.running.addresses.endpoints[0]!
+    const clientSoftware = { name: 'simulation', version: '1' }
+    super({ endpoint, principal, clientHost: '/127.0.0.1', connectionId: env.uuid(), clientSoftware }, { answerBytesMax: 1 << 24 })
+    this.#env = env
+    this.#host = host
+    this.#delayMs = env.random() * (env.oneIn(10) ? 100 : 2)
+    host.connections.add(this)
+  }
+
+  get isOpen(): boolean {
+    return this.#host.connections.has(this)
+  }
+
+  /** Resolves to null if the connection ends first, which a timeout makes it do. The request may still take effect then. */
+  async send<In, Out>(api: Callable<In, Out>, version: number, request: In, timeoutMs: number): Promise<Out | null> {
+    const { broker, running } = this.#host
+    const frame = new Uint8Array(Buffer.concat(encodeRequestFrame(api, version, { correlationId: 0, clientId: 'simulation' }, request)))
+    const { promise, resolve } = Promise.withResolvers<Buffer | null>()
+    const exchange = new Exchange(this, frame.length)
+    const dispatch = (): void => running.dispatcher.dispatch(frame.subarray(LENGTH_BYTES), exchange, broker.process.clock.monotonic())
+    const respond = (): void => {
+      const answer = exchange.answer && broker.process.alive ? Buffer.concat(exchange.answer) : null
+      exchange.sent?.()
+      this.#env.setTimer(this.#delayMs, () => (answer === null ? this.close() : resolve(answer)))
+    }
+    this.#pending.add(resolve)
+    this.#arrive(() => this.start(exchange, dispatch, respond))
+    const timer = this.#env.setTimer(timeoutMs, () => this.close())
+    const response = await promise
+    timer.cancel()
+    this.#pending.delete(resolve)
+    return response === null ? null : decodeResponseFrame(api, version, 0, response.subarray(LENGTH_BYTES))
+  }
+
+  close(): void {
+    if (!this.#host.connections.delete(this)) return
+    for (const resolve of this.#pending) resolve(null)
+    this.#arrive(() => this.end())
+  }
+
+  #arrive(task: () => void): void {
+    this.#env.setTimer(this.#delayMs, () => this.#host.broker.process.step(task))
+  }
+}

@@ -1,0 +1,97 @@
+/** Replaces what a broker has outside of its `Env` and its store, sockets and threads, so that `startBroker` runs in virtual time. */
+import { syncBuiltinESMExports } from 'node:module'
+import net from 'node:net'
+import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { ThreadedCheckpointEngine } from '../../../storage/delta/checkpoint-engine.ts'
+import { isLive } from '../../../storage/journal/cluster-state.ts'
+import { ParquetWorkers } from '../../../storage/parquet/threads/parquet-workers.ts'
+import { PeerError } from '../../../src/peers/peer-connection.ts'
+import { Peers } from '../../../src/peers/peers.ts'
+import { peerBroker } from '../../../src/security/principal.ts'
+import { Listener } from '../../../src/server/listener.ts'
+import { StandInParquet } from '../stand-in-parquet.ts'
+import { SimConnection } from './network.ts'
+import type { Callable } from './network.ts'
+import type { WideWorld } from './world.ts'
+
+const PEER_TIMEOUT_MS = 10_000
+
+/** For the whole process, until the next call. */
+export function replaceOutside(world: WideWorld): void {
+  replaceThreads()
+  replacePorts(world)
+  replacePeers(world)
+}
+
+function replaceThreads(): void {
+  const { constructor: _, ...jobs } = Object.getOwnPropertyDescriptors(StandInParquet.prototype)
+  Object.defineProperties(ParquetWorkers.prototype, jobs)
+  ParquetWorkers.prototype.warm = () => undefined
+  ParquetWorkers.prototype.run = name => Promise.reject(new TypeError(`the job ${name} is not simulated`))
+  const checkpoints = new InlineCheckpointEngine()
+  ThreadedCheckpointEngine.prototype.run = job => checkpoints.run(job)
+}
+
+/** The only sockets that a listener sees are the knocks of `src/cluster/wake.ts`. */
+function replacePorts(world: WideWorld): void {
+  const accepting = new Map<number, (socket: net.Socket) => void>()
+  Listener.bind = address =>
+    Promise.resolve({
+      address,
+      serve: (accept: (socket: net.Socket) => void) => void accepting.set(address.port, accept),
+      close: () => void accepting.delete(address.port),
+    } as unknown as Listener)
+  net.connect = (({ port }: { readonly port: number }) => {
+    world.at(port)?.broker.process.step(() => accepting.get(port)?.(new net.Socket()))
+    return new net.Socket().destroy()
+  }) as unknown as typeof net.connect
+  syncBuiltinESMExports()
+}
+
+function replacePeers(world: WideWorld): void {
+  const connections = new Map<string, SimConnection>()
+
+  async function send<In, Out>(
+    peers: Peers,
+    to: number,
+    channel: string,
+    [api, version, request, timeoutMs = PEER_TIMEOUT_MS]: [Callable<In, Out>, number, In, (number | undefined)?],
+  ): Promise<Out> {
+    world.count(`between brokers: ${api.name}`)
+    const source = world.hosts.find(({ running }) => running.services.peers === peers)
+    if (source === undefined) throw new PeerError('this broker does not serve yet', 'broken', false)
+    const target = world.hosts.find(({ running, broker }) => running.incarnation === to && broker.process.alive)
+    const { incarnation, services } = source.running
+    const isGone = (): boolean => channel !== 'fenced' && !isLive(services.journal.state, to)
+    if (
+      target === undefined ||
+      isGone() ||
+      !source.broker.process.alive ||
+      target.broker.journal!.state.incarnations.get(incarnation)?.status === 'silent'
+    ) {
+      await source.broker.process.clock.sleep(1)
+      throw new PeerError('the connection was refused', 'absent', false)
+    }
+    const key = `${incarnation} ${to} ${channel}`
+    if (connections.get(key)?.isOpen !== true) connections.set(key, new SimConnection(world.env, target, peerBroker))
+    const connection = connections.get(key)!
+    const unwatch = services.journal.watch(() => isGone() && connection.close())
+    const pending = connection.send(api, version, request, timeoutMs)
+    if (world.breaksConnections && world.env.oneIn(50)) connection.close()
+    const response = await pending
+    unwatch()
+    await new Promise<void>(resolve => source.broker.process.step(resolve))
+    if (response === null) throw new PeerError('the connection has ended')
+    return response
+  }
+
+  Peers.prototype.send = function (to, api, version, request, timeoutMs, channel) {
+    return send(this, to, `${api.key}/${channel}`, [api, version, request, timeoutMs])
+  }
+  Peers.prototype.sendOnLink = function (to, api, request, timeoutMs) {
+    return send(this, to, 'link', [api, 0, request, timeoutMs])
+  }
+  Peers.prototype.sendToFenced = function (to, api, version, request) {
+    return send(this, to.incarnation, 'fenced', [api, version, request])
+  }
+}
