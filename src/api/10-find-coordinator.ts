@@ -1,10 +1,12 @@
 /**
- * FindCoordinator (key 10, versions 0–6): one broker coordinates everything. From v4 on a request asks for many keys (KIP-699).
+ * FindCoordinator (key 10, versions 0–6): the leader of a key's internal bundle. From v4 on a request asks for many keys (KIP-699).
  * Key types: 0 groups; 1 transactional ids; 2 share partitions, as `group:topic id:partition` (v6, KIP-932).
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import { FindCoordinator } from '../../protocol/messages/10-find-coordinator.ts'
 import type { FindCoordinatorRequest, FindCoordinatorResponse } from '../../protocol/messages/10-find-coordinator.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
+import { bundleOfGroup, bundleOfTransaction } from '../cluster/coordinator-placement.ts'
 import { nodeOf } from '../cluster/leaders.ts'
 import type { RequestContext } from '../server/handler.ts'
 import type { ApiHandler, Broker } from './services.ts'
@@ -14,7 +16,7 @@ const GROUP = 0
 const TRANSACTION = 1
 const SHARE = 2
 const SHARE_SINCE = 6
-const SHARE_KEY = /.:[\w-]{22}:\d{1,10}$/
+const SHARE_KEY = /(?<=.):[\w-]{22}:\d{1,10}$/
 
 interface Found {
   readonly errorCode: number
@@ -31,7 +33,12 @@ export const findCoordinator: ApiHandler<FindCoordinatorRequest, FindCoordinator
   handle(request, broker, context) {
     const respond = (): FindCoordinatorResponse => answer(request, context, key => find(request.keyType, key, broker, context))
     // kafkajs asks before each EndTxn, and does not repeat one that the old coordinator refuses.
-    return broker.leaders.isCoordinatorLeaving ? broker.leaders.whenCoordinatorHasLeft().then(respond) : respond()
+    const { leaders } = broker
+    const keys = context.apiVersion >= MANY_KEYS_SINCE ? request.coordinatorKeys : [request.key]
+    const leaving = [...new Set(keys.map(key => bundleOfKey(request.keyType, key, broker)))].filter(bundle =>
+      leaders.isCoordinatorLeaving(bundle),
+    )
+    return leaving.length === 0 ? respond() : Promise.all(leaving.map(bundle => leaders.whenCoordinatorHasLeft(bundle))).then(respond)
   },
 
   onError(request, errorCode, context) {
@@ -46,14 +53,14 @@ function answer(request: FindCoordinatorRequest, { apiVersion }: RequestContext,
   return found.errorCode === KafkaError.NONE ? { ...found, errorMessage: 'NONE' } : found
 }
 
-function find(keyType: number, key: string, { leaders }: Broker, { endpoint, apiVersion }: RequestContext): Found {
+function find(keyType: number, key: string, broker: Broker, { endpoint, apiVersion }: RequestContext): Found {
   if (keyType === SHARE && (apiVersion < SHARE_SINCE || !SHARE_KEY.test(key)))
     return notFound(KafkaError.INVALID_REQUEST, 'The key names no share partition.')
   switch (keyType) {
     case GROUP:
     case SHARE:
     case TRANSACTION: {
-      const { coordinator } = leaders
+      const coordinator = broker.leaders.of(bundleOfKey(keyType, key, broker))
       const node = coordinator === null ? null : nodeOf(coordinator.broker, endpoint.name)
       if (node === null) return notFound(KafkaError.COORDINATOR_NOT_AVAILABLE, `No coordinator has the listener ${endpoint.name}.`)
       return { errorCode: KafkaError.NONE, errorMessage: '', nodeId: node.nodeId, host: node.host, port: node.port }
@@ -61,6 +68,12 @@ function find(keyType: number, key: string, { leaders }: Broker, { endpoint, api
     default:
       return notFound(KafkaError.INVALID_REQUEST, `There are no coordinators of type ${keyType}.`)
   }
+}
+
+function bundleOfKey(keyType: number, key: string, broker: Broker): BundleId {
+  return keyType === TRANSACTION
+    ? bundleOfTransaction(broker, key)
+    : bundleOfGroup(broker, keyType === SHARE ? key.replace(SHARE_KEY, '') : key)
 }
 
 function notFound(errorCode: number, errorMessage: string): Found {

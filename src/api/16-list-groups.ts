@@ -2,7 +2,7 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { ListGroups } from '../../protocol/messages/16-list-groups.ts'
 import type { ListGroupsRequest, ListGroupsResponse } from '../../protocol/messages/16-list-groups.ts'
-import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { coordinatesAllOwn } from './coordinated.ts'
 import type { ApiHandler } from './services.ts'
 
 export const listGroups: ApiHandler<ListGroupsRequest, ListGroupsResponse> = {
@@ -10,7 +10,7 @@ export const listGroups: ApiHandler<ListGroupsRequest, ListGroupsResponse> = {
   versions: [0, 5],
 
   async handle({ statesFilter, typesFilter }, broker) {
-    if (broker.leaders.isElsewhere(internalBundle)) return { errorCode: KafkaError.NONE, groups: [] }
+    if (!coordinatesAllOwn(broker)) return { errorCode: KafkaError.COORDINATOR_LOAD_IN_PROGRESS, groups: [] }
     const { errorCode, groups } = await broker.groups.descriptions.list(statesFilter, typesFilter)
     return {
       // Clients ask every broker, and do not repeat the request after NOT_COORDINATOR.

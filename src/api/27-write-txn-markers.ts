@@ -4,6 +4,7 @@
 // the transaction version by whose rules the transaction ends (KIP-1228).
 import { WriteTxnMarkers } from '../../protocol/messages/27-write-txn-markers.ts'
 import type { WriteTxnMarkersRequest, WriteTxnMarkersResponse } from '../../protocol/messages/27-write-txn-markers.ts'
+import { internalBundles } from '../../storage/journal/internal-bundles.ts'
 import { EPOCH_BUMP_VERSION } from '../transactions/transaction.ts'
 import { groupsInTurns, inTurns } from './in-turns.ts'
 import type { ApiHandler } from './services.ts'
@@ -14,6 +15,7 @@ export const writeTxnMarkers: ApiHandler<WriteTxnMarkersRequest, WriteTxnMarkers
 
   async handle({ markers }, broker) {
     const { clock } = broker.env
+    const oldestEpoch = Math.min(...internalBundles(broker.journal.state.leaders).map(bundle => broker.leaders.of(bundle)?.epoch ?? -1))
     const answers = await inTurns(markers, clock, async ({ producerId, producerEpoch, coordinatorEpoch, transactionResult, ...marker }) => {
       const bumpsEpoch = marker.transactionVersion >= EPOCH_BUMP_VERSION
       const ending = { producerId, producerEpoch, coordinatorEpoch, committed: transactionResult, bumpsEpoch }
@@ -27,7 +29,7 @@ export const writeTxnMarkers: ApiHandler<WriteTxnMarkersRequest, WriteTxnMarkers
           const key = `${partitionIndex}/${name}`
           const known = written.get(key)
           if (known !== undefined) return known
-          const errorCode = broker.transactions.writeMarker(name, partitionIndex, ending, broker.leaders.coordinator?.epoch)
+          const errorCode = broker.transactions.writeMarker(name, partitionIndex, ending, oldestEpoch)
           written.set(key, errorCode)
           return errorCode
         },

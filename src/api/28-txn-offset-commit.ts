@@ -8,6 +8,7 @@ import type { TxnOffsetCommitRequest, TxnOffsetCommitResponse } from '../../prot
 import { OFFSETS_TOPIC } from '../cluster/topic-names.ts'
 import { ownerOf } from '../quotas/shares.ts'
 import type { RequestContext } from '../server/handler.ts'
+import { askForOffsets } from '../transactions/offsets-admission.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
 const LOADING_SINCE = 2
@@ -20,42 +21,61 @@ export const txnOffsetCommit: ApiHandler<TxnOffsetCommitRequest, TxnOffsetCommit
   versions: [0, 6],
 
   async handle(request, broker, context) {
-    const { apiVersion } = context
-    const refused = admit(request, broker, context)
-    if (refused !== KafkaError.NONE) return allFailed(request, known(refused, apiVersion))
-    const topics = await broker.groups.offsets.commitTransactional({
-      owner: ownerOf(context.principal),
-      groupId: request.groupId,
-      memberId: request.memberId,
-      instanceId: request.groupInstanceId,
-      generation: request.generationIdOrMemberEpoch,
-      namesUnknownGroup: apiVersion >= NAMES_UNKNOWN_GROUP_SINCE,
-      retentionMs: -1,
-      topics: request.topics,
-      producerId: request.producerId,
-      producerEpoch: request.producerEpoch,
-    })
-    return {
-      topics: topics.map(({ name, topicId, partitions }) => ({
-        topicId,
-        name,
-        partitions: partitions.map(({ partitionIndex, errorCode }) => ({ partitionIndex, errorCode: known(errorCode, apiVersion) })),
-      })),
+    const { transactionalId, producerId, producerEpoch } = request
+    const { groups, transactions, config } = broker
+    const write = {
+      transactionalId,
+      producerId,
+      producerEpoch,
+      adds: context.apiVersion >= ADDS_SINCE,
+      startMs: context.transactionStartMs,
+    }
+    const partition = groups.offsets.partitionOf(request.groupId)
+    const isChecked = write.adds || config['transaction.partition.verification.enable']
+    const commitIf = (errorCode: number): Promise<TxnOffsetCommitResponse> => commit(errorCode, request, broker, context)
+    if (transactions.canAdmit(transactionalId))
+      return commitIf(isChecked ? transactions.admit({ ...write, topic: OFFSETS_TOPIC, partition }) : KafkaError.NONE)
+    if (!isChecked && write.startMs === null) return commitIf(KafkaError.NONE)
+    const release = context.holdLater()
+    try {
+      // Otherwise a marker that waits for the load would not be noticed, and would come before the offsets.
+      const errorCode = await groups.offsets.load(partition)
+      return commitIf(errorCode === KafkaError.NONE ? (await askForOffsets(broker, partition, write, context.signal))() : errorCode)
+    } finally {
+      release()
     }
   },
 
   onError: allFailed,
 }
 
-function admit(
-  { transactionalId, producerId, producerEpoch, groupId }: TxnOffsetCommitRequest,
+async function commit(
+  refused: number,
+  request: TxnOffsetCommitRequest,
   broker: Broker,
-  { apiVersion }: RequestContext,
-): number {
-  const adds = apiVersion >= ADDS_SINCE
-  if (!adds && !broker.config['transaction.partition.verification.enable']) return KafkaError.NONE
-  const partition = broker.groups.offsets.partitionOf(groupId)
-  return broker.transactions.admit({ transactionalId, producerId, producerEpoch, topic: OFFSETS_TOPIC, partition, adds })
+  context: RequestContext,
+): Promise<TxnOffsetCommitResponse> {
+  const { apiVersion } = context
+  if (refused !== KafkaError.NONE) return allFailed(request, known(refused, apiVersion))
+  const topics = await broker.groups.offsets.commitTransactional({
+    owner: ownerOf(context.principal),
+    groupId: request.groupId,
+    memberId: request.memberId,
+    instanceId: request.groupInstanceId,
+    generation: request.generationIdOrMemberEpoch,
+    namesUnknownGroup: apiVersion >= NAMES_UNKNOWN_GROUP_SINCE,
+    retentionMs: -1,
+    topics: request.topics,
+    producerId: request.producerId,
+    producerEpoch: request.producerEpoch,
+  })
+  return {
+    topics: topics.map(({ name, topicId, partitions }) => ({
+      topicId,
+      name,
+      partitions: partitions.map(({ partitionIndex, errorCode }) => ({ partitionIndex, errorCode: known(errorCode, apiVersion) })),
+    })),
+  }
 }
 
 /** The error code as clients of that version know it. */

@@ -8,6 +8,7 @@ import type {
   AlterPartitionReassignmentsRequest,
   AlterPartitionReassignmentsResponse,
 } from '../../protocol/messages/45-alter-partition-reassignments.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { bundleOf } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
@@ -81,7 +82,7 @@ async function carryOut(topic: TopicRecord, asked: readonly AskedPartition[], ca
   const { journal, env, config } = call.broker
   const plan = {
     lists: new Map(asked.map(({ partitionIndex, replicas }) => [partitionIndex, replicas])),
-    ...(topic.internal && { ofBundle: internalLists(call) }),
+    ...(topic.internal && { ofBundle: (bundle: BundleId) => internalLists(call, bundle) }),
     before: call.before,
     balances: config['auto.leader.rebalance.enable'],
   }
@@ -97,11 +98,16 @@ async function carryOut(topic: TopicRecord, asked: readonly AskedPartition[], ca
   return outcome.kind === 'refused' ? outcome.reason : topicError(KafkaError.REQUEST_TIMED_OUT, givenUp(outcome))
 }
 
-/** The valid lists for all internal topics, which get one leader. */
-function internalLists(call: Call): Replicas[] {
+/** The valid lists for the partitions of all internal topics in a bundle, which get one leader. */
+function internalLists(call: Call, bundle: BundleId): Replicas[] {
   return [...call.named].flatMap(([name, partitions]) => {
     const topic = call.broker.topics.byName(name)
-    const valid = topic?.internal === true ? [...partitions.values()].filter(asked => refusalOf(asked, topic, call) === null) : []
+    const valid =
+      topic?.internal === true
+        ? [...partitions.values()].filter(
+            asked => bundleOf(topic, asked.partitionIndex) === bundle && refusalOf(asked, topic, call) === null,
+          )
+        : []
     return valid.map(({ replicas }) => replicas).filter(list => list !== null)
   })
 }

@@ -6,26 +6,27 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { ListTransactions } from '../../protocol/messages/66-list-transactions.ts'
 import type { ListTransactionsRequest, ListTransactionsResponse } from '../../protocol/messages/66-list-transactions.ts'
 import type { Clock } from '../../storage/env.ts'
-import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { Turns } from '../../storage/turns.ts'
 import { compileRe2 } from '../cluster/re2.ts'
 import type { Re2 } from '../cluster/re2.ts'
 import { TRANSACTION_STATES } from '../transactions/transaction.ts'
 import type { Transaction } from '../transactions/transaction.ts'
+import { coordinatesAllOwn } from './coordinated.ts'
 import type { ApiHandler } from './services.ts'
 
 const STATES: ReadonlySet<string> = new Set(TRANSACTION_STATES)
-const NONE_HERE = { errorCode: KafkaError.NONE, transactions: [] }
 
 export const listTransactions: ApiHandler<ListTransactionsRequest, ListTransactionsResponse> = {
   api: ListTransactions,
   versions: [0, 2],
 
-  async handle(request, { transactions: coordinator, leaders, env: { clock } }) {
+  async handle(request, broker) {
+    const { clock } = broker.env
     const pattern = request.transactionalIdPattern ?? ''
     const regex = pattern === '' ? null : compiled(pattern)
     if (regex === 'invalid') return failed(KafkaError.INVALID_REGULAR_EXPRESSION)
-    const { errorCode, transactions } = leaders.isElsewhere(internalBundle) ? NONE_HERE : await coordinator.list()
+    if (!coordinatesAllOwn(broker)) return failed(KafkaError.COORDINATOR_LOAD_IN_PROGRESS)
+    const { errorCode, transactions } = await broker.transactions.list()
     // Clients ask every broker, and do not repeat the request after NOT_COORDINATOR.
     if (errorCode === KafkaError.NOT_COORDINATOR) return failed(KafkaError.COORDINATOR_LOAD_IN_PROGRESS)
     if (errorCode !== KafkaError.NONE) return failed(errorCode)

@@ -5,10 +5,10 @@
 import { KafkaError, errorMessage } from '../../protocol/errors.ts'
 import { ShareFetch } from '../../protocol/messages/78-share-fetch.ts'
 import type { ShareFetchRequest, ShareFetchResponse } from '../../protocol/messages/78-share-fetch.ts'
-import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { releaseAll } from '../../storage/partition/batch-memory.ts'
 import { Turns } from '../../storage/turns.ts'
+import { bundleOfGroup } from '../cluster/coordinator-placement.ts'
 import { ownerOf } from '../quotas/shares.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { Acquisition } from '../share/acquisition.ts'
@@ -126,9 +126,9 @@ async function deliver(request: ShareFetchRequest, delivery: Delivery, broker: B
   const signals = [session.signal, context.signal]
   const ended = new AbortController()
   const end = (): void => ended.abort()
-  const bundles = new Set<BundleId>()
+  const bundles = new Set<BundleId>([bundleOfGroup(broker, session.groupId)])
   const unwatch = broker.engine.bundles.watch((bundle, status) => {
-    if (status !== 'leaving' && (bundle === internalBundle || bundles.has(bundle))) end()
+    if (status !== 'leaving' && bundles.has(bundle)) end()
   })
   for (const signal of signals) signal.addEventListener('abort', end)
   try {

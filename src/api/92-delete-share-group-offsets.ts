@@ -17,7 +17,7 @@ export const deleteShareGroupOffsets: ApiHandler<DeleteShareGroupOffsetsRequest,
   versions: [0, 0],
 
   async handle({ groupId, topics }, broker) {
-    const found = broker.shares.hasState ? await broker.shares.shardOf(groupId) : null
+    const found = broker.shares.mayHave(groupId) ? await broker.shares.shardOf(groupId) : null
     if (found?.kind === 'unavailable') return failed(found.errorCode)
     const refusal = await broker.groups.share.requireEmpty(groupId, { creates: false })
     if (refusal !== null) return { ...refusal, responses: [] }

@@ -1,6 +1,7 @@
 /** The handlers of requests that only brokers can send (ADR 26). For clients their keys are unknown, and ApiVersions does not list them. */
 import type { RequestOf, ResponseOf } from '../../protocol/schema/api.ts'
 import type { ShardRequest } from '../../storage/topic/shard-network.ts'
+import { RefreshLinkedOffsets, StoreLinkedOffsets, storeLinkedOffsets } from '../link/group-calls.ts'
 import { NotifyFenced } from '../peers/fence-notice.ts'
 import { OfferMove, decodeEntries, offerOf } from '../peers/offer-move.ts'
 import { CallShard, decodeCall, encodeCall } from '../peers/shard-calls.ts'
@@ -17,7 +18,7 @@ type HandlerOf<A> = ApiHandler<RequestOf<A>, ResponseOf<A>>
 
 const admit: HandlerOf<typeof AdmitWrites> = {
   api: AdmitWrites,
-  versions: [0, 0],
+  versions: [0, 1],
   handle: (request, broker) => admitWrites(broker, request),
   onError: sameForAll,
 }
@@ -67,9 +68,33 @@ const shard: HandlerOf<typeof CallShard> = {
   onError: (_request, errorCode) => encodeCall({ error: `its leader has failed with error code ${errorCode}` }),
 }
 
-export const peerHandlers: readonly RegisteredHandler[] = [admit, markers, claim, store, offer, fenced, shard, repeatRequest].map(
-  handler => ({
-    ...handler,
-    isForBrokers: true,
-  }),
-)
+const refreshLinked: HandlerOf<typeof RefreshLinkedOffsets> = {
+  api: RefreshLinkedOffsets,
+  versions: [0, 0],
+  async handle({ groupId, topics }, { links }) {
+    await links.copyOffsetsHere(groupId, topics)
+    return {}
+  },
+}
+
+const storeLinked: HandlerOf<typeof StoreLinkedOffsets> = {
+  api: StoreLinkedOffsets,
+  versions: [0, 0],
+  handle: (request, broker) => storeLinkedOffsets(broker, request),
+}
+
+export const peerHandlers: readonly RegisteredHandler[] = [
+  admit,
+  markers,
+  claim,
+  store,
+  offer,
+  fenced,
+  shard,
+  repeatRequest,
+  refreshLinked,
+  storeLinked,
+].map(handler => ({
+  ...handler,
+  isForBrokers: true,
+}))

@@ -78,8 +78,10 @@ export async function sendCopy(to: Incarnation, copy: RequestCopy, broker: Broke
 function handleCopy({ handler, request, startMs }: RequestCopy, broker: Broker, context: RequestContext): unknown {
   const { transactions } = broker
   const refuse = (errorCode: number): unknown => handler.onError!(request, errorCode, context, broker)
-  if (!transactions.canAdmit(request.transactionalId)) return refuse(KafkaError.NOT_COORDINATOR)
-  const isOther = (transactions.openSinceMs(request.transactionalId) ?? startMs) !== startMs
+  // The coordinator of a group has the start time checked by that of the transaction.
+  const isCheckedLater = handler.api.key === txnOffsetCommit.api.key && context.transactionStartMs !== null
+  if (!isCheckedLater && !transactions.canAdmit(request.transactionalId)) return refuse(KafkaError.NOT_COORDINATOR)
+  const isOther = transactions.hasOtherOpen(request.transactionalId, startMs)
   // An earlier copy of AddOffsetsToTxn may have begun the transaction, and a late one commits nothing.
   if (isOther && handler.api.key !== addOffsetsToTxn.api.key) return refuse(KafkaError.INVALID_TXN_STATE)
   return handler.handle(request, broker, context)

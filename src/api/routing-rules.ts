@@ -1,11 +1,13 @@
-/** What the requests of each API need before they are handled; see `routing.ts`. An API that is not listed needs the newest journal. */
+/**
+ * What the requests of each API need before they are handled; see `routing.ts`. An API that is listed neither here nor in
+ * `coordinated.ts` needs the newest journal.
+ */
 import type { ProduceRequest } from '../../protocol/messages/00-produce.ts'
 import type { FetchRequest } from '../../protocol/messages/01-fetch.ts'
 import type { ListOffsetsRequest } from '../../protocol/messages/02-list-offsets.ts'
 import type { OffsetCommitRequest } from '../../protocol/messages/08-offset-commit.ts'
 import type { CreateTopicsResponse } from '../../protocol/messages/19-create-topics.ts'
 import type { DeleteRecordsRequest } from '../../protocol/messages/21-delete-records.ts'
-import type { InitProducerIdRequest } from '../../protocol/messages/22-init-producer-id.ts'
 import type { OffsetForLeaderEpochRequest } from '../../protocol/messages/23-offset-for-leader-epoch.ts'
 import type { AddPartitionsToTxnRequest } from '../../protocol/messages/24-add-partitions-to-txn.ts'
 import type { WriteTxnMarkersRequest } from '../../protocol/messages/27-write-txn-markers.ts'
@@ -14,6 +16,7 @@ import type { ShareFetchRequest } from '../../protocol/messages/78-share-fetch.t
 import { ZERO_UUID } from '../../protocol/schema/field.ts'
 import { JOURNAL_LEASE_MS } from '../cluster/journal-lease.ts'
 import type { RequestContext } from '../server/handler.ts'
+import { coordinatedApis } from './coordinated.ts'
 import { withFetchHints, withProduceHints, withShareHints } from './leader-hints.ts'
 import type { Broker } from './services.ts'
 
@@ -24,8 +27,6 @@ export type TopicUse = 'name' | 'read' | 'write'
 export interface Needs {
   /** All changes that were made through other brokers. */
   journal(): void
-  /** That this broker coordinates. */
-  coordinator(): void
   topic<P>(use: TopicUse, name: string, partitions: readonly P[], numberOf: (partition: P) => number): void
   topicById<P>(use: TopicUse, id: string, partitions: readonly P[], numberOf: (partition: P) => number): void
 }
@@ -51,22 +52,13 @@ const nothing: RoutingRule = { needs: () => undefined }
 const journal: RoutingRule = { needs: needs => needs.journal() }
 const lookUp: RoutingRule = { ...journal, isLookUp: true }
 const changes: RoutingRule = { ...journal, announces: () => [] }
-const coordinator: RoutingRule = { needs: needs => needs.coordinator() }
-const administersGroups: RoutingRule = {
-  needs(needs) {
-    needs.journal()
-    needs.coordinator()
-  },
-}
 const commitsOffsets: RoutingRule = {
   needs(needs, { topics }: Pick<OffsetCommitRequest, 'topics'>) {
-    needs.coordinator()
     for (const { name, topicId, partitions } of topics) byNameOrId(needs, 'name', name, topicId, partitions, byPartitionIndex)
   },
 }
 const subscribes: RoutingRule = {
   needs(needs, { subscribedTopicNames }: { readonly subscribedTopicNames: readonly string[] | null }) {
-    needs.coordinator()
     for (const name of subscribedTopicNames ?? []) needs.topic('name', name, [], itself)
   },
 }
@@ -121,42 +113,22 @@ const rules: Readonly<Record<string, RoutingRule>> = {
   ShareFetch: readsShares,
   ShareAcknowledge: readsShares,
 
-  InitProducerId: {
-    needs(needs, { transactionalId }: InitProducerIdRequest) {
-      if (transactionalId !== null) needs.coordinator()
-    },
-  },
   AddPartitionsToTxn: {
     needs(needs, { v3AndBelowTopics, transactions }: AddPartitionsToTxnRequest) {
-      needs.coordinator()
       for (const topics of [v3AndBelowTopics, ...transactions.map(transaction => transaction.topics)])
         for (const { name, partitions } of topics) needs.topic('name', name, partitions, itself)
     },
   },
-  AddOffsetsToTxn: coordinator,
-  EndTxn: coordinator,
-  DescribeTransactions: coordinator,
-  ListTransactions: administersGroups,
+  ListTransactions: journal,
   OffsetCommit: commitsOffsets,
   TxnOffsetCommit: commitsOffsets,
-  OffsetFetch: coordinator,
-  JoinGroup: coordinator,
-  SyncGroup: coordinator,
-  Heartbeat: coordinator,
-  LeaveGroup: coordinator,
   ConsumerGroupHeartbeat: subscribes,
   ShareGroupHeartbeat: subscribes,
-  StreamsGroupHeartbeat: coordinator,
-  DescribeGroups: coordinator,
-  ConsumerGroupDescribe: coordinator,
-  ShareGroupDescribe: coordinator,
-  StreamsGroupDescribe: coordinator,
-  DeleteGroups: coordinator,
-  ListGroups: administersGroups,
-  OffsetDelete: administersGroups,
-  DescribeShareGroupOffsets: administersGroups,
-  AlterShareGroupOffsets: administersGroups,
-  DeleteShareGroupOffsets: administersGroups,
+  ListGroups: journal,
+  OffsetDelete: journal,
+  DescribeShareGroupOffsets: journal,
+  AlterShareGroupOffsets: journal,
+  DeleteShareGroupOffsets: journal,
 
   Metadata: lookUp,
   FindCoordinator: lookUp,
@@ -185,18 +157,10 @@ const rules: Readonly<Record<string, RoutingRule>> = {
 }
 
 /** The names of the APIs that have a rule of their own. */
-export const routedApis: readonly string[] = Object.keys(rules)
+export const routedApis: readonly string[] = Object.keys({ ...coordinatedApis, ...rules })
 
 export function routingRuleOf(api: string): RoutingRule {
-  return rules[api] ?? journal
-}
-
-/** Whether a request is for the coordinator. */
-export function needsCoordinator({ needs }: RoutingRule, request: unknown): boolean {
-  let isNeeded = false
-  const ignore = (): void => undefined
-  needs({ journal: ignore, topic: ignore, topicById: ignore, coordinator: () => void (isNeeded = true) }, request as never)
-  return isNeeded
+  return rules[api] ?? (api in coordinatedApis ? nothing : journal)
 }
 
 /** For APIs whose later versions name topics by id. */

@@ -3,7 +3,6 @@
  * (docs/CLUSTER.md, "Clients"). `routing-rules.ts` says what the requests of each API need. A request that a front forwards waits only for
  * the journal, and for the rest at its leader.
  */
-import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { bundleOf } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
@@ -11,6 +10,7 @@ import { shardCount } from '../../storage/journal/shards.ts'
 import { peerBroker } from '../security/principal.ts'
 import type { RegisteredHandler } from '../server/dispatch.ts'
 import type { RequestContext } from '../server/handler.ts'
+import { bundlesNamed, coordinatedApis, countAsLoad, needsCoordinator } from './coordinated.ts'
 import { routingRuleOf } from './routing-rules.ts'
 import type { Needs, TopicUse } from './routing-rules.ts'
 import type { Broker } from './services.ts'
@@ -24,13 +24,16 @@ export interface Forwarding {
 /** Returns the handler with the waiting in front of it, and the hints for clients behind it. */
 export function routed(handler: RegisteredHandler, forwarding: Forwarding | null = null): RegisteredHandler {
   const { needs, hint, announces, announceWaitMs, isLookUp } = routingRuleOf(handler.api.name)
+  const coordinated = coordinatedApis[handler.api.name]
   const unmet = (request: unknown, broker: Broker, context: RequestContext, isForwarded = false): UnmetNeeds => {
     const found = new UnmetNeeds(broker, context, isForwarded)
     needs(found, request as never)
+    if (!isForwarded && needsCoordinator(coordinated, request)) found.coordinators(bundlesNamed(broker, coordinated, request))
     return found
   }
   const answer = (request: unknown, broker: Broker, context: RequestContext): unknown => {
     const { version } = broker.journal.state
+    if (needsCoordinator(coordinated, request) && !broker.leaders.isAlone) countAsLoad(broker, coordinated, request)
     const response = handler.handle(request, broker, context)
     if (announces !== undefined) return announced(response, version, announces, announceWaitMs, broker)
     if (hint === undefined || broker.leaders.isAlone) return response
@@ -115,8 +118,8 @@ class UnmetNeeds implements Needs {
     if (!this.#broker.leaders.isAlone) this.isJournalDue = true
   }
 
-  coordinator(): void {
-    this.#bundle(internalBundle, 'write')
+  coordinators(bundles: readonly BundleId[]): void {
+    for (const bundle of bundles) this.#bundle(bundle, 'write')
   }
 
   topic<P>(use: TopicUse, name: string, partitions: readonly P[], numberOf: (partition: P) => number): void {

@@ -71,8 +71,8 @@ export class Leaders {
   readonly #justLeft = new Set<BundleId>()
   #cached: View | null = null
   #readAloneMs = -Infinity
-  /** The wait for the coordinator of an epoch to leave. All requests share it, and later ones do not wait again. */
-  #departure: { readonly epoch: number; readonly over: Promise<void> } | null = null
+  /** The wait for each internal bundle to leave its broker. All requests share it, and later ones do not wait again. */
+  readonly #departures = new Map<BundleId, { readonly epoch: number; readonly over: Promise<void> }>()
 
   constructor(deps: LeadersConfig) {
     this.#deps = deps
@@ -106,27 +106,29 @@ export class Leaders {
     return broker === undefined ? null : { broker, epoch: leadership.epoch }
   }
 
-  /** The broker that coordinates all groups and transactions. */
+  /** The first coordinator, which also does the work that a cluster needs once. */
   get coordinator(): Leader | null {
     return this.of(internalBundle)
   }
 
-  /** Whether the coordinator drains, so that another broker is about to take its place. */
-  get isCoordinatorLeaving(): boolean {
+  /** Whether the leader of an internal bundle drains, so that another broker is about to take its place. */
+  isCoordinatorLeaving(bundle: BundleId): boolean {
     const { state } = this.#deps.journal
-    const incarnation = this.coordinator?.broker.incarnation
+    const incarnation = this.of(bundle)?.broker.incarnation
     return incarnation !== undefined && state.incarnations.get(incarnation)?.status === 'draining' && hasSuccessor(state, incarnation)
   }
 
   /** Only while `isCoordinatorLeaving`. Resolves when that is over or takes too long. Never rejects. */
-  whenCoordinatorHasLeft(): Promise<void> {
+  whenCoordinatorHasLeft(bundle: BundleId): Promise<void> {
     const { clock } = this.#deps
-    const { epoch } = this.coordinator!
+    const { epoch } = this.of(bundle)!
     const wait = async (untilMs: number): Promise<void> => {
-      while (this.isCoordinatorLeaving && clock.monotonic() < untilMs) await Promise.all([clock.sleep(DRAIN_READ_MS), this.refresh()])
+      while (this.isCoordinatorLeaving(bundle) && clock.monotonic() < untilMs)
+        await Promise.all([clock.sleep(DRAIN_READ_MS), this.refresh()])
     }
-    if (this.#departure?.epoch !== epoch) this.#departure = { epoch, over: wait(clock.monotonic() + DRAIN_WAIT_MS) }
-    return this.#departure.over
+    if (this.#departures.get(bundle)?.epoch !== epoch)
+      this.#departures.set(bundle, { epoch, over: wait(clock.monotonic() + DRAIN_WAIT_MS) })
+    return this.#departures.get(bundle)!.over
   }
 
   /** Whether the journal names another process as the leader of a bundle. */

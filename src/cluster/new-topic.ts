@@ -3,6 +3,8 @@ import { KafkaError } from '../../protocol/errors.ts'
 import type { Mirror } from '../../storage/journal/links.ts'
 import type { Config } from '../config/settings.ts'
 import { attaches } from './attachments.ts'
+import { partitionCountOf } from './coordinator-placement.ts'
+import type { InternalPlacement } from './coordinator-placement.ts'
 import { canonicalConfigs, topicConfigProblem } from './topic-configs.ts'
 import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC, reservedNameProblem, topicNameProblem } from './topic-names.ts'
 import { topicError } from './topic-outcome.ts'
@@ -88,14 +90,13 @@ function assignmentsProblem(assignments: ReadonlyMap<number, readonly number[]>,
 }
 
 /** A topic that is created because a client or a coordinator uses it. */
-export function usedTopic(name: string, config: Config): TopicSpec {
+export function usedTopic(name: string, placement: InternalPlacement): TopicSpec {
   switch (name) {
     case OFFSETS_TOPIC:
-      return coordinatorTopic(name, config['offsets.topic.num.partitions'], 'producer')
     case SHARE_STATE_TOPIC:
-      return coordinatorTopic(name, config['share.coordinator.state.topic.num.partitions'], 'producer')
+      return coordinatorTopic(name, partitionCountOf(placement, name), 'producer')
     case TRANSACTIONS_TOPIC:
-      return coordinatorTopic(name, config['transaction.state.log.num.partitions'], 'uncompressed')
+      return coordinatorTopic(name, partitionCountOf(placement, name), 'uncompressed')
     default:
       return { name, partitions: -1, replicationFactor: -1, configs: new Map() }
   }

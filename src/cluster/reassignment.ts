@@ -17,8 +17,8 @@ import type { TopicError } from './topic-outcome.ts'
 export interface Reassignment {
   /** Valid lists by partition; null cancels. */
   readonly lists: ReadonlyMap<number, Replicas | null>
-  /** For an internal topic: the lists of the same request for all internal topics. */
-  readonly ofBundle?: readonly Replicas[]
+  /** For an internal topic: the lists of the same request for all internal topics in a bundle. */
+  readonly ofBundle?: (bundle: BundleId) => readonly Replicas[]
   /** At the start of the request. */
   readonly before: JournalState
   /** Whether brokers move topics for balance. */
@@ -63,7 +63,7 @@ function shardReassigned(
     const keepsLeader = named.length === lists.length && named.every(list => list.includes(target))
     return keepsLeader || isAlone(state) ? [] : topicError(KafkaError.INVALID_REPLICA_ASSIGNMENT, ONE_LEADER)
   }
-  const { ofBundle = named } = plan
+  const ofBundle = plan.ofBundle?.(bundle) ?? named
   const isFree = isAlone(state) || (plan.balances && spreadsOverAll(state, ofBundle))
   return assigned(state, bundle, isFree ? undefined : choose(ofBundle))
 }

@@ -4,10 +4,12 @@ import { shardsLevel } from '../../storage/journal/cluster-changes.ts'
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { bundleOf, bundlesOf } from '../../storage/journal/cluster-state.ts'
 import type { JournalChange, TopicRecord } from '../../storage/journal/entries.ts'
+import { isSpread } from '../../storage/journal/internal-bundles.ts'
 import { brokersBelow, raisesTo } from '../../storage/journal/levels.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
 import { levelOfShards, shardConfig, shardCount, shardIndexOf, shardWidth, shardsProblem } from '../../storage/journal/shards.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
+import { requiredCount } from './coordinator-placement.ts'
 import { topicError } from './topic-outcome.ts'
 import type { TopicError } from './topic-outcome.ts'
 
@@ -26,6 +28,9 @@ export function perBundle<T>(topic: TopicRecord, valueOf: (bundle: BundleId) => 
  * cluster's level, if that is due. `before` is null for a new topic.
  */
 export function allowShards(state: JournalState, before: TopicRecord | null, after: TopicRecord): JournalChange[] | TopicError {
+  const required = after.internal && isSpread(state.leaders) ? (before?.partitions ?? requiredCount(state, after.name)) : undefined
+  if ((required ?? after.partitions) !== after.partitions)
+    return topicError(KafkaError.INVALID_PARTITIONS, `${after.name} must have ${required} partitions while several brokers coordinate.`)
   const hasWidth = shardWidth(after) !== Infinity
   if (hasWidth && (after.internal || isAttached(after)))
     return topicError(KafkaError.INVALID_CONFIG, `An ${after.internal ? 'internal' : 'attached'} topic cannot have ${shardConfig}.`)

@@ -197,7 +197,7 @@ export class Topics {
       const partitions = (this.#creating.size + 1) * this.#deps.config['num.partitions']
       if (partitions > partitionsPerRequestMax(this.#deps.config) && !isInternalTopic(name))
         return error(KafkaError.POLICY_VIOLATION, EXCESSIVE_PARTITIONS)
-      creating = this.create(usedTopic(name, this.#deps.config), { owner, isByUse: true }).finally(() => this.#creating.delete(name))
+      creating = this.create(usedTopic(name, this.#deps), { owner, isByUse: true }).finally(() => this.#creating.delete(name))
       this.#creating.set(name, creating)
     }
     const outcome = await creating

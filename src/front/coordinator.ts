@@ -1,13 +1,16 @@
-/** Forwards the requests of groups and transactions to the coordinator, whole, and repeats them while it moves or loads. */
+/** Forwards the requests of groups and transactions to their coordinator, and repeats them while it moves or loads. */
 import { KafkaError } from '../../protocol/errors.ts'
 import { DescribeTransactions } from '../../protocol/messages/65-describe-transactions.ts'
-import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { describeTransactions } from '../api/65-describe-transactions.ts'
+import { bundlesNamed, coordinatedApis, isListing } from '../api/coordinated.ts'
 import { RepeatRequest, repeatable, sendCopy } from '../api/repeated-request.ts'
 import type { TransactionRequest } from '../api/repeated-request.ts'
+import { bundleOfTransaction } from '../cluster/coordinator-placement.ts'
 import { unanswered } from '../peers/peer-connection.ts'
 import { compileFirstError } from '../server/response-errors.ts'
 import type { RegisteredHandler } from '../server/dispatch.ts'
+import { askEach, listAtAll } from './all-coordinators.ts'
 import type { Lease } from './budget.ts'
 import type { Client } from './client.ts'
 import { HOLD_MS, isWorthRepeating, leaderOf, takesLinks } from './leader-lookup.ts'
@@ -31,11 +34,21 @@ export function isNeverRepeatedByKafkajs({ api }: RegisteredHandler, apiVersion:
 
 /** Returns the function that forwards the requests of this API. */
 export function toCoordinator(handler: RegisteredHandler): (request: unknown, call: Call, client: Client) => Promise<unknown> {
+  const api = coordinatedApis[handler.api.name]!
   const firstError = compileFirstError(handler.api.response)
   const waitMs = REBALANCING.has(handler.api.name) ? Infinity : HOLD_MS
 
-  const deliver = async (request: unknown, call: Call, client: Client): Promise<unknown> => {
+  const deliver = (request: unknown, call: Call, client: Client): Promise<unknown> => {
+    if (isListing(api)) return listAtAll(api, request, call, client)
+    if (bundlesNamed(call.broker, api, request).length === 1) return deliverWhole(request, call, client)
+    return askEach(api, request, call, part => deliver(part, call, client))
+  }
+
+  const deliverWhole = async (request: unknown, call: Call, client: Client): Promise<unknown> => {
     const { broker, context } = call
+    // The bundle may be split while the request waits.
+    const bundle = (): BundleId => bundlesNamed(broker, api, request)[0]!
+    const isWhole = (): boolean => bundlesNamed(broker, api, request).length === 1
     const { engine, leaders, env } = broker
     const untilMs = env.clock.monotonic() + Math.min(HOLD_MS, context.waitMsMax)
     const isCopyable = isNeverRepeatedByKafkajs(handler, context.apiVersion)
@@ -46,14 +59,14 @@ export function toCoordinator(handler: RegisteredHandler): (request: unknown, ca
     let isFirst = true
     const send = async (): Promise<unknown> => {
       // A request that may arrive late must not end or change the next transaction, so it names its own.
-      if (needsStart && startMs === null && (!isFirst || leaders.isElsewhere(internalBundle))) {
+      if (needsStart && startMs === null && (!isFirst || leaders.isElsewhere(bundle()))) {
         startMs = await startOf(request as TransactionRequest, call)
         if (startMs === null || client.signal.aborted) return null
       }
-      const coordinator = leaders.coordinator?.broker.incarnation
+      const coordinator = leaders.of(bundle())?.broker.incarnation
       if (isCopyable && startMs !== null && coordinator !== undefined && !takesLinks(broker, coordinator))
         return await sendCopy(coordinator, { handler, request: request as TransactionRequest, startMs }, broker, context)
-      return await client.stream.send(leaderOf(broker, internalBundle), call, request, { waitMs, transactionStartMs: startMs })
+      return await client.stream.send(leaderOf(broker, bundle()), call, request, { waitMs, transactionStartMs: startMs })
     }
     const attempt = async (): Promise<boolean> => {
       response = await send().catch(unanswered)
@@ -62,15 +75,17 @@ export function toCoordinator(handler: RegisteredHandler): (request: unknown, ca
     }
     const mayGoOn = (): boolean =>
       !client.signal.aborted &&
+      isWhole() &&
       env.clock.monotonic() < untilMs &&
-      (isCopyable ? !engine.isFenced && !engine.isReadOnly : isWorthRepeating(broker, internalBundle))
-    const isDone = await client.lines.run(internalBundle, { attempt, mayGoOn, failsLater: false })
+      (isCopyable ? !engine.isFenced && !engine.isReadOnly : isWorthRepeating(broker, bundle()))
+    const isDone = await client.lines.run(bundle(), { attempt, mayGoOn, failsLater: false })
+    if (!isWhole() && !isDone) return await deliver(request, call, client)
     // The other brokers no longer answer a fenced one.
     return isDone || (response !== null && !engine.isFenced) ? response : notCoordinator(request, call)
   }
 
   return (request, call, client) => {
-    const to = leaderOf(call.broker, internalBundle)
+    const to = leaderOf(call.broker, bundlesNamed(call.broker, api, request)[0]!)
     const account = `requests for ${to}`
     const start = async (lease: Lease | null): Promise<unknown> =>
       lease === null ? notCoordinator(request, call) : await deliver(request, call, client).finally(() => lease.release(account))
@@ -86,8 +101,9 @@ export function notCoordinator(request: unknown, { handler, broker, context }: C
 async function startOf({ transactionalId }: TransactionRequest, { broker, context }: Call): Promise<number | null> {
   const { leaders, peers } = broker
   const request = { transactionalIds: [transactionalId] }
-  const response = leaders.isElsewhere(internalBundle)
-    ? await peers.send(leaders.coordinator!.broker.incarnation, DescribeTransactions, 0, request)
+  const bundle = bundleOfTransaction(broker, transactionalId)
+  const response = leaders.isElsewhere(bundle)
+    ? await peers.send(leaders.of(bundle)!.broker.incarnation, DescribeTransactions, 0, request)
     : await describeTransactions.handle(request, broker, context)
   const { errorCode = KafkaError.NONE, transactionStartTimeMs } = response!.transactionStates[0]!
   return AWAY_OR_BUSY.has(errorCode) ? null : transactionStartTimeMs

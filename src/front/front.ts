@@ -5,10 +5,11 @@
  */
 import type { FetchRequest } from '../../protocol/messages/01-fetch.ts'
 import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
+import { coordinatedApis, needsCoordinator } from '../api/coordinated.ts'
 import { inOwnTransaction } from '../api/repeated-request.ts'
 import { routed } from '../api/routing.ts'
 import type { Forwarding } from '../api/routing.ts'
-import { needsCoordinator, routedApis, routingRuleOf } from '../api/routing-rules.ts'
+import { routedApis } from '../api/routing-rules.ts'
 import type { Broker } from '../api/services.ts'
 import type { RegisteredHandler } from '../server/dispatch.ts'
 import type { RequestContext } from '../server/handler.ts'
@@ -40,7 +41,7 @@ const query =
   (request, call, client) =>
     forwardQuery(shape, request, call, client)
 
-/** For the APIs that name partitions. Routing knows which of the others need the coordinator. */
+/** For the APIs that name partitions. `coordinatedApis` has those for coordinators. */
 const toLeaders: Readonly<Record<string, Forwarder>> = {
   Produce: forwardProduce,
   Fetch: forwardFetch,
@@ -137,7 +138,6 @@ export class Front {
   #forwarding(handler: RegisteredHandler): Forwarding | null {
     const { name } = handler.api
     if (!routedApis.includes(name)) return null
-    const rule = routingRuleOf(name)
     const forwarder = toLeaders[name] ?? toCoordinator(handler)
     const isFronted = (context: RequestContext): boolean =>
       this.#isForwarding && (context.endpoint.oneAddress !== undefined || isOwn(context) || this.#kafkajs.sends(name, context))
@@ -148,7 +148,7 @@ export class Front {
       takes: (request, context) =>
         ((name in toLeaders && this.#standsInFor(name, request, context)) || isFronted(context) || mustSucceed(context)) &&
         isDirect(context) &&
-        (name in toLeaders || needsCoordinator(rule, request)),
+        (name in toLeaders || needsCoordinator(coordinatedApis[name], request)),
       forward: (request, context) => {
         const call = { handler, broker: this.#broker, context }
         const client = this.#clientOf(context)

@@ -70,6 +70,11 @@ export class GroupCoordinator {
     this.#shards.stop()
   }
 
+  /** As `stop`, for the partitions that this broker no longer serves. */
+  follow(): void {
+    this.#shards.follow()
+  }
+
   /** The number of partitions of `__consumer_offsets` that could not be loaded. */
   get failedPartitions(): number {
     return this.#shards.failedCount
@@ -144,7 +149,7 @@ export class GroupCoordinator {
 
   /** Deletes a group without members, with its offsets, also those of open transactions. Returns an error code. */
   async delete(groupId: string): Promise<number> {
-    if (!this.#shards.exist) return KafkaError.GROUP_ID_NOT_FOUND
+    if (!this.#shards.mayHave(groupId)) return KafkaError.GROUP_ID_NOT_FOUND
     const found = await this.#shards.of(groupId)
     if (found.kind === 'unavailable') return found.errorCode
     const { shard } = found
@@ -204,7 +209,7 @@ export class GroupCoordinator {
 
   async #sweep(partition: number): Promise<void> {
     const { config, env, topics, metrics } = this.#options
-    if (!this.#shards.exist) return
+    if (!this.#options.offsetsPartitions.exists()) return
     const found = await this.#shards.at(partition)
     if (found.kind === 'unavailable') return
     const { shard } = found

@@ -87,7 +87,7 @@ export class GroupDescriptions {
   /** Describes a classic group. */
   async describe(groupId: string): Promise<DescribedGroup> {
     const dead = { state: 'Dead', protocolType: '', protocol: '', members: [] }
-    if (!this.#shards.exist) return { ...dead, errorCode: KafkaError.GROUP_ID_NOT_FOUND }
+    if (!this.#shards.mayHave(groupId)) return { ...dead, errorCode: KafkaError.GROUP_ID_NOT_FOUND }
     const found = await this.#shards.of(groupId)
     if (found.kind === 'unavailable') return { ...dead, state: '', errorCode: found.errorCode }
     const entry = found.shard.get(groupId)
@@ -119,7 +119,7 @@ export class GroupDescriptions {
       errorMessage: message,
     })
     if (groupId === '') return { ...nothing, errorCode: KafkaError.INVALID_GROUP_ID }
-    if (!this.#shards.exist) return notFound(`Group ${groupId} not found.`)
+    if (!this.#shards.mayHave(groupId)) return notFound(`Group ${groupId} not found.`)
     const found = await this.#shards.of(groupId)
     if (found.kind === 'unavailable') return { ...nothing, errorCode: found.errorCode }
     const entry = found.shard.get(groupId)
@@ -152,15 +152,11 @@ export class GroupDescriptions {
   /** Groups whose state and type are among those asked for, in upper or lower case. An empty list asks for all. */
   async list(states: readonly string[], types: readonly string[]): Promise<{ errorCode: number; groups: ListedGroup[] }> {
     const groups: ListedGroup[] = []
-    if (!this.#shards.exist) return { errorCode: KafkaError.NONE, groups }
     const wanted = new Set(states.map(state => state.trim().toLowerCase()))
     const wantedTypes = new Set(types.map(type => type.trim().toLowerCase()))
-    const partitions = Array.from({ length: this.#shards.count }, (_, partition) => partition)
+    const partitions = this.#shards.served()
     for (const found of await Promise.all(partitions.map(partition => this.#shards.at(partition)))) {
-      if (found.kind === 'unavailable') {
-        if (found.errorCode === KafkaError.NOT_COORDINATOR) continue
-        return { errorCode: found.errorCode, groups: [] }
-      }
+      if (found.kind === 'unavailable') return { errorCode: found.errorCode, groups: [] }
       for (const entry of found.shard.entries()) {
         const listed = listedOf(entry)
         if (wanted.size > 0 && !wanted.has(listed.state.toLowerCase())) continue

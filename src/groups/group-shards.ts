@@ -1,8 +1,7 @@
 /** Finds the shard of a group: the partition of `__consumer_offsets` in which the group is kept. Loads it on first use. */
 import { KafkaError, errorMessage } from '../../protocol/errors.ts'
-import { partitionOfId } from '../internal-topics/record-codec.ts'
 import { Shards, unavailable } from '../internal-topics/shards.ts'
-import type { Lookup } from '../internal-topics/shards.ts'
+import type { Lookup, Tenure } from '../internal-topics/shards.ts'
 import type { Owner } from '../quotas/shares.ts'
 import { TopicMatchers } from './consumer/topic-matchers.ts'
 import type { ConsumerLimits } from './consumer/types.ts'
@@ -37,7 +36,9 @@ export class GroupShards {
     this.#matchers = new TopicMatchers(options.topics, options.env.clock)
     const max = options.config['group.state.bytes'] ?? Infinity
     this.#size = new StateSize(max, () => this.#warnOfSize(max))
-    this.#shards = new Shards(options.env.clock, partition => this.#open(partition))
+    this.#shards = new Shards(options.env.clock, options.offsetsPartitions, this.#open.bind(this), shard =>
+      shard.close(KafkaError.NOT_COORDINATOR, true),
+    )
   }
 
   get failedCount(): number {
@@ -53,9 +54,14 @@ export class GroupShards {
     return this.#options.offsetsPartitions.count
   }
 
-  /** Whether there may be groups. Without `__consumer_offsets` there are none, but only the coordinator can say so. */
-  get exist(): boolean {
-    return this.isStopped || this.#options.offsetsPartitions.exists()
+  /** See `Shards.mayHave`. */
+  mayHave(groupId: string): boolean {
+    return this.#shards.mayHave(groupId)
+  }
+
+  /** See `Shards.served`. */
+  served(): number[] {
+    return this.#shards.served()
   }
 
   /** The shards that are loaded. */
@@ -64,7 +70,7 @@ export class GroupShards {
   }
 
   partitionOf(groupId: string): number {
-    return partitionOfId(groupId, this.count)
+    return this.#shards.partitionOf(groupId)
   }
 
   of(groupId: string, waitMs?: number): Promise<Lookup<GroupShard>> {
@@ -72,7 +78,7 @@ export class GroupShards {
   }
 
   ownerOf(groupId: string): Owner {
-    const found = this.exist ? this.#shards.now(this.partitionOf(groupId)) : null
+    const found = this.mayHave(groupId) ? this.#shards.now(this.partitionOf(groupId)) : null
     return found?.kind === 'ready' ? found.shard.get(groupId)?.owner : undefined
   }
 
@@ -90,7 +96,7 @@ export class GroupShards {
   /** Applies an event to a managed group. Resolves when everything that its reply shows is durable. */
   async runManaged<G extends ManagedGroup, Reply>(groupId: string, event: ManagedEvent<G, Reply>, pace?: Pace): Promise<Reply | Refusal> {
     if (groupId === '') return refusal(KafkaError.INVALID_GROUP_ID, errorMessage(KafkaError.INVALID_GROUP_ID))
-    if (!this.exist && !event.creates) return refusal(KafkaError.GROUP_ID_NOT_FOUND, `Group ${groupId} not found.`)
+    if (!this.mayHave(groupId) && !event.creates) return refusal(KafkaError.GROUP_ID_NOT_FOUND, `Group ${groupId} not found.`)
     let found = await this.of(groupId)
     if (pace?.isBusy === true) found = await pace.turn().then(() => this.of(groupId))
     return found.kind === 'ready' ? await found.shard.managed.run(groupId, event) : refusal(found.errorCode, errorMessage(found.errorCode))
@@ -98,7 +104,12 @@ export class GroupShards {
 
   /** Answers all waiting joins and syncs with NOT_COORDINATOR and refuses further requests. Writes in progress are still answered. */
   stop(): void {
-    for (const shard of this.#shards.stop()) shard.close(KafkaError.NOT_COORDINATOR, true)
+    this.#shards.stop()
+  }
+
+  /** As `stop`, for the partitions that have left. */
+  follow(): void {
+    this.#shards.follow()
   }
 
   /** Must be awaited before a member subscribes with this regular expression. */
@@ -106,11 +117,11 @@ export class GroupShards {
     await this.#matchers.prepare(pattern)
   }
 
-  async #open(partition: number): Promise<Lookup<GroupShard>> {
+  async #open(partition: number, tenure: Tenure): Promise<Lookup<GroupShard>> {
     const { env, log, config, metrics, offsetsPartitions, snapshots, snapshotLimits, defer, topics } = this.#options
     try {
       const partitionLog = await offsetsPartitions.open(partition)
-      const shard = new GroupShard({
+      const shard: GroupShard = new GroupShard({
         env,
         sessionClock: this.#options.sessionClock ?? env.clock,
         log,
@@ -126,15 +137,15 @@ export class GroupShards {
         defer: defer ?? setImmediate,
         writeTimeoutMs: config['offsets.commit.timeout.ms'] ?? 5_000,
         readBytesMax: config['offsets.load.buffer.size'] ?? 5 * 1024 * 1024,
-        onLost: () => this.#lose(partition),
+        onLost: () => {
+          if (tenure.drop()) log.warn({ partition }, 'a partition of __consumer_offsets is no longer ours')
+          shard.close(KafkaError.NOT_COORDINATOR, false)
+        },
       })
       await shard.load()
-      if (!this.#shards.isStopped) return { kind: 'ready', shard }
-      shard.close(KafkaError.NOT_COORDINATOR, true)
-      return unavailable(KafkaError.NOT_COORDINATOR)
+      return { kind: 'ready', shard }
     } catch (error) {
-      if (this.isStopped) return unavailable(KafkaError.NOT_COORDINATOR)
-      log.warn({ partition, err: error }, 'a partition of __consumer_offsets could not be loaded')
+      if (tenure.isCurrent()) log.warn({ partition, err: error }, 'a partition of __consumer_offsets could not be loaded')
       return unavailable(KafkaError.COORDINATOR_NOT_AVAILABLE)
     }
   }
@@ -148,12 +159,5 @@ export class GroupShards {
       { bytes: max },
       'groups and committed offsets take all of group.state.bytes: new ones are refused until some are deleted or expire',
     )
-  }
-
-  /** Drops a partition that another broker leads now, so that clients look for the new coordinator. */
-  #lose(partition: number): void {
-    const shard = this.#shards.drop(partition)
-    this.#options.log.warn({ partition }, 'a partition of __consumer_offsets is no longer ours')
-    shard?.close(KafkaError.NOT_COORDINATOR, false)
   }
 }

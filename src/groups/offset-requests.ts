@@ -153,7 +153,7 @@ export class OffsetRequests {
     requireStable: boolean,
     member: { readonly memberId: string | null; readonly memberEpoch: number } = { memberId: null, memberEpoch: -1 },
   ): Promise<FetchReply> {
-    if (!this.#shards.exist) {
+    if (!this.#shards.mayHave(groupId)) {
       return { errorCode: KafkaError.NONE, topics: topics === null ? [] : await this.#someOffsets(undefined, topics, null) }
     }
     const found = await this.#shards.of(groupId)
@@ -186,7 +186,7 @@ export class OffsetRequests {
     groupId: string,
     topics: readonly { readonly name: string; readonly partitionIndexes: readonly number[] }[],
   ): Promise<{ errorCode: number; topics: { name: string; partitions: { partitionIndex: number; errorCode: number }[] }[] }> {
-    if (!this.#shards.exist) return { errorCode: KafkaError.GROUP_ID_NOT_FOUND, topics: [] }
+    if (!this.#shards.mayHave(groupId)) return { errorCode: KafkaError.GROUP_ID_NOT_FOUND, topics: [] }
     const found = await this.#shards.of(groupId)
     if (found.kind === 'unavailable') return { errorCode: found.errorCode, topics: [] }
     const { shard } = found
@@ -249,9 +249,8 @@ export class OffsetRequests {
     })
   }
 
-  /** Lowers the copied offsets of all groups in a topic to `ends`, which are by partition. Returns false if it has to be called again. */
-  async limitCopies(topic: string, ends: readonly number[]): Promise<boolean> {
-    if (!this.#shards.exist) return true
+  /** Lowers the copied offsets in a topic to `ends`, for the groups of one partition of `__consumer_offsets`. Returns an error code. */
+  limitCopies(offsetsPartition: number, topic: string, ends: readonly number[]): Promise<number> {
     const limit = (shard: GroupShard): Promise<number>[] =>
       [...shard.entries()].flatMap(({ group, offsets }) => {
         const commits = Array.from(offsets.of(topic)).flatMap(([partition, value]): OffsetCommit[] => {
@@ -260,12 +259,15 @@ export class OffsetRequests {
         })
         return commits.length === 0 ? [] : [new Promise<number>(done => shard.commit(group.id, commits, done))]
       })
-    const limitAt = (partition: number): Promise<number> =>
-      this.#shards.run(
-        partition,
-        async shard => (await Promise.all(limit(shard))).find(code => code !== KafkaError.NONE) ?? KafkaError.NONE,
-      )
-    return (await Promise.all(Array.from({ length: this.#shards.count }, (_, i) => limitAt(i)))).every(code => code === KafkaError.NONE)
+    return this.#shards.run(
+      offsetsPartition,
+      async shard => (await Promise.all(limit(shard))).find(code => code !== KafkaError.NONE) ?? KafkaError.NONE,
+    )
+  }
+
+  /** Waits a short time until a partition of `__consumer_offsets` is loaded, and returns an error code. */
+  load(partition: number): Promise<number> {
+    return this.#shards.run(partition, async () => KafkaError.NONE)
   }
 
   /** The partition of `__consumer_offsets` that a group's offsets go to. */
@@ -366,9 +368,9 @@ export class OffsetRequests {
     return replies
   }
 
-  /** Loads all partitions of `__consumer_offsets`, for `progress`. It waits only a short time for them. */
+  /** Loads all partitions that this broker serves, for `progress`. It waits only a short time for them. */
   async loadAll(): Promise<void> {
-    if (this.#shards.exist) await Promise.all(Array.from({ length: this.#shards.count }, (_, partition) => this.#shards.at(partition)))
+    await Promise.all(this.#shards.served().map(partition => this.load(partition)))
   }
 
   /** Of all groups that are loaded, without deleted topics. */

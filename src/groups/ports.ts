@@ -1,7 +1,7 @@
 /** What the group coordinator needs from the rest of the broker; the composition root provides it. */
 import type { Clock, Env } from '../../storage/env.ts'
-import type { PartitionLog } from '../../storage/partition/types.ts'
 import type { Uuid } from '../../storage/types.ts'
+import type { InternalPartitions } from '../internal-topics/shards.ts'
 import type { SnapshotLimits, SnapshotStore } from '../internal-topics/snapshots.ts'
 
 /** Settings by their names in the configuration; those of Kafka's that may be missing have Kafka's default. */
@@ -23,16 +23,6 @@ export interface GroupConfig {
   readonly 'offsets.commit.timeout.ms'?: number
   readonly 'offsets.load.buffer.size'?: number
   readonly 'group.state.bytes'?: number
-}
-
-/** `__consumer_offsets`. */
-export interface OffsetsPartitions {
-  /** Fixed when the topic is created; before that, the number that it will get. */
-  readonly count: number
-  /** Whether the topic exists: if not, there are no groups, and looking for some need not create it. */
-  exists(): boolean
-  /** The log of a partition that this broker leads; creates the topic on first use. Rejects if the log is not available now. */
-  open(partition: number): Promise<PartitionLog>
 }
 
 export interface TopicIndex {
@@ -66,7 +56,7 @@ export interface GroupCoordinatorOptions {
   readonly sessionClock?: Pick<Clock, 'monotonic' | 'schedule'>
   readonly log: GroupLogger
   readonly config: GroupConfig
-  readonly offsetsPartitions: OffsetsPartitions
+  readonly offsetsPartitions: InternalPartitions
   readonly topics: TopicIndex
   /** A group's own value of a config; null if it has none. */
   readonly ownConfig?: (groupId: string, name: 'consumer.session.timeout.ms' | 'consumer.heartbeat.interval.ms') => string | null

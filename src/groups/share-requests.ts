@@ -43,7 +43,7 @@ export class ShareRequests {
 
   /** Resolves with false also while the group cannot be loaded. */
   async hasMembers(groupId: string): Promise<boolean> {
-    const found = this.#shards.exist ? await this.#shards.of(groupId) : null
+    const found = this.#shards.mayHave(groupId) ? await this.#shards.of(groupId) : null
     const group = found?.kind === 'ready' ? found.shard.get(groupId)?.managed : null
     return group instanceof ShareGroup && group.memberCount > 0
   }

@@ -3,7 +3,8 @@
  * fields of JSON messages have had no column.
  */
 import type { LedBundles } from '../../storage/engine/led-bundles.ts'
-import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { bundleOfShard } from '../../storage/journal/cluster-state.ts'
+import { isInternalBundle } from '../../storage/journal/internal-bundles.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import { topicOfShard } from '../../storage/journal/shards.ts'
 import type { Uuid } from '../../storage/types.ts'
@@ -19,8 +20,11 @@ export class FlushTroubles {
     bundles.watch((bundle, status) => {
       if (status === 'elsewhere') this.#missed.delete(bundle)
       if (status !== 'arriving') return
-      if (bundle !== internalBundle) return void this.#byShard.delete(bundle)
-      for (const id of this.#byShard.keys()) if (topicOfShard(journal.state.topics, id)?.internal !== false) this.#byShard.delete(id)
+      if (!isInternalBundle(bundle)) return void this.#byShard.delete(bundle)
+      for (const id of this.#byShard.keys()) {
+        const topic = topicOfShard(journal.state.topics, id)
+        if (topic === undefined || bundleOfShard(topic, id) === bundle) this.#byShard.delete(id)
+      }
     })
   }
 

@@ -1,6 +1,11 @@
-/** The partitions of an internal topic that its coordinator has in memory. Each is loaded on first use. */
+/**
+ * The partitions of an internal topic that a coordinator has in memory. Each is loaded on first use, and belongs to one leader epoch, so that
+ * nothing in memory outlives a time in which another broker has coordinated.
+ */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Clock } from '../../storage/env.ts'
+import type { PartitionLog } from '../../storage/partition/types.ts'
+import { partitionOfId } from './record-codec.ts'
 
 /** How long a request waits for a partition to be loaded before the client is told to try again. */
 const LOAD_WAIT_MS = 2_000
@@ -8,25 +13,52 @@ const LOAD_WAIT_MS = 2_000
 /** The shard of a partition, or the error code that tells a client why there is none. */
 export type Lookup<S> = { readonly kind: 'ready'; readonly shard: S } | { readonly kind: 'unavailable'; readonly errorCode: number }
 
+export interface InternalPartitions {
+  /** Fixed when the topic is created; before that, the number that it will get. */
+  readonly count: number
+  /** Whether the topic exists: if not, it has no state, and looking for some need not create it. */
+  exists(): boolean
+  /** The leader epoch in which this broker serves a partition, or null. It rises with every broker that takes over. */
+  epochOf(partition: number): number | null
+  /** The log of a partition that this broker serves; creates the topic on first use. Rejects if the log is not available now. */
+  open(partition: number): Promise<PartitionLog>
+}
+
+/** One load of a partition, and the life of its shard. */
+export interface Tenure {
+  readonly epoch: number
+  /** False once the partition has left or was dropped. */
+  readonly isCurrent: () => boolean
+  /** Forgets a partition that cannot be written any more, so that the next request loads it anew. Returns whether it was current. */
+  readonly drop: () => boolean
+}
+
+type Open<S> = (partition: number, tenure: Tenure) => Promise<Lookup<S>>
+
 interface Slot<S> {
+  readonly epoch: number
   /** The result at this moment: `unavailable` while the partition is being loaded. */
   current: Lookup<S>
   /** Settles when loading has ended; never rejects. */
-  readonly loading: Promise<Lookup<S>>
+  loading: Promise<Lookup<S>>
 }
 
 const LOADING = unavailable(KafkaError.COORDINATOR_LOAD_IN_PROGRESS)
-const STOPPED = unavailable(KafkaError.NOT_COORDINATOR)
+const ELSEWHERE = unavailable(KafkaError.NOT_COORDINATOR)
 
 export class Shards<S extends object> {
   readonly #clock: Clock
-  readonly #open: (partition: number) => Promise<Lookup<S>>
+  readonly #partitions: InternalPartitions
+  readonly #open: Open<S>
+  readonly #close: (shard: S) => void
   readonly #slots = new Map<number, Slot<S>>()
   readonly #failed = new Set<number>()
   #stopped = false
 
-  /** `open` loads a partition and must not reject. Its result is discarded after `stop`. */
-  constructor(clock: Clock, open: (partition: number) => Promise<Lookup<S>>) {
+  /** `open` loads a partition and must not reject. `close` gets the shard of a partition that has left. */
+  constructor(clock: Clock, partitions: InternalPartitions, open: Open<S>, close: (shard: S) => void) {
+    this.#partitions = partitions
+    this.#close = close
     this.#clock = clock
     this.#open = open
   }
@@ -37,7 +69,26 @@ export class Shards<S extends object> {
 
   /** The number of partitions whose last load has failed. */
   get failedCount(): number {
-    return this.#stopped ? 0 : this.#failed.size
+    return this.#failed.size
+  }
+
+  /** The partitions that this broker serves; none if the topic does not exist. */
+  served(): number[] {
+    const all = Array.from({ length: this.#partitions.exists() ? this.#partitions.count : 0 }, (_, partition) => partition)
+    return all.filter(partition => this.serves(partition))
+  }
+
+  serves(partition: number): boolean {
+    return this.#epochOf(partition) !== null
+  }
+
+  partitionOf(id: string): number {
+    return partitionOfId(id, this.#partitions.count)
+  }
+
+  /** Whether an id may have state. Without the topic it has none, but only its coordinator can say so. */
+  mayHave(id: string): boolean {
+    return this.#partitions.exists() || !this.serves(this.partitionOf(id))
   }
 
   /** The shards that are loaded. */
@@ -47,16 +98,16 @@ export class Shards<S extends object> {
 
   /** Returns the shard without waiting, and starts to load the partition if that is necessary. */
   now(partition: number): Lookup<S> {
-    return this.#stopped ? STOPPED : this.#slot(partition).current
+    return this.#slot(partition)?.current ?? ELSEWHERE
   }
 
   /** Returns the shard, and waits for at most `waitMs` while the partition is being loaded. */
   at(partition: number, waitMs = LOAD_WAIT_MS): Promise<Lookup<S>> {
     const current = this.now(partition)
-    if (current.kind === 'ready' || this.#stopped) return Promise.resolve(current)
+    if (current !== LOADING) return Promise.resolve(current)
     return new Promise(resolve => {
       const timer = this.#clock.schedule(waitMs, () => resolve(LOADING))
-      void this.#slot(partition).loading.then(result => {
+      void this.#slot(partition)!.loading.then(result => {
         timer.cancel()
         resolve(result)
       })
@@ -65,37 +116,49 @@ export class Shards<S extends object> {
 
   /** Returns the shard when loading has ended, however long that takes. */
   async whenLoaded(partition: number): Promise<Lookup<S>> {
-    return this.#stopped ? STOPPED : this.#slot(partition).loading
+    return this.#slot(partition)?.loading ?? ELSEWHERE
   }
 
-  /** Forgets a partition that has another leader or is gone, and returns its shard. The next request loads it anew. */
-  drop(partition: number): S | null {
-    const current = this.#slots.get(partition)?.current
-    this.#slots.delete(partition)
-    return current?.kind === 'ready' ? current.shard : null
+  /** Must be called when what this broker serves has changed. Closes the shards of partitions that have left. */
+  follow(): void {
+    for (const partition of this.#failed) if (!this.serves(partition)) this.#failed.delete(partition)
+    for (const [partition, { epoch, current }] of this.#slots) {
+      if (epoch === this.#epochOf(partition)) continue
+      this.#slots.delete(partition)
+      if (current.kind === 'ready') this.#close(current.shard)
+    }
   }
 
-  /** Refuses everything from now on. Returns the shards that are loaded. */
-  stop(): S[] {
+  /** Closes all shards, and refuses everything from now on. */
+  stop(): void {
     this.#stopped = true
-    const loaded = [...this]
-    this.#slots.clear()
-    return loaded
+    this.follow()
   }
 
-  #slot(partition: number): Slot<S> {
+  #epochOf(partition: number): number | null {
+    return this.#stopped ? null : this.#partitions.epochOf(partition)
+  }
+
+  #slot(partition: number): Slot<S> | null {
     const known = this.#slots.get(partition)
     if (known !== undefined) return known
-    const slot: Slot<S> = { current: LOADING, loading: this.#open(partition) }
-    this.#slots.set(partition, slot)
-    void slot.loading.then(result => {
-      if (this.#slots.get(partition) !== slot) return
+    const epoch = this.#epochOf(partition)
+    if (epoch === null) return null
+    const isCurrent = (): boolean => this.#slots.get(partition) === slot
+    const loaded = (result: Lookup<S>): Lookup<S> => {
+      if (!isCurrent()) {
+        if (result.kind === 'ready') this.#close(result.shard)
+        return ELSEWHERE
+      }
       if (result.kind === 'unavailable') this.#failed.add(partition)
       else this.#failed.delete(partition)
       // The next request tries again.
       if (result.kind === 'unavailable') this.#slots.delete(partition)
-      else slot.current = result
-    })
+      return (slot.current = result)
+    }
+    const slot: Slot<S> = { epoch, current: LOADING, loading: Promise.resolve(LOADING) }
+    this.#slots.set(partition, slot)
+    slot.loading = this.#open(partition, { epoch, isCurrent, drop: () => isCurrent() && this.#slots.delete(partition) }).then(loaded)
     return slot
   }
 }

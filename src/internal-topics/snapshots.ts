@@ -14,6 +14,8 @@ import { encodeSnapshot, readSnapshot } from './snapshot.ts'
 
 /** Stores snapshots. A saved one may get lost, and an older one may be returned. */
 export interface SnapshotStore {
+  /** A log has the id of its shard, and snapshots outlast a split. */
+  topicIdOf?(shardId: Uuid): Uuid
   load(topicId: Uuid, partition: number): Promise<Uint8Array | null>
   save(topicId: Uuid, partition: number, body: readonly Uint8Array[]): Promise<void>
 }
@@ -40,10 +42,13 @@ const SLOW_LIMITS: SnapshotLimits = { recordsMin: 100, intervalMs: 60_000 }
 export class PartitionSnapshots {
   readonly #options: SnapshotsOptions
   readonly #limits: readonly SnapshotLimits[]
+  readonly #place: { readonly topicId: Uuid; readonly partition: number }
   readonly #saving = new SingleFlight()
   #takenAtMs = -Infinity
 
   constructor(options: SnapshotsOptions) {
+    const { topicId, partition } = options.partitionLog
+    this.#place = { topicId: options.store?.topicIdOf?.(topicId) ?? topicId, partition }
     this.#options = options
     this.#limits = options.limits === undefined ? [LIMITS, SLOW_LIMITS] : [options.limits]
   }
@@ -51,11 +56,11 @@ export class PartitionSnapshots {
   /** Visits the records of the snapshot and returns the offset from which the log has to be read. */
   async load(visit: (cursor: RecordCursor) => void): Promise<Offset> {
     const { env, partitionLog, store, log } = this.#options
-    const { topicId, partition } = partitionLog
+    const { topicId, partition } = this.#place
     if (store === null) return 0
     try {
       const bytes = await store.load(topicId, partition)
-      return (bytes && readSnapshot(bytes, partitionLog, env.clock.now(), visit)) ?? 0
+      return (bytes && readSnapshot(bytes, { ...this.#place, highWatermark: partitionLog.highWatermark }, env.clock.now(), visit)) ?? 0
     } catch (error) {
       log.warn({ topicId, partition, err: error }, 'a snapshot of an internal topic could not be loaded; the log is read instead')
       return 0
@@ -82,8 +87,8 @@ export class PartitionSnapshots {
   }
 
   async #save(nextOffset: Offset, records: readonly (() => RecordBytes)[], wanted: () => boolean | Promise<boolean>): Promise<void> {
-    const { env, partitionLog, store, log } = this.#options
-    const { topicId, partition } = partitionLog
+    const { env, store, log } = this.#options
+    const { topicId, partition } = this.#place
     try {
       const place = { topicId, partition, nextOffset, takenAtMs: env.clock.now() }
       const body = await encodeSnapshot(place, records, new Turns(env.clock))

@@ -1,19 +1,27 @@
 /** Runs the links of the journal on this broker (ADR 62). Their code is loaded with the first one. */
 import { KafkaError } from '../../protocol/errors.ts'
+import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { isMirror } from '../../storage/journal/links.ts'
 import type { LinkRecord } from '../../storage/journal/links.ts'
 import { Scope } from '../../storage/tasks/scope.ts'
 import { withTimeout } from '../../storage/timeout.ts'
 import type { Uuid } from '../../storage/types.ts'
+import { bundleOfGroup } from '../cluster/coordinator-placement.ts'
 import type { FetchTopic } from '../groups/offset-requests.ts'
+import { RateLimiter } from '../logging/logging.ts'
 import type { Forwarded, ProducedBatch } from './copy/forwarder.ts'
+import { RefreshLinkedOffsets } from './group-calls.ts'
 import type { LinkParts } from './parts.ts'
 import type { LinkReport, SyncReport } from './reports.ts'
 import type { LinkRuntime, RunningLink } from './running-link.ts'
 
+/** A little more than the first coordinator waits for a source. */
+const REFRESH_MS = 4000
+
 export class Links {
   readonly #parts: LinkParts
   readonly #scope: Scope
+  readonly #logLimiter: RateLimiter
   readonly #running = new Map<string, RunningLink>()
   #loading: Promise<void> | undefined
   #runtime: LinkRuntime | undefined
@@ -21,6 +29,7 @@ export class Links {
 
   constructor(parts: LinkParts) {
     this.#parts = parts
+    this.#logLimiter = new RateLimiter(parts.env.clock)
     this.#scope = new Scope(parts.env.clock)
   }
 
@@ -69,6 +78,21 @@ export class Links {
    */
   copyOffsets(groupId: string, topics: readonly FetchTopic[] | null): Promise<unknown> | null {
     if (this.#running.size === 0 || topics === null) return null
+    const { leaders, peers, log, topics: known } = this.#parts
+    if (!leaders.isElsewhere(internalBundle)) return this.copyOffsetsHere(groupId, topics)
+    const linked = topics.filter(({ name, topicId }) => (known.byName(name) ?? known.byId(topicId))?.mirror !== undefined)
+    if (linked.length === 0 || leaders.isElsewhere(bundleOfGroup(this.#parts, groupId))) return null
+    return peers
+      .sendOnLink(leaders.coordinator!.broker.incarnation, RefreshLinkedOffsets, { groupId, topics: linked }, REFRESH_MS)
+      .catch((error: unknown) => {
+        const admitted = this.#logLimiter.admit('offsets')
+        if (admitted !== null)
+          log.warn({ group: groupId, reason: String(error), ...admitted }, 'a consumer may get older offsets than it has at the source')
+      })
+  }
+
+  /** `copyOffsets` on the first coordinator. */
+  copyOffsetsHere(groupId: string, topics: readonly FetchTopic[]): Promise<unknown> {
     return Promise.all(Array.from(this.#running.values(), link => link.copyOffsets(groupId, topics)))
   }
 

@@ -10,6 +10,7 @@ import type { Config } from '../config/settings.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { Logger } from '../logging/logging.ts'
 import type { Metrics } from '../metrics/metrics.ts'
+import type { Peers } from '../peers/peers.ts'
 import type { LinkMetrics } from './link-metrics.ts'
 import type { LinkedRegistries } from './schemas/linked-registry.ts'
 import type { Source } from './source/source.ts'
@@ -24,8 +25,8 @@ export interface LinkParts {
   readonly topics: Topics
   readonly leaders: Leaders
   readonly schemas: LinkedRegistries
-  /** The coordinator is replaced whenever the internal topics come to this broker. */
-  readonly groups: () => GroupCoordinator
+  readonly peers: Pick<Peers, 'send' | 'sendOnLink'>
+  readonly groups: GroupCoordinator
 }
 
 /** One link on one broker. */

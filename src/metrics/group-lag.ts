@@ -65,7 +65,7 @@ export function watchGroupLag(registry: Registry, sources: LagSources): void {
   }
   const gauge: Gauge = new Gauge({
     name: 'bayou_group_lag_records',
-    help: 'Records of a topic that a group has not committed or acknowledged; only the coordinator has this metric',
+    help: 'Records of a topic that a group has not committed or acknowledged; only its coordinator has this metric',
     labelNames: ['group', 'topic'],
     registers: [registry],
     async collect() {

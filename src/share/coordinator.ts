@@ -4,9 +4,8 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Timer } from '../../storage/env.ts'
-import { partitionOfId } from '../internal-topics/record-codec.ts'
 import { Shards, unavailable } from '../internal-topics/shards.ts'
-import type { Lookup } from '../internal-topics/shards.ts'
+import type { Lookup, Tenure } from '../internal-topics/shards.ts'
 import { StateSize } from '../internal-topics/state-size.ts'
 import { RateLimiter } from '../logging/logging.ts'
 import { Archiver } from './archiver.ts'
@@ -33,7 +32,12 @@ export class ShareCoordinator {
     const { env, log, config } = options
     this.#limiter = new RateLimiter(env.clock)
     this.#options = options
-    this.#shards = new Shards(env.clock, partition => this.#open(partition))
+    this.#shards = new Shards(
+      env.clock,
+      options.statePartitions,
+      this.#open.bind(this),
+      shard => void shard.durable().then(() => shard.close()),
+    )
     this.#archiver = new Archiver(options)
     this.#size = new StateSize(config['share.state.bytes'], () => {
       const admitted = this.#limiter.admit('full')
@@ -66,12 +70,17 @@ export class ShareCoordinator {
   stop(): void {
     this.#sweepTimer?.cancel()
     this.#archiver.stop()
-    for (const shard of this.#shards.stop()) void shard.durable().then(() => shard.close())
+    this.#shards.stop()
   }
 
-  /** Whether there may be state. Without `__share_group_state` there is none, but only the coordinator can say so. */
-  get hasState(): boolean {
-    return this.#shards.isStopped || this.#options.statePartitions.exists()
+  /** As `stop`, for the partitions that this broker no longer serves. */
+  follow(): void {
+    this.#shards.follow()
+  }
+
+  /** See `Shards.mayHave`. */
+  mayHave(groupId: string): boolean {
+    return this.#shards.mayHave(groupId)
   }
 
   /** Records that were delivered and are not done, in the shards that are loaded and the partitions that are led here. */
@@ -85,8 +94,7 @@ export class ShareCoordinator {
 
   /** Loads all shards, for `groups`. It waits only a short time for them. */
   async loadAll(): Promise<void> {
-    const { count } = this.#options.statePartitions
-    if (this.hasState) await Promise.all(Array.from({ length: count }, (_, partition) => this.#shards.at(partition)))
+    await Promise.all(this.#shards.served().map(partition => this.#shards.at(partition)))
   }
 
   /** The groups of the shards that are loaded, with their share partitions. */
@@ -101,19 +109,20 @@ export class ShareCoordinator {
 
   /** Returns the shard of a group, and waits a short time if it has to be loaded. */
   shardOf(groupId: string): Promise<Lookup<ShareShard>> {
-    return this.#shards.at(partitionOfId(groupId, this.#options.statePartitions.count))
+    return this.#shards.at(this.#shards.partitionOf(groupId))
   }
 
   /** Returns the shard of a group if it is loaded. Otherwise no record of the group is locked. */
   loadedShardOf(groupId: string): ShareShard | null {
-    const found = this.hasState ? this.#shards.now(partitionOfId(groupId, this.#options.statePartitions.count)) : null
+    const found = this.mayHave(groupId) ? this.#shards.now(this.#shards.partitionOf(groupId)) : null
     return found?.kind === 'ready' ? found.shard : null
   }
 
   /** As `shardOf`, but null for a group without members. It gets no records, so that it can be deleted or reset. */
   async shardToDeliver(groupId: string): Promise<Lookup<ShareShard> | null> {
     const { isReadOnly, hasMembers } = this.#options
-    return this.#shards.isStopped || (!isReadOnly && (await hasMembers(groupId))) ? await this.shardOf(groupId) : null
+    const isElsewhere = !this.#shards.serves(this.#shards.partitionOf(groupId))
+    return isElsewhere || (!isReadOnly && (await hasMembers(groupId))) ? await this.shardOf(groupId) : null
   }
 
   /**
@@ -137,7 +146,7 @@ export class ShareCoordinator {
 
   /** Deletes all state of a group, and returns an error code. */
   async deleteGroup(groupId: string): Promise<number> {
-    if (!this.hasState) return KafkaError.NONE
+    if (!this.mayHave(groupId)) return KafkaError.NONE
     const found = await this.shardOf(groupId)
     if (found.kind === 'unavailable') return found.errorCode
     if (await this.#options.hasMembers(groupId)) return KafkaError.NON_EMPTY_GROUP
@@ -145,7 +154,7 @@ export class ShareCoordinator {
     return await found.shard.durable()
   }
 
-  async #open(partition: number): Promise<Lookup<ShareShard>> {
+  async #open(partition: number, tenure: Tenure): Promise<Lookup<ShareShard>> {
     const { log, statePartitions } = this.#options
     let shard: ShareShard | null = null
     try {
@@ -157,15 +166,14 @@ export class ShareCoordinator {
         limitsOf: groupId => limitsOf(this.#options, groupId),
         onArchiving: sharePartition => this.#archiver.add(sharePartition),
         onFailed: reason => {
-          log.warn({ partition, reason }, 'a partition of __share_group_state could not be written')
-          this.#shards.drop(partition)
+          if (tenure.drop()) log.warn({ partition, reason }, 'a partition of __share_group_state could not be written')
           shard?.close()
         },
       })
       await shard.load()
-      if (!this.#shards.isStopped) return { kind: 'ready', shard }
+      return { kind: 'ready', shard }
     } catch (error) {
-      log.warn({ partition, err: error }, 'a partition of __share_group_state could not be loaded')
+      if (tenure.isCurrent()) log.warn({ partition, err: error }, 'a partition of __share_group_state could not be loaded')
     }
     shard?.close()
     return unavailable(KafkaError.COORDINATOR_NOT_AVAILABLE)

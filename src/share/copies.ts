@@ -3,6 +3,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { Turns } from '../../storage/turns.ts'
 import type { Incarnation } from '../../storage/types.ts'
+import { bundleOfGroup } from '../cluster/coordinator-placement.ts'
 import { StateSize } from '../internal-topics/state-size.ts'
 import { Archiver } from './archiver.ts'
 import { limitsOf } from './limits.ts'
@@ -116,7 +117,7 @@ export class Copies {
   async #request(work: Preparation, wanted: readonly Wanted[]): Promise<Wanted[] | null> {
     const { peers, journal, leaders } = this.#options
     const { groupId, coordinator } = work
-    if (this.#isStopped || leaders.coordinator?.broker.incarnation !== coordinator) return null
+    if (this.#isStopped || leaders.of(bundleOfGroup(this.#options, groupId))?.broker.incarnation !== coordinator) return null
     const byBundle = Map.groupBy(wanted, place => bundleOfPlace(this.#options, place))
     const copies = [...byBundle.keys()].filter(bundle => bundle !== null).flatMap(bundle => this.#copyOf(work, bundle) ?? [])
     const bundles = copies.map(({ id: copyId, partitions: known, options: { bundle, leaderEpoch } }) => {

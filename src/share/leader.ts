@@ -1,9 +1,10 @@
 /**
  * Share groups as the leader of topics sees them: the sessions, and the share partitions that fetches and acknowledgements work on. These
- * are the coordinator's own if this broker coordinates, and copies otherwise.
+ * are the coordinator's own if this broker coordinates their group, and copies otherwise.
  */
 import type { LedBundles } from '../../storage/engine/led-bundles.ts'
-import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { isInternalBundle } from '../../storage/journal/internal-bundles.ts'
+import { bundleOfGroup } from '../cluster/coordinator-placement.ts'
 import type { ShareCoordinator } from './coordinator.ts'
 import { Copies } from './copies.ts'
 import { limitsOf } from './limits.ts'
@@ -16,8 +17,8 @@ import type { ShareCluster } from './topic-leaders.ts'
 
 export interface ShareLeaderOptions extends DeliveryOptions, ShareCluster {
   readonly bundles: Pick<LedBundles, 'watch'>
-  /** The coordinator of this process, which is stopped while another broker coordinates. */
-  readonly local: () => ShareCoordinator
+  /** The coordinator of this process. */
+  readonly local: ShareCoordinator
 }
 
 export class ShareLeader {
@@ -32,8 +33,9 @@ export class ShareLeader {
     this.#copies = new Copies(options)
     this.sessions = new ShareSessions(env.clock, config['group.share.max.share.sessions'], member => this.#release(member))
     this.#unwatch = bundles.watch((bundle, status) => {
-      if (bundle === internalBundle) for (const copy of this.#copies) copy.retire()
-      else if (status === 'elsewhere') this.#copies.retireBundle(bundle)
+      if (isInternalBundle(bundle)) {
+        for (const copy of this.#copies) if (bundleOfGroup(options, copy.options.groupId) === bundle) copy.retire()
+      } else if (status === 'elsewhere') this.#copies.retireBundle(bundle)
     })
   }
 
@@ -45,14 +47,14 @@ export class ShareLeader {
 
   /** Records of the partitions that are led here, which were delivered and are not done. */
   get inFlight(): number {
-    let records = this.#options.local().inFlight
+    let records = this.#options.local.inFlight
     for (const { partitions } of this.#copies) for (const { deliveries } of partitions.values()) records += deliveries.inFlight
     return records
   }
 
   /** Whether there is memory for more records of a group in flight. */
   admitsRecords(groupId: string): boolean {
-    return (this.#usesCopies ? this.#copies : this.#options.local()).admitsRecords(groupId)
+    return (this.#usesCopies(groupId) ? this.#copies : this.#options.local).admitsRecords(groupId)
   }
 
   limitsOf(groupId: string): ShareLimits {
@@ -62,28 +64,29 @@ export class ShareLeader {
   /** Returns the share partitions from which a session can get records now, by their `placeKey`. */
   prepare(session: ShareSession): Promise<ReadonlyMap<string, SharePartition> | null> {
     const { leaders, local } = this.#options
-    return this.#usesCopies ? this.#copies.prepare(session, leaders.coordinator!.broker.incarnation) : local().prepare(session)
+    const bundle = bundleOfGroup(this.#options, session.groupId)
+    return leaders.isElsewhere(bundle) ? this.#copies.prepare(session, leaders.of(bundle)!.broker.incarnation) : local.prepare(session)
   }
 
   /** Returns a function that finds the share partitions of a group that are in memory. Others have no locked records. */
   finderOf(groupId: string): (place: Place) => SharePartition | undefined {
-    if (this.#usesCopies) return place => this.#copies.partitionIn(this.#copies.of(groupId), place)
-    const shard = this.#options.local().loadedShardOf(groupId)
+    if (this.#usesCopies(groupId)) return place => this.#copies.partitionIn(this.#copies.of(groupId), place)
+    const shard = this.#options.local.loadedShardOf(groupId)
     return ({ topicId, partition }) => shard?.of(groupId).get(placeKey(topicId, partition))
   }
 
   /** Resolves when the changes that were made to a group here are durable or have failed. */
   async settled(groupId: string): Promise<void> {
     await Promise.all(Array.from(this.#copies.of(groupId)?.values() ?? [], copy => copy.durable()))
-    await this.#options.local().loadedShardOf(groupId)?.durable()
+    await this.#options.local.loadedShardOf(groupId)?.durable()
   }
 
-  get #usesCopies(): boolean {
-    return this.#options.leaders.isElsewhere(internalBundle)
+  #usesCopies(groupId: string): boolean {
+    return this.#options.leaders.isElsewhere(bundleOfGroup(this.#options, groupId))
   }
 
   *#partitionsOf(groupId: string): Generator<SharePartition, void> {
-    yield* this.#options.local().loadedShardOf(groupId)?.of(groupId).values() ?? []
+    yield* this.#options.local.loadedShardOf(groupId)?.of(groupId).values() ?? []
     for (const { partitions } of this.#copies.of(groupId)?.values() ?? []) yield* partitions.values()
   }
 

@@ -2,9 +2,11 @@
 import type { Env } from '../../storage/env.ts'
 import type { RecordJobs } from '../../storage/partition/record-jobs.ts'
 import type { ReadRequest } from '../../storage/partition/types.ts'
+import type { InternalPlacement } from '../cluster/coordinator-placement.ts'
 import type { Topics } from '../cluster/topics.ts'
 import type { Config } from '../config/settings.ts'
-import type { GroupLogger, OffsetsPartitions } from '../groups/ports.ts'
+import type { GroupLogger } from '../groups/ports.ts'
+import type { InternalPartitions } from '../internal-topics/shards.ts'
 import type { SnapshotStore } from '../internal-topics/snapshots.ts'
 import type { Owner } from '../quotas/shares.ts'
 import type { DeliveryEvent, DeliveryLimits } from './deliveries.ts'
@@ -38,7 +40,8 @@ export interface DeadLetterTopic {
 export interface DeliveryOptions {
   readonly env: Env
   readonly log: GroupLogger
-  readonly config: Pick<Config, 'share.state.bytes' | 'group.share.max.share.sessions' | 'offsets.retention.check.interval.ms'>
+  readonly config: InternalPlacement['config'] &
+    Pick<Config, 'share.state.bytes' | 'group.share.max.share.sessions' | 'offsets.retention.check.interval.ms'>
   readonly topics: Pick<Topics, 'partition' | 'byId' | 'isKept'>
   readonly openDeadLetterTopic: (name: string) => Promise<DeadLetterTopic | DeadLetterFailure>
   readonly recordJobs: RecordJobs
@@ -53,7 +56,7 @@ export interface DeliveryOptions {
 
 export interface ShareCoordinatorOptions extends DeliveryOptions {
   /** `__share_group_state`. */
-  readonly statePartitions: OffsetsPartitions
+  readonly statePartitions: InternalPartitions
   readonly snapshots: SnapshotStore
   /** Whether there is a share group of this id with members. */
   readonly hasMembers: (groupId: string) => Promise<boolean>

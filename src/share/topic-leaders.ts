@@ -11,7 +11,7 @@ import type { Place } from './sessions.ts'
 export interface ShareCluster {
   readonly env: Env
   readonly journal: Pick<Journal, 'state'>
-  readonly leaders: Pick<Leaders, 'of' | 'coordinator' | 'isElsewhere' | 'refresh'>
+  readonly leaders: Pick<Leaders, 'of' | 'isElsewhere' | 'refresh'>
   readonly topics: Pick<Topics, 'partition' | 'byId' | 'isKept'>
   readonly peers: Pick<Peers, 'send'>
 }

@@ -7,8 +7,7 @@ import { atOnce } from '../../storage/at-once.ts'
 import type { Timer } from '../../storage/env.ts'
 import type { TransactionMarker } from '../../storage/partition/types.ts'
 import { Shards, unavailable } from '../internal-topics/shards.ts'
-import type { Lookup } from '../internal-topics/shards.ts'
-import { partitionOfId } from '../internal-topics/record-codec.ts'
+import type { Lookup, Tenure } from '../internal-topics/shards.ts'
 import { StateSize } from '../internal-topics/state-size.ts'
 import { durableMarker, isTransient, writeMarker } from './markers.ts'
 import type { TransactionCoordinatorOptions } from './ports.ts'
@@ -38,12 +37,13 @@ export class TransactionCoordinator {
   readonly #options: TransactionCoordinatorOptions
   readonly #shards: Shards<TransactionShard>
   readonly #size: StateSize
+  readonly #loading = new Set<number>()
   #timers: Timer[] = []
 
   constructor(options: TransactionCoordinatorOptions) {
     this.#options = options
     this.#size = new StateSize(options.config['transaction.state.bytes'], () => {})
-    this.#shards = new Shards(options.env.clock, partition => this.#openShard(partition))
+    this.#shards = new Shards(options.env.clock, options.statePartitions, this.#openShard.bind(this), shard => shard.close())
   }
 
   /** The number of partitions of `__transaction_state` that could not be loaded. */
@@ -58,7 +58,7 @@ export class TransactionCoordinator {
    */
   start(): void {
     const { config } = this.#options
-    if (this.#options.statePartitions.exists()) void this.#loadAll()
+    this.follow()
     this.#every(config['transaction.abort.timed.out.transaction.cleanup.interval.ms'], shard => shard.abortTimedOut())
     const expirationMs = config['transactional.id.expiration.ms']
     this.#every(config['transaction.remove.expired.transaction.cleanup.interval.ms'], shard => shard.removeExpired(expirationMs))
@@ -67,7 +67,13 @@ export class TransactionCoordinator {
   /** Refuses new requests. Those that have begun are answered. */
   stop(): void {
     for (const timer of this.#timers) timer.cancel()
-    for (const shard of this.#shards.stop()) shard.close()
+    this.#shards.stop()
+  }
+
+  /** As `stop` for the partitions that this broker no longer serves, and as `start` for those that it has got. */
+  follow(): void {
+    this.#shards.follow()
+    void this.#loadAll()
   }
 
   /** Transactions that have begun and not ended, of the partitions that are loaded. */
@@ -138,6 +144,11 @@ export class TransactionCoordinator {
     return transaction?.state === 'Ongoing' ? transaction.startMs : null
   }
 
+  /** Whether the id has an open transaction that has not begun at `startMs`. A late copy of a request must not change that one. */
+  hasOtherOpen(transactionalId: string, startMs: number): boolean {
+    return (this.openSinceMs(transactionalId) ?? startMs) !== startMs
+  }
+
   /** Like `admit` with `adds`, for many partitions with one record. Callers that only batch their records may ignore the result. */
   admitAll(transactionalId: string, producer: Producer, partitions: Partitions): number {
     const found = this.#loaded(transactionalId)
@@ -145,17 +156,13 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Writes a marker for an administrator, whatever the state of the transaction. Resolves with an error code when it is durable. The
-   * coordinator epoch of the marker is at most that of the present coordinator: after a later one, the partition would refuse the markers
-   * of all future transactions. It also works while another broker coordinates.
+   * Writes a marker for an administrator, whatever the state of the transaction. Resolves with an error code when it is durable. After a
+   * coordinator epoch above that of the producer's coordinator, the partition would refuse the markers of all future transactions. So it is at
+   * most `oldestEpoch`, the lowest of all present coordinators, or the one that the partition knows.
    */
-  async writeMarker(
-    topic: string,
-    partition: number,
-    marker: TransactionMarker,
-    presentEpoch = this.#options.coordinatorEpoch,
-  ): Promise<number> {
-    const coordinatorEpoch = Math.min(marker.coordinatorEpoch, presentEpoch)
+  async writeMarker(topic: string, partition: number, marker: TransactionMarker, oldestEpoch: number): Promise<number> {
+    const knownEpoch = this.#options.targets.partitionLog(topic, partition)?.coordinatorEpochOf?.(marker.producerId) ?? -1
+    const coordinatorEpoch = Math.min(marker.coordinatorEpoch, Math.max(oldestEpoch, knownEpoch))
     return durableMarker(writeMarker(this.#options.targets, topic, partition, { ...marker, coordinatorEpoch }))
   }
 
@@ -169,10 +176,8 @@ export class TransactionCoordinator {
   }
 
   async list(): Promise<{ readonly errorCode: number; readonly transactions: readonly Transaction[] }> {
-    const { statePartitions } = this.#options
     const transactions: Transaction[] = []
-    if (!statePartitions.exists()) return { errorCode: KafkaError.NONE, transactions }
-    const partitions = Array.from({ length: statePartitions.count }, (_, partition) => partition)
+    const partitions = this.#shards.served()
     for (const found of await Promise.all(partitions.map(partition => this.#shards.at(partition)))) {
       if (found.kind === 'unavailable') return { errorCode: found.errorCode, transactions: [] }
       for (const transaction of found.shard.transactions()) transactions.push(transaction)
@@ -188,22 +193,21 @@ export class TransactionCoordinator {
 
   /** `#existing` without waiting. */
   #loaded(transactionalId: string): Lookup<TransactionShard> {
-    return this.#refusal(transactionalId) ?? this.#shards.now(partitionOfId(transactionalId, this.#options.statePartitions.count))
+    return this.#refusal(transactionalId) ?? this.#shards.now(this.#shards.partitionOf(transactionalId))
   }
 
   /** Returns an error if no shard can have this id, otherwise null. */
   #refusal(transactionalId: string): Lookup<never> | null {
     if (transactionalId === '') return unavailable(KafkaError.INVALID_REQUEST)
-    if (this.#options.statePartitions.exists()) return null
-    return unavailable(this.#shards.isStopped ? KafkaError.NOT_COORDINATOR : KafkaError.INVALID_PRODUCER_ID_MAPPING)
+    return this.#shards.mayHave(transactionalId) ? null : unavailable(KafkaError.INVALID_PRODUCER_ID_MAPPING)
   }
 
   #shardOf(transactionalId: string): Promise<Lookup<TransactionShard>> {
-    return this.#shards.at(partitionOfId(transactionalId, this.#options.statePartitions.count))
+    return this.#shards.at(this.#shards.partitionOf(transactionalId))
   }
 
-  async #openShard(partition: number): Promise<Lookup<TransactionShard>> {
-    const { env, log, statePartitions, targets, metrics, coordinatorEpoch, nextProducerId, snapshots, snapshotLimits } = this.#options
+  async #openShard(partition: number, tenure: Tenure): Promise<Lookup<TransactionShard>> {
+    const { env, log, statePartitions, targets, metrics, nextProducerId, snapshots, snapshotLimits } = this.#options
     try {
       const partitionLog = await statePartitions.open(partition)
       const shard = new TransactionShard({
@@ -215,33 +219,28 @@ export class TransactionCoordinator {
         snapshots: { env, log, partitionLog, store: snapshots ?? null, ...(snapshotLimits && { limits: snapshotLimits }) },
         size: this.#size,
         metrics: metrics ?? null,
-        coordinatorEpoch,
+        coordinatorEpoch: tenure.epoch,
         nextProducerId,
-        onLost: () => this.#lose(partition),
+        onLost: () => {
+          if (tenure.drop()) log.warn({ partition }, 'a partition of __transaction_state is no longer ours')
+        },
       })
-      await shard.load(() => !this.#shards.isStopped)
-      return this.#shards.isStopped ? unavailable(KafkaError.NOT_COORDINATOR) : { kind: 'ready', shard }
+      await shard.load(tenure.isCurrent)
+      return { kind: 'ready', shard }
     } catch (error) {
-      log.warn({ partition, err: error }, 'a partition of __transaction_state could not be loaded')
+      if (tenure.isCurrent()) log.warn({ partition, err: error }, 'a partition of __transaction_state could not be loaded')
       return unavailable(KafkaError.COORDINATOR_NOT_AVAILABLE)
     }
   }
 
-  /** Drops a partition that another broker leads now or that was deleted. Clients have to find the new coordinator. */
-  #lose(partition: number): void {
-    this.#shards.drop(partition)
-    this.#options.log.warn({ partition }, 'a partition of __transaction_state is no longer ours')
-  }
-
-  /** Loads all partitions, a few at a time, and tries again until each is loaded. */
+  /** Loads the partitions that this broker serves, a few at a time, and tries again until each is loaded. */
   async #loadAll(): Promise<void> {
-    const { statePartitions, env } = this.#options
-    const partitions = Array.from({ length: statePartitions.count }, (_, partition) => partition)
+    const partitions = this.#shards.served().filter(partition => !this.#loading.has(partition))
+    for (const partition of partitions) this.#loading.add(partition)
     await atOnce(LOADED_AT_ONCE, partitions, async partition => {
-      while (!this.#shards.isStopped) {
-        if ((await this.#shards.whenLoaded(partition)).kind === 'ready' || this.#shards.isStopped) return
-        await env.clock.sleep(LOAD_RETRY_MS)
-      }
+      while ((await this.#shards.whenLoaded(partition)).kind !== 'ready' && this.#shards.serves(partition))
+        await this.#options.env.clock.sleep(LOAD_RETRY_MS)
+      this.#loading.delete(partition)
     })
   }
 

@@ -37,7 +37,7 @@ export function markerOf(transaction: Transaction, coordinatorEpoch: number, dec
 export function writeMarker(targets: MarkerTargets, topic: string, partition: number, marker: TransactionMarker): MarkerOutcome {
   const log = targets.partitionLog(topic, partition)
   if (log === null && !targets.exists(topic, partition)) return { kind: 'gone' }
-  if (log === null) return { kind: topic === OFFSETS_TOPIC ? 'lost' : 'elsewhere' }
+  if (log === null) return { kind: 'elsewhere' }
   if (topic === OFFSETS_TOPIC) return { kind: 'handedOver', ...targets.endInOffsets(partition, marker) }
   const outcome = log.appendMarker(marker)
   switch (outcome.kind) {

@@ -5,12 +5,15 @@
 import { defineApi } from '../../protocol/schema/api.ts'
 import { array, boolean, int16, int32, int64, string, struct, uuid } from '../../protocol/schema/field.ts'
 import type { Env } from '../../storage/env.ts'
-import type { Journal } from '../../storage/journal/journal.ts'
 import { backoffMs } from '../../storage/tasks/retry.ts'
 import type { Incarnation } from '../../storage/types.ts'
+import type { InternalPlacement } from '../cluster/coordinator-placement.ts'
 import type { Leaders } from '../cluster/leaders.ts'
 import type { Topics } from '../cluster/topics.ts'
 import type { Peers } from '../peers/peers.ts'
+
+/** The start time of no transaction; -1 is that of an id that has had none. */
+export const ANY_START = -2
 
 const outcomes = array(struct({ errorCode: int16 }))
 
@@ -18,7 +21,7 @@ const outcomes = array(struct({ errorCode: int16 }))
 export const AdmitWrites = defineApi({
   key: 1000,
   name: 'AdmitWrites',
-  versions: [0, 0],
+  versions: [0, 1],
   flexible: Infinity,
   request: struct({
     journalVersion: int64,
@@ -26,6 +29,8 @@ export const AdmitWrites = defineApi({
     producerId: int64,
     producerEpoch: int16,
     adds: boolean,
+    /** Version 1 is for copies of requests, which are meant for the transaction that began then. */
+    startMs: int64.since(1).default(ANY_START),
     topics: array(struct({ name: string, partitions: array(int32) })),
   }),
   response: struct({ partitions: outcomes }),
@@ -55,11 +60,10 @@ export const DeliverMarkers = defineApi({
 })
 
 /** What both ends of these requests need. */
-export interface ClusterAccess {
+export interface ClusterAccess extends InternalPlacement {
   readonly env: Env
   readonly engine: { readonly incarnation: Incarnation }
-  readonly journal: Pick<Journal, 'state'>
-  readonly leaders: Pick<Leaders, 'of' | 'coordinator' | 'refresh' | 'whenSteady'>
+  readonly leaders: Pick<Leaders, 'of' | 'refresh' | 'whenSteady'>
   readonly topics: Pick<Topics, 'byName' | 'partition'>
   readonly peers: Pick<Peers, 'send'>
 }

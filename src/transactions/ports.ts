@@ -1,8 +1,9 @@
 /** What the transaction coordinator needs from the rest of the broker; the composition root provides it. */
 import type { Env } from '../../storage/env.ts'
 import type { PartitionLog, TransactionMarker } from '../../storage/partition/types.ts'
+import type { InternalPartitions } from '../internal-topics/shards.ts'
 import type { SnapshotLimits, SnapshotStore } from '../internal-topics/snapshots.ts'
-import type { Partitions } from './transaction.ts'
+import type { Partitions, Transaction } from './transaction.ts'
 
 /** Settings by their names in the configuration. */
 export interface TransactionConfig {
@@ -11,16 +12,6 @@ export interface TransactionConfig {
   readonly 'transaction.state.bytes': number
   readonly 'transaction.abort.timed.out.transaction.cleanup.interval.ms': number
   readonly 'transaction.remove.expired.transaction.cleanup.interval.ms': number
-}
-
-/** `__transaction_state`. */
-export interface StatePartitions {
-  /** Fixed when the topic is created; before that, the number that it will get. */
-  readonly count: number
-  /** Whether the topic exists: if not, there are no transactional ids, and looking for one need not create it. */
-  exists(): boolean
-  /** The log of a partition that this broker leads; creates the topic on first use. Rejects if the log is not available now. */
-  open(partition: number): Promise<PartitionLog>
 }
 
 /** The partitions that transactions write to. */
@@ -33,12 +24,14 @@ export interface MarkerTargets {
   wasRenamed?(topic: string, sinceMs: number): boolean
   /**
    * Has the leaders of the partitions write a marker whose decision is durable, through moves and take-overs. Resolves with true when all
-   * are durable, and with false when they are no longer wanted, or another broker coordinates. `startMs` is the start of the transaction.
+   * are durable, and with false when they are no longer wanted, or another broker coordinates.
    */
-  deliver(partitions: Partitions, marker: Required<TransactionMarker>, isWanted: () => boolean, startMs?: number): Promise<boolean>
+  deliver(partitions: Partitions, marker: Required<TransactionMarker>, isWanted: () => boolean, of: Delivered): Promise<boolean>
   /** Ends a transaction in a partition of `__consumer_offsets`, after loading it if necessary. */
   endInOffsets(partition: number, marker: TransactionMarker): OffsetsMarker
 }
+
+export type Delivered = Pick<Transaction, 'transactionalId' | 'startMs'>
 
 /** A marker that the group coordinator writes. */
 export interface OffsetsMarker {
@@ -71,7 +64,7 @@ export interface TransactionCoordinatorOptions {
   readonly stalledMs?: () => number
   readonly log: TransactionLogger
   readonly config: TransactionConfig
-  readonly statePartitions: StatePartitions
+  readonly statePartitions: InternalPartitions
   readonly targets: MarkerTargets
   /** Without it, a start reads the whole of `__transaction_state`. */
   readonly snapshots?: SnapshotStore
@@ -79,6 +72,4 @@ export interface TransactionCoordinatorOptions {
   readonly metrics?: TransactionMetrics
   /** Returns an unused producer id, or null if none is available now. */
   readonly nextProducerId: () => Promise<number | null>
-  /** Rises with every broker that takes over. Markers have it, so that those of an earlier coordinator can be recognised. */
-  readonly coordinatorEpoch: number
 }

@@ -1,13 +1,13 @@
 /** The first batch of a transaction in a partition, on a broker that does not coordinate, or not yet: both ends of AdmitWrites. */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema/api.ts'
-import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import type { PartitionLog } from '../../storage/partition/types.ts'
 import type { Offset } from '../../storage/types.ts'
+import { bundleOfTransaction } from '../cluster/coordinator-placement.ts'
 import { unanswered } from '../peers/peer-connection.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
 import { isTransient } from './markers.ts'
-import { AdmitWrites, beforeRetry, catchUp } from './peer-requests.ts'
+import { ANY_START, AdmitWrites, beforeRetry, catchUp } from './peer-requests.ts'
 import type { ClusterAccess } from './peer-requests.ts'
 import { EPOCH_BUMP_VERSION } from './transaction.ts'
 import type { Producer } from './transaction.ts'
@@ -17,7 +17,7 @@ type Response = ResponseOf<typeof AdmitWrites>
 
 export interface AdmissionAccess extends ClusterAccess {
   /** The present coordinator of this broker. */
-  readonly transactions: Pick<TransactionCoordinator, 'addPartitions' | 'verify' | 'canAdmit'>
+  readonly transactions: Pick<TransactionCoordinator, 'addPartitions' | 'verify' | 'canAdmit' | 'hasOtherOpen'>
 }
 
 /** The batches of a request for partitions in which their producer has no transaction open. */
@@ -25,6 +25,8 @@ export interface FirstBatches extends Producer {
   readonly transactionalId: string
   /** See `AdmittedWrite`. */
   readonly adds: boolean
+  /** See `RequestContext.transactionStartMs`. */
+  readonly startMs?: number | null
   /** By the name of the topic, each log with the base sequence of its batch. */
   readonly topics: ReadonlyMap<string, ReadonlyMap<PartitionLog, number>>
 }
@@ -78,8 +80,12 @@ export async function admitWrites(cluster: AdmissionAccess, request: Request): P
   const { transactionalId, topics } = request
   // Otherwise the markers might go to an earlier topic of the same name.
   if (!(await catchUp(cluster, request.journalVersion))) return sameForAll(request, KafkaError.COORDINATOR_NOT_AVAILABLE)
-  await cluster.leaders.whenSteady([internalBundle])
+  await cluster.leaders.whenSteady([bundleOfTransaction(cluster, transactionalId)])
   const { transactions } = cluster
+  if (request.startMs !== ANY_START) {
+    if (!transactions.canAdmit(transactionalId)) return sameForAll(request, KafkaError.NOT_COORDINATOR)
+    if (transactions.hasOtherOpen(transactionalId, request.startMs)) return sameForAll(request, KafkaError.INVALID_TXN_STATE)
+  }
   if (request.adds) {
     const added = new Map(topics.map(({ name, partitions }) => [name, new Set(partitions)]))
     return sameForAll(request, await transactions.addPartitions(transactionalId, request, added, EPOCH_BUMP_VERSION))
@@ -106,7 +112,12 @@ async function untilDecided(
   const untilMs = clock.monotonic() + timeoutMs
   const topics = Array.from(first.topics, ([name, logs]) => ({ name, partitions: Array.from(logs.keys(), log => log.partition) }))
   for (let attempt = 1; ; attempt++) {
-    const response = await send(cluster, { ...first, topics, journalVersion: cluster.journal.state.version })
+    const response = await send(cluster, {
+      ...first,
+      startMs: first.startMs ?? ANY_START,
+      topics,
+      journalVersion: cluster.journal.state.version,
+    })
     if (response?.partitions.every(({ errorCode }) => isFinal(errorCode)) === true) return response
     if (signal.aborted || clock.monotonic() >= untilMs) return null
     await beforeRetry(cluster, attempt)
@@ -118,10 +129,10 @@ function isFinal(errorCode: number): boolean {
 }
 
 async function send(cluster: AdmissionAccess, request: Request): Promise<Response | null> {
-  const to = cluster.leaders.coordinator?.broker.incarnation
+  const to = cluster.leaders.of(bundleOfTransaction(cluster, request.transactionalId))?.broker.incarnation
   if (to === undefined) return null
   if (to === cluster.engine.incarnation) return admitWrites(cluster, request)
-  return cluster.peers.send(to, AdmitWrites, 0, request, ATTEMPT_MS).catch(unanswered)
+  return cluster.peers.send(to, AdmitWrites, request.startMs === ANY_START ? 0 : 1, request, ATTEMPT_MS).catch(unanswered)
 }
 
 function overtakes({ topics, producerId }: FirstBatches): boolean {

@@ -11,13 +11,16 @@ import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { formerlyNamed, storedTopic } from '../../storage/journal/kept-topics.ts'
 import { isFedFromOutside } from '../../storage/journal/links.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
-import type { PartitionLog, TransactionMarker } from '../../storage/partition/types.ts'
+import type { MarkerAppend, PartitionLog, TransactionMarker } from '../../storage/partition/types.ts'
 import { Turns } from '../../storage/turns.ts'
 import type { Incarnation } from '../../storage/types.ts'
+import { bundleOfTransaction } from '../cluster/coordinator-placement.ts'
+import { OFFSETS_TOPIC } from '../cluster/topic-names.ts'
 import { unanswered } from '../peers/peer-connection.ts'
+import { isTransient } from './markers.ts'
 import { DeliverMarkers, beforeRetry, catchUp } from './peer-requests.ts'
 import type { ClusterAccess } from './peer-requests.ts'
-import type { MarkerTargets } from './ports.ts'
+import type { Delivered, MarkerTargets } from './ports.ts'
 import type { Partitions } from './transaction.ts'
 
 type Request = RequestOf<typeof DeliverMarkers>
@@ -25,17 +28,22 @@ type Response = ResponseOf<typeof DeliverMarkers>
 /** Partitions of one shard. */
 type AddressedTopic = Request['topics'][number]
 
+interface MarkerAccess extends ClusterAccess {
+  readonly groups: { readonly offsets: { readonly endTransaction: MarkerTargets['endInOffsets'] } }
+}
+
 /** Partitions that lack their marker. */
 interface Owed {
   readonly topic: TopicRecord
   readonly ids: readonly number[]
 }
 
+const NOT_WRITABLE: ReadonlySet<MarkerAppend['kind']> = new Set(['notLeader', 'readOnly', 'deleted'])
 /** By which the clocks of two brokers may differ. A marker in a partition without a transaction only takes an offset. */
 const CLOCK_SKEW_MS = 60_000
 
 /** The partitions of all topics, wherever they are led. */
-export function clusterTargets(cluster: ClusterAccess): Omit<MarkerTargets, 'endInOffsets'> {
+export function clusterTargets(cluster: MarkerAccess): MarkerTargets {
   return {
     partitionLog(name, partition) {
       const topic = writable(cluster, name)
@@ -43,12 +51,13 @@ export function clusterTargets(cluster: ClusterAccess): Omit<MarkerTargets, 'end
     },
     exists: (name, partition) => partition >= 0 && partition < (writable(cluster, name)?.partitions ?? 0),
     wasRenamed: (name, sinceMs) => renamed(cluster, name, sinceMs).length > 0,
-    deliver: (partitions, marker, isWanted, startMs = marker.decidedMs) => deliver(cluster, partitions, marker, isWanted, startMs),
+    deliver: (partitions, marker, isWanted, of) => deliver(cluster, partitions, marker, isWanted, of),
+    endInOffsets: (partition, marker) => cluster.groups.offsets.endTransaction(partition, marker),
   }
 }
 
 /** Handles DeliverMarkers. Resolves when the markers are durable. */
-export async function receiveMarkers(cluster: ClusterAccess, { journalVersion, topics, decidedMs, ...rest }: Request): Promise<Response> {
+export async function receiveMarkers(cluster: MarkerAccess, { journalVersion, topics, decidedMs, ...rest }: Request): Promise<Response> {
   const marker = decidedMs < 0 ? rest : { ...rest, decidedMs }
   // From now on this broker asks no earlier coordinator, for which the transaction may still be open.
   if (!(await catchUp(cluster, journalVersion))) return { topics: topics.map(() => ({ errorCode: KafkaError.NOT_LEADER_OR_FOLLOWER })) }
@@ -70,29 +79,32 @@ export async function receiveMarkers(cluster: ClusterAccess, { journalVersion, t
 
 /** Appends all markers in one turn of the event loop, so that no batch of the producer comes between them (P4). */
 async function endInTopic(
-  cluster: ClusterAccess,
+  cluster: MarkerAccess,
   { topicId, leaderEpoch, partitions }: AddressedTopic,
   marker: TransactionMarker,
 ): Promise<boolean> {
+  const isOffsets = cluster.topics.byName(OFFSETS_TOPIC)?.id === topicId
   const logs: PartitionLog[] = []
+  const ofGroups: Promise<number>[] = []
   for (const partition of partitions) {
     const log = cluster.topics.partition(topicId, partition, true)
     if (log?.leaderEpoch !== leaderEpoch) return false
-    const { kind } = log.appendMarker(marker)
-    if (kind === 'notLeader' || kind === 'readOnly' || kind === 'deleted') return false
     logs.push(log)
+    if (isOffsets) ofGroups.push(cluster.groups.offsets.endTransaction(partition, marker).done)
+    else if (NOT_WRITABLE.has(log.appendMarker(marker).kind)) return false
   }
+  if (isOffsets && (await Promise.all(ofGroups)).some(isTransient)) return false
   // A marker that is refused as stale has nothing left to end, once the reason for that is durable.
   const outcomes = await Promise.all(logs.map(log => new Promise(resolve => log.whenDurable(log.logEndOffset - 1, resolve))))
   return outcomes.every(outcome => outcome === 'durable')
 }
 
 async function deliver(
-  cluster: ClusterAccess,
+  cluster: MarkerAccess,
   partitions: Partitions,
   marker: Required<TransactionMarker>,
   isWanted: () => boolean,
-  startMs: number,
+  { transactionalId, startMs }: Delivered,
 ): Promise<boolean> {
   /** By the id of the topic. */
   const ended = new Map<string, Set<number>>()
@@ -104,8 +116,9 @@ async function deliver(
         return owed.length === 0 ? [] : [{ topic, ids: owed }]
       }),
     )
+  const presentEpoch = (): number | undefined => cluster.leaders.of(bundleOfTransaction(cluster, transactionalId))?.epoch
   // A coordinator must not address a leader epoch that began after its own has ended: that log may not know the decision.
-  for (let attempt = 1; isWanted() && cluster.leaders.coordinator?.epoch === marker.coordinatorEpoch; attempt++) {
+  for (let attempt = 1; isWanted() && presentEpoch() === marker.coordinatorEpoch; attempt++) {
     const sent = Array.from(byLeader(cluster, left()), async ([leader, topics]) => {
       const response = await send(cluster, leader, { ...marker, journalVersion: cluster.journal.state.version, topics })
       for (const [i, { topicId, partitions: ids }] of topics.entries())
@@ -142,7 +155,7 @@ function existing(topic: TopicRecord, partitions: ReadonlySet<number>): number[]
   return [...partitions].filter(id => id < topic.partitions)
 }
 
-function send(cluster: ClusterAccess, to: Incarnation, request: Request): Promise<Response | null> {
+function send(cluster: MarkerAccess, to: Incarnation, request: Request): Promise<Response | null> {
   if (to === cluster.engine.incarnation) return receiveMarkers(cluster, request)
   const level = cluster.journal.state.incarnations.get(to)?.level ?? shardsLevel
   return cluster.peers.send(to, DeliverMarkers, level < shardsLevel ? 0 : 1, request).catch(unanswered)

@@ -16,7 +16,7 @@ import { PartitionSnapshots } from '../internal-topics/snapshots.ts'
 import type { SnapshotsOptions } from '../internal-topics/snapshots.ts'
 import type { StateSize } from '../internal-topics/state-size.ts'
 import type { Owner } from '../quotas/shares.ts'
-import { durableMarker, isOvertaken, isTransient, markerOf, writeMarker } from './markers.ts'
+import { durableMarker, isOvertaken, markerOf, writeMarker } from './markers.ts'
 import type { MarkerOutcome } from './markers.ts'
 import type { MarkerTargets, TransactionEnd, TransactionLogger, TransactionMetrics } from './ports.ts'
 import { decodeTransactionRecord, expiryRecord, transactionRecord } from './records.ts'
@@ -26,8 +26,6 @@ import type { Decision, EndRequest, InitRequest, Partitions, Producer, Transacti
 
 /** How long a client waits for the object store before it is told to ask again; Kafka's request.timeout.ms is 30 s. */
 const WRITE_TIMEOUT_MS = 25_000
-/** Wait before a marker is written again that the group coordinator could not accept. */
-const MARKER_RETRY_MS = 500
 /** Tombstones in one batch. */
 const EXPIRED_PER_BATCH = 1000
 /** Share of the unused ids that are forgotten when there is no memory for more ids. */
@@ -338,7 +336,6 @@ export class TransactionShard {
     const { targets, coordinatorEpoch, log, metrics } = this.#options
     const { transactionalId, partitions, startMs } = entry.transaction
     const marker = markerOf(entry.transaction, coordinatorEpoch, this.#log.endOffset)
-    const waits: Promise<unknown>[] = []
     const remote = new Map<string, Set<number>>()
     let lastInLane: MarkerOutcome | null = null
     entry.busy = true
@@ -355,12 +352,11 @@ export class TransactionShard {
           case 'appended':
             lastInLane = outcome
             break
-          case 'elsewhere':
-            remote.set(topic, (remote.get(topic) ?? new Set<number>()).add(partition))
-            break
           case 'handedOver':
-            if (outcome.appended) lastInLane = outcome
-            else waits.push(this.#untilEnded(partition, marker, outcome.done))
+          case 'elsewhere':
+            // A partition of `__consumer_offsets` that is still being loaded may leave before that is done.
+            if (outcome.kind === 'handedOver' && outcome.appended) lastInLane = outcome
+            else remote.set(topic, (remote.get(topic) ?? new Set<number>()).add(partition))
             break
           case 'refused':
             // Commits were checked before they were decided, so this is an abort, and nothing of the transaction is open here.
@@ -374,20 +370,12 @@ export class TransactionShard {
         }
       }
     }
-    if (remote.size > 0) {
-      if (lastInLane !== null) waits.push(durableMarker(lastInLane))
-      return void this.#finishRemotely(entry, remote, marker, waits, done)
-    }
-    if (waits.length === 0) return this.#complete(entry, done)
-    // Some partitions of `__consumer_offsets` are still being loaded. Complete… may only be written when all markers are.
-    void Promise.all(waits).then(() => {
-      if (this.#closed) done(KafkaError.NOT_COORDINATOR)
-      else this.#complete(entry, done)
-    })
+    if (remote.size === 0) this.#complete(entry, done)
+    else void this.#finishRemotely(entry, remote, marker, lastInLane && durableMarker(lastInLane), done)
   }
 
   /**
-   * The rest of `#finish` if markers go to other lanes. `local` resolve when those of this lane are durable. The client does not wait until
+   * The rest of `#finish` if markers go to other lanes. `local` resolves when those of this lane are durable. The client does not wait until
    * Complete… is: no batch of its next transaction can become durable before a later record of this log. Only the first call of `done`
    * counts. Never rejects.
    */
@@ -395,7 +383,7 @@ export class TransactionShard {
     entry: Entry,
     remote: Partitions,
     marker: Required<TransactionMarker>,
-    local: readonly Promise<unknown>[],
+    local: Promise<unknown> | null,
     done: (errorCode: number) => void,
   ): Promise<void> {
     const { env, targets, log } = this.#options
@@ -412,8 +400,8 @@ export class TransactionShard {
       // A new producer id counts from the completion on.
       if (entry.transaction.nextProducerId === NONE) outcome = KafkaError.NONE
       this.#delivering.add(answer)
-      if (!(await targets.deliver(remote, marker, () => !this.#closed, entry.transaction.startMs))) return this.#lose()
-      await Promise.all(local)
+      if (!(await targets.deliver(remote, marker, () => !this.#closed, entry.transaction))) return this.#lose()
+      await local
       entry.busy = false
       outcome = this.#write(entry, completed(entry.transaction, this.#nowMs()))
     } catch (error) {
@@ -421,13 +409,6 @@ export class TransactionShard {
       this.#lose()
     } finally {
       answer()
-    }
-  }
-
-  async #untilEnded(partition: number, marker: TransactionMarker, first: Promise<number>): Promise<void> {
-    const { env, targets } = this.#options
-    for (let done = first; isTransient(await done) && !this.#closed; done = targets.endInOffsets(partition, marker).done) {
-      await env.clock.sleep(MARKER_RETRY_MS)
     }
   }
 
@@ -523,7 +504,14 @@ export class TransactionShard {
     if (record === null) return
     const { transactionalId, transaction } = record
     if (transaction === null) this.#entries.delete(transactionalId)
-    else this.#entries.set(transactionalId, { transaction, lastOffset: cursor.offset, busy: false, size: 0, stalledBeforeMs: 0 })
+    else
+      this.#entries.set(transactionalId, {
+        transaction,
+        lastOffset: cursor.offset,
+        busy: false,
+        size: 0,
+        stalledBeforeMs: this.#options.stalledMs(),
+      })
   }
 
   #nowMs(): number {

@@ -1,17 +1,16 @@
-/**
- * The coordinators of groups, share state and transactions. They run while this broker serves the internal topics. Each leader epoch of
- * these gets new ones, so that nothing in memory outlives a time in which another broker has coordinated.
- */
+/** The coordinators of groups, share state and transactions. They work for the internal bundles that this broker serves. */
 import type { ClusterMember } from '../../storage/cluster/member.ts'
-import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { internalBundleOf, isInternalBundle } from '../../storage/journal/internal-bundles.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import type { WatchedStore } from '../../storage/objects/watched-store.ts'
-import type { PartitionLog } from '../../storage/partition/types.ts'
 import type { Broker } from '../api/services.ts'
+import { partitionCountOf } from '../cluster/coordinator-placement.ts'
+import type { InternalTopic } from '../cluster/coordinator-placement.ts'
+import { Spreader } from '../cluster/coordinator-spreader.ts'
 import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../cluster/topic-names.ts'
-import type { Topics } from '../cluster/topics.ts'
 import { GroupCoordinator } from '../groups/coordinator.ts'
 import { SessionClock } from '../internal-topics/session-clock.ts'
+import type { InternalPartitions } from '../internal-topics/shards.ts'
 import { snapshotsIn } from '../internal-topics/snapshot-store.ts'
 import { ShareCoordinator } from '../share/coordinator.ts'
 import { leaderWrite, openDeadLetterTopic } from '../share/dead-letter-topics.ts'
@@ -44,77 +43,50 @@ export interface CoordinatorsConfig extends Pick<Broker, Services> {
 const SILENT_MS = 1000
 const STUCK_WRITE_MS = 5000
 
-/** The coordinators of one epoch. */
-type Term = Pick<Broker, 'groups' | 'shares' | 'transactions'> & { readonly sessionClock: SessionClock }
-
 export class Coordinators {
-  /** Runs on every broker, and works with the share coordinator wherever that is. */
+  readonly groups: GroupCoordinator
+  readonly shares: ShareCoordinator
+  readonly transactions: TransactionCoordinator
+  /** Works with the share coordinator of each group, wherever that is. */
   readonly shareLeader: ShareLeader
-  readonly #deps: CoordinatorsConfig
+  readonly #sessionClock: SessionClock
+  readonly #stopping = new AbortController()
   readonly #unwatch: () => void
-  #current: Term
-  /** Null while the coordinators are stopped. */
-  #epoch: number | null = null
 
   constructor(deps: CoordinatorsConfig) {
-    this.#deps = deps
-    this.#current = newTerm(deps, -1)
-    this.#stopTerm()
-    this.#follow()
-    this.#unwatch = deps.engine.bundles.watch(() => this.#follow())
-    this.shareLeader = new ShareLeader({
-      ...deps,
-      ...deliveryOptions(deps),
-      bundles: deps.engine.bundles,
-      local: () => this.#current.shares,
+    const { config, env, engine, loggers } = deps
+    this.#sessionClock = new SessionClock(env.clock, () => isStalled(deps))
+    const { groups, shares, transactions } = newCoordinators(deps, this.#sessionClock)
+    this.groups = groups
+    this.shares = shares
+    this.transactions = transactions
+    for (const part of [this.#sessionClock, groups, shares, transactions]) part.start()
+    this.#unwatch = engine.bundles.watch(bundle => {
+      if (isInternalBundle(bundle)) for (const part of [transactions, groups, shares]) part.follow()
     })
-  }
-
-  /** While another broker coordinates, these are stopped and answer NOT_COORDINATOR. */
-  get current(): Term {
-    return this.#current
+    this.shareLeader = new ShareLeader({ ...deps, ...deliveryOptions(deps), bundles: engine.bundles, local: shares })
+    if (config['auto.leader.rebalance.enable'] && !engine.isReadOnly)
+      void new Spreader({ ...deps, log: loggers.of('groups') }).run(this.#stopping.signal)
   }
 
   /** Stops them for good. */
   stop(): void {
     this.#unwatch()
-    this.shareLeader.stop()
-    this.#stopTerm()
-  }
-
-  #follow(): void {
-    const epoch = this.#deps.engine.bundles.epochOf(internalBundle)
-    if (epoch === this.#epoch) return
-    this.#stopTerm()
-    if (epoch === null) return
-    this.#epoch = epoch
-    this.#current = newTerm(this.#deps, epoch)
-    this.#current.sessionClock.start()
-    this.#current.groups.start()
-    this.#current.shares.start()
-    this.#current.transactions.start()
-  }
-
-  #stopTerm(): void {
-    this.#epoch = null
-    this.#current.transactions.stop()
-    this.#current.groups.stop()
-    this.#current.shares.stop()
-    this.#current.sessionClock.stop()
+    this.#stopping.abort()
+    for (const part of [this.shareLeader, this.transactions, this.groups, this.shares, this.#sessionClock]) part.stop()
   }
 }
 
-function newTerm(deps: CoordinatorsConfig, coordinatorEpoch: number): Term {
+function newCoordinators(deps: CoordinatorsConfig, sessionClock: SessionClock): Pick<Broker, 'groups' | 'shares' | 'transactions'> {
   const { config, env, loggers, metrics, store, journal, topics, resourceConfigs, producerIds } = deps
   const groupConfig = (groupId: string, name: string): string => resourceConfigs.ofGroup(groupId, name)
-  const sessionClock = new SessionClock(env.clock, () => isStalled(deps))
   const groups: GroupCoordinator = new GroupCoordinator({
     env,
     sessionClock,
     log: loggers.of('groups'),
     config,
-    offsetsPartitions: partitionsOf(OFFSETS_TOPIC, topics, coordinatorEpoch, config['offsets.topic.num.partitions']),
-    snapshots: snapshotsIn(store),
+    offsetsPartitions: partitionsOf(deps, OFFSETS_TOPIC),
+    snapshots: snapshotsIn(store, journal),
     metrics: metrics.groups,
     topics: {
       resolve: name => topics.byName(name) ?? undefined,
@@ -129,8 +101,8 @@ function newTerm(deps: CoordinatorsConfig, coordinatorEpoch: number): Term {
   })
   const shares = new ShareCoordinator({
     ...deliveryOptions(deps),
-    statePartitions: partitionsOf(SHARE_STATE_TOPIC, topics, coordinatorEpoch, config['share.coordinator.state.topic.num.partitions']),
-    snapshots: snapshotsIn(store),
+    statePartitions: partitionsOf(deps, SHARE_STATE_TOPIC),
+    snapshots: snapshotsIn(store, journal),
     hasMembers: groupId => groups.share.hasMembers(groupId),
     ownerOf: groupId => groups.ownerOf(groupId),
   })
@@ -140,16 +112,12 @@ function newTerm(deps: CoordinatorsConfig, coordinatorEpoch: number): Term {
     log: loggers.of('transactions'),
     config,
     metrics: metrics.transactions,
-    snapshots: snapshotsIn(store),
-    statePartitions: partitionsOf(TRANSACTIONS_TOPIC, topics, coordinatorEpoch, config['transaction.state.log.num.partitions']),
-    targets: {
-      ...clusterTargets(deps),
-      endInOffsets: (partition, marker) => groups.offsets.endTransaction(partition, marker),
-    },
+    snapshots: snapshotsIn(store, journal),
+    statePartitions: partitionsOf(deps, TRANSACTIONS_TOPIC),
+    targets: clusterTargets({ ...deps, groups }),
     nextProducerId: async () => producerIds.next(),
-    coordinatorEpoch,
   })
-  return { groups, shares, transactions, sessionClock }
+  return { groups, shares, transactions }
 }
 
 function isStalled({ watched, engine, member }: CoordinatorsConfig): boolean {
@@ -175,19 +143,19 @@ function deliveryOptions(deps: CoordinatorsConfig): DeliveryOptions {
   }
 }
 
-/** An internal topic, which is created on first use with `count` partitions. */
-function partitionsOf(
-  name: string,
-  topics: Topics,
-  epoch: number,
-  count: number,
-): { readonly count: number; exists(): boolean; open(partition: number): Promise<PartitionLog> } {
+/** An internal topic, which is created on first use. */
+function partitionsOf(deps: CoordinatorsConfig, name: InternalTopic): InternalPartitions {
+  const { topics, engine, journal } = deps
+  const epochOf = (partition: number): number | null =>
+    engine.bundles.epochOf(internalBundleOf(journal.state.leaders, partition, partitionCountOf(deps, name)))
   return {
     get count() {
-      return topics.byName(name)?.partitions ?? count
+      return partitionCountOf(deps, name)
     },
     exists: () => topics.byName(name) !== null,
+    epochOf,
     async open(partition) {
+      const epoch = epochOf(partition)
       const created = await topics.autoCreate(name)
       if (created.kind === 'error') throw new Error(`${name} could not be created: ${created.message}`)
       const log = topics.partition(created.topic.id, partition)

@@ -77,7 +77,7 @@ export function startCoordinators(
     journal,
     topics,
     deletedTopics: new DeletedTopics({ journal, engine, attached, config, env, log }),
-    links: new Links({ config, env, log, metrics, engine, journal, topics, leaders, schemas, groups: () => coordinators.current.groups }),
+    links: new Links({ config, env, log, metrics, engine, journal, topics, leaders, schemas, peers, groups: coordinators.groups }),
     schemas,
     resourceConfigs,
     peers,
@@ -98,15 +98,9 @@ export function startCoordinators(
     announcer: new Announcer({ peers, journal, leaders, clock: env.clock, incarnation: engine.incarnation, pollMs: JOURNAL_POLL_MS }),
     coordinators,
     shareLeader: coordinators.shareLeader,
-    get groups() {
-      return coordinators.current.groups
-    },
-    get shares() {
-      return coordinators.current.shares
-    },
-    get transactions() {
-      return coordinators.current.transactions
-    },
+    groups: coordinators.groups,
+    shares: coordinators.shares,
+    transactions: coordinators.transactions,
     // A fetch that reads from the store holds one or two chunks per partition outside of the cache.
     storeReads: new Slots(Math.max(2, Math.floor(config['cold.cache.bytes'] / COLD_BYTES_PER_FETCH))),
     conversions: new Slots(CONVERSIONS_AT_ONCE),

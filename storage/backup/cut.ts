@@ -6,29 +6,32 @@ import { atOnce } from '../at-once.ts'
 import { notesKeyOf } from '../current/table-format.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import type { Env } from '../env.ts'
-import { internalBundle } from '../journal/cluster-changes.ts'
 import { bundleOfShard, bundlesOf } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
+import { internalBundles, isSpread } from '../journal/internal-bundles.ts'
 import type { Journal } from '../journal/journal.ts'
 import { storedTopic, storedTopics } from '../journal/kept-topics.ts'
 import { isAttached } from '../journal/locations.ts'
 import { shardIdsOf } from '../journal/shards.ts'
-import { withLeaders } from '../journal/state.ts'
+import { topicByName, withLeaders } from '../journal/state.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { currentFolder, currentLocation, deltaCommitKey, digits20 } from '../paths.ts'
 import type { Uuid } from '../types.ts'
+import { CoordinatorsCut } from './coordinators-cut.ts'
 import { StaleCutError } from './errors.ts'
 import { LaneReader } from './lanes.ts'
 import type { PartitionTail } from './lanes.ts'
 import { listAll } from './objects.ts'
 import { readTable } from './tables.ts'
 import type { SourceObject, TableVersion } from './tables.ts'
-import { decisionOf, dropFlushed, endTransactions, missingOffsets, tableEndOf, transactionsOf } from './tails.ts'
+import { decisionOf, dropFlushed, endTransactions, missingOffsets, shorten, tableEndOf, tailBelow, transactionsOf } from './tails.ts'
 
 const TABLES_AT_ONCE = 64
 /** Logs whose objects are copied as they are. */
 const LOG_FOLDERS = ['meta/schemas/', 'meta/erasures/']
+const CLOCKS_DIFFER =
+  'the clocks of the brokers differ, so this backup may have a transaction or an offset without an earlier transaction of another coordinator'
 
 /** A record of the transaction coordinator. */
 export interface TransactionState {
@@ -90,46 +93,44 @@ export async function takeCut(source: CutSource): Promise<Cut> {
       .some(({ partition, nextOffset }) => nextOffset > tableEndOf(tables.get(topic.id)?.snapshot, topic.id, partition))
   await read(own(first).filter(isBehind))
 
-  // The cut is where the coordinator's lane ends now. What its groups and decisions refer to is read after it.
+  // The cut is where the coordinators' lanes end now. What their groups and decisions refer to is read after it.
   const atMs = env.clock.now()
-  await lanes.advance()
-  const state = await current()
-  const shardOf = (topic: TopicRecord, id: Uuid): ReturnType<LaneReader['shard']> => lanes.shard(id, bundleOfShard(topic, id), state)
-  lanes.assertFollows(internalBundle, state)
-  const internal = new Map([...state.topics.values()].filter(topic => topic.internal).map(topic => [topic, shardOf(topic, topic.id)]))
-  const logTopic = [...internal.keys()].find(({ name }) => name === transactions.topic)
-  const logAtCut = logTopic === undefined ? [] : internal.get(logTopic)!.partitions
-  const { late, movedOn } = await followCoordinator(
-    lanes,
-    transactions,
-    logAtCut,
-    () => {
-      const topic = [...journal.state.topics.values()].find(({ name }) => name === transactions.topic)
-      return topic === undefined ? [] : lanes.shard(topic.id, internalBundle, withLeaders(journal.state)).partitions
-    },
-    current,
+  const internalTails = (at: JournalState, name?: string): PartitionTail[] => {
+    for (const bundle of internalBundles(at.leaders)) lanes.assertFollows(bundle, at)
+    return [...at.topics.values()]
+      .filter(topic => topic.internal && topic.name === (name ?? topic.name))
+      .flatMap(topic => shardIdsOf(topic).flatMap(id => lanes.shard(id, bundleOfShard(topic, id), at, false).partitions))
+  }
+  const readOn = async (): Promise<PartitionTail[]> => (await lanes.advance(), internalTails(await current()))
+  const cut = new CoordinatorsCut(await readOn())
+  const warnings = isSpread(first.leaders) && !(await cut.addCauses(readOn)) ? [CLOCKS_DIFFER] : []
+  const state = withLeaders(journal.state)
+  const logTopic = topicByName(state, transactions.topic) ?? undefined
+  const logAtCut = internalTails(state, transactions.topic).map(tail => tailBelow(tail, cut.endOf(tail)))
+  const { late, movedOn } = await followCoordinators(lanes, transactions, logAtCut, async () =>
+    internalTails(await current(), transactions.topic),
   )
 
   const last = await current()
   const topics = [...storedTopics(state)].filter(({ id }) => storedTopic(last, id) !== undefined)
-  for (const bundle of new Set([internalBundle, ...topics.flatMap(bundlesOf)])) lanes.assertFollows(bundle, last)
+  for (const bundle of new Set(topics.flatMap(bundlesOf))) lanes.assertFollows(bundle, last)
   if (topics.some(({ id, location }) => (storedTopic(first, id)?.location ?? location) !== storedTopic(last, id)!.location))
     throw new StaleCutError('the table of a topic has got another location')
 
   const copied = topics.filter(topic => topic !== logTopic)
   const shards = copied.flatMap(topic =>
     shardIdsOf(topic).map(id => {
-      const { partitions, commits } = internal.get(topic) ?? shardOf(topic, id)
+      const { partitions, commits } = lanes.shard(id, bundleOfShard(topic, id), state)
       return { topic, commits, tails: partitions.filter(({ partition }) => partition < topic.partitions) }
     }),
   )
   const open = new Set(shards.flatMap(({ tails }) => tails.flatMap(tail => transactionsOf(tail).open.map(batch => batch.producerId))))
   const decided = await decidedAtCut(transactions, logTopic, logAtCut, tables, open)
-  const warnings: string[] = []
   for (const { topic, commits, tails } of shards) {
     // What is open in a lane that was read later belongs to the next transaction of a producer that has moved on.
-    const committedAt = (id: number): number | null => (!topic.internal && movedOn.has(id) ? null : (decided.get(id) ?? null))
+    const committedAt = (id: number): number | null => (movedOn.has(id) ? null : (decided.get(id) ?? null))
     for (const tail of tails) endTransactions(tail, late, committedAt)
+    if (topic.internal) for (const tail of tails) shorten(tail, cut.endOf(tail))
     const table = tables.get(topic.id) ?? null
     const tableEnd = (partition: number): number => tableEndOf(table?.snapshot, topic.id, partition)
     const short = tails.find(tail => missingOffsets(tail, tableEnd(tail.partition)) !== null)
@@ -160,15 +161,14 @@ export async function takeCut(source: CutSource): Promise<Cut> {
 }
 
 /**
- * Reads all lanes, and then what the coordinator has written since the cut. `late` are its decisions to commit, and `movedOn` the producers
+ * Reads all lanes, and then what the coordinators have written since the cut. `late` are their decisions to commit, and `movedOn` the producers
  * with any record. The markers of a transaction that was decided before the cut and completed after it are read by another round.
  */
-async function followCoordinator(
+async function followCoordinators(
   lanes: LaneReader,
   transactions: TransactionLog,
   atCut: readonly PartitionTail[],
-  logNow: () => readonly PartitionTail[],
-  pollJournal: () => Promise<unknown>,
+  logNow: () => Promise<readonly PartitionTail[]>,
 ): Promise<{ readonly late: Set<string>; readonly movedOn: Set<number> }> {
   const ends = new Map(atCut.map(({ partition, nextOffset }) => [partition, nextOffset]))
   const [late, movedOn, seen] = [new Set<string>(), new Set<number>(), new Set<string>()]
@@ -177,8 +177,7 @@ async function followCoordinator(
     await lanes.advance()
     lanes.hold()
     await lanes.advance()
-    await pollJournal()
-    for (const { partition, batches, nextOffset } of logNow()) {
+    for (const { partition, batches, nextOffset } of await logNow()) {
       const from = ends.get(partition) ?? 0
       ends.set(partition, nextOffset)
       for (const record of await transactions.inBatches(batches.filter(({ baseOffset }) => baseOffset >= from))) {

@@ -3,7 +3,6 @@ import { bundlesOf, noLeader, sourceOf } from '../journal/cluster-state.ts'
 import type { Hop } from '../journal/cluster-state.ts'
 import { shardsLevel } from '../journal/cluster-changes.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
-import { isInternalBundle } from '../journal/internal-bundles.ts'
 import { storedTopicOfShard, storedTopics } from '../journal/kept-topics.ts'
 import { partitionsOf } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
@@ -74,7 +73,7 @@ export class LaneReader {
     await Promise.all(Array.from(this.#sources.values(), source => this.#advance(source)))
   }
 
-  /** Lets the topics that are not internal end with what has been read so far. */
+  /** Lets the shards that are read with `isHeld` end with what has been read so far. */
   hold(): void {
     for (const source of this.#sources.values()) source.heldSeq = source.endSeq ?? Infinity
   }
@@ -90,7 +89,7 @@ export class LaneReader {
   }
 
   /** The partitions of a shard, as far as the lanes are read, and the recent commits of its table. `later`: a state that has the bundle. */
-  shard(shardId: Uuid, bundle: BundleId, later: JournalState): { partitions: PartitionTail[]; commits: TopicCommit[] } {
+  shard(shardId: Uuid, bundle: BundleId, later: JournalState, isHeld = true): { partitions: PartitionTail[]; commits: TopicCommit[] } {
     const { leader, epoch, hops: earlier } = this.#state.leaders.get(bundle) ?? later.leaders.get(bundle)!
     const hops: readonly Hop[] = this.#sources.has(`${leader}`) ? [...earlier, { incarnation: leader, epoch }] : earlier
     const all = hops.map(hop => this.#sources.get(sourceOf(hop))!)
@@ -108,7 +107,7 @@ export class LaneReader {
     // Before a split, the lanes had more partitions under this id.
     const range = partitionsOf(storedTopicOfShard(later, shardId)!, shardId)
     for (const source of sources) {
-      const endSeq = isInternalBundle(bundle) ? Infinity : source.heldSeq
+      const endSeq = isHeld ? source.heldSeq : Infinity
       for (const batch of source.batches.get(shardId) ?? [])
         if (batch.ref.seq < endSeq && hasPartition(range, batch.partition)) append(tailOf(batch.partition), batch)
     }

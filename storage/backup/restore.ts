@@ -11,12 +11,13 @@ import { guidOf, topicIdProperty } from '../delta/schema.ts'
 import type { Env } from '../env.ts'
 import { writeOrder } from '../erasure/documents.ts'
 import type { ErasureOrder } from '../erasure/documents.ts'
-import { clusterLevel, internalBundle, trimLevel } from '../journal/cluster-changes.ts'
+import { clusterLevel, trimLevel } from '../journal/cluster-changes.ts'
 import { bundlesOf, liveIncarnations, noLeader } from '../journal/cluster-state.ts'
 import { journalFormat } from '../journal/entries.ts'
 import type { JournalChange, TopicRecord } from '../journal/entries.ts'
 import { erasuresLevel } from '../journal/erasures.ts'
 import type { RunningErasure } from '../journal/erasures.ts'
+import { internalBundles } from '../journal/internal-bundles.ts'
 import type { Journal } from '../journal/journal.ts'
 import { storedTopic, storedTopics } from '../journal/kept-topics.ts'
 import { brokersBelow, raisesTo } from '../journal/levels.ts'
@@ -129,7 +130,7 @@ export async function restoreCluster(restore: Restore): Promise<RestoredErasures
     incarnations: new Map([
       [version, { ...lane, host: { backup: backup.id, from: target.store.url }, startedMs: atMs, level, status: 'stopped', endpoints: [] }],
     ]),
-    leaders: new Map([internalBundle, ...[...storedTopics(old)].flatMap(bundlesOf)].map(bundle => [bundle, leadership])),
+    leaders: new Map([...internalBundles(old.leaders), ...[...storedTopics(old)].flatMap(bundlesOf)].map(bundle => [bundle, leadership])),
     assignments: new Map(),
     deletedTopics: new Map(),
     erasures: new Map(repeated.map(order => [order.id, { ...begunOf(order), ...begins }])),

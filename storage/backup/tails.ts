@@ -53,6 +53,28 @@ export function endTransactions(tail: PartitionTail, late: ReadonlySet<string>, 
   }
 }
 
+/** The part of a tail below an offset. */
+export function tailBelow(tail: PartitionTail, end: Offset): PartitionTail {
+  return { ...tail, batches: tail.batches.filter(({ baseOffset }) => baseOffset < end), nextOffset: end }
+}
+
+/** Ends a tail without open transactions at `end`, or as much later as those need that commit. All keep their outcome. */
+export function shorten(tail: PartitionTail, end: Offset): void {
+  const committing = new Set<number>()
+  const needed = tail.batches.findLast(batch => {
+    if (!isTransactional(batch.attributes)) return false
+    if (!isControl(batch.attributes)) return committing.has(batch.producerId)
+    if (isCommit(batch)) committing.add(batch.producerId)
+    else committing.delete(batch.producerId)
+    return false
+  })
+  const nextOffset = Math.max(end, (needed?.lastOffset ?? -1) + 1)
+  const cutOff = transactionsOf(tail).ended.filter(part => part.firstOffset < nextOffset && part.marker.baseOffset >= nextOffset)
+  const decided = new Map(cutOff.map(({ marker: last }) => [last.producerId, isCommit(last) ? last.maxTimestamp : null]))
+  Object.assign(tail, tailBelow(tail, nextOffset))
+  endTransactions(tail, new Set(), producerId => decided.get(producerId) ?? null)
+}
+
 /** A marker for the producer of the batch `of`. */
 function marker(of: TailBatch, place: Pick<TailBatch, 'baseOffset' | 'leaderEpoch'>, committed: boolean, timestamp: number): TailBatch {
   const { baseOffset, leaderEpoch } = place

@@ -42,12 +42,9 @@ export function slotsOf(leaders: Bundles, bundle: BundleId): { readonly first: n
   return { first, end }
 }
 
-const spread = new WeakMap<Bundles, boolean>()
-
-/** Whether there are several internal bundles. Only for states that no longer change, because the result is cached. */
+/** Whether there are several internal bundles. */
 export function isSpread(leaders: Bundles): boolean {
-  if (!spread.has(leaders)) spread.set(leaders, internalBundles(leaders).length > 1)
-  return spread.get(leaders)!
+  return slotsOf(leaders, internalBundle).end < SLOTS
 }
 
 /** The bundle that has a partition of an internal topic with `count` partitions, or will have it when the topic is created. */

@@ -16,7 +16,7 @@ import { decodeErasure, erasureAfter, erasuresLevel } from './erasures.ts'
 import type { RunningErasure } from './erasures.ts'
 import { holdResource, holdTopic, lengthOf, resourceLength } from './holdings.ts'
 import type { Holding, Holdings } from './holdings.ts'
-import { internalBundles, withInternalShards } from './internal-bundles.ts'
+import { isSpread, withInternalShards } from './internal-bundles.ts'
 import type { JsonFields } from './json-fields.ts'
 import { jsonFields } from './json-fields.ts'
 import { storedTopic, storedTopics } from './kept-topics.ts'
@@ -225,7 +225,7 @@ export class JournalFold {
       case 'partitions-created': {
         const topic = state.topics.get(change.id)
         if (topic === undefined || change.partitions <= topic.partitions) return false
-        if (topic.internal && internalBundles(state.leaders).length > 1) return false
+        if (topic.internal && isSpread(state.leaders)) return false
         const grown = { ...topic, partitions: change.partitions, ...(change.owner !== undefined && { partitionsOwner: change.owner }) }
         if (!this.#reshape(topic, grown)) return false
         this.#cluster.partitionsCreated(grown, change.shardLeaders)

@@ -283,6 +283,10 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner {
     return this.producers.lastMarkerOffset(producerId)
   }
 
+  coordinatorEpochOf(producerId: number): number {
+    return this.producers.coordinatorEpochOf(producerId)
+  }
+
   refusalOf(marker: TransactionMarker): RefusedMarker | null {
     return this.producers.refusalOf(marker)
   }

@@ -93,6 +93,11 @@ export class PartitionProducers {
   }
 
   /** See `PartitionLog`. */
+  coordinatorEpochOf(producerId: number): number {
+    return this.#state.coordinatorEpochOf(producerId)
+  }
+
+  /** See `PartitionLog`. */
   lastMarkerOffset(producerId: number): Offset {
     return this.#markers?.get(producerId)?.offset ?? -1
   }

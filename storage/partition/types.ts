@@ -272,6 +272,8 @@ export interface PartitionLog {
   refusalOf(marker: TransactionMarker): RefusedMarker | null
   /** Offset of the last marker of a producer in this leader epoch, durable or not; -1 if there is none. */
   lastMarkerOffset(producerId: number): Offset
+  /** That of the producer's last marker, or -1. Absent if the log takes no markers. */
+  coordinatorEpochOf?(producerId: number): number
   /**
    * First offset of the open transaction of a producer, including batches that are not durable yet; null if it has none, or none with this
    * epoch.

@@ -29,7 +29,7 @@ test('a transaction is in a backup if and only if it was decided at the cut', { 
   const stack = new AsyncDisposableStack()
   stack.defer(() => rmSync(work, { recursive: true }))
   t.after(() => stack.disposeAsync())
-  const settings = '--table-flush-interval-ms 100 --broker-session-timeout-ms 120000'
+  const settings = '--table-flush-interval-ms 100 --broker-session-timeout-ms 120000 --auto-leader-rebalance-enable false'
   const coordinator = await start('store', `--node-id 1 ${settings}`)
   const other = await start('store', `--node-id 2 ${settings}`)
   await output(variablesOf(coordinator), 'topics create t --partitions 2 --config bayou.shard.partitions=1')

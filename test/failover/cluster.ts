@@ -34,7 +34,7 @@ export class Cluster {
     const cluster = new Cluster(brokers)
     for (const broker of cluster.brokers) broker.start()
     await cluster.whole()
-    // As in Bayou, one broker coordinates everything.
+    // So that a fault of the coordinator meets all applications.
     for (const name of cluster.isKafka ? ['__consumer_offsets', '__transaction_state'] : []) {
       await cluster.create([name])
       await cluster.assign(name, 0)
@@ -102,12 +102,17 @@ export class Cluster {
     }
   }
 
+  /** The first coordinator. */
   async coordinator(): Promise<SupervisedBroker> {
-    const { leaders } = await Promise.any(this.brokers.map(viewOf))
-    return this.brokers[leaders.get('__consumer_offsets')![0]!]!
+    return (await this.coordinators())[0]!
   }
 
-  /** A broker that is not the coordinator. */
+  async coordinators(): Promise<SupervisedBroker[]> {
+    const { leaders } = await Promise.any(this.brokers.map(viewOf))
+    return [...new Set(leaders.get('__consumer_offsets'))].map(id => this.brokers[id]!)
+  }
+
+  /** A broker that is not the first coordinator. */
   async other(): Promise<SupervisedBroker> {
     return this.brokers[((await this.coordinator()).id + randomInt(1, BROKERS)) % BROKERS]!
   }

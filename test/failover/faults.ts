@@ -99,7 +99,7 @@ async function scaling({ cluster, progress }: Stage): Promise<void> {
 /** The applications must go on while the broker is mute, and it must exit afterwards. */
 async function pause({ cluster, faultMs, progress }: Stage, broker: SupervisedBroker): Promise<void> {
   const { fenced } = broker
-  const isCoordinator = broker === (await cluster.coordinator())
+  const isCoordinator = (await cluster.coordinators()).includes(broker)
   broker.signal('SIGSTOP')
   await Promise.all([sleep(faultMs), progress(isCoordinator ? 'coordinator' : 'other')])
   broker.signal('SIGCONT')

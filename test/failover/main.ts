@@ -25,6 +25,7 @@ import { Copies } from './copies.ts'
 import { bayouFaults, processFaults } from './faults.ts'
 import type { Fault, Mute, Symptom } from './faults.ts'
 import { audit, clients } from './programs.ts'
+import { until } from './until.ts'
 
 const SHOWN_MAX = 20
 
@@ -78,7 +79,7 @@ let passed = 0
 let failed = 0
 
 try {
-  await inject({ name: 'start', symptoms: [], run: () => Promise.resolve() })
+  await inject({ name: 'start', symptoms: [], run: () => (minio === null || options.upgrade ? Promise.resolve() : spread()) })
   for (let round = 0; round < Number(options.rounds); round++) for (const fault of chosenFaults) await inject(fault)
   if (minio !== null) await check(minio)
 } catch (error) {
@@ -115,7 +116,15 @@ async function endanger(): Promise<void> {
   await Promise.all(concerned.map(application => application.progress()))
 }
 
+/** After an upgrade this happens beside the applications, too. */
+async function spread(): Promise<void> {
+  await progress()
+  await until('several brokers coordinate', async () => (await cluster.coordinators()).length > 1)
+  await progress()
+}
+
 async function check(store: RunningMinio): Promise<void> {
+  await spread()
   await Promise.all(applications.map(application => application.finish()))
   const audits = await audit(cluster.bootstrap, storeIn(store), topics, store.env)
   for (const history of histories) {

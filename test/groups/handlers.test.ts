@@ -20,6 +20,7 @@ import type { Broker } from '../../src/api/services.ts'
 import { anonymous } from '../../src/security/principal.ts'
 import type { RequestContext } from '../../src/server/handler.ts'
 import type { Leaders, LiveBroker } from '../../src/cluster/leaders.ts'
+import { emptyJournalState } from '../../storage/journal/state.ts'
 import { ORDERS, USERS, World, ZERO } from './world.ts'
 
 const { NONE } = KafkaError
@@ -287,7 +288,12 @@ interface AnyHandler<Q, QIn, S, SIn> {
 }
 
 const self: LiveBroker = { brokerId: 1, incarnation: 1, endpoints: [{ name: 'PLAINTEXT', host: 'localhost', port: 9092 }] }
-const leaders: Pick<Leaders, 'coordinator' | 'isElsewhere'> = { coordinator: { broker: self, epoch: 1 }, isElsewhere: () => false }
+const leaders: Pick<Leaders, 'of' | 'isElsewhere' | 'isCoordinatorLeaving'> = {
+  of: () => ({ broker: self, epoch: 1 }),
+  isElsewhere: () => false,
+  isCoordinatorLeaving: () => false,
+}
+const alone = { journal: { state: emptyJournalState }, engine: { bundles: { epochOf: () => 1 } } }
 /** A broker without links has no offsets to copy. */
 const links: Pick<Broker['links'], 'copyOffsets'> = { copyOffsets: () => null }
 
@@ -300,7 +306,7 @@ class Client {
     const body = Buffer.concat(api.encodeRequest(apiVersion, request as QIn))
     const response = await handler.handle(
       api.decodeRequest(apiVersion, body),
-      { leaders, links, groups: this.world.groups, env: this.world.env as Env } as Broker,
+      { ...alone, leaders, links, groups: this.world.groups, env: this.world.env as Env } as Broker,
       contextOf(apiVersion),
     )
     assert.ok(response !== null)

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { PartitionSnapshots } from '../../src/internal-topics/snapshots.ts'
+import { emptyJournalState } from '../../storage/journal/state.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import { snapshotsIn } from '../../src/internal-topics/snapshot-store.ts'
 import { SimEnv } from '../simulation/sim-env.ts'
@@ -16,7 +17,7 @@ test('many records lead to a snapshot after seconds, few after a minute, and nev
       env,
       log: { warn: (_, text) => assert.fail(text) },
       partitionLog,
-      store: snapshotsIn(store),
+      store: snapshotsIn(store, { state: emptyJournalState }),
     })
     const due = (live: number): number[] => [99, 100, 2000].filter(applied => snapshots.isDue(applied, () => live))
     snapshots.take(0, [], () => true)

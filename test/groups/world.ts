@@ -210,6 +210,7 @@ export class World {
       offsetsPartitions: {
         count: logs.length,
         exists: () => this.exists,
+        epochOf: () => 0,
         open: async partition => {
           await this.opening
           if (this.openFails) throw new Error('not now')

@@ -3,7 +3,7 @@ import { after } from 'node:test'
 import { Produce } from '../../protocol/messages/00-produce.ts'
 import { OffsetFetch } from '../../protocol/messages/09-offset-fetch.ts'
 import { encodeBatch } from '../../protocol/records/encoder.ts'
-import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { bundleOfGroup } from '../../src/cluster/coordinator-placement.ts'
 import type { ClusterBroker } from '../support/cluster.ts'
 import { startBayou } from './start-bayou.ts'
 import { ask } from './support.ts'
@@ -17,6 +17,7 @@ export const [sources, source] = await start(2)
 export const [targets, target] = await start(2, {
   '--topic-defaults': 'split bayou.shard.partitions=2; archive bayou.table.retention.ms=-1',
 })
+await targets.spread()
 after(() => Promise.all(stops.map(stop => stop())))
 
 /** A topic with these values, and a link of the same name to it. */
@@ -47,7 +48,7 @@ export async function produce(
 
 /** The offset and the epoch that a consumer gets. */
 export async function position(groupId: string, name: string): Promise<[number, number]> {
-  const { address } = await targets.leaderOf(internalBundle)
+  const { address } = await targets.leaderOf(bundleOfGroup(targets.brokers[0].services, groupId))
   const { topics } = await ask(address, OffsetFetch, 7, { groupId, topics: [{ name, partitionIndexes: [0] }] })
   return [topics[0]!.partitions[0]!.committedOffset, topics[0]!.partitions[0]!.committedLeaderEpoch]
 }

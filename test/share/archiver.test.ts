@@ -32,7 +32,7 @@ async function rejected(...batches: Buffer[]) {
       env,
       config,
       log: { debug() {}, info() {}, warn() {}, error() {} },
-      statePartitions: { count: 1, exists: () => true, open: async () => state },
+      statePartitions: { count: 1, epochOf: () => 0, exists: () => true, open: async () => state },
       snapshots: { load: async () => null, save: async () => {} },
       topics: { partition: () => source, byId: () => ({ name: 'orders' }) as ReturnType<Topics['byId']> },
       openDeadLetterTopic: async () => ({ kind: 'open', partitions: 1, batchBytesMax: 1_000_000, write }),

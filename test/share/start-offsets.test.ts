@@ -29,7 +29,7 @@ for (const [name, trouble] of Object.entries(troubles)) {
       env,
       config,
       log: { debug() {}, info() {}, warn() {}, error() {} },
-      statePartitions: { count: 1, exists: () => true, open: async () => new MemoryLog(0) },
+      statePartitions: { count: 1, epochOf: () => 0, exists: () => true, open: async () => new MemoryLog(0) },
       snapshots: { load: async () => null, save: async () => {} },
       topics: { partition: id => logs.get(id)!, byId: id => topics.get(id)! },
       openDeadLetterTopic: () => assert.fail(),

@@ -62,12 +62,12 @@ export class Visitors {
     assert.ok(created.kind === 'ok')
     await this.#produce(name, created.topic.id)
     await this.#consume(name)
-    if (number % 2 === 0) assertDone(await this.#coordinators.current.groups.delete(name))
+    if (number % 2 === 0) assertDone(await this.#coordinators.groups.delete(name))
     assert.equal((await this.#topics.delete(created.topic.id)).kind, 'ok')
   }
 
   async #produce(name: string, topicId: string): Promise<void> {
-    const { transactions } = this.#coordinators.current
+    const { transactions } = this.#coordinators
     const { errorCode, ...producer } = await transactions.init({ transactionalId: name, timeoutMs: 60_000, expected: null })
     assertDone(errorCode)
     assertDone(await transactions.addPartitions(name, producer, new Map([[name, new Set([0])]]), 0))
@@ -78,7 +78,7 @@ export class Visitors {
   }
 
   async #consume(name: string): Promise<void> {
-    const { groups } = this.#coordinators.current
+    const { groups } = this.#coordinators
     const { errorCode, memberId, generation } = await groups.join({
       groupId: name,
       memberId: '',

@@ -1,5 +1,8 @@
 /** Several real brokers on one store, in the process of the test, so that it can reach their engines. */
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../src/cluster/topic-names.ts'
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
+import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { SLOTS, internalBundleAt } from '../../storage/journal/internal-bundles.ts'
 import { FaultyStore } from '../../storage/objects/faulty-store.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
@@ -99,6 +102,15 @@ export class TestCluster {
     const from = await this.leaderOf(bundle)
     if (from !== to) await from.engine.bundles.move([bundle], to.incarnation)
     await this.leaderOf(bundle)
+  }
+
+  /** Gives each broker an equal part of the groups and transactional ids, which one has so far. */
+  async spread(): Promise<void> {
+    const { engine, services } = await this.leaderOf(internalBundle)
+    for (const name of [OFFSETS_TOPIC, TRANSACTIONS_TOPIC]) await services.topics.autoCreate(name)
+    const into = this.brokers.map(({ incarnation }, i) => ({ first: Math.floor((i * SLOTS) / this.brokers.length), leader: incarnation }))
+    await engine.bundles.reshard({ bundles: [internalBundle], into })
+    for (const { first } of into) await this.leaderOf(internalBundleAt(first))
   }
 
   /** Creates a topic that `leader` serves, and returns its id. */

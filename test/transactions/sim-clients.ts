@@ -5,10 +5,13 @@ import { attributes, isControl, iterateBatches, lastOffset, producerId } from '.
 import { encodeBatch } from '../../protocol/records/encoder.ts'
 import { recordsOf } from '../../protocol/records/record.ts'
 import { produce } from '../../src/api/00-produce.ts'
+import { txnOffsetCommit } from '../../src/api/28-txn-offset-commit.ts'
 import type { Broker } from '../../src/api/services.ts'
+import { bundleOfGroup, bundleOfTransaction } from '../../src/cluster/coordinator-placement.ts'
+import { OFFSETS_TOPIC } from '../../src/cluster/topic-names.ts'
 import type { RequestContext } from '../../src/server/handler.ts'
 import type { Producer } from '../../src/transactions/transaction.ts'
-import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { internalBundles } from '../../storage/journal/internal-bundles.ts'
 import type { PartitionLog } from '../../storage/partition/types.ts'
 import { PARTITIONS } from './sim-cluster.ts'
 import type { Node, SimCluster } from './sim-cluster.ts'
@@ -35,6 +38,8 @@ export class SimProducer {
   readonly #sequences = new Map<string, number>()
   #producer: Producer = { producerId: -1, producerEpoch: -1 }
 
+  readonly #coordinator = (services: Broker): string => bundleOfTransaction(services, this.#id)
+
   constructor(cluster: SimCluster, transactionalId: string, version: 1 | 2) {
     this.#cluster = cluster
     this.#id = transactionalId
@@ -44,14 +49,14 @@ export class SimProducer {
   /** Aborts what is open. This and the next methods try until there is a final response, and return the name of its error. */
   async init(): Promise<string> {
     const request = { transactionalId: this.#id, timeoutMs: TRANSACTION_MS, expected: null }
-    return this.#adopt(await this.#ask(internalBundle, ({ transactions }) => transactions.init(request)))
+    return this.#adopt(await this.#ask(this.#coordinator, ({ transactions }) => transactions.init(request)))
   }
 
   /** Clients of version 2 leave this to the leader. */
   async add(topic: string, partitions: readonly number[]): Promise<string> {
     if (this.#version === 2) return 'NONE'
     const producer = this.#producer
-    const { errorCode } = await this.#ask(internalBundle, async ({ transactions, journal }) => {
+    const { errorCode } = await this.#ask(this.#coordinator, async ({ transactions, journal }) => {
       // As src/api/routing.ts does for topics that it does not know.
       if (journal.state.topics.size <= this.#cluster.topics.size) await journal.poll()
       return { errorCode: await transactions.addPartitions(this.#id, producer, new Map([[topic, new Set(partitions)]]), 0) }
@@ -64,7 +69,7 @@ export class SimProducer {
     const added = await this.add(topic, partitions)
     if (added !== 'NONE') return added
     for (const [bundle, some] of Map.groupBy(partitions, partition => this.#cluster.bundleOf(topic, partition))) {
-      const { errorCode } = await this.#ask(bundle, this.#produce(topic, some, 0))
+      const { errorCode } = await this.#ask(() => bundle, this.#produce(topic, some, 0))
       if (errorCode !== KafkaError.NONE) return errorName(errorCode)
       for (const place of some.map(partition => `${topic}/${partition}`)) {
         this.#sequences.set(place, (this.#sequences.get(place) ?? 0) + 1)
@@ -74,11 +79,35 @@ export class SimProducer {
     return 'NONE'
   }
 
+  /** Commits an offset for a group that has the name of the transaction. */
+  async commitOffset(): Promise<string> {
+    const { name: groupId, records } = this.transactions.at(-1)!
+    const partition = this.#cluster.nodes[0]!.services.groups.offsets.partitionOf(groupId)
+    const added = await this.add(OFFSETS_TOPIC, [partition])
+    if (added !== 'NONE') return added
+    const partitions = [{ partitionIndex: 0, committedOffset: 1, committedLeaderEpoch: -1, committedMetadata: '' }]
+    const member = { memberId: '', groupInstanceId: null, generationIdOrMemberEpoch: -1 }
+    const request = { transactionalId: this.#id, groupId, ...this.#producer, ...member, topics: [{ name: 'a', partitions }] }
+    const context = {
+      apiVersion: this.#version === 2 ? 5 : 4,
+      principal: { type: 'User', name: 'ANONYMOUS' },
+      transactionStartMs: null,
+      signal: new AbortController().signal,
+      holdLater: () => () => {},
+    }
+    const { errorCode } = await this.#ask(
+      services => bundleOfGroup(services, groupId),
+      async services => (await txnOffsetCommit.handle(request, services, context)).topics[0].partitions[0],
+    )
+    if (errorCode === KafkaError.NONE) records.push('offset')
+    return errorName(errorCode)
+  }
+
   async end(committed: boolean): Promise<string> {
     const transaction = this.transactions.at(-1)!
     const request = { transactionalId: this.#id, ...this.#producer, committed, clientVersion: this.#version === 2 ? 2 : 0 }
     if (committed) transaction.fate = 'unknown'
-    const reply = await this.#ask(internalBundle, ({ transactions }) => transactions.end(request))
+    const reply = await this.#ask(this.#coordinator, ({ transactions }) => transactions.end(request))
     if (committed && reply.errorCode === KafkaError.NONE) transaction.fate = 'committed'
     return this.#adopt(reply)
   }
@@ -121,10 +150,14 @@ export class SimProducer {
   }
 
   /** Also asks processes that have been replaced and do not know it. */
-  async #ask<T extends { readonly errorCode: number }>(bundle: string, task: (services: Broker) => Promise<T>): Promise<T> {
+  async #ask<T extends { readonly errorCode: number }>(
+    bundleAt: (services: Broker) => string,
+    task: (services: Broker) => Promise<T>,
+  ): Promise<T> {
     const cluster = this.#cluster
     const { env } = cluster
     for (;;) {
+      const bundle = bundleAt(cluster.nodes[env.below(cluster.nodes.length)]!.services)
       const serving = cluster.serving(bundle).filter(({ process }) => !process.paused)
       const node = serving[env.below(serving.length)]
       const reply = node && (await Promise.race([cluster.call(node, task), env.clock.sleep(REQUEST_MS)]))
@@ -161,8 +194,11 @@ export async function checkTransactions(
   seen: Iterable<string> = [],
 ): Promise<void> {
   await cluster.env.clock.sleep(2 * TRANSACTION_MS)
-  const { transactions: states } = await (await cluster.leaderOf()).services.transactions.list()
-  for (const { transactionalId, state } of states) assert.match(state, /Empty|Complete/, `${transactionalId} has not ended`)
+  const { services } = await cluster.leaderOf()
+  for (const bundle of internalBundles(services.journal.state.leaders)) {
+    const { transactions: states } = await (await cluster.leaderOf(bundle)).services.transactions.list()
+    for (const { transactionalId, state } of states) assert.match(state, /Empty|Complete/, `${transactionalId} has not ended`)
+  }
   const places = new Map<string, string[]>()
   for (const [topic, id] of cluster.topics) {
     const { storage } = await cluster.leaderOf(id)
@@ -180,7 +216,10 @@ export async function checkTransactions(
     assert.deepEqual(names, [...new Set(names)], `a transaction is in two versions of ${topic}`)
   }
   for (const { name, records, fate } of producers.flatMap(({ transactions }) => transactions)) {
-    const found = places.get(name) ?? []
+    const { groups } = (await cluster.leaderOf(bundleOfGroup(services, name))).services
+    const [offset] = (await groups.offsets.fetch(name, [{ name: 'a', partitionIndexes: [0] }], true)).topics[0].partitions
+    assert.equal(errorName(offset.errorCode), 'NONE', `the offset of ${name} hangs`)
+    const found = [...(places.get(name) ?? []), ...(offset.committedOffset === 1 ? ['offset'] : [])]
     if (fate === 'aborted') assert.deepEqual(found, [], `${name} was aborted, and is read`)
     else if (fate === 'committed' || found.length > 0) assert.deepEqual(found.sort(), records.sort(), `${name} is torn`)
   }

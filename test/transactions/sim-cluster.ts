@@ -42,7 +42,12 @@ export const reliable: Link = (_api, arrive) => arrive()
 export const never = (): Promise<never> => new Promise(() => {})
 export const PARTITIONS = 3
 
-const flags = { '--transaction-state-log-num-partitions': '2', '--transaction-abort-timed-out-transaction-cleanup-interval-ms': '1000' }
+const flags = {
+  '--auto-leader-rebalance-enable': 'false',
+  '--offsets-topic-num-partitions': '4',
+  '--transaction-state-log-num-partitions': '2',
+  '--transaction-abort-timed-out-transaction-cleanup-interval-ms': '1000',
+}
 const { config } = loadConfig({ flags, environment: {} })
 const log = pino({ level: 'silent' })
 const shared = { config, log, loggers: new Loggers(log), metrics: new Metrics() }
@@ -189,7 +194,7 @@ export class SimCluster {
       ...services,
       store: env.store(this.store),
     })
-    return Object.defineProperty(services, 'transactions', { get: () => coordinators.current.transactions })
+    return Object.assign(services, { transactions: coordinators.transactions, groups: coordinators.groups })
   }
 
   #peers(from: SimProcess): Pick<Peers, 'send'> {

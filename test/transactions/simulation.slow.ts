@@ -1,7 +1,9 @@
 /** Transactions over three brokers under random faults. `BAYOU_TEST_TRANSACTION_SEEDS=100-200` runs other seeds. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../src/cluster/topic-names.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { SLOTS, internalBundleAt, internalBundles, slotsOf } from '../../storage/journal/internal-bundles.ts'
 import { SimEnv } from '../simulation/sim-env.ts'
 import { SimProducer, checkTransactions, readCommitted } from './sim-clients.ts'
 import { PARTITIONS, SimCluster, never, reliable } from './sim-cluster.ts'
@@ -35,6 +37,7 @@ async function runProducer(cluster: SimCluster, producer: SimProducer): Promise<
     for (let writes = 1 + env.below(4); isUsable && writes > 0; writes--) {
       isUsable = (await producer.write(pick(env, topics), pick(env, [[0], [1, 2], [0, 1, 2]]))) === 'NONE'
     }
+    if (isUsable && !env.oneIn(3)) isUsable = (await producer.commitOffset()) === 'NONE'
     if (isUsable && env.oneIn(8)) {
       // The program ends with a batch on its way.
       const topic = pick(env, topics)
@@ -59,11 +62,30 @@ async function runConsumer(cluster: SimCluster, topic: string, partition: number
   }
 }
 
+/** Splits, joins or moves an internal bundle. */
+function changeCoordinators(cluster: SimCluster, to): void {
+  const { env } = cluster
+  const { leaders } = to.storage.journal.state
+  const bundle = pick(env, internalBundles(leaders))
+  const { first, end } = slotsOf(leaders, bundle)
+  const engine = cluster.serving(bundle).at(-1)?.storage.engine
+  if (engine === undefined) return
+  const [stays, leader] = [{ first, leader: engine.incarnation }, to.storage.engine.incarnation]
+  const changes = [() => engine.bundles.move([bundle], leader)]
+  if (end - first > 16) changes.push(() => engine.bundles.reshard({ bundles: [bundle], into: [stays, { first: end - 16, leader }] }))
+  if (end < SLOTS) changes.push(() => engine.bundles.reshard({ bundles: [bundle, internalBundleAt(end)], into: [stays] }))
+  void pick(env, changes)().then(() => to.storage.journal.poll())
+}
+
 async function runAccidents(cluster: SimCluster): Promise<void> {
   const { env } = cluster
   while (env.nowMs < RUN_MS) {
-    await env.clock.sleep(env.below(500))
+    await env.clock.sleep(env.below(300))
     const node = pick(env, cluster.nodes)
+    if (env.oneIn(2)) {
+      changeCoordinators(cluster, node)
+      continue
+    }
     if (!env.oneIn(3)) {
       const bundle = pick(env, [internalBundle, ...cluster.bundles])
       const { engine, journal } = (await cluster.leaderOf(bundle)).storage
@@ -83,6 +105,7 @@ async function runAccidents(cluster: SimCluster): Promise<void> {
 async function run(env: SimEnv): Promise<number> {
   const cluster = await SimCluster.start(env, pick(env, [100, 300, 10_000]))
   await cluster.createSplitTopic('split', cluster.nodes[1]!, cluster.nodes[0]!)
+  for (const name of [OFFSETS_TOPIC, TRANSACTIONS_TOPIC]) await cluster.nodes[0].services.topics.autoCreate(name)
   const producers = ([1, 1, 1, 2, 2] as const).map((version, i) => new SimProducer(cluster, `tx${i}`, version))
   const seen = new Set<string>()
   cluster.link = faulty(env)

@@ -12,6 +12,7 @@ import {
 } from '../../protocol/records/batch.ts'
 import { encodeBatch } from '../../protocol/records/encoder.ts'
 import { RecordCursor } from '../../protocol/records/record.ts'
+import { isTransient } from '../../src/transactions/markers.ts'
 import type {
   AppendOptions,
   AppendOutcome,
@@ -335,6 +336,7 @@ export class World {
 
   #coordinator(): TransactionCoordinator {
     const { env, states, logs } = this
+    const { coordinatorEpoch } = this
     return new TransactionCoordinator({
       env,
       config: CONFIG,
@@ -348,6 +350,7 @@ export class World {
       statePartitions: {
         count: states.length,
         exists: () => this.exists,
+        epochOf: () => coordinatorEpoch,
         open: async partition => {
           await this.opening
           if (this.openFails) throw new Error('not now')
@@ -358,7 +361,12 @@ export class World {
       targets: {
         partitionLog: (topic, partition) => logs.get(`${topic}/${partition}`) ?? null,
         exists: (topic, partition) => logs.has(`${topic}/${partition}`),
-        deliver: async () => false,
+        deliver: async (partitions, marker, isWanted) => {
+          if (partitions.keys().some(topic => topic !== OFFSETS)) return false
+          for (const partition of partitions.get(OFFSETS))
+            while (isWanted() && isTransient(await this.#endInOffsets(partition, marker))) await env.clock.sleep(500)
+          return isWanted()
+        },
         endInOffsets: (partition, marker) => {
           const appended = this.offsetsLoaded && this.offsetsError === KafkaError.NONE
           return { appended, done: this.#endInOffsets(partition, marker) }
@@ -370,7 +378,6 @@ export class World {
       },
       snapshotLimits: { recordsMin: 50, intervalMs: 1_000 },
       nextProducerId: async () => (this.hasIds ? this.nextId++ : null),
-      coordinatorEpoch: this.coordinatorEpoch,
     })
   }
 

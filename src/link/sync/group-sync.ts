@@ -1,8 +1,10 @@
 /** Copies the offsets that groups have committed at the source. `OffsetRequests.copy` decides whether they replace those that are here. */
 import { KafkaError, errorName } from '../../../protocol/errors.ts'
 import { isMirror } from '../../../storage/journal/links.ts'
+import { Slots } from '../../../storage/tasks/slots.ts'
 import { OFFSETS_TOPIC } from '../../cluster/topic-names.ts'
 import type { CopiedOffset, FetchTopic } from '../../groups/offset-requests.ts'
+import { copyOffsets, limitCopies } from '../group-calls.ts'
 import { topicsOfLink } from '../mirror-changes.ts'
 import type { LinkContext } from '../parts.ts'
 import { matcherOf } from '../patterns.ts'
@@ -16,6 +18,8 @@ import { isSameTopic } from './topic-sync.ts'
 /** How long the request of a consumer is repeated at the source, whose coordinator may be loading or ending a transaction. */
 export const ASK_MS = 3000
 const RETRY_MS = 100
+/** Well below the requests that may wait for another broker. */
+const COPIES_AT_ONCE = 500
 const DENIED_MAX = 100
 
 type Seen = CopiedOffset & { readonly question: number }
@@ -30,6 +34,7 @@ export class GroupSync {
   #questions = 0
   /** Groups that have asked for offsets here, and that the source hides from the link. */
   readonly #denied = new Set<string>()
+  readonly #copying = new Slots(COPIES_AT_ONCE)
   readonly #limited = new Set<string>()
 
   constructor(context: LinkContext) {
@@ -57,7 +62,7 @@ export class GroupSync {
         const offsets = all instanceof SourceError ? [] : all.filter(({ topic }) => names.has(topic))
         if (offsets.length === 0) continue
         reports.set(name, { name, sourceState: states.get(name) ?? null, topics: [...new Set(offsets.map(({ topic }) => topic))].sort() })
-        copies.push(this.#copy(name, offsets, question, false))
+        copies.push(this.#copying.run(() => this.#copy(name, offsets, question, false)))
       }
       problems.push(...(await Promise.all(copies)).filter(problem => problem !== null))
     }
@@ -99,14 +104,14 @@ export class GroupSync {
 
   /** After a forced promotion, a copied offset may lie beyond the records that have arrived. Needs no source. */
   async limitToPromotions(): Promise<void> {
-    const { journal, link, groups } = this.#context
+    const { journal, link } = this.#context
     for (const { id, name, mirror } of topicsOfLink(journal.state, link().name))
-      if (mirror.ends !== undefined && !this.#limited.has(id) && (await groups().offsets.limitCopies(name, mirror.ends)))
+      if (mirror.ends !== undefined && !this.#limited.has(id) && (await limitCopies(this.#context, name, mirror.ends)))
         this.#limited.add(id)
   }
 
   async #copy(groupId: string, offsets: readonly SourceOffset[], question: number, isAsked: boolean): Promise<string | null> {
-    const { topics, groups, env } = this.#context
+    const { topics, env } = this.#context
     if (offsets.length === 0) return null
     await topics.autoCreate(OFFSETS_TOPIC)
     const seen = this.#seen.get(groupId) ?? new Map<string, Seen>()
@@ -120,7 +125,7 @@ export class GroupSync {
       const end = topics.byName(newest.topic)?.mirror?.ends?.[newest.partition] ?? Infinity
       return { ...newest, offset: Math.min(newest.offset, end) }
     })
-    const errorCode = await groups().offsets.copy(groupId, copies, isAsked)
+    const errorCode = await copyOffsets(this.#context, groupId, copies, isAsked)
     return errorCode === KafkaError.NONE ? null : `the offsets of the group ${groupId} cannot be stored here: ${errorName(errorCode)}`
   }
 }

@@ -1,0 +1,100 @@
+/** The APIs whose requests go to coordinators, and the groups or transactional ids that these name. */
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
+import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import { internalBundles, isSpread } from '../../storage/journal/internal-bundles.ts'
+import { bundleOfId } from '../cluster/coordinator-placement.ts'
+import type { InternalPlacement, InternalTopic } from '../cluster/coordinator-placement.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../cluster/topic-names.ts'
+import { partitionOfId } from '../internal-topics/record-codec.ts'
+import type { Broker } from './services.ts'
+
+export type Message = Readonly<Record<string, unknown>>
+
+/** By the names of fields. An API with neither `id` nor `ids` lists what all coordinators have. */
+export interface Coordinated {
+  readonly topic: InternalTopic
+  /** The id of a request, unless it has `ids`. Null means that it needs no coordinator. */
+  readonly id?: string
+  /** A list in the request, of ids or of structs with one. */
+  readonly ids?: string
+  /** The list in the response with a result for each id. */
+  readonly results?: string
+}
+
+const group: Coordinated = { topic: OFFSETS_TOPIC, id: 'groupId' }
+const groups = (ids: string, results = 'groups'): Coordinated => ({ topic: OFFSETS_TOPIC, ids, results })
+const transaction: Coordinated = { topic: TRANSACTIONS_TOPIC, id: 'transactionalId' }
+
+export const coordinatedApis: Readonly<Record<string, Coordinated>> = {
+  InitProducerId: transaction,
+  AddPartitionsToTxn: { ...transaction, id: 'v3AndBelowTransactionalId', ids: 'transactions', results: 'resultsByTransaction' },
+  AddOffsetsToTxn: transaction,
+  EndTxn: transaction,
+  DescribeTransactions: { topic: TRANSACTIONS_TOPIC, ids: 'transactionalIds', results: 'transactionStates' },
+  ListTransactions: { topic: TRANSACTIONS_TOPIC, results: 'transactionStates' },
+  OffsetCommit: group,
+  TxnOffsetCommit: group,
+  OffsetFetch: { ...group, ...groups('groups') },
+  OffsetDelete: group,
+  JoinGroup: group,
+  SyncGroup: group,
+  Heartbeat: group,
+  LeaveGroup: group,
+  ConsumerGroupHeartbeat: group,
+  ShareGroupHeartbeat: group,
+  StreamsGroupHeartbeat: group,
+  DescribeGroups: groups('groups'),
+  ConsumerGroupDescribe: groups('groupIds'),
+  ShareGroupDescribe: groups('groupIds'),
+  StreamsGroupDescribe: groups('groupIds'),
+  DeleteGroups: groups('groupsNames', 'results'),
+  ListGroups: { topic: OFFSETS_TOPIC, results: 'groups' },
+  DescribeShareGroupOffsets: groups('groups'),
+  AlterShareGroupOffsets: group,
+  DeleteShareGroupOffsets: group,
+}
+
+export function isListing({ id, ids }: Coordinated): boolean {
+  return id === undefined && ids === undefined
+}
+
+/** Whether a request of this API is for coordinators. */
+export function needsCoordinator(api: Coordinated | undefined, request: unknown): api is Coordinated {
+  return api !== undefined && (api.id === undefined || (request as Message)[api.id] !== null)
+}
+
+/** The elements of `ids`, or else the one id. */
+export function namedIn({ id, ids }: Coordinated, request: unknown): readonly unknown[] {
+  const many = ids === undefined ? [] : ((request as Message)[ids] as readonly unknown[])
+  return many.length > 0 || id === undefined ? many : [(request as Message)[id]]
+}
+
+/** The id of an element of `ids` or `results`. */
+export function idOf(element: unknown): string {
+  return typeof element === 'string' ? element : (((element as Message)['groupId'] ?? (element as Message)['transactionalId']) as string)
+}
+
+const FIRST: readonly BundleId[] = [internalBundle]
+
+/** The internal bundles that a request needs, each once, and at least one. */
+export function bundlesNamed(placement: InternalPlacement, api: Coordinated, request: unknown): readonly BundleId[] {
+  const { leaders } = placement.journal.state
+  if (!isSpread(leaders)) return FIRST
+  if (isListing(api)) return internalBundles(leaders)
+  const bundles = new Set<BundleId>()
+  for (const element of namedIn(api, request)) bundles.add(bundleOfId(placement, api.topic, idOf(element)))
+  return bundles.size === 0 ? FIRST : [...bundles]
+}
+
+/** Counts a request as traffic of the bundle of its first id, for the balance of the cluster. */
+export function countAsLoad({ topics, engine }: Broker, api: Coordinated, request: unknown): void {
+  const topic = topics.byName(api.topic)
+  const [first] = namedIn(api, request)
+  const shard = topic === null || first === undefined ? null : engine.shardOf(topic.id, partitionOfId(idOf(first), topic.partitions))
+  if (shard !== null) shard.requests++
+}
+
+/** False while an internal bundle arrives at this broker or leaves it. A listing would then lack what that has. */
+export function coordinatesAllOwn({ journal, leaders, engine }: Broker): boolean {
+  return internalBundles(journal.state.leaders).every(bundle => leaders.isElsewhere(bundle) || engine.bundles.epochOf(bundle) !== null)
+}

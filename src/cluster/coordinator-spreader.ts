@@ -1,0 +1,126 @@
+/**
+ * Keeps about as many internal bundles as brokers serve, so that all of them coordinate (ADR 64). Each broker splits and joins the bundles
+ * that it leads; the balance of the cluster moves them afterwards.
+ */
+import { Loads, weightless } from '../../storage/cluster/loads.ts'
+import { place } from '../../storage/cluster/plans.ts'
+import type { LedBundles } from '../../storage/engine/led-bundles.ts'
+import type { Env } from '../../storage/env.ts'
+import { reshardingLevel } from '../../storage/journal/cluster-changes.ts'
+import type { BundleId, Resharding } from '../../storage/journal/cluster-changes.ts'
+import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
+import { SLOTS, firstPartitionAt, internalBundleAt, internalBundles, slotsOf } from '../../storage/journal/internal-bundles.ts'
+import type { Journal } from '../../storage/journal/journal.ts'
+import { brokersBelow } from '../../storage/journal/levels.ts'
+import type { Incarnation } from '../../storage/types.ts'
+import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from './topic-names.ts'
+import type { Topics } from './topics.ts'
+import type { Logger } from '../logging/logging.ts'
+import { partitionCountOf } from './coordinator-placement.ts'
+import type { InternalPlacement } from './coordinator-placement.ts'
+
+export interface SpreaderOptions extends InternalPlacement {
+  readonly env: Env
+  readonly log: Pick<Logger, 'info' | 'warn'>
+  readonly journal: Pick<Journal, 'state' | 'poll'>
+  readonly engine: { readonly incarnation: Incarnation; readonly bundles: Pick<LedBundles, 'statusOf' | 'reshard'> }
+  readonly topics: Pick<Topics, 'byName' | 'autoCreate'>
+}
+
+/** The interval of checks, which make no request unless there is work. */
+const CHECK_MS = 1000
+/** For so long the brokers must have been the same, so that a rolling restart causes no split, and an hour of autoscaling no join. */
+const SPLIT_AFTER_MS = 2000
+const JOIN_AFTER_MS = 3_600_000
+
+export class Spreader {
+  readonly #options: SpreaderOptions
+  #brokers = ''
+  #changedMs = 0
+  #hasWarned = false
+
+  constructor(options: SpreaderOptions) {
+    this.#options = options
+  }
+
+  /** Runs until the signal aborts. Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { env, log } = this.#options
+    while (!signal.aborted) {
+      try {
+        await env.clock.sleep(CHECK_MS * (0.5 + env.random()), signal)
+        await this.#step()
+      } catch (err) {
+        if (!signal.aborted) log.warn({ err }, 'a background task failed and will be tried again')
+      }
+    }
+  }
+
+  async #step(): Promise<void> {
+    const { journal, engine, topics, log } = this.#options
+    if (this.#plan() === null) return
+    // Several coordinators must agree on the numbers of partitions, and know the topic to which a marker goes.
+    for (const name of [OFFSETS_TOPIC, TRANSACTIONS_TOPIC]) {
+      const outcome = await topics.autoCreate(name)
+      if (outcome.kind === 'error') throw new Error(`${name} could not be created: ${outcome.message}`)
+    }
+    await journal.poll()
+    const plan = this.#plan()
+    if (plan === null) return
+    log.info({ before: plan.bundles.length, after: plan.into.length }, 'dividing the groups and transactions anew among the brokers')
+    await engine.bundles.reshard(plan)
+  }
+
+  #plan(): Resharding | null {
+    const { env, journal, engine, topics } = this.#options
+    const { state } = journal
+    const serving = liveIncarnations(state).flatMap(({ incarnation, status }) => (status === 'serving' ? [incarnation] : []))
+    if (serving.join() !== this.#brokers) [this.#brokers, this.#changedMs] = [serving.join(), env.clock.monotonic()]
+    const steadyMs = env.clock.monotonic() - this.#changedMs
+    if (steadyMs < SPLIT_AFTER_MS || !serving.includes(engine.incarnation) || brokersBelow(state, reshardingLevel).length > 0) return null
+    if (topics.byName(OFFSETS_TOPIC) === null && topics.byName(TRANSACTIONS_TOPIC) === null) return null
+    // With powers of two, a bundle is only ever divided, and needs no slots of its neighbours.
+    const width = Math.max(1, SLOTS / 2 ** Math.ceil(Math.log2(serving.length)))
+    const own = internalBundles(state.leaders).filter(id => engine.bundles.statusOf(id) === 'serving' && !state.assignments.has(id))
+    for (const bundle of own) {
+      const plan = this.#split(bundle, width) ?? (steadyMs >= JOIN_AFTER_MS ? this.#join(bundle, own, width) : null)
+      if (plan !== null) return plan
+    }
+    return null
+  }
+
+  #split(bundle: BundleId, width: number): Resharding | null {
+    const { journal, engine } = this.#options
+    const { first, end } = slotsOf(journal.state.leaders, bundle)
+    const count = Math.max(partitionCountOf(this.#options, OFFSETS_TOPIC), partitionCountOf(this.#options, TRANSACTIONS_TOPIC))
+    const starts: number[] = []
+    for (let slot = first - (first % width) + width; slot < end; slot += width)
+      if (firstPartitionAt(slot, count) < firstPartitionAt(Math.min(end, slot + width), count)) starts.push(slot)
+    if (starts.length === 0 || !this.#keepsShareGroupsWhole()) return null
+    const loads = new Loads(journal.state, new Map(), new Set())
+    const pieces = starts.map((slot, i) => ({ ...weightless, id: internalBundleAt(slot), slots: (starts[i + 1] ?? end) - slot }))
+    for (const piece of pieces) loads.shift(piece, loads.of(engine.incarnation), undefined)
+    const placed = pieces.map((piece, i) => ({ first: starts[i]!, leader: place(loads, piece)!.incarnation }))
+    return { bundles: [bundle], into: [{ first, leader: engine.incarnation }, ...placed] }
+  }
+
+  #join(bundle: BundleId, own: readonly BundleId[], width: number): Resharding | null {
+    const { journal, engine } = this.#options
+    const { first, end } = slotsOf(journal.state.leaders, bundle)
+    if (end % width === 0 || !own.includes(internalBundleAt(end)) || Math.floor(first / width) !== Math.floor(end / width)) return null
+    return { bundles: [bundle, internalBundleAt(end)], into: [{ first, leader: engine.incarnation }] }
+  }
+
+  #keepsShareGroupsWhole(): boolean {
+    const offsets = partitionCountOf(this.#options, OFFSETS_TOPIC)
+    const shareState = this.#options.topics.byName(SHARE_STATE_TOPIC)?.partitions ?? offsets
+    if (offsets === shareState) return true
+    if (!this.#hasWarned)
+      this.#options.log.warn(
+        { offsets, shareState },
+        'one broker coordinates all groups, because their internal topics differ in partitions',
+      )
+    this.#hasWarned = true
+    return false
+  }
+}

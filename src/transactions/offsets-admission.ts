@@ -1,0 +1,24 @@
+/** Offsets in a transaction are batches of `__consumer_offsets`, which the coordinator of their transactional id has to admit. */
+import { KafkaError } from '../../protocol/errors.ts'
+import type { PartitionLog } from '../../storage/partition/types.ts'
+import { OFFSETS_TOPIC } from '../cluster/topic-names.ts'
+import { askCoordinator } from './remote-admission.ts'
+import type { AdmissionAccess, FirstBatches } from './remote-admission.ts'
+
+/**
+ * Asks for a partition that the group coordinator of this broker has loaded. The result returns NONE if the offsets may be written in the turn
+ * of the event loop in which it is called.
+ */
+export async function askForOffsets(
+  cluster: AdmissionAccess,
+  partition: number,
+  write: Omit<FirstBatches, 'topics'>,
+  signal: AbortSignal,
+): Promise<() => number> {
+  const { topics } = cluster
+  const presentLog = (): PartitionLog | null => topics.partition(topics.byName(OFFSETS_TOPIC)?.id ?? '', partition)
+  const log = presentLog()
+  if (log === null) return () => KafkaError.NOT_COORDINATOR
+  const admissions = await askCoordinator(cluster, { ...write, topics: new Map([[OFFSETS_TOPIC, new Map([[log, 0]])]]) }, Infinity, signal)
+  return () => (presentLog() === log ? admissions(log, write) : KafkaError.NOT_COORDINATOR)
+}
