@@ -1,5 +1,5 @@
 /**
- * Keeps about as many internal bundles as brokers serve, so that all of them coordinate (ADR 64). Each broker splits and joins the bundles
+ * Keeps at least as many internal bundles as brokers serve, so that all of them coordinate (ADR 64). Each broker splits the bundles
  * that it leads; the balance of the cluster moves them afterwards.
  */
 import { Loads, weightless } from '../../storage/cluster/loads.ts'
@@ -29,9 +29,8 @@ export interface SpreaderOptions extends InternalPlacement {
 
 /** The interval of checks, which make no request unless there is work. */
 const CHECK_MS = 1000
-/** For so long the brokers must have been the same, so that a rolling restart causes no split, and an hour of autoscaling no join. */
+/** For so long the brokers must have been the same, so that those that start together cause one split. */
 const SPLIT_AFTER_MS = 2000
-const JOIN_AFTER_MS = 3_600_000
 
 export class Spreader {
   readonly #options: SpreaderOptions
@@ -83,7 +82,7 @@ export class Spreader {
     const width = Math.max(1, SLOTS / 2 ** Math.ceil(Math.log2(serving.length)))
     const own = internalBundles(state.leaders).filter(id => engine.bundles.statusOf(id) === 'serving' && !state.assignments.has(id))
     for (const bundle of own) {
-      const plan = this.#split(bundle, width) ?? (steadyMs >= JOIN_AFTER_MS ? this.#join(bundle, own, width) : null)
+      const plan = this.#split(bundle, width)
       if (plan !== null) return plan
     }
     return null
@@ -102,13 +101,6 @@ export class Spreader {
     for (const piece of pieces) loads.shift(piece, loads.of(engine.incarnation), undefined)
     const placed = pieces.map((piece, i) => ({ first: starts[i]!, leader: place(loads, piece)!.incarnation }))
     return { bundles: [bundle], into: [{ first, leader: engine.incarnation }, ...placed] }
-  }
-
-  #join(bundle: BundleId, own: readonly BundleId[], width: number): Resharding | null {
-    const { journal, engine } = this.#options
-    const { first, end } = slotsOf(journal.state.leaders, bundle)
-    if (end % width === 0 || !own.includes(internalBundleAt(end)) || Math.floor(first / width) !== Math.floor(end / width)) return null
-    return { bundles: [bundle, internalBundleAt(end)], into: [{ first, leader: engine.incarnation }] }
   }
 
   #keepsShareGroupsWhole(): boolean {

@@ -7,7 +7,7 @@ import type { JournalChange, TopicRecord } from '../../storage/journal/entries.t
 import { isSpread } from '../../storage/journal/internal-bundles.ts'
 import { brokersBelow, raisesTo } from '../../storage/journal/levels.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
-import { levelOfShards, shardConfig, shardCount, shardIndexOf, shardWidth, shardsProblem } from '../../storage/journal/shards.ts'
+import { shardConfig, shardCount, shardIndexOf, shardWidth, shardsProblem } from '../../storage/journal/shards.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import { requiredCount } from './coordinator-placement.ts'
 import { topicError } from './topic-outcome.ts'
@@ -38,10 +38,9 @@ export function allowShards(state: JournalState, before: TopicRecord | null, aft
   const isGrowing = before !== null && before.partitions < after.partitions
   if (problem !== null) return topicError(isGrowing ? KafkaError.INVALID_PARTITIONS : KafkaError.INVALID_CONFIG, problem)
   // Also for a single shard: a broker of an earlier release would add partitions to it.
-  const level = Math.max(shardsLevel, levelOfShards(after))
-  if (!hasWidth || state.level >= level) return []
-  const behind = brokersBelow(state, level)
-  if (behind.length === 0) return raisesTo(state, level)
+  if (!hasWidth || state.level >= shardsLevel) return []
+  const behind = brokersBelow(state, shardsLevel)
+  if (behind.length === 0) return raisesTo(state, shardsLevel)
   const reason = `${shardConfig} needs all brokers to run a release that can split topics. Upgrade these brokers: ${behind.join(', ')}.`
   return topicError(KafkaError.POLICY_VIOLATION, reason)
 }

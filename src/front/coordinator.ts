@@ -78,7 +78,7 @@ export function toCoordinator(handler: RegisteredHandler): (request: unknown, ca
       isWhole() &&
       env.clock.monotonic() < untilMs &&
       (isCopyable ? !engine.isFenced && !engine.isReadOnly : isWorthRepeating(broker, bundle()))
-    const isDone = await client.lines.run(bundle(), { attempt, mayGoOn, failsLater: false })
+    const isDone = await client.splitOrder.run(bundle, line => client.lines.run(line, { attempt, mayGoOn, failsLater: false }))
     if (!isWhole() && !isDone) return await deliver(request, call, client)
     // The other brokers no longer answer a fenced one.
     return isDone || (response !== null && !engine.isFenced) ? response : notCoordinator(request, call)

@@ -87,7 +87,7 @@ export class Announcer {
 
 /** Returns the writer of a change after which clients look for another leader; null for other changes. */
 function announcerOf(change: JournalChange): Incarnation | null {
-  if (change.type === 'bundles-moved') return change.from
+  if (change.type === 'bundles-moved' || change.type === 'bundles-resharded') return change.from
   if (change.type === 'incarnation-draining') return change.incarnation
   return change.type === 'incarnation-fenced' ? change.by : null
 }

@@ -25,7 +25,7 @@ export const fieldIdsLevel = 5
 export const keptTopicsLevel = 5
 /** The level at which there may be links to other clusters. The first link raises the cluster to it. */
 export const linksLevel = 5
-/** The level at which partitions may change their shard, and a topic may have more than 16. The first split raises the cluster to it. */
+/** The level at which partitions may change their shard. The first split raises the cluster to it. */
 export const reshardingLevel = 5
 
 /** Names partitions that always have the same leader: the id of a topic or of one of its shards (`shards.ts`), or an internal bundle. */

@@ -14,8 +14,8 @@ export const shardConfig = 'bayou.shard.partitions'
 
 /** The values of one character of an id (`variantOf`). */
 export const SHARDS_MAX = 64
-/** The most that brokers below `reshardingLevel` understand. */
-const FIXED_SHARDS_MAX = 16
+/** For the config. Each shard commits to the table, and a Delta log on S3 takes fewer than ten commits a second. */
+export const FIXED_SHARDS_MAX = 16
 
 type Shape = Pick<TopicRecord, 'partitions' | 'configs' | 'shards'>
 
@@ -95,8 +95,8 @@ export function shardsProblem(before: Shape | null, after: Shape & Pick<TopicRec
   if (after.shards !== undefined) return null
   const count = shardCount(after)
   if (count > 1 && after.internal) return `An internal topic cannot be split with ${shardConfig}.`
-  if (count > SHARDS_MAX)
-    return `${after.partitions} partitions with ${shardConfig}=${shardWidth(after)} would be ${count} shards; a topic has at most ${SHARDS_MAX}.`
+  if (count > FIXED_SHARDS_MAX)
+    return `${after.partitions} partitions with ${shardConfig}=${shardWidth(after)} would be ${count} shards; a topic has at most ${FIXED_SHARDS_MAX}.`
   if (before === null || Math.min(shardWidth(before), before.partitions) === Math.min(shardWidth(after), before.partitions)) return null
   return shardCount(before) > 1
     ? `The topic is split into shards, so ${shardConfig} must stay ${shardWidth(before)}.`
@@ -106,7 +106,7 @@ export function shardsProblem(before: Shape | null, after: Shape & Pick<TopicRec
 /** The level of the cluster that the shards of a topic need. */
 export function levelOfShards(topic: Shape): number {
   const count = shardCount(topic)
-  return topic.shards !== undefined || count > FIXED_SHARDS_MAX ? reshardingLevel : count > 1 ? shardsLevel : 1
+  return topic.shards !== undefined ? reshardingLevel : count > 1 ? shardsLevel : 1
 }
 
 /** Which variant of the topic's id a shard has. */

@@ -12,13 +12,16 @@ export interface ShardOfTopic extends RewrittenTopic {
   /** Whether other shards write to the same table. */
   readonly isSplit: boolean
   readonly partitions: PartitionRange
-  /** The most partitions in one shard; Infinity if there is no limit. */
+  readonly shardIndex: number
+  /** Where the next shard begins, or would begin; Infinity if added partitions would belong to this one. */
+  readonly shardEnd: number
+  /** Blocks of so many partitions lie in one shard each; Infinity if all do. */
   readonly shardWidth: number
 }
 
 /** Whether the shard has this partition, or would have it if it were added. */
-export function owns({ partitions: { first }, shardWidth }: ShardOfTopic, partition: number): boolean {
-  return partition >= first && partition < first + shardWidth
+export function owns({ partitions: { first }, shardEnd }: ShardOfTopic, partition: number): boolean {
+  return partition >= first && partition < shardEnd
 }
 
 /** Whether all rows of a shared file belong to the shard, none, or some. */
@@ -26,6 +29,6 @@ export function partOf(topic: ShardOfTopic, file: TableFile): 'all' | 'none' | '
   const { snapshot } = topic.table
   const { first, last } = snapshot.partitionSpan(file)!
   if (owns(topic, first) && owns(topic, last)) return 'all'
-  if (last < topic.partitions.first || first >= topic.partitions.first + topic.shardWidth) return 'none'
+  if (last < topic.partitions.first || first >= topic.shardEnd) return 'none'
   return snapshot.fileSlices(file).some(({ partition }) => owns(topic, partition)) ? 'some' : 'none'
 }

@@ -67,7 +67,7 @@ export class TableMaintenance implements MaintainedTable {
     const { store, env, checkpoints, options, observer } = this.#deps
     return (this.#upkeep = new TableUpkeep(store, env, topic.table, checkpoints, {
       onlySettled: true,
-      shard: () => (topic.isSplit ? topic.partitions.first / topic.shardWidth : null),
+      shard: () => (topic.isSplit ? topic.shardIndex : null),
       logRetentionMs: Math.max(options.logRetentionMs, topic.config.logKeptMs ?? 0),
       get deletedFileRetentionMs() {
         return Math.max(options.deletedFileRetentionMs, topic.config.fileDeleteDelayMs)

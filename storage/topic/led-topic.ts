@@ -34,7 +34,7 @@ import { reachLevel } from '../journal/levels.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { bundleOfShard, isLive } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
-import { isFirstShard, partitionsOf, shardCount, shardWidth } from '../journal/shards.ts'
+import { isFirstShard, partitionsOf, shardCount, shardIndexOf, shardWidth } from '../journal/shards.ts'
 import { ColumnWidening } from '../maintenance/column-widening.ts'
 import { isRetyped } from '../maintenance/jobs/retype.ts'
 import { Retyping } from '../maintenance/retyping/retyping.ts'
@@ -145,7 +145,14 @@ export class LedTopic implements TableOwner, ScheduledTopic, RetainedTopic, Repa
     return this.#partitions
   }
   get shardWidth(): number {
-    return shardWidth(this.record)
+    return this.record.shards === undefined ? shardWidth(this.record) : this.isSplit ? 1 : Infinity
+  }
+  get shardEnd(): number {
+    const { first, end } = this.#partitions
+    return this.record.shards === undefined ? first + this.shardWidth : end < this.record.partitions ? end : Infinity
+  }
+  get shardIndex(): number {
+    return shardIndexOf(this.record, this.#partitions.first)
   }
   get isSplit(): boolean {
     return shardCount(this.record) > 1

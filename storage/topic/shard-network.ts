@@ -1,8 +1,9 @@
 /** Carries the calls between the shards of split topics, and those of readers to any topic (`flush/shard-calls.ts`), within this process and to other brokers. */
+import type { BundleId } from '../journal/cluster-changes.ts'
 import { storedTopic } from '../journal/kept-topics.ts'
 import type { Clock } from '../env.ts'
 import type { Shards } from '../flush/shard-calls.ts'
-import { leadsAt } from '../journal/cluster-state.ts'
+import { bundleOfShard, leadsAt } from '../journal/cluster-state.ts'
 import type { Journal } from '../journal/journal.ts'
 import { shardCount, shardIdsOf } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
@@ -56,7 +57,8 @@ export class ShardNetwork {
     const { version: journalVersion, leaders } = journal.state
     const topic = storedTopic(journal.state, topicId)
     const ids = topic === undefined ? [] : shardIdsOf(topic)
-    const known = new Map(ids.map(id => [id, leaders.get(id)!]))
+    const bundle = (shardId: Uuid): BundleId => bundleOfShard(topic!, shardId)
+    const known = new Map(ids.map(id => [id, leaders.get(bundle(id))!]))
     return {
       ids,
       call: async (shardId, name, args) => {
@@ -65,8 +67,8 @@ export class ShardNetwork {
         const { leader, epoch: leaderEpoch } = leadership
         const isCurrent = (now: JournalState): boolean =>
           storedTopic(now, topicId) !== undefined &&
-          (callerId === null || now.leaders.get(callerId)?.leader === incarnation) &&
-          leadsAt(now.leaders, shardId, leader, leaderEpoch)
+          (callerId === null || now.leaders.get(bundle(callerId))?.leader === incarnation) &&
+          leadsAt(now.leaders, bundle(shardId), leader, leaderEpoch)
         const response = await this.#callWhile(isCurrent, leader, { name, journalVersion, shardId, leaderEpoch, args })
         if ('error' in response) throw new StoreError('unavailable', `shard ${ids.indexOf(shardId)}, ${name}: ${response.error}`)
         return response.result as never
@@ -76,7 +78,7 @@ export class ShardNetwork {
         const { state } = journal
         const now = storedTopic(state, topicId)
         if (now === undefined || shardCount(now) !== ids.length) return false
-        return known.entries().every(([id, { leader, epoch }]) => leadsAt(state.leaders, id, leader, epoch))
+        return known.entries().every(([id, { leader, epoch }]) => leadsAt(state.leaders, bundle(id), leader, epoch))
       },
     }
   }

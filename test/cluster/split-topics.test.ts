@@ -82,7 +82,7 @@ async function splitOver(name: string, ...leaders: number[]): Promise<TestTopic 
 
 test('only a change that is made raises the level, and not while a broker of the previous release lives', async () => {
   assert.equal(await create('first', 0, 4), 'NONE')
-  assert.deepEqual([await create('large', 1, 65), await create('large', 1, 65, true)], ['INVALID_CONFIG', 'INVALID_CONFIG'])
+  assert.deepEqual([await create('large', 1, 17), await create('large', 1, 17, true)], ['INVALID_CONFIG', 'INVALID_CONFIG'])
   assert.deepEqual([await create('first', 1, 2), await create('__consumer_offsets', 9, 2)], ['TOPIC_ALREADY_EXISTS', 'INVALID_CONFIG'])
   assert.deepEqual([await alter('first', -1), await alter('first', 2)], ['INVALID_CONFIG', 'INVALID_CONFIG'])
   assert.deepEqual([await create('tried', 1, 2, true), await alter('first', 4, true)], ['NONE', 'NONE'])
@@ -105,7 +105,7 @@ test('new partitions fill the last shard and form new ones, where their lists sa
   assert.equal(await grow('grown', 5, [[1], [1], [1], [0]]), 'NONE')
   assert.deepEqual(await leadersOf('grown'), [1, 1, 1, 1, 0])
   assert.equal((await partitionsOf('grown'))[2]!.leaderEpoch, cluster.brokers[1]!.incarnation, 'the shard has not moved')
-  assert.equal(await grow('grown', 129), 'INVALID_PARTITIONS')
+  assert.equal(await grow('grown', 33), 'INVALID_PARTITIONS')
   assert.deepEqual(
     [await alter('grown', 0), await alter('grown', 5), await alter('grown', 2)],
     ['INVALID_CONFIG', 'INVALID_CONFIG', 'NONE'],

@@ -84,7 +84,7 @@ test('a change is void if a partition would change its shard, or if there would 
   assert.deepEqual([widthAfter(topic(4, 2), 3), widthAfter(topic(4, 2), 4), widthAfter(topic(4, 2))], ['2', '2', '2'])
   for (const [level, most] of [
     [3, 16],
-    [5, SHARDS_MAX],
+    [5, 16],
   ]) {
     const full = after(cluster(level), ...raisesTo(cluster(level), level), { type: 'topic-created', topic: topic(most, 1) })
     assert.equal(after(full, { type: 'partitions-created', id, partitions: most + 1 }).topics.get(id)!.partitions, most)
