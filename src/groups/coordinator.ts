@@ -135,6 +135,7 @@ export class GroupCoordinator {
     if (found.kind === 'unavailable') return refused({ errorCode: found.errorCode, message: errorMessage(found.errorCode) })
     const memberId = request.memberId === '' ? this.#options.env.uuid() : request.memberId
     if (request.topicRegex !== null && request.topicRegex !== '') await this.#shards.prepareRegex(request.topicRegex)
+    if (found.shard.isClosed) return refused({ errorCode: KafkaError.NOT_COORDINATOR, message: errorMessage(KafkaError.NOT_COORDINATOR) })
     return new Promise(done => found.shard.consumerHeartbeat({ ...request, memberId }, done, owner))
   }
 
@@ -160,6 +161,7 @@ export class GroupCoordinator {
       // A member that has joined meanwhile is in a new group. A refusal would claim that the state is still there.
       if ((shard.get(groupId)?.managed?.memberCount ?? 0) > 0) return KafkaError.NONE
     }
+    if (shard.isClosed) return KafkaError.NOT_COORDINATOR
     const entry = shard.get(groupId)
     if (entry === undefined || entry.group.phase === 'Dead') return KafkaError.GROUP_ID_NOT_FOUND
     if (entry.group.phase !== 'Empty' || (entry.consumer?.members.size ?? entry.managed?.memberCount ?? 0) > 0)

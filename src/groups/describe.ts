@@ -157,6 +157,7 @@ export class GroupDescriptions {
     const partitions = this.#shards.served()
     for (const found of await Promise.all(partitions.map(partition => this.#shards.at(partition)))) {
       if (found.kind === 'unavailable') return { errorCode: found.errorCode, groups: [] }
+      if (found.shard.isClosed) return { errorCode: KafkaError.NOT_COORDINATOR, groups: [] }
       for (const entry of found.shard.entries()) {
         const listed = listedOf(entry)
         if (wanted.size > 0 && !wanted.has(listed.state.toLowerCase())) continue

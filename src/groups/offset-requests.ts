@@ -167,6 +167,7 @@ export class OffsetRequests {
       if (errorCode === KafkaError.COORDINATOR_NOT_AVAILABLE) return { errorCode: KafkaError.COORDINATOR_LOAD_IN_PROGRESS, topics: [] }
       if (errorCode !== KafkaError.NONE) return { errorCode: KafkaError.NOT_COORDINATOR, topics: [] }
     }
+    if (shard.isClosed) return { errorCode: KafkaError.NOT_COORDINATOR, topics: [] }
     const entry = shard.get(groupId)
     const consumer = entry?.consumer ?? null
     const refusal = consumer === null ? KafkaError.NONE : admitConsumerFetch(consumer, member.memberId, member.memberEpoch)

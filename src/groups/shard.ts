@@ -138,6 +138,11 @@ export class GroupShard {
     return this.#groups.get(groupId)
   }
 
+  /** A closed shard looks empty, so code that has waited must check this before it reads. */
+  get isClosed(): boolean {
+    return this.#closed
+  }
+
   get groupCount(): number {
     return this.#groups.size
   }

@@ -112,6 +112,20 @@ test('require_stable waits for commits on their way', async () => {
   assert.equal(await stable, 2)
 })
 
+test('a fetch that waits while its partition leaves gets an error, and not an empty group', async () => {
+  const world = new World()
+  const [log] = world.logs
+  await world.commit('g', 1)
+  log.hold = true
+  void world.commit('g', 2)
+  const fetched = world.groups.offsets.fetch('g', [{ name: 'orders', topicId: ZERO, partitionIndexes: [0] }], true)
+  await turn()
+  await turn()
+  world.groups.stop()
+  log.release()
+  assert.equal(errorName((await fetched).errorCode), 'NOT_COORDINATOR')
+})
+
 test('topics and partitions that do not exist are refused, the rest is committed', async () => {
   const world = new World()
   const request = { groupId: 'g', memberId: '', instanceId: null, generation: -1, namesUnknownGroup: true, retentionMs: -1 }
