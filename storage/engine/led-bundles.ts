@@ -109,7 +109,7 @@ export class LedBundles {
     return this.#send(bundles, to)
   }
 
-  /** Splits or joins shards, like a move. Nothing happens unless all of them are `serving` and the journal would take it. */
+  /** Splits or joins shards, like a move. Nothing happens unless all of them are `serving`, and their transactions and the journal allow it. */
   async reshard(resharding: Resharding): Promise<void> {
     if (canReshard(this.#deps.journal.state, resharding)) await this.#send(resharding.bundles, resharding)
   }
@@ -121,11 +121,12 @@ export class LedBundles {
     await withTimeout(env.clock, FLUSH_WAIT_MS, Promise.all(flushes))
     const leaving = served()
     if (leaving.length < (typeof to === 'number' ? 1 : bundles.length) || signal.aborted || this.#deps.isReadOnly) return
+    const moved = leaving.flatMap(({ id }) => topics.of(id))
+    if (typeof to !== 'number' && !moved.every(bundles.length === 1 ? maySplit : mayJoin)) return
     const startedMs = env.clock.monotonic()
     for (const led of leaving) led.status = 'leaving'
     for (const { id } of leaving) settlement.forget(id)
     this.#announce(leaving)
-    const moved = leaving.flatMap(({ id }) => topics.of(id))
     await transfers.send(new Map(leaving.map(({ id, epoch }) => [id, epoch])), moved, to)
     const toIncarnation = typeof to === 'number' ? to : to.into.map(({ leader }) => leader)
     if (!signal.aborted)
@@ -255,4 +256,14 @@ export class LedBundles {
   #announce(changed: readonly LedBundle[]): void {
     for (const { id, status } of changed) for (const listener of this.#listeners) listener(id, status)
   }
+}
+
+/** A flush may have left out a transaction because of its part in another partition. A new shard would not know that, and skip its own part. */
+function maySplit({ logs }: LedTopic): boolean {
+  return logs.every(log => log.endedTransactions.every(({ committed, whole }) => !committed || whole.parts.length + whole.open === 1))
+}
+
+/** Each shard numbers its transactions by itself, so those of two shards would be mixed up. */
+function mayJoin({ logs, hasPending }: LedTopic): boolean {
+  return !hasPending && logs.every(log => log.transactions?.isIdle !== false)
 }

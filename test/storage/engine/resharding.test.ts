@@ -5,7 +5,7 @@ import { simulated } from './split-scene.ts'
 
 const idsOf = scene => shardIdsOf(scene.leaderOf(0).journal.state.topics.get(scene.topic))
 
-simulated('a split and a join take unflushed records along, also if the new leader dies', async scene => {
+simulated('a split takes an open transaction along, also if the new leader dies, and a join waits for its end', async scene => {
   const [first, second] = [scene.leaderOf(0).engine, scene.leaderOf(2).engine]
   for (const partition of [0, 1, 2]) await scene.write(7, partition, `a${partition}`)
   const into = [first, second].map(({ incarnation }, partition) => ({ first: partition, leader: incarnation }))
@@ -13,14 +13,39 @@ simulated('a split and a join take unflushed records along, also if the new lead
   await scene.pass()
   assert.equal(scene.leaderOf(1).engine, second)
   await scene.write(7, 1, 'b1')
-  await second.bundles.reshard({ bundles: idsOf(scene).slice(1), into: into.slice(1) })
-  await scene.pass()
-  assert.equal(idsOf(scene).length, 2)
-  await scene.write(7, 2, 'b2')
+  const join = async () => {
+    const { engine } = scene.leaderOf(1)
+    await engine.bundles.reshard({ bundles: idsOf(scene).slice(1), into: [{ first: 1, leader: engine.incarnation }] })
+    await scene.pass()
+    return idsOf(scene).length
+  }
+  assert.equal(await join(), 3)
   await scene.start(scene.kill(2))
   await scene.pass()
   await scene.commit(7, 1000, 0, 1, 2)
   await scene.pass()
-  assert.deepEqual(await scene.versions(), ['a0 a1 a2 b1 b2'])
+  assert.equal(await join(), 2)
+  await scene.flush([2], 'c')
+  assert.deepEqual(await scene.versions(), ['a0 a1 a2 b1', 'c2'])
   assert.deepEqual(scene.warnings, [])
+})
+
+simulated('a split loses no transaction that the table has passed in one partition and not in another', async scene => {
+  const { engine } = scene.leaderOf(0)
+  scene.topic = await scene.leaderOf(0).createTopic('whole', 2)
+  await scene.pass()
+  await scene.write(8, 1, 'open')
+  for (const partition of [0, 1]) await scene.write(7, partition, `a${partition}`)
+  await scene.commit(7, 1000, 0, 1)
+  await scene.plain(0, 'after')
+  await scene.pass()
+  const split = async () => {
+    await engine.bundles.reshard({ bundles: [scene.topic], into: [0, 1].map(first => ({ first, leader: engine.incarnation })) })
+    await scene.pass()
+  }
+  await split()
+  await scene.commit(8, 2000, 1)
+  await scene.pass()
+  await split()
+  assert.deepEqual([idsOf(scene).length, await scene.values('topics/whole')], [2, 'a0 a1 after open'])
 })

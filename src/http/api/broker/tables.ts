@@ -9,9 +9,9 @@ import { parseStats } from '../../../../storage/delta/stats.ts'
 import type { TableState } from '../../../../storage/delta/table-state.ts'
 import { typingProgress } from '../../../../storage/delta/typing-progress.ts'
 import { commitTime } from '../../../../storage/delta/version-search.ts'
+import { bundlesOf } from '../../../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
-import { shardIdsOf } from '../../../../storage/journal/shards.ts'
 import { StoreError } from '../../../../storage/objects/object-store.ts'
 import { inTurns, mapInSteps } from '../../../../storage/turns.ts'
 import { joinedStatus } from '../../broker-source.ts'
@@ -144,7 +144,7 @@ async function currentOf(record: TopicRecord, { parts, clock }: BrokerContext): 
 
 async function flushesOf(record: TopicRecord, parts: AdminParts): Promise<TableStatus> {
   const leaders = new Map(
-    shardIdsOf(record)
+    bundlesOf(record)
       .map(id => parts.broker.leaders.of(id)?.broker)
       .map(leader => [leader?.incarnation, leader]),
   )
