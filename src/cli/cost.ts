@@ -1,20 +1,23 @@
-/** `bayou cost`: what the requests and the objects of a broker cost in a month, from its metrics or from its store. */
+/** `bayou cost`: what the requests and the objects of a broker cost in a month, from its metrics or from its store; or what a load needs. */
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { openExistingStore } from '../../storage/objects/open-store.ts'
 import { LaneStoreError } from '../../storage/recovery/lane-store-label.ts'
-import { monthlyBill } from '../cost/bill.ts'
+import { billsAsJson, monthlyBill } from '../cost/bill.ts'
 import type { Usage } from '../cost/bill.ts'
 import { sampleOf, usageBetween } from '../cost/metrics-usage.ts'
 import type { MetricsSample } from '../cost/metrics-usage.ts'
 import { storePrices } from '../cost/prices.ts'
 import { costReport } from '../cost/report.ts'
 import type { Setup } from '../cost/setup.ts'
+import { sizingReport } from '../cost/sizing-report.ts'
 import { usageOfStore } from '../cost/store-usage.ts'
 import { realEnv } from '../runtime/real-env.ts'
 import type { Client } from './client/client.ts'
-import { usageError } from './failure.ts'
+import { addLoadOptions, hasLoad, loadOf } from './cost-load.ts'
+import type { LoadOptions } from './cost-load.ts'
+import { exitCodeOf, usageError } from './failure.ts'
 import type { Cli } from './host.ts'
 import { addCommonOptions, inSession } from './session.ts'
 import type { CommonOptions, SessionHost } from './session.ts'
@@ -34,7 +37,17 @@ export function cost(command: Command, cli: Cli): void {
     .option('--metrics <url>', 'the metrics of a broker: http://host:port/metrics. Default: those at --url or BAYOU_URL')
     .option('--store <url>', 'the store of a broker, which is listed. Without --metrics, only its writes are known')
     .option('--seconds <number>', 'observe the metrics for so long, instead of since the start of the broker', Number)
-  addCommonOptions(command).action(async (options: CostOptions) => cli.exit(await printCost(options, cli.host)))
+  addLoadOptions(addCommonOptions(command)).action(async (options: CostOptions & LoadOptions) =>
+    cli.exit(await (hasLoad(options) ? printSizing : printCost)(options, cli.host)),
+  )
+}
+
+function printSizing(options: CommonOptions & LoadOptions, host: SessionHost): Promise<number> {
+  const print = async (): Promise<void> => {
+    const { json, text } = sizingReport(loadOf(options))
+    host.out(options.json === true ? `${JSON.stringify(json)}\n` : text)
+  }
+  return exitCodeOf(print, options.json, text => host.error(text))
 }
 
 /** Prints the bill and returns the exit code. With both sources, requests come from the metrics and sizes from the store. */
@@ -56,10 +69,7 @@ export function printCost(options: CostOptions, host: SessionHost): Promise<numb
         ? []
         : [`${stored.objects} objects${observed === null ? ', as far as they show the writes of the last hour' : ''}`]),
     ]
-    const stores = storePrices.map(prices => {
-      const { byCause, ...sums } = monthlyBill(usage, prices)
-      return { name: prices.name, ...sums, byCause: Object.fromEntries(byCause) }
-    })
+    const stores = billsAsJson(storePrices.map(prices => monthlyBill(usage, prices)))
     const setup = observed?.setup
     show({ seconds: usage.seconds, storedBytes: usage.storedBytes, stores, ...(setup !== undefined && { setup }) }, () =>
       host.out(costReport(usage, sources.join(' and '), setup)),

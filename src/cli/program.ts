@@ -49,7 +49,7 @@ const commands: Readonly<Record<string, Entry>> = {
   },
   doctor: { summary: 'check store, addresses, security, tables and clients', load: async () => (await import('./doctor.ts')).doctor },
   backup: { summary: 'create, list, verify, expire and restore backups', load: async () => (await import('./backup.ts')).backup },
-  cost: { summary: 'print what the object store costs in a month, by cause', load: async () => (await import('./cost.ts')).cost },
+  cost: { summary: 'print what the object store costs in a month, or size a cluster', load: async () => (await import('./cost.ts')).cost },
   users: { summary: 'manage users and their passwords', implied: 'list', load: async () => (await import('./users.ts')).users },
   acls: { summary: 'manage what users may do', implied: 'list', load: async () => (await import('./acls.ts')).acls },
   config: {

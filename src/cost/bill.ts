@@ -1,7 +1,7 @@
 /** Turns requests and bytes that were observed for a while into the bill of a month. */
 import type { StoreCause } from '../../storage/objects/metered-store.ts'
 import type { StoreOperation } from '../../storage/objects/object-store.ts'
-import { requestClass } from './prices.ts'
+import { requestClass, storePrices } from './prices.ts'
 import type { StorePrices } from './prices.ts'
 import { zoneDollars } from './zones.ts'
 
@@ -47,4 +47,9 @@ export function monthlyBill({ seconds, requests, storedBytes, zoneBytes = 0 }: U
     total += dollars
   }
   return { byCause, storage, betweenZones, total }
+}
+
+/** `bills`: one for each of `storePrices`. */
+export function billsAsJson(bills: readonly Bill[]): object[] {
+  return bills.map(({ byCause, ...sums }, i) => ({ name: storePrices[i]!.name, ...sums, byCause: Object.fromEntries(byCause) }))
 }

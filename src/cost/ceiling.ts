@@ -8,7 +8,7 @@ import type { Providers } from './providers.ts'
 /** A fast write, which limits a lane that nothing else limits. */
 const WRITE_MS = { standard: 20, express: 4 }
 /** A data file and a commit, and their share of merges and checkpoints. */
-const WRITES_PER_FLUSH = 5
+export const WRITES_PER_FLUSH = 5
 
 /** Returns null if there is no budget and no store charges. */
 export function costCeiling(config: Config, providers: Providers): { readonly message: string; readonly fields: object } | null {

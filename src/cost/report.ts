@@ -26,23 +26,11 @@ const PACED_WRITES = 4
 /** `source`: what was observed, as the end of "From …". */
 export function costReport(usage: Usage, source: string, setup?: Setup): string {
   const bills = storePrices.map(prices => monthlyBill(usage, prices))
-  const shown = (Object.keys(causes) as StoreCause[]).filter(cause => cause !== 'parcels' || bills[0]!.byCause.has(cause))
-  const rows = [
-    ['', ...storePrices.map(({ name }) => name)],
-    ...shown.map(cause => [causes[cause], ...bills.map(bill => dollars(bill.byCause.get(cause) ?? 0))]),
-    ['storage', ...bills.map(({ storage }) => (usage.storedBytes === null ? '?' : dollars(storage)))],
-    ...(bills[0]!.betweenZones > 0 ? [['traffic between zones', ...bills.map(({ betweenZones }) => dollars(betweenZones))]] : []),
-    ['total', ...bills.map(({ total }) => dollars(total))],
-  ]
-  const widths = rows[0]!.map((_, column) => Math.max(...rows.map(row => row[column]!.length)))
-  const table = rows.map(row =>
-    row.map((cell, column) => (column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!))).join('  '),
-  )
   const hints = hintsFor(usage, bills[0]!, setup)
   return [
     `From ${source}. US dollars for a month at this rate, without traffic out of the region:`,
     '',
-    ...table,
+    ...billTable(bills, usage.storedBytes !== null),
     '',
     ...(setup === undefined ? [] : [...describeSetup(setup, usage), '']),
     ...(hints.length === 0
@@ -50,6 +38,20 @@ export function costReport(usage: Usage, source: string, setup?: Setup): string 
       : ['What would change it most (S3 Standard):', ...hints.map(hint => `- ${hint}`)]),
     '',
   ].join('\n')
+}
+
+/** Returns the lines of the table. `bills`: one for each of `storePrices`. */
+export function billTable(bills: readonly Bill[], isStorageKnown: boolean): string[] {
+  const shown = (Object.keys(causes) as StoreCause[]).filter(cause => cause !== 'parcels' || bills[0]!.byCause.has(cause))
+  const rows = [
+    ['', ...storePrices.map(({ name }) => name)],
+    ...shown.map(cause => [causes[cause], ...bills.map(bill => dollars(bill.byCause.get(cause) ?? 0))]),
+    ['storage', ...bills.map(({ storage }) => (isStorageKnown ? dollars(storage) : '?'))],
+    ...(bills[0]!.betweenZones > 0 ? [['traffic between zones', ...bills.map(({ betweenZones }) => dollars(betweenZones))]] : []),
+    ['total', ...bills.map(({ total }) => dollars(total))],
+  ]
+  const widths = rows[0]!.map((_, column) => Math.max(...rows.map(row => row[column]!.length)))
+  return rows.map(row => row.map((cell, column) => (column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!))).join('  '))
 }
 
 function hintsFor(usage: Usage, bill: Bill, setup: Setup | undefined): string[] {

@@ -194,6 +194,11 @@ export const walks: Readonly<Record<string, (reader: Reader) => Promise<void>>> 
     assert.ok(bills.split(/a month/i).length > 3, bills)
   },
 
+  async 'docs/SIZING.md'(reader) {
+    await reader.block('--in 200MB/s', { prints: /It needs 8 brokers/ })
+    await reader.block('--in 10GB/s', { prints: /out of reach[^]*First limit, at 336 MB/ })
+  },
+
   async 'docs/HTTP-API.md'(reader) {
     await reader.sh('bayou serve')
     await reader.block('curl', { prints: /"value":"hello"[^]*"value":"hello"[^]*event: end/ })

@@ -1,0 +1,67 @@
+/** The result of `bayou cost --in`, as data and as text. */
+import { billsAsJson, monthlyBill } from './bill.ts'
+import { storePrices } from './prices.ts'
+import { billTable } from './report.ts'
+import { PARQUET_RATIO, sizedUsage } from './sized-usage.ts'
+import { TARGET_UTILIZATION, sizeCluster, tableMax } from './sizing.ts'
+import type { Limit, Load } from './sizing.ts'
+
+const limitTexts: Readonly<Record<Limit['name'], string>> = {
+  commits: `commits to the Delta log (fewer than ${tableMax.commitsPerSecond} a second for a table on S3, of ${tableMax.commitBytes / 1024 ** 2} MiB each)`,
+  'main-threads': `the main threads of a table's ${tableMax.shards} shards`,
+  'parquet-threads': `the Parquet threads of a table's ${tableMax.shards} shards`,
+}
+
+const lacks = [
+  'the price of machines, and of traffic between zones or out of the region',
+  'a spare broker for fail-over',
+  'limits of the network, and of the bandwidth and request rate of the store',
+  'CPU time and memory for TLS, fronts, large merges, transactions, SQL, and many groups or topics',
+]
+
+export function sizingReport(load: Load): { readonly json: object; readonly text: string } {
+  const sizing = sizeCluster(load)
+  const { fits, brokers, cores, memoryBytes, shardsPerTable, utilization, limits } = sizing
+  const bills = storePrices.map(prices => monthlyBill(sizedUsage(load, sizing, prices), prices))
+  const assumes = [
+    'CPU time as measured for one broker on MinIO (AMD EPYC, large batches of 1 KiB records), growing linearly',
+    load.values === 'json' ? 'JSON in columns of basic types; the format auto takes more CPU time' : 'values that stay bytes (--values)',
+    `an even load on tables and shards, and threads at up to ${percent(TARGET_UTILIZATION)} while shards can be added`,
+    'the profile balanced, producers that never pause, and consumers that read from memory',
+    `tables that keep ${counted(load.retentionHours, 'hour')} (--retention-hours), at ${percent(PARQUET_RATIO)} of the produced size`,
+  ]
+  const text = [
+    `${rate(load.inBytesPerSecond)} into ${counted(load.tables, 'table')} and ${rate(load.outBytesPerSecond)} out: ` +
+      (fits ? 'within the limits of the model.' : 'out of reach. Spread the load over more tables (--tables).'),
+    ...limits.map((limit, i) => `${i === 0 ? 'First' : 'Next'} limit, at ${rate(limit.inBytesPerSecond)} in: ${limitTexts[limit.name]}.`),
+    '',
+    `${fits ? 'It needs' : 'Without these limits it would need'} ${counted(brokers, 'broker')}, with ${cores} cores and ` +
+      `${memoryBytes / 1024 ** 3} GiB of memory in all, and ${counted(shardsPerTable, 'shard')} for each table.`,
+    `The busiest broker has its main thread at ${percent(utilization.main)} and its Parquet thread at ${percent(utilization.parquet)}.`,
+    ...(fits && shardsPerTable > 1 ? ['Split each topic with bayou.shard.partitions when you create it.'] : []),
+    '',
+    'The store, in US dollars for a month:',
+    '',
+    ...billTable(bills, true),
+    '',
+    'This estimate assumes:',
+    ...assumes.map(line => `- ${line}`),
+    'It lacks:',
+    ...lacks.map(line => `- ${line}`),
+    '',
+  ].join('\n')
+  return { json: { load, ...sizing, stores: billsAsJson(bills), assumes, lacks }, text }
+}
+
+function rate(bytesPerSecond: number): string {
+  const [size, unit] = bytesPerSecond >= 1e9 ? [1e9, 'GB'] : bytesPerSecond >= 1e6 ? [1e6, 'MB'] : [1e3, 'kB']
+  return `${Number((bytesPerSecond / size).toPrecision(3))} ${unit}/s`
+}
+
+function percent(share: number): string {
+  return `${Math.round(share * 100)} %`
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}

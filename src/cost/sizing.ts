@@ -1,0 +1,69 @@
+/** The brokers that a load needs, and the limits that it meets (docs/SIZING.md). */
+
+export interface Load {
+  /** Above 0. */
+  readonly inBytesPerSecond: number
+  readonly outBytesPerSecond: number
+  /** Topics that share the rates evenly. */
+  readonly tables: number
+  readonly values: keyof typeof cpuSecondsPerGB.flush
+  readonly retentionHours: number
+}
+
+export interface Limit {
+  readonly name: 'commits' | 'main-threads' | 'parquet-threads'
+  /** The rate into all tables at which it is reached, if the rate out grows in proportion. */
+  readonly inBytesPerSecond: number
+}
+
+export interface Sizing {
+  /** If false, the load is above the first limit, and the other figures are what it would need without limits. */
+  readonly fits: boolean
+  readonly brokers: number
+  readonly cores: number
+  readonly memoryBytes: number
+  readonly shardsPerTable: number
+  /** The share of a core that each thread of the busiest broker uses. */
+  readonly utilization: { readonly main: number; readonly parquet: number }
+  /** The lowest first. */
+  readonly limits: readonly Limit[]
+}
+
+/** From docs/PERFORMANCE.md, on MinIO. JSON is the slowest of its data sets. */
+export const cpuSecondsPerGB = { mainIn: 3.1, mainOut: 1.6, othersOut: 0.1, flush: { bytes: 2.9, json: 1000 / 40.5 } } as const
+/** The broker that was measured: a main thread and one Parquet thread, in the container of docs/RUNNING.md. */
+export const brokerSize = { cores: 2, memoryBytes: 1024 ** 3 } as const
+/** Shards and commits as in ADR 29, and the most bytes of batches in a flush. */
+export const tableMax = { shards: 16, commitsPerSecond: 10, commitBytes: 32 * 1024 ** 2 } as const
+/** The rest is for bursts and merges. */
+export const TARGET_UTILIZATION = 0.7
+
+export function sizeCluster({ inBytesPerSecond, outBytesPerSecond, tables, values }: Load): Sizing {
+  const coresPerTable = (secondsIn: number, secondsOut: number): number =>
+    (inBytesPerSecond * secondsIn + outBytesPerSecond * secondsOut) / 1e9 / tables
+  const main = coresPerTable(cpuSecondsPerGB.mainIn, cpuSecondsPerGB.mainOut)
+  const parquet = coresPerTable(cpuSecondsPerGB.flush[values], cpuSecondsPerGB.othersOut)
+  const limits: Limit[] = [
+    { name: 'commits', inBytesPerSecond: tables * tableMax.commitsPerSecond * tableMax.commitBytes },
+    { name: 'main-threads', inBytesPerSecond: (inBytesPerSecond * tableMax.shards) / main },
+    { name: 'parquet-threads', inBytesPerSecond: (inBytesPerSecond * tableMax.shards) / parquet },
+  ]
+  const fits = limits.every(limit => inBytesPerSecond <= limit.inBytesPerSecond)
+
+  const brokersPerTable = Math.max(main, parquet) / TARGET_UTILIZATION
+  // A table that cannot have more shards runs above the target.
+  const shardsPerTable = Math.min(Math.ceil(brokersPerTable), fits ? tableMax.shards : Infinity)
+  const shards = tables * shardsPerTable
+  // A broker leads whole shards.
+  const brokers = Math.ceil(shards / Math.max(1, Math.floor(shardsPerTable / brokersPerTable)))
+  const tablesOfBusiest = Math.ceil(shards / brokers) / shardsPerTable
+  return {
+    fits,
+    brokers,
+    cores: brokers * brokerSize.cores,
+    memoryBytes: brokers * brokerSize.memoryBytes,
+    shardsPerTable,
+    utilization: { main: main * tablesOfBusiest, parquet: parquet * tablesOfBusiest },
+    limits: limits.toSorted((a, b) => a.inBytesPerSecond - b.inBytesPerSecond),
+  }
+}

@@ -1,0 +1,123 @@
+/** The model of docs/SIZING.md, and `bayou cost --in`. */
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { InvalidArgumentError } from 'commander'
+import * as fc from 'fast-check'
+import { byteRate } from '../../src/cli/cost-load.ts'
+import { runCli } from '../../src/cli/program.ts'
+import { monthlyBill } from '../../src/cost/bill.ts'
+import { storePrices } from '../../src/cost/prices.ts'
+import { sizedUsage } from '../../src/cost/sized-usage.ts'
+import { TARGET_UTILIZATION, sizeCluster, tableMax } from '../../src/cost/sizing.ts'
+import { commitBytesMax } from '../../storage/flush/table-position.ts'
+import { SHARDS_MAX } from '../../storage/journal/shards.ts'
+
+const never = (): never => assert.fail('not this command')
+
+async function cost(line: string): Promise<{ code: number; out: string; error: string }> {
+  const result = { out: '', error: '' }
+  const code = await runCli(['cost', ...line.split(' ')], {
+    environment: {},
+    out: text => void (result.out += text),
+    error: text => void (result.error += text),
+    serve: never,
+    drain: never,
+    addUser: never,
+  })
+  return { code, ...result }
+}
+
+const sized = async (line: string) => JSON.parse((await cost(`${line} --json`)).out)
+
+test('a load gets brokers, a bill, its first limit and the assumptions', async () => {
+  const { code, out } = await cost('--in 200MB/s --out 600MB/s --tables 4 --values json')
+  assert.equal(code, 0)
+  assert.match(out, /It needs 8 brokers, with 16 cores and 8 GiB of memory in all, and 2 shards/)
+  assert.match(out, /^First limit, at 1\.34 GB\/s in: commits[^]*^total +1369\.[^]*assumes:[^]*lacks:/m)
+})
+
+test('10 GB/s into one table meet the limits that the page names', async () => {
+  const page = readFileSync(new URL('../../docs/SIZING.md', import.meta.url), 'utf8')
+  for (const [values, order] of [
+    ['bytes', /out of reach[^]*in: commits[^]*in: the main[^]*in: the Parquet[^]*would need 45 brokers/],
+    ['json', /out of reach[^]*in: commits[^]*in: the Parquet[^]*in: the main[^]*would need 353 brokers/],
+  ] as const) {
+    const { out } = await cost(`--in 10GB/s --out 0 --values ${values}`)
+    assert.match(out, order)
+    for (const [, rate] of out.matchAll(/at (\S+ \S+) in:/g)) assert.ok(page.includes(`| ${rate} |`), rate)
+  }
+  const { fits, brokers, stores } = await sized('--in 10GB/s --out 0 --tables 45')
+  assert.deepEqual([fits, brokers, Math.round(stores[0].total / 1000)], [true, 45, 46])
+})
+
+test('consumers can make the main threads the first limit', async () => {
+  const { fits, shardsPerTable, limits } = await sized('--in 100MB/s --out 9GB/s')
+  assert.deepEqual([fits, shardsPerTable, limits[0].name], [true, 16, 'main-threads'])
+  assert.equal((await sized('--in 100MB/s --out 10GB/s')).fits, false)
+})
+
+test('a trickle costs the budget, and a busy broker its full segments', async () => {
+  assert.equal(Math.round((await sized('--in 10kB/s')).stores[0].total), 140)
+  const [{ byCause, storage }] = (await sized('--in 80MiB/s --retention-hours 9')).stores
+  // Ten PUTs a second. 40 MiB/s are kept for nine hours, replaced files for one, and 4 GiB of segments.
+  assert.deepEqual([byCause.lane.toFixed(2), storage.toFixed(2)], ['129.60', '34.83'])
+})
+
+test('the broker allows the commits and shards of the model', () => {
+  assert.equal(tableMax.commitBytes, commitBytesMax({ config: { flushBytes: Infinity } } as never))
+  assert.ok(tableMax.shards <= SHARDS_MAX)
+})
+
+test('no load overloads a thread, or needs fewer brokers than half of it', () => {
+  const rates = fc.integer({ min: 0, max: 1200 }).map(power => 10 ** (power / 100))
+  const counts = fc.oneof(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 100_000 }))
+  const loads = fc.record({
+    inBytesPerSecond: rates,
+    outBytesPerSecond: rates,
+    tables: counts,
+    values: fc.constantFrom('bytes', 'json'),
+    retentionHours: counts,
+  })
+  const holds = fc.property(loads, load => {
+    const sizing = sizeCluster(load)
+    const { main, parquet } = sizing.utilization
+    assert.ok(Math.max(main, parquet) <= (sizing.shardsPerTable === tableMax.shards ? 1 : TARGET_UTILIZATION) + 1e-9)
+    assert.ok(sizeCluster({ ...load, inBytesPerSecond: load.inBytesPerSecond / 2 }).brokers <= sizing.brokers)
+    for (const prices of storePrices) assert.ok(Number.isFinite(monthlyBill(sizedUsage(load, sizing, prices), prices).total))
+  })
+  fc.assert(holds, { seed: 1, numRuns: 500 })
+})
+
+test('a rate is parsed or refused', () => {
+  assert.deepEqual(['0', '1.5GB/s', '2 MiB/s', '3kB'].map(byteRate), [0, 1.5e9, 2_097_152, 3000])
+  const pieces = fc.array(fc.constantFrom('1', '9999', '.', '-', 'e', ' ', 'GB', 'KiB', '/s', 'constructor'), { maxLength: 4 })
+  const holds = fc.property(pieces, parts => {
+    try {
+      const rate = byteRate(parts.join(''))
+      return Number.isInteger(rate) && rate >= 0 && rate <= 1e12
+    } catch (error) {
+      return error instanceof InvalidArgumentError
+    }
+  })
+  fc.assert(holds, { seed: 1, numRuns: 1000 })
+})
+
+test('bad input is refused with its reason', async () => {
+  for (const [line, reason] of [
+    ['--in 100', /such as 100MB\/s/],
+    ['--in 100Mb/s', /such as 100MB\/s/],
+    ['--in 1001GB/s', /at most 1000GB/],
+    ['--in 0', /above 0/],
+    ['--out 0', /needs --in/],
+    ['--tables 2 --json', /"code":"INVALID_INPUT"/],
+    ['--in 1MB/s --tables 0', /from 1 to/],
+    ['--in 1MB/s --retention-hours 1.5', /whole number/],
+    ['--in 1MB/s --values avro', /bytes, json/],
+    ['--in 1MB/s --store memory:', /cannot be used with/],
+  ] as const) {
+    const { code, out, error } = await cost(line)
+    assert.deepEqual([code, out], [2, ''], line)
+    assert.match(error, reason)
+  }
+})
