@@ -12,8 +12,9 @@ import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import { SLOTS, firstPartitionAt, internalBundleAt, internalBundles, slotsOf } from '../../storage/journal/internal-bundles.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import { brokersBelow } from '../../storage/journal/levels.ts'
+import { keepsShareGroupsWhole } from '../../storage/journal/resharding.ts'
 import type { Incarnation } from '../../storage/types.ts'
-import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from './topic-names.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from './topic-names.ts'
 import type { Topics } from './topics.ts'
 import type { Logger } from '../logging/logging.ts'
 import { partitionCountOf } from './coordinator-placement.ts'
@@ -104,14 +105,8 @@ export class Spreader {
   }
 
   #keepsShareGroupsWhole(): boolean {
-    const offsets = partitionCountOf(this.#options, OFFSETS_TOPIC)
-    const shareState = this.#options.topics.byName(SHARE_STATE_TOPIC)?.partitions ?? offsets
-    if (offsets === shareState) return true
-    if (!this.#hasWarned)
-      this.#options.log.warn(
-        { offsets, shareState },
-        'one broker coordinates all groups, because their internal topics differ in partitions',
-      )
+    if (keepsShareGroupsWhole(this.#options.journal.state)) return true
+    if (!this.#hasWarned) this.#options.log.warn('one broker coordinates all groups, because their internal topics differ in partitions')
     this.#hasWarned = true
     return false
   }

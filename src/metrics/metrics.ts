@@ -73,7 +73,10 @@ const gauges: Readonly<Record<keyof GaugeSource, readonly [name: string, help: s
   ],
   liveBrokers: ['bayou_cluster_brokers', 'Brokers that are not fenced, as this one knows them'],
   isCoordinator: ['bayou_cluster_coordinator', '1 if this broker is the first coordinator, else 0'],
-  bundlesLed: ['bayou_cluster_bundles_led', 'Topics and shards of split topics that this broker leads; the internal topics count as one'],
+  bundlesLed: [
+    'bayou_cluster_bundles_led',
+    'Topics and shards of split topics that this broker leads; the internal topics count once for each part',
+  ],
   bundlesUnsettled: ['bayou_cluster_bundles_unsettled', 'Those of them that still need the write-ahead log of an earlier leader'],
   unsettledSeconds: ['bayou_cluster_unsettled_seconds', 'Time since the oldest unsettled one came to this broker'],
   heldTransfers: ['bayou_cluster_transfers_held', 'Moves for whose targets this broker keeps parts of its write-ahead log'],

@@ -12,6 +12,7 @@ import type { RecordCursor } from '../../protocol/records/record.ts'
 import type { Env, Timer } from '../../storage/env.ts'
 import type { PartitionLog, TransactionMarker } from '../../storage/partition/types.ts'
 import type { Offset } from '../../storage/types.ts'
+import { OFFSETS_TOPIC } from '../cluster/topic-names.ts'
 import { PartitionSnapshots } from '../internal-topics/snapshots.ts'
 import type { SnapshotsOptions } from '../internal-topics/snapshots.ts'
 import type { StateSize } from '../internal-topics/state-size.ts'
@@ -397,8 +398,8 @@ export class TransactionShard {
     const timer = env.clock.schedule(WRITE_TIMEOUT_MS, answer)
     try {
       if (!(await new Promise<boolean>(resolve => this.#log.whenDurable(marker.decision - 1, resolve)))) return this.#lose()
-      // A new producer id counts from the completion on.
-      if (entry.transaction.nextProducerId === NONE) outcome = KafkaError.NONE
+      // A new producer id counts from the completion on. Offsets count from their marker on, and kafkajs would read the old ones until then.
+      if (entry.transaction.nextProducerId === NONE && !remote.has(OFFSETS_TOPIC)) outcome = KafkaError.NONE
       this.#delivering.add(answer)
       if (!(await targets.deliver(remote, marker, () => !this.#closed, entry.transaction))) return this.#lose()
       await local

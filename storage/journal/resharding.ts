@@ -17,11 +17,25 @@ interface State {
   readonly leaders: ReadonlyMap<BundleId, unknown>
 }
 
+const groupTopics: ReadonlySet<string> = new Set(['__consumer_offsets', '__share_group_state'])
+
+/** Whether the members of each share group and its delivery state are in the same slot. */
+export function keepsShareGroupsWhole({ topics }: State): boolean {
+  return (
+    new Set(
+      topics
+        .values()
+        .filter(({ name }) => groupTopics.has(name))
+        .map(({ partitions }) => partitions),
+    ).size <= 1
+  )
+}
+
 /** Returns null if the change does not fit the state. */
 export function resharded(state: State, { bundles, into }: Resharding): Resharded | null {
   if (bundles.length === 0) return null
   const topic = isInternalBundle(bundles[0]!) ? null : topicOfShard(state.topics, bundles[0]!)
-  if (topic === undefined || topic?.internal === true) return null
+  if (topic === undefined || topic?.internal === true || (topic === null && !keepsShareGroupsWhole(state))) return null
   const before = topic === null ? firstSlots(state.leaders).map(slot => ({ first: slot, variant: slot })) : shardsOf(topic)
   const idOf = ({ variant }: ShardStart): BundleId => (topic === null ? internalBundleAt(variant) : variantOf(topic.id, variant))
   const ids = before.map(idOf)

@@ -153,6 +153,16 @@ suite('group offsets', () => {
     assert.equal(world.history('tx').at(-1), 'CompleteCommit')
   })
 
+  test('that lack their marker keep a coordinator that leaves from confirming the commit', async () => {
+    const world = new World()
+    const producer = await begin(world)
+    world.offsetsError = KafkaError.COORDINATOR_LOAD_IN_PROGRESS
+    const ending = end(world, producer, true)
+    await world.env.advance(1000)
+    world.transactions.stop()
+    isError((await ending).errorCode, 'COORDINATOR_NOT_AVAILABLE')
+  })
+
   test('that cannot be loaded are tried again', async () => {
     const world = new World()
     const producer = await begin(world)

@@ -142,3 +142,18 @@ test('an internal topic has the shards of the internal bundles, whether it is cr
       assert.equal(bundleOf(later.topics.get(id), partition), internalBundleOf(later.leaders, partition, partitions))
   }
 })
+
+test('internal bundles are not split if that would part share groups from their state', () => {
+  const created = (name, partitions) => ({
+    type: 'topic-created',
+    topic: { ...topic(partitions), id: name.padEnd(22, 'A'), name, location: name, internal: true },
+  })
+  const bundlesWith = partitions =>
+    after(
+      newest(),
+      created('__consumer_offsets', 50),
+      created('__share_group_state', partitions),
+      resharding(2, ['internal'], [0, 2], [32, 4]),
+    ).leaders.size
+  assert.deepEqual([bundlesWith(50), bundlesWith(7)], [2, 1])
+})
