@@ -12,7 +12,10 @@ import { InitProducerId } from '../../protocol/messages/22-init-producer-id.ts'
 import { DeleteGroups } from '../../protocol/messages/42-delete-groups.ts'
 import { ListTransactions } from '../../protocol/messages/66-list-transactions.ts'
 import { bundleOfGroup } from '../../src/cluster/coordinator-placement.ts'
+import { realEnv } from '../../src/runtime/real-env.ts'
 import { Acknowledge } from '../../src/share/deliveries.ts'
+import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-engine.ts'
+import { loadTable } from '../../storage/delta/load.ts'
 import { internalBundles } from '../../storage/journal/internal-bundles.ts'
 import { downRule } from '../../storage/objects/faulty-store.ts'
 import { batchOf, produceOk } from '../api/support.ts'
@@ -137,4 +140,42 @@ test('a front keeps the order of commits through a spread, and then asks all coo
   for (const transactionalId of groups) await client.send(InitProducerId, 4, { transactionalId, transactionTimeoutMs: 60_000 })
   const { transactionStates } = await client.send(ListTransactions, 0, { stateFilters: [], producerIdFilters: [] })
   assert.deepEqual(transactionStates.map(({ transactionalId }) => transactionalId).sort(), groups)
+})
+
+test('shards compact the files from before their split, and a lone successor has all offsets', async t => {
+  const own = await TestCluster.start(3, {
+    flags: { '--table-flush-interval-ms': '100', '--log-cleaner-backoff-ms': '200', '--log-retention-check-interval-ms': '200' },
+  })
+  t.after(() => own.stop())
+  const [{ services }] = own.brokers
+  await own.createTopic('t', own.brokers[0])
+  const configs = new Map(Object.entries({ 'cleanup.policy': 'compact', 'segment.ms': '100', 'min.cleanable.dirty.ratio': '0' }))
+  const { topic: offsets } = await services.topics.create({ name: '__consumer_offsets', partitions: 7, replicationFactor: -1, configs })
+  const commitAll = async (ids, offset) => {
+    for (const [bundle, some] of Map.groupBy(ids, id => bundleOfGroup(services, id))) {
+      const client = await (await own.leaderOf(bundle)).connect()
+      assert.deepEqual(new Set(await Promise.all(some.map(id => commit(client, id, offset)))), new Set(['NONE']))
+    }
+  }
+  await commitAll(groups, 1)
+  await own.spread()
+  await commitAll(groups.slice(25), 2)
+  await commitAll(groups.slice(25), 3)
+  await eventually(
+    'the compaction',
+    async () => {
+      await commitAll(groups.slice(-7), 3)
+      for (const broker of own.brokers) for (const led of broker.engine.topics()) await led.flushNow()
+      const { snapshot } = await loadTable(own.store, realEnv.clock, offsets.location, new InlineCheckpointEngine())
+      await realEnv.clock.sleep(1000)
+      return [...snapshot.allFiles()].reduce((sum, file) => sum + file.records, 0) < 75
+    },
+    90_000,
+  )
+  await own.stop()
+  const client = await (await own.add(5)).connect()
+  assert.deepEqual(
+    await offsetsOf(client, groups),
+    groups.map((id, i) => [id, i < 25 ? 1 : 3]),
+  )
 })
