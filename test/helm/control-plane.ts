@@ -1,4 +1,4 @@
-/** A real etcd, API server and controller manager on loopback. The controllers are that of StatefulSets and the garbage collector. */
+/** A real etcd, API server and controller manager on loopback. The controllers are those of StatefulSets and autoscalers, and the garbage collector. */
 import { generateKeyPairSync, randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { Agent, request } from 'node:https'
@@ -99,9 +99,16 @@ export async function startControlPlane(work: string): Promise<ControlPlane> {
       call('GET', '/readyz').catch(() => sleep(200)),
     )) !== 'ok'
   );
-  const controllers = 'statefulset-controller,garbage-collector-controller'
+  const controllers = 'statefulset-controller,garbage-collector-controller,horizontal-pod-autoscaler-controller'
   daemons.push(
-    start('kube-controller-manager', { kubeconfig, controllers, 'bind-address': '127.0.0.1', 'secure-port': 0, 'leader-elect': false }),
+    start('kube-controller-manager', {
+      kubeconfig,
+      controllers,
+      'bind-address': '127.0.0.1',
+      'secure-port': 0,
+      'leader-elect': false,
+      'horizontal-pod-autoscaler-sync-period': '2s',
+    }),
   )
   return {
     call: (method, path, body) => whileRunning(daemons, call(method, path, body)),

@@ -1,6 +1,6 @@
 /**
  * `helm install` and `helm upgrade` from each release, against a real control plane, while a producer runs. No container may fail, the
- * rollout must end, and records and committed offsets must last. `upgrades.sh` runs it.
+ * rollout must end, and records and committed offsets must last. The autoscaler is tested here, too. `upgrades.sh` runs it.
  */
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
@@ -12,6 +12,7 @@ import type { TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import kafkajs from 'kafkajs'
 import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
+import { DescribeConfigs } from '../../protocol/messages/32-describe-configs.ts'
 import { findMinio, startMinio } from '../../scripts/minio.ts'
 import type { RunningMinio } from '../../scripts/minio.ts'
 import { folderOf, releases } from '../releases/releases.ts'
@@ -22,6 +23,7 @@ import { unless } from '../support/tools.ts'
 import { noKubernetes, startControlPlane } from './control-plane.ts'
 import type { ControlPlane } from './control-plane.ts'
 import { Kubelet } from './kubelet.ts'
+import { serveMetricsApi } from './metrics-api.ts'
 import { noHelm } from './rendered.ts'
 
 const { Kafka, KafkaJSError, Partitioners, logLevel } = kafkajs
@@ -104,29 +106,69 @@ describe('helm upgrade', { skip, concurrency: true }, () => {
     })
   }
 
-  async function installAndUpgrade(t: TestContext, upgrade: Upgrade, namespace: string, kubelet: Kubelet): Promise<void> {
-    const until = async (check: () => boolean | Promise<boolean>): Promise<void> => {
-      while (!(await check())) await sleep(500, null, { signal: t.signal })
-    }
-    const rollOut = async (command: string, tag: string, values: Values, ...flags: readonly string[]): Promise<void> => {
-      const sets = Object.entries({ ...values, 'image.tag': tag }).flatMap(([name, value]) => ['--set', `${name}=${value}`])
-      await plane.helm(command, 'events', join(images[tag]!, 'helm', 'bayou'), '--namespace', namespace, ...sets, ...flags)
-      await until(() => isRolledOut(plane, namespace, Number(values['replicas'] ?? 1)))
-    }
+  test('the autoscaler doubles busy brokers, and an upgrade keeps them', { timeout }, async t => {
+    const namespace = 'autoscaled'
+    await plane.call('POST', '/api/v1/namespaces', { metadata: { name: namespace } })
+    const kubelet = new Kubelet({ plane, namespace, network: `${network}.${upgrades.length}`, work, images })
+    t.after(() => kubelet.stop())
+    await Promise.race([kubelet.failed, autoscale(t, namespace, kubelet)])
+  })
+
+  async function autoscale(t: TestContext, namespace: string, kubelet: Kubelet): Promise<void> {
     const [kafkaPort, httpPort] = await freePorts(2)
-    const store = {
+    // It stays until the end: Helm asks all APIs for their resources, also in the other tests.
+    const metricsApi = await serveMetricsApi(plane, pod => `http://${kubelet.addressOf(Number(pod.split('-').at(-1)))}:${httpPort}/metrics`)
+    metricsApi.unref()
+    const helm = (command: string, values: Values, ...flags: readonly string[]): Promise<unknown> =>
+      plane.helm(command, 'events', join(root, 'helm', 'bayou'), '--namespace', namespace, ...setFlags(values), ...flags)
+    const ports = { 'listeners.kafka.port': kafkaPort!, 'listeners.http.port': httpPort! }
+    await helm('install', {
+      ...storeOf(namespace),
+      ...ports,
+      'image.tag': 'now',
+      'autoscaling.enabled': true,
+      'autoscaling.busyPercent': 20,
+    })
+    await until(t, async () => kubelet.events.length > 1 || (await isRolledOut(plane, namespace, 1)))
+
+    const client = await RawClient.connect(`${kubelet.addressOf(0)}:${kafkaPort}`)
+    const resources = [{ resourceType: 4, resourceName: '0', configurationKeys: null }]
+    while (kubelet.events.length < 2 && !t.signal.aborted)
+      await Promise.all(Array.from({ length: 20 }, () => client.send(DescribeConfigs, 1, { resources, includeSynonyms: true })))
+    client.close()
+    await until(t, () => isRolledOut(plane, namespace, 2))
+    await helm('upgrade', { 'autoscaling.busyPercent': 60 }, '--reuse-values')
+    await until(t, () => isRolledOut(plane, namespace, 2))
+    assert.deepEqual(kubelet.events, ['start events-bayou-0 now', 'start events-bayou-1 now'])
+
+    // The autoscaler has written the field, so this must not conflict with it.
+    await helm('upgrade', { replicas: 3 }, '--reuse-values')
+    await until(t, () => isRolledOut(plane, namespace, 3))
+  }
+
+  function storeOf(namespace: string): Values {
+    return {
       'store.url': `s3://${minio.bucket}/${namespace}`,
       'store.endpoint': minio.endpoint,
       'store.region': minio.env.AWS_REGION,
       'store.credentials.accessKeyId': minio.env.AWS_ACCESS_KEY_ID,
       'store.credentials.secretAccessKey': minio.env.AWS_SECRET_ACCESS_KEY,
     }
+  }
+
+  async function installAndUpgrade(t: TestContext, upgrade: Upgrade, namespace: string, kubelet: Kubelet): Promise<void> {
+    const rollOut = async (command: string, tag: string, values: Values, ...flags: readonly string[]): Promise<void> => {
+      const sets = setFlags({ ...values, 'image.tag': tag })
+      await plane.helm(command, 'events', join(images[tag]!, 'helm', 'bayou'), '--namespace', namespace, ...sets, ...flags)
+      await until(t, () => isRolledOut(plane, namespace, Number(values['replicas'] ?? 1)))
+    }
+    const [kafkaPort, httpPort] = await freePorts(2)
     const installed = {
       'listeners.kafka.port': kafkaPort!,
       'listeners.http.port': httpPort!,
       'config.group\\.initial\\.rebalance\\.delay\\.ms': 0,
       'config.offsets\\.topic\\.num\\.partitions': 1,
-      ...(upgrade.usesVolume !== true && store),
+      ...(upgrade.usesVolume !== true && storeOf(namespace)),
       ...upgrade.installed,
     }
     await rollOut('install', upgrade.from, installed)
@@ -140,7 +182,7 @@ describe('helm upgrade', { skip, concurrency: true }, () => {
     await admin.createTopics({ topics: [{ topic: 'orders', numPartitions: 1 }] })
     await producer.send({ topic: 'orders', messages: [{ value: 'consumed' }, { value: 'waiting' }] })
     const client = await RawClient.connect(address)
-    await until(async () => {
+    await until(t, async () => {
       const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset: 1 }] }]
       return (await client.send(OffsetCommit, 8, { groupId: 'billing', topics })).topics[0]!.partitions[0]!.errorCode === 0
     })
@@ -172,16 +214,24 @@ describe('helm upgrade', { skip, concurrency: true }, () => {
     assert.equal(kubelet.events.join(', ').replaceAll('events-bayou-', ''), upgrade.events)
 
     const metrics = async (): Promise<string> => (await fetch(`http://${kubelet.addressOf(0)}:${httpPort}/metrics`)).text()
-    await until(async () => (await metrics()).includes(`\nbayou_cluster_brokers ${changed.replicas}\n`))
+    await until(t, async () => (await metrics()).includes(`\nbayou_cluster_brokers ${changed.replicas}\n`))
     const received = new Map<string, string>()
     await consumer.subscribe({ topic: 'orders', fromBeginning: true })
     await consumer.run({ eachMessage: async ({ message }) => void received.set(message.offset, String(message.value)) })
-    await until(() => received.has([...acknowledged.keys()].at(-1)!))
+    await until(t, () => received.has([...acknowledged.keys()].at(-1)!))
     assert.ok(!received.has('0'), 'the group continues at its committed offset')
     for (const [offset, value] of acknowledged) assert.equal(received.get(offset), value)
     await Promise.all([admin.disconnect(), producer.disconnect(), consumer.disconnect()])
   }
 })
+
+async function until({ signal }: TestContext, check: () => boolean | Promise<boolean>): Promise<void> {
+  while (!(await check())) await sleep(500, null, { signal })
+}
+
+function setFlags(values: Values): string[] {
+  return Object.entries(values).flatMap(([name, value]) => ['--set', `${name}=${value}`])
+}
 
 /** As `kubectl rollout status`. */
 async function isRolledOut(plane: ControlPlane, namespace: string, replicas: number): Promise<boolean> {
