@@ -1,7 +1,7 @@
 /** The APIs whose requests go to coordinators, and the groups or transactional ids that these name. */
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
-import { internalBundles, isSpread } from '../../storage/journal/internal-bundles.ts'
+import { internalBundles, isSpreadIn } from '../../storage/journal/internal-bundles.ts'
 import { bundleOfId } from '../cluster/coordinator-placement.ts'
 import type { InternalPlacement, InternalTopic } from '../cluster/coordinator-placement.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../cluster/topic-names.ts'
@@ -78,9 +78,9 @@ const FIRST: readonly BundleId[] = [internalBundle]
 
 /** The internal bundles that a request needs, each once, and at least one. */
 export function bundlesNamed(placement: InternalPlacement, api: Coordinated, request: unknown): readonly BundleId[] {
-  const { leaders } = placement.journal.state
-  if (!isSpread(leaders)) return FIRST
-  if (isListing(api)) return internalBundles(leaders)
+  const { state } = placement.journal
+  if (!isSpreadIn(state)) return FIRST
+  if (isListing(api)) return internalBundles(state.leaders)
   const bundles = new Set<BundleId>()
   for (const element of namedIn(api, request)) bundles.add(bundleOfId(placement, api.topic, idOf(element)))
   return bundles.size === 0 ? FIRST : [...bundles]

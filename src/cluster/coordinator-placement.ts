@@ -1,7 +1,7 @@
 /** Where a group or a transactional id is kept, and so which broker coordinates it (docs/CLUSTER.md, "Coordinators"). */
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
-import { internalBundleOf, isSpread } from '../../storage/journal/internal-bundles.ts'
+import { internalBundleOf, isSpread, isSpreadIn } from '../../storage/journal/internal-bundles.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import { topicByName } from '../../storage/journal/state.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
@@ -34,10 +34,10 @@ export function requiredCount(state: JournalState, topic: string): number | unde
 
 /** The bundle whose leader coordinates an id that is kept in this topic. */
 export function bundleOfId(placement: InternalPlacement, topic: InternalTopic, id: string): BundleId {
-  const { leaders } = placement.journal.state
-  if (!isSpread(leaders)) return internalBundle
+  const { state } = placement.journal
+  if (!isSpreadIn(state)) return internalBundle
   const count = partitionCountOf(placement, topic)
-  return internalBundleOf(leaders, partitionOfId(id, count), count)
+  return internalBundleOf(state.leaders, partitionOfId(id, count), count)
 }
 
 export function bundleOfGroup(placement: InternalPlacement, groupId: string): BundleId {

@@ -7,7 +7,6 @@ import { Lines } from './lines.ts'
 import type { ServedEpochs } from './lines.ts'
 import type { ParcelSender } from './parcels/sender.ts'
 import type { PlaceReads } from './place-reads.ts'
-import { SplitOrder } from './split-order.ts'
 import { Stream } from './stream.ts'
 
 /** What the clients of a front share. */
@@ -33,7 +32,6 @@ export class Client {
   readonly places: PlaceReads
   readonly stream: Stream
   readonly lines: Lines
-  readonly splitOrder = new SplitOrder()
   /**
    * What the client takes this broker for: the one node, another one beside it, or itself as it was shown before there was a view. Null if that
    * is not known.

@@ -2,8 +2,10 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { DescribeTransactions } from '../../protocol/messages/65-describe-transactions.ts'
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
+import type { JournalState } from '../../storage/journal/state.ts'
 import { describeTransactions } from '../api/65-describe-transactions.ts'
 import { bundlesNamed, coordinatedApis, isListing } from '../api/coordinated.ts'
+import type { Coordinated } from '../api/coordinated.ts'
 import { RepeatRequest, repeatable, sendCopy } from '../api/repeated-request.ts'
 import type { TransactionRequest } from '../api/repeated-request.ts'
 import { bundleOfTransaction } from '../cluster/coordinator-placement.ts'
@@ -14,6 +16,7 @@ import { askEach, listAtAll } from './all-coordinators.ts'
 import type { Lease } from './budget.ts'
 import type { Client } from './client.ts'
 import { HOLD_MS, isWorthRepeating, leaderOf, takesLinks } from './leader-lookup.ts'
+import type { Job } from './lines.ts'
 import type { Call } from './stream.ts'
 
 const AWAY: ReadonlySet<number> = new Set([
@@ -38,17 +41,17 @@ export function toCoordinator(handler: RegisteredHandler): (request: unknown, ca
   const firstError = compileFirstError(handler.api.response)
   const waitMs = REBALANCING.has(handler.api.name) ? Infinity : HOLD_MS
 
-  const deliver = (request: unknown, call: Call, client: Client): Promise<unknown> => {
+  const deliver = (request: unknown, call: Call, client: Client, bundles = bundlesFor(api, request, call)): Promise<unknown> => {
     if (isListing(api)) return listAtAll(api, request, call, client)
-    if (bundlesNamed(call.broker, api, request).length === 1) return deliverWhole(request, call, client)
+    if (bundles().length === 1) return deliverWhole(request, call, client, bundles)
     return askEach(api, request, call, part => deliver(part, call, client))
   }
 
-  const deliverWhole = async (request: unknown, call: Call, client: Client): Promise<unknown> => {
+  const deliverWhole = async (request: unknown, call: Call, client: Client, bundles: () => readonly BundleId[]): Promise<unknown> => {
     const { broker, context } = call
     // The bundle may be split while the request waits.
-    const bundle = (): BundleId => bundlesNamed(broker, api, request)[0]!
-    const isWhole = (): boolean => bundlesNamed(broker, api, request).length === 1
+    const bundle = (): BundleId => bundles()[0]!
+    const isWhole = (): boolean => bundles().length === 1
     const { engine, leaders, env } = broker
     const untilMs = env.clock.monotonic() + Math.min(HOLD_MS, context.waitMsMax)
     const isCopyable = isNeverRepeatedByKafkajs(handler, context.apiVersion)
@@ -78,18 +81,30 @@ export function toCoordinator(handler: RegisteredHandler): (request: unknown, ca
       isWhole() &&
       env.clock.monotonic() < untilMs &&
       (isCopyable ? !engine.isFenced && !engine.isReadOnly : isWorthRepeating(broker, bundle()))
-    const isDone = await client.splitOrder.run(bundle, line => client.lines.run(line, { attempt, mayGoOn, failsLater: false }))
-    if (!isWhole() && !isDone) return await deliver(request, call, client)
+    const job: Job = { attempt, mayGoOn, divide: () => new Map([[bundle(), job]]), failsLater: false }
+    const isDone = await client.lines.run(bundle(), job, broker.journal.state)
+    if (!isWhole() && !isDone) return await deliver(request, call, client, bundles)
     // The other brokers no longer answer a fenced one.
     return isDone || (response !== null && !engine.isFenced) ? response : notCoordinator(request, call)
   }
 
   return (request, call, client) => {
-    const to = leaderOf(call.broker, bundlesNamed(call.broker, api, request)[0]!)
+    const bundles = bundlesFor(api, request, call)
+    const to = leaderOf(call.broker, bundles()[0]!)
     const account = `requests for ${to}`
     const start = async (lease: Lease | null): Promise<unknown> =>
-      lease === null ? notCoordinator(request, call) : await deliver(request, call, client).finally(() => lease.release(account))
+      lease === null ? notCoordinator(request, call) : await deliver(request, call, client, bundles).finally(() => lease.release(account))
     return client.admit(call.context, new Set(to === call.broker.engine.incarnation ? [] : [account]), start)
+  }
+}
+
+/** Returns a function for the present bundles of a request, which computes them once for each state. */
+function bundlesFor(api: Coordinated, request: unknown, { broker }: Call): () => readonly BundleId[] {
+  let foundIn: JournalState | null = null
+  let bundles: readonly BundleId[] = []
+  return () => {
+    if (foundIn !== broker.journal.state) [foundIn, bundles] = [broker.journal.state, bundlesNamed(broker, api, request)]
+    return bundles
   }
 }
 

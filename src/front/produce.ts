@@ -7,6 +7,7 @@ import type { ProduceRequest, ProduceResponse } from '../../protocol/messages/00
 import { BATCH_HEADER_SIZE, producerId } from '../../protocol/records/batch.ts'
 import { isMessageSet } from '../../protocol/records/message-set.ts'
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
+import type { JournalState } from '../../storage/journal/state.ts'
 import type { BatchMemory } from '../../storage/partition/batch-memory.ts'
 import { mayBeKafkajs } from '../api/reused-sequence.ts'
 import { PeerError } from '../peers/peer-connection.ts'
@@ -64,6 +65,8 @@ class Production {
   readonly #hasAcks: boolean
   readonly #memory: BatchMemory | null
   readonly #untilMs: number
+  /** The state by whose bundles the request was divided. */
+  readonly #dividedIn: JournalState
   readonly #gathered = new Gathered(shapes.Produce)
 
   constructor(request: ProduceRequest, call: Call, client: Client) {
@@ -73,6 +76,7 @@ class Production {
     this.#call = call
     this.#client = client
     this.#memory = call.context.memory
+    this.#dividedIn = call.broker.journal.state
     this.#untilMs = call.broker.env.clock.monotonic() + Math.min(HOLD_MS, this.#request.timeoutMs)
   }
 
@@ -93,11 +97,18 @@ class Production {
     return this.#gathered.response() as ProduceResponse
   }
 
-  async #deliver(bundle: BundleId | null, all: Topics): Promise<void> {
+  async #deliver(bundle: BundleId | null, topics: Topics): Promise<void> {
+    const job = this.#jobOf(bundle, topics, false)
+    if (bundle !== null) await this.#client.lines.run(bundle, job, this.#dividedIn)
+    else if (!(await job.attempt(false, () => true))) job.givenUp()
+  }
+
+  /** `wasInDoubt`: an earlier attempt may have taken effect. */
+  #jobOf(bundle: BundleId | null, all: Topics, wasInDoubt: boolean): Required<Job> {
     const { broker, context } = this.#call
-    const { stream, lines, signal } = this.#client
+    const { stream, signal } = this.#client
     let topics = all
-    let isInDoubt = false
+    let isInDoubt = wasInDoubt
     const attempt = async (isBehind: boolean, mayFollow: () => boolean): Promise<boolean> => {
       const request = { ...this.#request, topicData: topics }
       try {
@@ -116,8 +127,12 @@ class Production {
       !(this.#hasAcks && signal.aborted) &&
       broker.env.clock.monotonic() < this.#untilMs &&
       isWorthRepeating(broker, bundle)
-    const job: Job = { attempt, mayGoOn, failsLater: true }
-    if (!(await (bundle === null ? attempt(false, () => true) : lines.run(bundle, job)))) this.#giveUp(topics, isInDoubt)
+    const divide = (): Map<BundleId, Job> => {
+      // The partitions of a deleted topic stay in their line.
+      const parts = scatter(shapes.Produce, topics, (name, id, index) => bundleOfPartition(broker, name, id, index) ?? bundle!)
+      return new Map(Array.from(parts, ([to, part]) => [to, this.#jobOf(to, part, isInDoubt)]))
+    }
+    return { attempt, mayGoOn, divide, givenUp: () => this.#giveUp(topics, isInDoubt), failsLater: true }
   }
 
   /** Closes the connection, because later requests must not succeed where this one has failed. */

@@ -47,6 +47,15 @@ export function isSpread(leaders: Bundles): boolean {
   return slotsOf(leaders, internalBundle).end < SLOTS
 }
 
+const spreadByLeaders = new WeakMap<Bundles, boolean>()
+
+/** As `isSpread`, for each request. Only for states that no longer change, because the result is cached. */
+export function isSpreadIn({ leaders }: { readonly leaders: Bundles }): boolean {
+  let result = spreadByLeaders.get(leaders)
+  if (result === undefined) spreadByLeaders.set(leaders, (result = isSpread(leaders)))
+  return result
+}
+
 /** The bundle that has a partition of an internal topic with `count` partitions, or will have it when the topic is created. */
 export function internalBundleOf(leaders: Bundles, partition: number, count: number): BundleId {
   let slot = Math.floor((partition * SLOTS) / count)
