@@ -2,6 +2,7 @@
 import type { Clock } from '../env.ts'
 import { assertKey, assertPrefix, assertRange, compareKeys, joinBody } from './keys.ts'
 import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome, StoreOperation } from './object-store.ts'
+import { SortedKeys } from './sorted-keys.ts'
 
 export interface MemoryStoreOptions {
   /** Source of `modifiedMs`, which is 0 without it. */
@@ -23,8 +24,7 @@ export class MemoryStore implements ObjectStore {
   readonly endpoint = null
   readonly #objects = new Map<string, StoredObject>()
   readonly #options: MemoryStoreOptions
-  /** Keys in order; null until the first list. */
-  #ordered: string[] | null = null
+  readonly #keys = new SortedKeys()
 
   constructor(options: MemoryStoreOptions = {}) {
     this.#options = options
@@ -68,11 +68,9 @@ export class MemoryStore implements ObjectStore {
       const limit = options.limit ?? 1000
       const after = options.after ?? ''
       const found: ObjectMeta[] = []
-      const keys = this.#keys()
-      for (let i = firstIndex(keys, prefix, after); i < keys.length && found.length < limit; i++) {
-        const key = keys[i] as string
-        if (!key.startsWith(prefix)) break
-        found.push(this.#meta(key) as ObjectMeta)
+      for (const key of this.#keys.from(compareKeys(prefix, after) < 0 ? after : prefix)) {
+        if (!key.startsWith(prefix) || found.length >= limit) break
+        if (key !== after) found.push(this.#meta(key) as ObjectMeta)
       }
       return found
     })
@@ -81,7 +79,7 @@ export class MemoryStore implements ObjectStore {
   async delete(keys: readonly string[]): Promise<void> {
     for (const key of keys) assertKey(key)
     return this.#run('delete', keys[0] ?? '', () => {
-      for (const key of keys) if (this.#objects.delete(key)) this.#ordered?.splice(firstIndex(this.#ordered, key, ''), 1)
+      for (const key of keys) if (this.#objects.delete(key)) this.#keys.delete(key)
     })
   }
 
@@ -100,7 +98,7 @@ export class MemoryStore implements ObjectStore {
   }
 
   #set(key: string, bytes: Uint8Array): void {
-    if (!this.#objects.has(key)) this.#ordered?.splice(firstIndex(this.#ordered, key, ''), 0, key)
+    if (!this.#objects.has(key)) this.#keys.add(key)
     this.#objects.set(key, { bytes, modifiedMs: this.#options.clock?.now() ?? 0 })
   }
 
@@ -108,22 +106,4 @@ export class MemoryStore implements ObjectStore {
     const object = this.#objects.get(key)
     return object === undefined ? null : { key, bytes: object.bytes.byteLength, modifiedMs: object.modifiedMs }
   }
-
-  #keys(): readonly string[] {
-    this.#ordered ??= [...this.#objects.keys()].toSorted(compareKeys)
-    return this.#ordered
-  }
-}
-
-/** Index of the first key that is not before the prefix and sorts after `after`. */
-function firstIndex(keys: readonly string[], prefix: string, after: string): number {
-  let low = 0
-  let high = keys.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    const key = keys[middle] as string
-    if (compareKeys(key, prefix) < 0 || (after !== '' && compareKeys(key, after) <= 0)) low = middle + 1
-    else high = middle
-  }
-  return low
 }
