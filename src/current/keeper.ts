@@ -3,6 +3,7 @@ import { currentTableOf } from '../../storage/current/location.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
 import type { Timer } from '../../storage/env.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
+import type { JournalState } from '../../storage/journal/state.ts'
 import { currentLocation } from '../../storage/paths.ts'
 import type { LedTopic } from '../../storage/topic/led-topic.ts'
 import { KeptTable } from './kept-table.ts'
@@ -19,7 +20,7 @@ const LOOK_MS = 200
 export class CurrentTables {
   readonly #parts: KeeperParts & KeptTableParts
   readonly #tables = new WeakMap<LedTopic, KeptTable>()
-  #wanted: { readonly version: number; readonly ids: readonly string[] } | undefined
+  #wanted: { readonly topics: JournalState['topics']; readonly ids: readonly string[] } | undefined
   #timer: Timer | undefined
   #unwatch: (() => void) | undefined
 
@@ -45,9 +46,9 @@ export class CurrentTables {
 
   #look(): void {
     const { engine, journal, env } = this.#parts
-    const { topics, version } = journal.state
-    if (this.#wanted?.version !== version)
-      this.#wanted = { version, ids: [...topics.values()].filter(topic => currentTableOf(topic) !== null).map(({ id }) => id) }
+    const { topics } = journal.state
+    if (this.#wanted?.topics !== topics)
+      this.#wanted = { topics, ids: [...topics.values()].filter(topic => currentTableOf(topic) !== null).map(({ id }) => id) }
     const { ids } = this.#wanted
     this.#timer = ids.length === 0 ? undefined : env.clock.schedule(LOOK_MS, () => this.#look())
     for (const led of ids.map(id => engine.topic(id))) if (led !== null && !engine.withholds(led.id)) this.#tableOf(led)?.look()

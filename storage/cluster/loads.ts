@@ -12,9 +12,8 @@ import type { Traffic } from './heartbeat-object.ts'
 /** The topic config that names the rack in which the leader should be. */
 export const rackConfig = 'bayou.rack'
 
-const measures = ['partitions', 'traffic', 'slots'] as const
 /** `traffic` is in bytes per second. `slots` are those of internal bundles, and stand for their groups and transactional ids. */
-export type Measure = (typeof measures)[number]
+export type Measure = 'partitions' | 'traffic' | 'slots'
 
 export interface BundleLoad extends Readonly<Record<Measure, number>> {
   readonly id: BundleId
@@ -29,6 +28,7 @@ export const weightless = { partitions: 0, traffic: 0, slots: 0, rack: undefined
 
 /** Kept between entries of the journal, because the loads of tens of thousands of shards are summed up after each. */
 const idleBundles = new WeakMap<TopicRecord, readonly BundleLoad[]>()
+const rackedBundles = new WeakMap<JournalState['topics'], readonly BundleLoad[]>()
 
 export class Loads {
   readonly state: JournalState
@@ -37,7 +37,7 @@ export class Loads {
   readonly #brokers: ReadonlyMap<Incarnation, BrokerLoad>
   readonly #leaders: JournalState['leaders']
   readonly #rates = new Map<BundleId, number>()
-  readonly #led = new Map<Incarnation, BundleLoad[]>()
+  readonly #led = new Map<Incarnation, { readonly broker: BrokerLoad | undefined; readonly bundles: BundleLoad[] }>()
 
   /** The `excluded` brokers are no targets. */
   constructor(state: JournalState, reports: ReadonlyMap<Incarnation, Traffic>, excluded: ReadonlySet<Incarnation>) {
@@ -71,7 +71,7 @@ export class Loads {
 
   /** What an incarnation leads according to the journal, deleted topics included. The heaviest bundle is the first. */
   bundlesOf(incarnation: Incarnation): BundleLoad[] {
-    return (this.#led.get(incarnation) ?? []).toSorted((a, b) => b.traffic - a.traffic || b.partitions - a.partitions)
+    return (this.#led.get(incarnation)?.bundles ?? []).toSorted((a, b) => b.traffic - a.traffic || b.partitions - a.partitions)
   }
 
   /** The targets that may lead a bundle: the broker to which it is assigned, else those in its rack, else all. */
@@ -90,10 +90,8 @@ export class Loads {
 
   /** Counts a bundle for another broker. */
   shift(bundle: BundleLoad, from: BrokerLoad | undefined, to: BrokerLoad | undefined): void {
-    for (const measure of measures) {
-      if (from !== undefined) from[measure] -= bundle[measure]
-      if (to !== undefined) to[measure] += bundle[measure]
-    }
+    if (from !== undefined) count(from, bundle, -1)
+    if (to !== undefined) count(to, bundle, 1)
   }
 
   #add(idle: BundleLoad): void {
@@ -101,10 +99,30 @@ export class Loads {
     if (leader === undefined) return
     const traffic = this.#rates.get(idle.id)
     const bundle = traffic === undefined ? idle : { ...idle, traffic }
-    if (!this.#led.has(leader)) this.#led.set(leader, [])
-    this.#led.get(leader)!.push(bundle)
-    this.shift(bundle, undefined, this.of(leader))
+    let led = this.#led.get(leader)
+    if (led === undefined) this.#led.set(leader, (led = { broker: this.of(leader), bundles: [] }))
+    led.bundles.push(bundle)
+    this.shift(bundle, undefined, led.broker)
   }
+}
+
+/** False if all that a broker leads may stay there. Far cheaper than `Loads`. Only for states that no longer change. */
+export function mayLeadMisplaced({ incarnations, leaders, assignments, topics }: JournalState, own: Incarnation): boolean {
+  const broker = incarnations.get(own)
+  if (broker?.status !== 'serving') return true
+  for (const [id, brokerId] of assignments) if (brokerId !== broker.brokerId && leaders.get(id)?.leader === own) return true
+  let racked = rackedBundles.get(topics)
+  if (racked === undefined) {
+    racked = [...topics.values()].filter(({ configs }) => configs[rackConfig] !== undefined).flatMap(idleBundlesOf)
+    rackedBundles.set(topics, racked)
+  }
+  return racked.some(({ id, rack }) => rack !== broker.rack && leaders.get(id)?.leader === own)
+}
+
+function count(broker: BrokerLoad, { partitions, traffic, slots }: BundleLoad, sign: 1 | -1): void {
+  broker.partitions += sign * partitions
+  broker.traffic += sign * traffic
+  broker.slots += sign * slots
 }
 
 /** The shards of a topic, without traffic. */

@@ -10,7 +10,7 @@ import { Alarm, peersOf, within } from './context.ts'
 import type { MemberContext, MoveReason } from './context.ts'
 import { readHeartbeat, trafficOf } from './heartbeat-object.ts'
 import type { Traffic } from './heartbeat-object.ts'
-import { Loads } from './loads.ts'
+import { Loads, mayLeadMisplaced } from './loads.ts'
 import { BUSY_BROKER, balancingMoves, requiredMoves } from './plans.ts'
 import type { Move } from './plans.ts'
 
@@ -113,6 +113,7 @@ export class Mover {
 
   #plan(reports: ReadonlyMap<Incarnation, Traffic>, balances: boolean): Move[] {
     const { env, journal, bundles, incarnation, options, overdue, signal } = this.#deps
+    if (!balances && !mayLeadMisplaced(journal.state, incarnation)) return []
     const loads = new Loads(journal.state, reports, overdue())
     const own = loads.of(incarnation)
     if (own === undefined || signal.aborted) return []

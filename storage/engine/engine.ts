@@ -164,6 +164,7 @@ export class StorageEngine implements PartitionHost {
     }))
     this.#topics = new OpenTopics(services, {
       epochOf: bundle => this.bundles.epochOf(bundle),
+      bundles: () => this.bundles.ids(),
       configOf: deps.configOf,
       dropped: ({ logs, table }) => {
         for (const log of logs) this.#checkpoints.changed(log)

@@ -69,6 +69,11 @@ export class LedBundles {
     return this.#bundles.get(bundle)?.status ?? 'elsewhere'
   }
 
+  /** Those that are not `elsewhere`. */
+  ids(): Iterable<BundleId> {
+    return this.#bundles.keys()
+  }
+
   /** The leader epoch of a bundle that is `serving`, else null. */
   epochOf(bundle: BundleId): number | null {
     const led = this.#bundles.get(bundle)

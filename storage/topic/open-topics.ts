@@ -8,7 +8,7 @@ import type { BundleId } from '../journal/cluster-changes.ts'
 import { bundleOfShard } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
 import { isInternalBundle } from '../journal/internal-bundles.ts'
-import { storedTopic, storedTopicOfShard, storedTopics } from '../journal/kept-topics.ts'
+import { storedTopic, storedTopicOfShard } from '../journal/kept-topics.ts'
 import { isAttached } from '../journal/locations.ts'
 import { isFirstShard, shardIdsOf, topicOfShard } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
@@ -23,6 +23,8 @@ import type { TopicServices } from './topic-services.ts'
 export interface OpenTopicsConfig {
   /** The leader epoch of a bundle that this process serves, else null. */
   readonly epochOf: (bundle: BundleId) => number | null
+  /** The bundles that the journal gives to this process. */
+  readonly bundles: () => Iterable<BundleId>
   readonly configOf: (topic: TopicRecord) => TopicLogConfig
   /** Called when a topic was deleted or has moved. */
   readonly dropped: (topic: LedTopic) => void
@@ -46,6 +48,7 @@ export class OpenTopics {
   #syncedVersion: LogVersion = 0
   /** Deleted topics whose removal has begun, until the journal forgets them. */
   readonly #purged = new Set<Uuid>()
+  #internal: { readonly among: JournalState['topics']; readonly records: readonly TopicRecord[] } | null = null
 
   constructor(services: TopicServices, deps: OpenTopicsConfig) {
     this.#services = services
@@ -98,7 +101,8 @@ export class OpenTopics {
   }
 
   /**
-   * Opens topics that were created since the last call, closes and removes those that were deleted. Cheap if the journal has not changed.
+   * Opens topics that were created since the last call, closes and removes those that were deleted. Cheap if the journal has not changed,
+   * and the topics of other brokers cost nothing.
    */
   sync({ isForced = false } = {}): void {
     const { journal, host } = this.#services
@@ -106,27 +110,27 @@ export class OpenTopics {
     const { version, topics, deletedTopics } = journal.state
     if (version === this.#syncedVersion && !isForced) return
     this.#syncedVersion = version
-    for (const record of storedTopics(journal.state)) {
-      for (const id of shardIdsOf(record)) {
-        const known = this.#topics.get(id)
-        if (known === undefined) this.#openNew(id, record)
-        else this.#update(known, record)
-      }
-    }
+    for (const known of this.#topics.values()) this.#update(known)
+    // The bundle of a user's topic has the id of its one shard. Internal bundles get more shards as their topics are created.
+    for (const bundle of this.#deps.bundles())
+      if (!this.#topics.has(bundle) && epochOf(bundle) !== null)
+        for (const { id, record } of this.#shardsOf(bundle)) if (!this.#topics.has(id)) this.#openNew(id, record)
     if (host.isReadOnly) return
     const closed = new Map<Uuid, Promise<void>>()
     for (const topic of this.values()) if (storedTopic(journal.state, topic.topicId) === undefined) closed.set(topic.id, this.#drop(topic))
     for (const id of this.#purged) if (topicOfShard(deletedTopics, id) === undefined) this.#purged.delete(id)
     for (const record of deletedTopics.values())
       for (const id of shardIdsOf(record)) if (epochOf(bundleOfShard(record, id)) !== null) this.#purge(id, record, closed.get(id))
-    if (epochOf(internalBundle) !== null) this.#places.update(topics.values())
+    if (epochOf(internalBundle) !== null) this.#places.update(topics)
   }
 
   #shardsOf(bundle: BundleId): { readonly id: Uuid; readonly record: TopicRecord }[] {
     const { state } = this.#services.journal
     if (isInternalBundle(bundle)) {
-      const internal = [...state.topics.values()].filter(record => record.internal)
-      return internal.flatMap(record => shardIdsOf(record).flatMap(id => (bundleOfShard(record, id) === bundle ? [{ id, record }] : [])))
+      if (this.#internal?.among !== state.topics)
+        this.#internal = { among: state.topics, records: [...state.topics.values()].filter(record => record.internal) }
+      const { records } = this.#internal
+      return records.flatMap(record => shardIdsOf(record).flatMap(id => (bundleOfShard(record, id) === bundle ? [{ id, record }] : [])))
     }
     const record = storedTopicOfShard(state, bundle)
     return record === undefined ? [] : [{ id: bundle, record }]
@@ -146,10 +150,13 @@ export class OpenTopics {
     if (isCreatedAhead(topic) && !this.#services.host.isReadOnly) topic.creation = createInTurn(topic, this.#services)
   }
 
-  #update(known: OpenTopic, record: TopicRecord): void {
-    const { resources } = this.#services.journal.state
+  #update(known: OpenTopic): void {
+    const { state } = this.#services.journal
+    const { resources } = state
+    const record = storedTopic(state, known.topic.topicId)
     // Must be cheap: after a change of one topic, it is done for each of ten thousand others.
-    if (known.topic.record === record && known.resources === resources) return
+    if (record === undefined || (known.topic.record === record && known.resources === resources)) return
+    if (!shardIdsOf(record).includes(known.topic.id)) return
     known.resources = resources
     known.topic.reconfigure(record, this.#deps.configOf(record))
   }

@@ -5,6 +5,7 @@
  */
 import type { TopicRecord } from '../journal/entries.ts'
 import { isAttached } from '../journal/locations.ts'
+import type { JournalState } from '../journal/state.ts'
 import { tablePlacesKey } from '../paths.ts'
 import { retry } from '../tasks/retry.ts'
 import { SingleFlight } from '../tasks/single-flight.ts'
@@ -12,6 +13,7 @@ import type { TopicServices } from './topic-services.ts'
 
 export class TablePlaces {
   readonly #deps: TopicServices
+  #topics: JournalState['topics'] | null = null
   #wanted = ''
   /** Null before the object was read. */
   #written: string | null = null
@@ -22,10 +24,9 @@ export class TablePlaces {
   }
 
   /** To be called with all topics after a change. Writes in the background, and only if a place has changed. */
-  update(topics: Iterable<TopicRecord>): void {
-    const tables: Record<string, string> = {}
-    for (const topic of topics) if (topic.location !== `topics/${topic.name}` && !isAttached(topic)) tables[topic.name] = topic.location
-    this.#wanted = JSON.stringify({ v: 1, tables })
+  update(topics: JournalState['topics']): void {
+    if (topics !== this.#topics) this.#wanted = placesOf(topics.values())
+    this.#topics = topics
     if (this.#wanted !== this.#written) this.#deps.scope.spawn(() => this.#writing.run(() => this.#write()))
   }
 
@@ -53,6 +54,12 @@ export class TablePlaces {
   /** If the object does not exist, all tables are at their usual places. */
   async #read(): Promise<string> {
     const bytes = await this.#deps.store.get(tablePlacesKey)
-    return bytes === null ? JSON.stringify({ v: 1, tables: {} }) : Buffer.from(bytes).toString()
+    return bytes === null ? placesOf([]) : Buffer.from(bytes).toString()
   }
+}
+
+function placesOf(topics: Iterable<TopicRecord>): string {
+  const tables: Record<string, string> = {}
+  for (const topic of topics) if (topic.location !== `topics/${topic.name}` && !isAttached(topic)) tables[topic.name] = topic.location
+  return JSON.stringify({ v: 1, tables })
 }

@@ -67,6 +67,8 @@ export class Disk implements ObjectStore {
   readonly collected = new Set<string>()
   /** Locations of tables whose folder another program has deleted. */
   readonly #removed = new Set<string>()
+  /** Locations. */
+  readonly #ofDeletedTopics = new Set<string>()
   /** By the ids of all shards that there ever were. */
   readonly #topicsOfShards = new Map<string, TopicBook>()
   readonly #clock: Pick<Clock, 'now'>
@@ -184,8 +186,10 @@ export class Disk implements ObjectStore {
       if (change.type === 'topic-created') {
         const { id, name, location, partitions } = change.topic
         this.topics.set(id, { id, name, location, partitions, deleted: false })
-      } else if (change.type === 'topic-deleted') this.topics.get(change.id)!.deleted = true
-      else if (change.type === 'bundles-settled') for (const bundle of change.bundles) this.#settling(change.incarnation, bundle)
+      } else if (change.type === 'topic-deleted') {
+        this.topics.get(change.id)!.deleted = true
+        this.#ofDeletedTopics.add(this.topics.get(change.id)!.location)
+      } else if (change.type === 'bundles-settled') for (const bundle of change.bundles) this.#settling(change.incarnation, bundle)
     }
     this.journal = applyEntry(this.journal, version, entry)
     this.journalStates.set(version, this.journal)
@@ -198,7 +202,8 @@ export class Disk implements ObjectStore {
   #settling(incarnation: number, bundle: string): void {
     const { topics, leaders, incarnations } = this.journal
     const { epoch } = leaders.get(bundle)!
-    const ids = new Set(topics.values().flatMap(topic => shardIdsOf(topic).filter(id => bundleOfShard(topic, id) === bundle)))
+    const among = topics.has(bundle) ? [topics.get(bundle)!] : [...topics.values()]
+    const ids = new Set(among.flatMap(topic => shardIdsOf(topic).filter(id => bundleOfShard(topic, id) === bundle)))
     const lane = this.#lane(`${incarnations.get(incarnation)!.brokerId}/${incarnation}`)
     for (const seq of newestTwo(lane)) {
       const checkpoint = new CheckpointReader(lane.checkpoints.get(seq)!)
@@ -217,7 +222,7 @@ export class Disk implements ObjectStore {
       table = { location, version: -1, txns: new Map(), files: new Set() }
       this.tables.set(location, table)
     }
-    const isDead = [...this.topics.values()].some(topic => topic.location === location && topic.deleted)
+    const isDead = this.#ofDeletedTopics.has(location)
     if (version !== table.version + 1 && !isDead && !isRemoved) this.#fail(`P7: ${location} got version ${version} after ${table.version}`)
     table.version = version
     for (const line of bytes.toString().split('\n')) {

@@ -12,11 +12,15 @@ const { values } = parseArgs({
   },
 })
 const isWide = values.brokers !== undefined
-const onPhase = (line: string): void => console.log(`${line}, after ${Math.round(process.cpuUsage().user / 1e6)} s of CPU time`)
+const onPhase = (line: string): void =>
+  console.log(
+    `${line}, after ${Math.round(process.cpuUsage().user / 1e6)} s of CPU time, with ${Math.round(process.memoryUsage.rss() / 1e6)} MB`,
+  )
 const listeners = { ...(values.trace && { onTrace: console.log }), ...(isWide && { onPhase }) }
 for (let seed = Number(values.from); seed < Number(values.from) + Number(values.seeds); seed++) {
   const result = await wideRun(seed, isWide ? wide(Number(values.brokers)) : busy, listeners)
   const problems = problemsOf(result)
+  if (isWide) onPhase('end')
   if (isWide) console.log(result.counts, '\nRequests of an idle broker in a minute:', result.idle)
   console.log(`seed ${seed}: ${problems.join('\n') || 'all promises hold'}`)
   if (problems.length > 0) process.exitCode = 1
