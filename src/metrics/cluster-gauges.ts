@@ -2,8 +2,10 @@
 import { ledCount } from '../../storage/cluster/drain.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import type { Leadership } from '../../storage/journal/cluster-state.ts'
+import { internalBundles, slotsOf } from '../../storage/journal/internal-bundles.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import type { Metrics } from './metrics.ts'
 
@@ -18,9 +20,16 @@ export function watchClusterGauges(metrics: Metrics, engine: StorageEngine, jour
   })
   const unsettled = (): [string, Leadership][] =>
     [...journal.state.leaders].filter(([, { leader, hops }]) => leader === engine.incarnation && hops.length > 0)
+  const coordinates = (bundle: BundleId): boolean => !engine.isReadOnly && engine.bundles.epochOf(bundle) !== null
+  const slots = (): number => {
+    const { leaders } = journal.state
+    const ranges = internalBundles(leaders).flatMap(bundle => (coordinates(bundle) ? slotsOf(leaders, bundle) : []))
+    return ranges.reduce((sum, { first, end }) => sum + end - first, 0)
+  }
   metrics.watch({
     liveBrokers: () => liveIncarnations(journal.state).length,
-    isCoordinator: () => Number(!engine.isReadOnly && engine.bundles.epochOf(internalBundle) !== null),
+    isCoordinator: () => Number(coordinates(internalBundle)),
+    coordinatorSlots: slots,
     bundlesLed: () => ledCount(journal.state, engine.incarnation),
     bundlesUnsettled: () => unsettled().length,
     unsettledSeconds: () => unsettled().reduce((ms, [id]) => Math.max(ms, clock.monotonic() - (arrivedMs.get(id) ?? startedMs)), 0) / 1000,

@@ -27,6 +27,7 @@ export interface GaugeSource {
   readonly storeSilentSeconds: () => number
   readonly liveBrokers: () => number
   readonly isCoordinator: () => number
+  readonly coordinatorSlots: () => number
   readonly bundlesLed: () => number
   readonly bundlesUnsettled: () => number
   readonly unsettledSeconds: () => number
@@ -73,6 +74,10 @@ const gauges: Readonly<Record<keyof GaugeSource, readonly [name: string, help: s
   ],
   liveBrokers: ['bayou_cluster_brokers', 'Brokers that are not fenced, as this one knows them'],
   isCoordinator: ['bayou_cluster_coordinator', '1 if this broker is the first coordinator, else 0'],
+  coordinatorSlots: [
+    'bayou_cluster_coordinator_slots',
+    'Of the 64 slots of groups and transactional ids, those that this broker coordinates',
+  ],
   bundlesLed: [
     'bayou_cluster_bundles_led',
     'Topics and shards of split topics that this broker leads; the internal topics count once for each part',

@@ -76,6 +76,12 @@ test('groups spread by themselves with their offsets, and each broker answers fo
       'NOT_COORDINATOR',
     )
   }
+  const slotsOf = async ({ services }) =>
+    (await services.metrics.registry.getSingleMetric('bayou_cluster_coordinator_slots').get()).values[0].value
+  assert.deepEqual(
+    (await Promise.all(cluster.brokers.map(slotsOf))).sort((a, b) => a - b),
+    [16, 16, 32],
+  )
 })
 
 test('a share group keeps its state at the coordinator of its members, whatever the setting of its partitions', async () => {

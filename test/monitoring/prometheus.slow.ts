@@ -99,6 +99,32 @@ test('each alert fires for its fault, and not for a moment of it or for a health
   await run('promtool', ['test', 'rules', written('tests.yaml', { rule_files: [file], tests })])
 })
 
+test('the alerts add up what several coordinators report', { skip: noPrometheus }, async () => {
+  const slots = 'bayou_cluster_coordinator_slots{'
+  const first = 'bayou_cluster_coordinator{'
+  const lag = (group: string): string => `bayou_group_lag_records{group="${group}",topic="${group}",`
+  /** The alert that fires, and the series of each broker. */
+  const scenes: [string, ...Record<string, string>[]][] = [
+    ['', { [first]: '1x40', [slots]: '32x40' }, { [first]: '0x40', [slots]: '32x40' }],
+    ['BayouNoCoordinator', { [first]: '1x40', [slots]: '32x40' }, { [first]: '0x40', [slots]: '0x40' }],
+    // The coordinator is a broker of 0.2.0.
+    ['', { [first]: '1x40' }, { [first]: '0x40', [slots]: '0x40' }],
+    ['BayouGroupFallsBehind', { [lag('(other)')]: '6000+10x40' }, { [lag('(other)')]: '6000+10x40' }],
+    ['', { [lag('(other)')]: '50000+10x40' }, { [lag('(other)')]: '40000-500x40' }],
+    // After a move, two brokers may show one group.
+    ['', { [lag('g')]: '6000+10x40' }, { [lag('g')]: '6000+10x40' }],
+  ]
+  const expr = 'count by (alertname) (ALERTS{alertstate="firing",alertname!="BayouAbsent"})'
+  const tests = scenes.map(([alert, ...brokers]) => ({
+    interval: '1m',
+    input_series: brokers.flatMap((broker, i) =>
+      Object.entries(broker).map(([start, values]) => ({ series: `${start}job="bayou",instance="${i}"}`, values })),
+    ),
+    promql_expr_test: [{ expr, eval_time: '40m', exp_samples: alert === '' ? [] : [{ labels: `{alertname="${alert}"}`, value: 1 }] }],
+  }))
+  await run('promtool', ['test', 'rules', written('coordinators.yaml', { rule_files: [join(chart, 'files', 'alerts.yaml')], tests })])
+})
+
 test('every panel has data, and an alert fires when the store of an idle broker stops', { skip, timeout: 240_000 }, async t => {
   const minio = await startMinio({ dir: join(work, 'minio') })
   t.after(() => minio.stop())

@@ -46,14 +46,16 @@ groups:
         annotations:
           summary: A broker cannot serve groups, transactions or schemas.
           description: bayou doctor says what {{ $labels.instance }} cannot read.
+
+      # Brokers of 0.2.0 have no slots: one of them coordinates everything.
       - alert: BayouNoCoordinator
-        expr: sum by (job, namespace) (bayou_cluster_coordinator{job="bayou"}) == 0
+        expr: sum by (job, namespace) (bayou_cluster_coordinator_slots{job="bayou"} or 64 * bayou_cluster_coordinator{job="bayou"}) < 64
         for: 2m
         labels:
           severity: critical
         annotations:
-          summary: No broker coordinates groups and transactions.
-          description: Consumers cannot join or commit, and transactions cannot end. The logs of the brokers tell why none takes over.
+          summary: Some groups and transactions have no coordinator.
+          description: Their consumers cannot join or commit, and their transactions cannot end. The logs of the brokers tell why none takes over.
 
       - alert: BayouQuarantine
         expr: increase(bayou_quarantined_batches_total{job="bayou"}[1h]) > 0
@@ -99,11 +101,16 @@ groups:
           summary: A broker does not reach another one.
           description: Requests of {{ $labels.instance }} get no response. Check the advertised addresses and network policies.
 
-      # The aggregation keeps the alert when another broker becomes the coordinator.
+      # The aggregation keeps the alert when another broker becomes the coordinator. Each broker has a part of (other).
       - alert: BayouGroupFallsBehind
         expr: |
-          max by (job, namespace, group, topic) (bayou_group_lag_records{job="bayou"}) > 10000
-            > max by (job, namespace, group, topic) (bayou_group_lag_records{job="bayou"} offset 10m)
+          (
+            max by (job, namespace, group, topic) (bayou_group_lag_records{job="bayou", group!="(other)"})
+              or sum by (job, namespace, group, topic) (bayou_group_lag_records{job="bayou"})
+          ) > 10000 > (
+            max by (job, namespace, group, topic) (bayou_group_lag_records{job="bayou", group!="(other)"} offset 10m)
+              or sum by (job, namespace, group, topic) (bayou_group_lag_records{job="bayou"} offset 10m)
+          )
         for: 15m
         labels:
           severity: warning
