@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
 import { Metadata } from '../../protocol/messages/03-metadata.ts'
+import { OffsetFetch } from '../../protocol/messages/09-offset-fetch.ts'
 import { FindCoordinator } from '../../protocol/messages/10-find-coordinator.ts'
 import { DescribeCluster } from '../../protocol/messages/60-describe-cluster.ts'
 import { JournalFollower } from '../../storage/cluster/journal-follower.ts'
@@ -39,6 +40,29 @@ test('reads of the journal do not grow with look-ups, also of topics that are mi
   const reads = get.mock.calls.filter(({ arguments: [key] }) => key.startsWith(journalPrefix)).length
   const seconds = (performance.now() - startedMs) / 1000
   assert.ok(reads <= 50 + 3 * seconds, `${reads} reads in ${seconds} s`)
+})
+
+test('fetches of offsets share one read of the journal at a time, however many clients wait', async t => {
+  const cluster = await clusterOf(t, 2)
+  const broker = cluster.brokers[0]!
+  const clients = await Promise.all(Array.from({ length: 20 }, () => broker.connect()))
+  const fetchAll = (): Promise<{ readonly errorCode: number }[]> =>
+    Promise.all(clients.flatMap((client, i) => Array.from('abcde', id => client.send(OffsetFetch, 7, { groupId: id + i, topics: null }))))
+  await fetchAll()
+  const { promise: released, resolve: release } = Promise.withResolvers<void>()
+  const get = broker.store.get.bind(broker.store)
+  let reads = 0
+  t.mock.method(broker.store, 'get', async (key: string) => {
+    if (key.startsWith(journalPrefix) && ++reads === 1) await released
+    return await get(key)
+  })
+  const confirm = t.mock.method(broker.engine, 'confirmLeadership')
+  const responses = fetchAll()
+  await eventually('all requests', () => confirm.mock.callCount() === 100)
+  assert.equal(reads, 1)
+  release()
+  for (const { errorCode } of await responses) isError(errorCode, 'NONE')
+  assert.ok(reads < 10, `${reads} reads`)
 })
 
 test('a broker that neither polls nor reads for look-ups shows new topics at once, and is told of moves, drains and take-overs', async t => {
