@@ -23,6 +23,7 @@ export type LoadMode =
   | 'transact'
   | 'attack'
   | 'groups'
+  | 'members'
 
 /** Output of the program. Each mode sets the fields that it measures. */
 export interface LoadResult {
@@ -42,6 +43,8 @@ export interface LoadResult {
   readonly moveGapMs?: number
   readonly otherGapMs?: number
   readonly generatorLateMsMax?: number
+  /** By node id: the groups that have joined there, and the longest time that one of them has waited for an answer. */
+  readonly coordinators?: Readonly<Record<number, { readonly groups: number; readonly waitMsMax: number }>>
 }
 
 /** Flags of bench/load/main.go. */

@@ -20,13 +20,14 @@ import { memoryFolder } from '../stores.ts'
 import type { Target } from '../target.ts'
 import type { Case, CaseContext } from './case.ts'
 import { bayouAlone, p50, p99 } from './case.ts'
+import { coordinatorsCase } from './coordinators.ts'
 import { flushed, load, secondsOf } from './parts.ts'
 
 const PROBE_MS = 100
 const MOVES = 10
 const SCALE_ROUNDS = 9
 
-export const clusterCases: readonly Case[] = [takeOverCase(10, 10), takeOverCase(200, 100), moveCase(), scaleCase()]
+export const clusterCases: readonly Case[] = [takeOverCase(10, 10), takeOverCase(200, 100), moveCase(), scaleCase(), coordinatorsCase]
 
 function takeOverCase(topics: number, partitions: number): Case {
   return {
