@@ -106,7 +106,7 @@ describe('helm upgrade', { skip, concurrency: true }, () => {
     })
   }
 
-  test('the autoscaler doubles busy brokers, and an upgrade keeps them', { timeout }, async t => {
+  test('the autoscaler doubles busy brokers, an upgrade keeps them, and idle ones are stopped', { timeout }, async t => {
     const namespace = 'autoscaled'
     await plane.call('POST', '/api/v1/namespaces', { metadata: { name: namespace } })
     const kubelet = new Kubelet({ plane, namespace, network: `${network}.${upgrades.length}`, work, images })
@@ -144,6 +144,16 @@ describe('helm upgrade', { skip, concurrency: true }, () => {
     // The autoscaler has written the field, so this must not conflict with it.
     await helm('upgrade', { replicas: 3 }, '--reuse-values')
     await until(t, () => isRolledOut(plane, namespace, 3))
+
+    // Only the quiet quarter of an hour is left out.
+    await helm('upgrade', { replicas: 2 }, '--reuse-values')
+    await until(t, () => isRolledOut(plane, namespace, 3))
+    kubelet.events.length = 0
+    await plane.call('PATCH', `/apis/autoscaling/v2/namespaces/${namespace}/horizontalpodautoscalers/events-bayou`, {
+      spec: { behavior: { scaleDown: { stabilizationWindowSeconds: 0 } } },
+    })
+    await until(t, async () => kubelet.events.length > 0 && (await isRolledOut(plane, namespace, 2)))
+    assert.deepEqual(kubelet.events, ['stop events-bayou-2 now'])
   }
 
   function storeOf(namespace: string): Values {
