@@ -72,7 +72,7 @@ export class FetchLeg {
   /** Whether the next response to the client should wait for this leg, because it would lack its offsets, or starve it. */
   isDue = false
   result: Result | null = null
-  readonly #to: Incarnation
+  readonly to: Incarnation
   readonly #owner: LegOwner
   /** Partitions that were added, changed and removed since the last fetch was sent. */
   #changed = new Set<Wanted>()
@@ -87,9 +87,11 @@ export class FetchLeg {
   #needsBytes = false
   #answeredMs = -Infinity
   #kept: { readonly lease: Lease; readonly timer: Timer } | null = null
+  /** Set while it reads ahead. */
+  #reserved: Lease | null = null
 
   constructor(to: Incarnation, owner: LegOwner) {
-    this.#to = to
+    this.to = to
     this.#owner = owner
   }
 
@@ -99,6 +101,11 @@ export class FetchLeg {
 
   get isFetching(): boolean {
     return this.#state === 'fetching'
+  }
+
+  /** Whether its fetch was sent before the client has asked for it. */
+  get isAhead(): boolean {
+    return this.#reserved !== null
   }
 
   /** Whether its fetch is about to end, so that another one can be sent. */
@@ -140,6 +147,13 @@ export class FetchLeg {
     if (this.#state !== 'fetching' || this.#changed.size === 0) return
     this.#state = 'hurried'
     this.#endStream()
+  }
+
+  /** Returns whether the budget has space to read ahead. If so, `launch` must follow. */
+  reserve(bytes: number): boolean {
+    const { budget } = this.#owner
+    this.#reserved = budget.covers(bytes) ? budget.take(new Set([ACCOUNT]), bytes) : null
+    return this.#reserved !== null
   }
 
   /** Only while `isIdle`. */
@@ -204,7 +218,7 @@ export class FetchLeg {
     this.#session = null
     const stream = new Stream(call.broker)
     void stream
-      .send(this.#to, call, closing, { waitMs: 0 })
+      .send(this.to, call, closing, { waitMs: 0 })
       .catch(unanswered)
       .catch((error: unknown) => this.#owner.failed(error))
       .finally(() => stream.end())
@@ -217,11 +231,11 @@ export class FetchLeg {
     let isAway = true
     try {
       const { places } = this.#owner
-      const placesZone = !this.#needsBytes && places.suits(this.#to) ? call.broker.zones.own : null
+      const placesZone = !this.#needsBytes && places.suits(this.to) ? call.broker.zones.own : null
       const options = { waitMs: maxWaitMs, placesZone, onHeld: (held: () => void) => (release = held) }
-      const response = await (this.#stream ??= new Stream(call.broker)).send<FetchResponse>(this.#to, call, request, options)
+      const response = await (this.#stream ??= new Stream(call.broker)).send<FetchResponse>(this.to, call, request, options)
       const memories: BatchMemory[] = []
-      this.#needsBytes = placesZone !== null && !this.#isClosed && !(await places.resolve(response, this.#to, launch.maxBytes, memories))
+      this.#needsBytes = placesZone !== null && !this.#isClosed && !(await places.resolve(response, this.to, launch.maxBytes, memories))
       isAway = this.#receive(response, launch, () => {
         release()
         releaseAll(memories)
@@ -230,6 +244,9 @@ export class FetchLeg {
       if (!(error instanceof PeerError)) throw error
       this.#session = null
       this.#endStream()
+    } finally {
+      this.#reserved?.release(ACCOUNT)
+      this.#reserved = null
     }
     if (this.#needsBytes && !isAway && this.result === null && this.#state === 'fetching' && !this.#isClosed)
       return await this.#fetch({ ...launch, maxWaitMs: 0 })

@@ -1,6 +1,7 @@
 /**
  * Forwards Fetch. The front keeps the client's partitions and its session (KIP-227), and has a leg for each of their leaders (`fetch-leg.ts`).
- * The client is answered as soon as one leg has a result. Partitions whose leader is away just have no records.
+ * The client is answered as soon as one leg has a result. Partitions whose leader is away just have no records. A client that is behind
+ * finds its next records at the front (`read-ahead.ts`).
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { FetchRequest, FetchResponse } from '../../protocol/messages/01-fetch.ts'
@@ -16,6 +17,7 @@ import type { Asked, LegOwner, Wanted } from './fetch-leg.ts'
 import { bundleOfPartition, leaderOf } from './leader-lookup.ts'
 import { topicKey } from './partitions.ts'
 import type { PlaceReads } from './place-reads.ts'
+import { ReadAhead } from './read-ahead.ts'
 import type { Call } from './stream.ts'
 
 const ACCOUNT = 'fetch sessions'
@@ -47,6 +49,7 @@ class FetchRelay implements LegOwner {
   readonly #legs = new Map<Incarnation, FetchLeg>()
   /** Partitions without records whose offsets the client has not got yet. */
   readonly #news = new Set<Wanted>()
+  readonly #ahead = new ReadAhead()
   #session: { readonly id: number; epoch: number } | null = null
   /** What all results depend on: the version and the isolation level of the requests. */
   #mode = ''
@@ -77,6 +80,7 @@ class FetchRelay implements LegOwner {
       const errorCode = this.#update(request, mode)
       if (errorCode !== KafkaError.NONE) return { errorCode, sessionId: 0, responses: [] }
     }
+    this.#ahead.requested()
     const isAffordable = this.#charge()
     if (!isAffordable && !isFull) {
       this.#clear()
@@ -94,7 +98,7 @@ class FetchRelay implements LegOwner {
       )
       await this.#collect(request, call, maxBytes)
       isSound = isAffordable
-      return this.#respond(isFull, call, maxBytes)
+      return this.#respond(isFull, request, call, maxBytes)
     } finally {
       this.#isFetching = false
       if (!isSound || this.#signal.aborted) this.#clear()
@@ -159,6 +163,7 @@ class FetchRelay implements LegOwner {
       wanted.asked = asked
       wanted.leg!.change(wanted)
     }
+    this.#ahead.named(wanted)
     return wanted
   }
 
@@ -207,6 +212,7 @@ class FetchRelay implements LegOwner {
     this.#legs.clear()
     this.#wanted.clear()
     this.#news.clear()
+    this.#ahead.clear()
     this.#session = null
     this.#failure = null
     this.#bytes = 0
@@ -235,7 +241,7 @@ class FetchRelay implements LegOwner {
         const limit = isSingle ? maxBytes : Math.min(maxBytes, LEG_BYTES_MAX)
         leg.launch({ request, call, maxWaitMs, maxBytes: limit, usesSession: this.#session !== null, isCutShort: maxWaitMs < leftMs })
       }
-      const awaited = legs.filter(leg => leg.isHurried || (leg.isFetching && launched.has(leg)))
+      const awaited = legs.filter(leg => leg.isHurried || (leg.isFetching && (launched.has(leg) || leg.isAhead)))
       let endMs = awaited.length === 0 ? untilMs : untilMs + (isSingle ? SINGLE_GRACE_MS : GRACE_MS)
       if (legs.some(leg => leg.result !== null))
         endMs = awaited.some(leg => leg.isDue || untilMs <= startedMs) ? startedMs + DUE_MS : -Infinity
@@ -254,7 +260,8 @@ class FetchRelay implements LegOwner {
   }
 
   /** Takes the oldest results that fit. */
-  #respond(isFull: boolean, { context }: Call, maxBytes: number): FetchResponse {
+  #respond(isFull: boolean, request: FetchRequest, call: Call, maxBytes: number): FetchResponse {
+    const { context } = call
     const ready = [...this.#legs.values()].filter(leg => leg.result !== null).sort((a, b) => a.result!.arrivedMs - b.result!.arrivedMs)
     const results = new Map<Wanted, PartitionResult>()
     const releases: (() => void)[] = []
@@ -270,11 +277,22 @@ class FetchRelay implements LegOwner {
       releases.push(release)
       total += bytes
     }
+    this.#ahead.responded(results)
     if (releases.length > 0) context.whenSent(() => releases.forEach(release => release()))
     const told = isFull ? this.#wanted.values() : new Set([...results.keys(), ...this.#news])
     const responses = byTopic(told, wanted => results.get(wanted) ?? wanted.state ?? unknownState(wanted))
     this.#news.clear()
+    this.#readAhead(request, call, total, maxBytes)
     return { errorCode: KafkaError.NONE, sessionId: this.#session?.id ?? 0, responses }
+  }
+
+  /** Each result that will have to be kept counts for the budget from now on, with the most that it may have. */
+  #readAhead(request: FetchRequest, call: Call, lastBytes: number, allowedBytes: number): void {
+    if (lastBytes > LEG_BYTES_MAX || this.#signal.aborted) return
+    const maxBytes = Math.min(allowedBytes, LEG_BYTES_MAX, 2 * lastBytes)
+    const isAble = (leg: FetchLeg): boolean => leg.isIdle && leg.to !== this.#broker.engine.incarnation && leg.reserve(maxBytes)
+    for (const leg of this.#ahead.guess(isAble))
+      leg.launch({ request, call, maxWaitMs: 0, maxBytes, usesSession: this.#session !== null, isCutShort: true })
   }
 }
 

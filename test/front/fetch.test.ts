@@ -161,3 +161,48 @@ test('large responses of several leaders arrive whole', async () => {
   }
   assert.deepEqual(read, [values, values])
 })
+
+/** A consumer that has read the first two of six records, one in each fetch. So the third is on its way. */
+async function behind(hasSession: boolean) {
+  const { topics, client, fetch, told } = await scene([b])
+  for (const value of 'abcdef') await write(topics[0], value)
+  const fetched = async (): Promise<number> =>
+    (await metric(b, 'bayou_fetched_bytes_total', { topic: topics[0]!.name })) / batchOf(['a']).length
+  const session = { sessionId: 0, sessionEpoch: hasSession ? 0 : -1 }
+  const next = async (offsets: Record<number, number>, options: FetchOptions = {}): Promise<string[]> => {
+    const response = await fetch(offsets, { ...session, maxBytes: batchOf(['a']).length, ...options })
+    if (hasSession) Object.assign(session, { sessionId: response.sessionId, sessionEpoch: session.sessionEpoch + 1 })
+    return told(response)
+  }
+  assert.deepEqual([await next([0]), await next([1])], [['0: 6 a'], ['0: 6 b']])
+  return { topics, client, next, fetched }
+}
+
+for (const hasSession of [false, true]) {
+  test(`the next records of a consumer that is behind are read before it asks, and once; session: ${hasSession}`, async () => {
+    const { next, fetched } = await behind(hasSession)
+    await eventually('the third record', async () => (await fetched()) === 3)
+    for (const [i, value] of Array.from('cdef').entries()) assert.deepEqual(await next([2 + i], { maxWaitMs: 0 }), [`0: 6 ${value}`])
+    assert.equal(await fetched(), 6)
+  })
+
+  test(`a consumer that does not go on gets what it asks for, and no more is read ahead; session: ${hasSession}`, async () => {
+    const { next, fetched } = await behind(hasSession)
+    // In a session, a partition that is not named keeps its offset.
+    assert.deepEqual(await next(hasSession ? {} : [1]), ['0: 6 b'])
+    assert.deepEqual(await next([4]), ['0: 6 e'])
+    assert.deepEqual(await next([0], { maxWaitMs: 0 }), ['0: 6 a'])
+    assert.equal(await fetched(), 6)
+  })
+}
+
+test('a consumer goes on through a move, and what was read ahead is freed when it leaves', async () => {
+  const before = await metric(front, 'bayou_front_memory_bytes')
+  const { topics, client, next } = await behind(true)
+  await cluster.move(topics[0]!.id, c)
+  // The new leader may read the table, and then has several records in a batch.
+  assert.match(String(await next([2])), /^0: 6 .*c/)
+  assert.match(String(await next([3])), /^0: 6 .*d/)
+  client.close()
+  await eventually('free memory', async () => (await metric(front, 'bayou_front_memory_bytes')) <= before)
+})

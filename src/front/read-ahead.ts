@@ -1,0 +1,76 @@
+/**
+ * Guesses the next fetch of a client that is behind, so that its leaders send the records while it is busy with the last ones. A guess is
+ * acted on only if the one before it was right: some clients pause or leave a partition out after each response.
+ */
+import { BATCH_HEADER_SIZE, batchSize, lastOffset } from '../../protocol/records/batch.ts'
+import type { PartitionResult } from '../fetch/partition-fetch.ts'
+import type { Asked, FetchLeg, Wanted } from './fetch-leg.ts'
+
+export class ReadAhead {
+  /** The offsets that follow the last response. */
+  readonly #expected = new Map<Wanted, number>()
+  /** The legs that have more records than that response had. */
+  readonly #behind = new Set<FetchLeg>()
+  /** What the client has really asked of the partitions that have a guess in its place. */
+  readonly #replaced = new Map<Wanted, Asked>()
+  #wasRight = false
+
+  /** To be called with the records and errors of each response. */
+  responded(results: ReadonlyMap<Wanted, PartitionResult>): void {
+    for (const [wanted, { records, highWatermark = -1 }] of results) {
+      const next = offsetAfter(records?.at(-1))
+      if (next === null) continue
+      this.#expected.set(wanted, next)
+      if (this.#wasRight && next < highWatermark) this.#behind.add(wanted.leg!)
+    }
+  }
+
+  /** Puts the guesses in place for each leg that is behind and `isAble`, and returns those legs. */
+  guess(isAble: (leg: FetchLeg) => boolean): FetchLeg[] {
+    const legs = new Set(this.#behind.values().filter(isAble))
+    this.#behind.clear()
+    for (const [wanted, fetchOffset] of this.#expected) {
+      if (wanted.leg === null || !legs.has(wanted.leg)) continue
+      this.#replaced.set(wanted, wanted.asked)
+      wanted.asked = { ...wanted.asked, fetchOffset }
+      wanted.leg.change(wanted)
+    }
+    return [...legs]
+  }
+
+  /** To be called for each partition that a request names. */
+  named(wanted: Wanted): void {
+    this.#replaced.delete(wanted)
+  }
+
+  /** To be called when a request has been applied. In a session, a partition that it does not name stays where the client had it. */
+  requested(): void {
+    for (const [wanted, asked] of this.#replaced) {
+      wanted.asked = asked
+      wanted.leg?.change(wanted)
+    }
+    const isRight = ([{ leg, asked }, offset]: [Wanted, number]): boolean => leg !== null && asked.fetchOffset === offset
+    const wasRight = this.#expected.size > 0 && this.#expected.entries().every(isRight)
+    this.clear()
+    this.#wasRight = wasRight
+  }
+
+  clear(): void {
+    this.#expected.clear()
+    this.#behind.clear()
+    this.#replaced.clear()
+    this.#wasRight = false
+  }
+}
+
+/** The offset after the last whole batch; null if there is none. */
+function offsetAfter(batches: Uint8Array | undefined): number | null {
+  let next: number | null = null
+  for (let at = 0; batches !== undefined && at + BATCH_HEADER_SIZE <= batches.length;) {
+    const size = batchSize(batches, at)
+    if (size < BATCH_HEADER_SIZE || at + size > batches.length) break
+    next = lastOffset(batches, at) + 1
+    at += size
+  }
+  return next
+}
