@@ -10,6 +10,7 @@ import type { BatchMemory } from '../../storage/partition/batch-memory.ts'
 import type { Address } from '../config/setting.ts'
 import { FrameAssembler } from '../server/frame-assembler.ts'
 import { SendQueue } from '../server/send-queue.ts'
+import { takeBuffer } from './spare-buffers.ts'
 
 /** `absent`: the address is unknown, refuses connections, or leads to another process. `slow`: it accepts them, but answers too late. */
 export type PeerFailure = 'absent' | 'slow' | 'broken'
@@ -93,7 +94,7 @@ export class Connection {
   /** `options.addresses` must not be empty. */
   constructor(options: ConnectionOptions) {
     this.#options = options
-    this.#frames = new FrameAssembler(options.responseBytesMax, true)
+    this.#frames = new FrameAssembler(options.responseBytesMax, true, options.isLink === true ? takeBuffer : undefined)
     // A correlation id.
     this.#frames.bytesMin = 4
     this.#connect(0)

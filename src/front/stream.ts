@@ -4,6 +4,7 @@ import { encodeRequestFrame } from '../../protocol/messages/header.ts'
 import type { BatchMemory } from '../../storage/partition/batch-memory.ts'
 import type { Incarnation } from '../../storage/types.ts'
 import type { Broker } from '../api/services.ts'
+import { SPARE_BYTES_MIN, returnBuffer } from '../client/spare-buffers.ts'
 import { PeerError, unanswered } from '../peers/peer-connection.ts'
 import type { RegisteredHandler } from '../server/dispatch.ts'
 import { Exchange } from '../server/exchange.ts'
@@ -43,7 +44,6 @@ const GRACE_MS = 15_000
 const TIMER_MS_MAX = 0x7fff_ffff
 const LENGTH_BYTES = 4
 const CORRELATION_ID_BYTES = 4
-const OWN_BUFFER_BYTES_MIN = 128 * 1024
 
 export class Stream {
   static #lastId = 0
@@ -109,8 +109,8 @@ export class Stream {
       : send(null))
     if (reply.errorCode !== KafkaError.NONE) throw new RequestLimitError('its leader has refused it')
     const response = reply.frame![0]!
-    // As `BatchMemory` does, and for its reason. A frame of this size has a buffer of its own.
-    if (response.length >= OWN_BUFFER_BYTES_MIN) options.onHeld?.(() => void (response.buffer as ArrayBuffer).transfer(0))
+    // A frame of this size has a buffer of its own.
+    if (response.length >= SPARE_BYTES_MIN) options.onHeld?.(() => returnBuffer(response.buffer as ArrayBuffer))
     context.leadersBusyMs += reply.busyMs
     metrics.forwarded(api.name, requestBytes, response.length)
     // The leader has held the same response, so there is no limit on its decoded size.

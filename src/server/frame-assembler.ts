@@ -52,9 +52,11 @@ export class FrameAssembler {
   #bigStepBytes = bigStepBytesMax
 
   readonly #isTrusted: boolean
+  readonly #allocate: (bytes: number) => Buffer
 
-  /** `isTrusted`: the sender is a broker, whose frames get their whole buffer at once. */
-  constructor(bytesMax: number, isTrusted = false) {
+  /** `isTrusted`: the sender is a broker, whose frames get their whole buffer at once. `allocatePart` is for frames that arrive in parts. */
+  constructor(bytesMax: number, isTrusted = false, allocatePart = (bytes: number): Buffer => Buffer.allocUnsafeSlow(bytes)) {
+    this.#allocate = allocatePart
     this.bytesMax = bytesMax
     this.#isTrusted = isTrusted
   }
@@ -173,7 +175,7 @@ export class FrameAssembler {
 
   #grow(needed: number): Buffer {
     const step = this.#isTrusted ? Infinity : Math.max(firstBytesMin, Math.min(needed * growth, this.#bigStepBytes), needed * 2)
-    const grown = Buffer.allocUnsafeSlow(Math.min(this.#length, step))
+    const grown = this.#allocate(Math.min(this.#length, step))
     if (this.#frame !== null) {
       this.#frame.copy(grown, 0, 0, this.#received)
       // Together, outgrown buffers are larger than the frame, and the memory budget does not count them.
