@@ -12,7 +12,6 @@
 import type { Clock } from '../env.ts'
 import { bodyBytes } from '../objects/keys.ts'
 import type { ObjectStore, PutOutcome } from '../objects/object-store.ts'
-import { withTimeout } from '../timeout.ts'
 
 /** A write that has taken this long, and longer for its size, counts as stuck. */
 const STUCK_MS = 1000
@@ -63,8 +62,8 @@ export class Resender {
     const settled = new AbortController()
     const send = (): Promise<PutOutcome> => store.putIfAbsent(key, body, settled.signal)
     const first = send()
-    let outcome = await withTimeout(this.#clock, earlyMs, first)
-    if (this.#credit < RESERVE + 1) outcome ??= await withTimeout(this.#clock, stuckMs - earlyMs, first)
+    let outcome = await this.#within(earlyMs, first)
+    if (this.#credit < RESERVE + 1) outcome ??= await this.#within(stuckMs - earlyMs, first)
     if (this.#credit < 1 || signal?.aborted === true) outcome ??= await first
     if (outcome === undefined) {
       this.#credit--
@@ -87,7 +86,15 @@ export class Resender {
       second.then(outcome => ({ outcome, other: first })),
     ])
     if (outcome.kind === 'exists') return (await Promise.race([found(), ifCreated(other)])) ?? outcome
-    return outcome.kind === 'unknown' ? ((await withTimeout(this.#clock, STUCK_MS, other)) ?? outcome) : outcome
+    return outcome.kind === 'unknown' ? ((await this.#within(STUCK_MS, other)) ?? outcome) : outcome
+  }
+
+  /** As `withTimeout`, whose signal would delay each acknowledgement. The write keeps the process alive. */
+  #within(ms: number, write: Promise<PutOutcome>): Promise<PutOutcome | undefined> {
+    return new Promise((resolve, reject) => {
+      const timer = this.#clock.schedule(ms, () => resolve(undefined))
+      void write.then(resolve, reject).then(() => timer.cancel())
+    })
   }
 
   #record(ms: number): void {

@@ -125,7 +125,7 @@ export function encodeName(name: string): string {
 }
 
 export function encodePath(key: string): string {
-  return `/${encodeName(key).replaceAll('%2F', '/')}`
+  return /^[\w./~-]*$/.test(key) ? `/${key}` : `/${encodeName(key).replaceAll('%2F', '/')}`
 }
 
 /** The parameters that have a value, in the order of their names, as signatures need them. */

@@ -10,6 +10,7 @@ import { encodeQuery } from '../bucket/bucket-client.ts'
 import type { BucketRequest } from '../bucket/bucket-client.ts'
 import type { HttpRequest } from '../http/http-pool.ts'
 import type { S3Credentials } from './credentials.ts'
+import { Hmac } from './hmac.ts'
 
 export interface SignerOptions {
   readonly host: string
@@ -20,7 +21,8 @@ export interface SignerOptions {
 
 export class S3Signer {
   readonly #options: SignerOptions
-  #signingKey: { readonly scope: string; readonly secret: string; readonly key: KeyObject } | null = null
+  #signingKey: { readonly scope: string; readonly secret: string; readonly key: Hmac } | null = null
+  #time = { second: NaN, at: '', scope: '' }
   /** How far the store's clock is ahead of ours. */
   #skewMs = 0
 
@@ -34,18 +36,15 @@ export class S3Signer {
     credentials: S3Credentials,
     tokenHeader = 'x-amz-security-token',
   ): Pick<HttpRequest, 'path' | 'headers'> {
-    const { host, region, service, clock } = this.#options
-    const at = signingTime(clock.now() + this.#skewMs)
-    const scope = `${at.slice(0, 8)}/${region}/${service}/aws4_request`
+    const { host } = this.#options
+    const { at, scope } = this.#now()
     const headers: Record<string, string> = { host, ...given, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', 'x-amz-date': at }
     if (credentials.sessionToken !== undefined) headers[tokenHeader] = credentials.sessionToken
     const names = Object.keys(headers).sort()
     const signed = names.join(';')
     const search = encodeQuery(query)
     const canonical = `${method}\n${path}\n${search}\n${names.map(name => `${name}:${headers[name]}\n`).join('')}\n${signed}\nUNSIGNED-PAYLOAD`
-    const signature = createHmac('sha256', this.#keyFor(scope, credentials.secretAccessKey))
-      .update(`AWS4-HMAC-SHA256\n${at}\n${scope}\n${hash('sha256', canonical)}`)
-      .digest('hex')
+    const signature = this.#keyFor(scope, credentials.secretAccessKey).of(`AWS4-HMAC-SHA256\n${at}\n${scope}\n${hash('sha256', canonical)}`)
     headers['authorization'] =
       `AWS4-HMAC-SHA256 Credential=${credentials.accessKeyId}/${scope}, SignedHeaders=${signed}, Signature=${signature}`
     return { path: search === '' ? path : `${path}?${search}`, headers }
@@ -58,10 +57,20 @@ export class S3Signer {
     if (theirs > 0 && theirs < Date.UTC(9999, 0)) this.#skewMs = theirs - this.#options.clock.now()
   }
 
-  /** The signing key of a day, region and secret. Kept as a KeyObject, so that a request need not create one. */
-  #keyFor(scope: string, secret: string): KeyObject {
+  /** The time and the scope of a signature, which change once a second at most. */
+  #now(): { readonly at: string; readonly scope: string } {
+    const { region, service, clock } = this.#options
+    const second = Math.floor((clock.now() + this.#skewMs) / 1000)
+    if (second === this.#time.second) return this.#time
+    const at = signingTime(second * 1000)
+    this.#time = { second, at, scope: `${at.slice(0, 8)}/${region}/${service}/aws4_request` }
+    return this.#time
+  }
+
+  /** The signing key of a day, region and secret. */
+  #keyFor(scope: string, secret: string): Hmac {
     if (this.#signingKey?.scope === scope && this.#signingKey.secret === secret) return this.#signingKey.key
-    const key = signingKey(scope, secret)
+    const key = new Hmac(signingKey(scope, secret).export())
     this.#signingKey = { scope, secret, key }
     return key
   }
