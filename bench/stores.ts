@@ -92,9 +92,9 @@ export async function measureLimit(store: BenchStore, seconds: number): Promise<
   }
 }
 
-/** Sends conditional PUTs of 4 KiB, one after the other, for that many seconds. Returns the milliseconds that each took. */
-export async function putLatencies(objects: ObjectStore, seconds: number): Promise<number[]> {
-  const body = randomBytes(smallBytes)
+/** Sends conditional PUTs, one after the other, for that many seconds. Returns the milliseconds that each took. */
+export async function putLatencies(objects: ObjectStore, seconds: number, bytes = smallBytes): Promise<number[]> {
+  const body = randomBytes(bytes)
   const run = randomBytes(6).toString('hex')
   const ms: number[] = []
   const end = performance.now() + seconds * 1000

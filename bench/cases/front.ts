@@ -5,8 +5,12 @@ import { Produce } from '../../protocol/messages/00-produce.ts'
 import { batchOf } from '../../test/storage/partition/support.ts'
 import { RawClient } from '../../test/support/raw-client.ts'
 import type { LoadFlags, LoadMode, LoadResult } from '../load.ts'
+import { kafkajsClientIds, kafkajsConsume, kafkajsProduce } from '../peers/kafkajs-rates.ts'
+import type { KafkajsLoad } from '../peers/kafkajs-rates.ts'
 import { UsageSampler, residentMb } from '../process-usage.ts'
+import type { Usage } from '../process-usage.ts'
 import { median } from '../stats.ts'
+import type { Numbers } from '../stats.ts'
 import type { Target } from '../target.ts'
 import type { Case, CaseContext } from './case.ts'
 import { bayouAlone, minios, p50, p99 } from './case.ts'
@@ -25,10 +29,26 @@ const RECONNECT_MS = 1000
 
 const common = { theme: 'Several brokers', subjects: bayouAlone, stores: minios } as const
 
+const cpuPerGb = { unit: 's/GB', better: 'lower' } as const
+const rateColumns: Case['columns'] = [
+  { key: 'ratio', title: 'through a front over direct', unit: '×', better: 'higher' },
+  { key: 'front', title: 'through a front', unit: 'MB/s', better: 'higher' },
+  { key: 'direct', title: 'direct', unit: 'MB/s', better: 'higher' },
+  { ...cpuPerGb, key: 'addedCpu', title: 'added CPU of the brokers' },
+  { ...cpuPerGb, key: 'frontMain', title: 'front, main thread' },
+  { ...cpuPerGb, key: 'frontOthers', title: 'front, other threads' },
+  { ...cpuPerGb, key: 'leaderMain', title: 'leader, main thread' },
+  { ...cpuPerGb, key: 'leaderOthers', title: 'leader, other threads' },
+  { ...cpuPerGb, key: 'directMain', title: 'direct, main thread' },
+  { ...cpuPerGb, key: 'directOthers', title: 'direct, other threads' },
+]
+
 export const frontCases: readonly Case[] = [
   rateCase('produce', 'unthrottled produce of 1 KiB'),
   rateCase('consume', 'consume of 1 KiB from memory'),
   rateCase('scan', 'consume of 1 KiB from memory by a client that decodes no records'),
+  kafkajsCase('produce', 'kafkajs produces records of 1 KiB in calls of 500 kB, four at once'),
+  kafkajsCase('consume', 'kafkajs consumes records of 1 KiB from memory with eachBatch'),
   latencyCase(),
   hangCase(),
 ]
@@ -38,22 +58,57 @@ function rateCase(mode: 'produce' | 'consume' | 'scan', about: string): Case {
     ...common,
     name: `front-${mode}`,
     about: `${about}, through a front and at the leader in turns; both brokers and the client share the machine`,
-    columns: [
-      { key: 'ratio', title: 'through a front over direct', unit: '×', better: 'higher' },
-      { key: 'front', title: 'through a front', unit: 'MB/s', better: 'higher' },
-      { key: 'direct', title: 'direct', unit: 'MB/s', better: 'higher' },
-      { key: 'addedCpu', title: 'added CPU of the brokers', unit: 's/GB', better: 'lower' },
-    ],
+    columns: rateColumns,
     async run(context) {
       const pair = await startPair(context)
-      if (mode !== 'produce')
-        await load(context, pair.leader, 'produce', { size: SIZE, records: Math.floor(HOT_BYTES / SIZE), seconds: 60 })
-      const flags = { seconds: secondsOf(context, 2, 1), warmup: 0.5 }
-      const rounds = await inTurns(context, pair, mode, flags)
-      const { ratio, front, direct } = compare(rounds, result => result.megabytesPerSecond!)
-      const cpu = compare(rounds, ({ cpuSeconds, records }) => cpuSeconds / ((records! * SIZE) / 1e9))
-      return { ratio, front, direct, addedCpu: cpu.added }
+      if (mode !== 'produce') await fill(context, pair)
+      const drive = franzGo(context, mode, { seconds: secondsOf(context, 2, 1), warmup: 0.5 })
+      return rateFigures(await inTurns(context, pair, mode === 'produce' ? untilFlushed(pair, drive) : drive))
     },
+  }
+}
+
+function kafkajsCase(mode: 'produce' | 'consume', about: string): Case {
+  return {
+    ...common,
+    name: `front-kafkajs-${mode}`,
+    about: `${about}; in turns its front is another broker, and the leader itself; both brokers and the client share the machine`,
+    columns: rateColumns,
+    async run(context) {
+      const pair = await startPair(context, ['--group-initial-rebalance-delay-ms', '0'])
+      if (mode === 'consume') await fill(context, pair)
+      const { address } = pair.leader
+      const { here, elsewhere } = await kafkajsClientIds(address)
+      const flags = { address, topic: 'bench', recordBytes: SIZE, seconds: secondsOf(context, 2, 1), warmup: 0.3 }
+      const loadAt = (target: Target): KafkajsLoad => ({ ...flags, clientId: target === pair.leader ? here : elsewhere })
+      const drive: Drive = mode === 'produce' ? untilFlushed(pair, to => kafkajsProduce(loadAt(to))) : to => kafkajsConsume(loadAt(to))
+      return rateFigures(await inTurns(context, pair, drive))
+    },
+  }
+}
+
+async function fill(context: CaseContext, { leader }: Pair): Promise<void> {
+  await load(context, leader, 'produce', { size: SIZE, records: Math.floor(HOT_BYTES / SIZE), seconds: 60 })
+  await flushed(leader)
+}
+
+function rateFigures(rounds: readonly Round<Measured>[]): Numbers {
+  const perGb = (seconds: (result: Measured) => number) => compare(rounds, result => seconds(result) / ((result.records! * SIZE) / 1e9))
+  const others = ({ cpuSeconds, mainSeconds }: Usage): number => cpuSeconds - mainSeconds
+  const { ratio, front, direct } = compare(rounds, result => result.megabytesPerSecond!)
+  const leaderMain = perGb(({ atLeader }) => atLeader.mainSeconds)
+  const leaderOthers = perGb(({ atLeader }) => others(atLeader))
+  return {
+    ratio,
+    front,
+    direct,
+    addedCpu: perGb(({ atLeader, atFront }) => atLeader.cpuSeconds + atFront.cpuSeconds).added,
+    frontMain: perGb(({ atFront }) => atFront.mainSeconds).front,
+    frontOthers: perGb(({ atFront }) => others(atFront)).front,
+    leaderMain: leaderMain.front,
+    leaderOthers: leaderOthers.front,
+    directMain: leaderMain.direct,
+    directOthers: leaderOthers.direct,
   }
 }
 
@@ -70,9 +125,12 @@ function latencyCase(): Case {
     async run(context) {
       const pair = await startPair(context)
       const flags = { seconds: secondsOf(context, 2, 1), warmup: 0.5 }
-      const p50Of = (result: LoadResult): number => result.latencyMs!.p50
-      const produce = compare(await inTurns(context, pair, 'latency', flags), p50Of)
-      const endToEnd = compare(await inTurns(context, pair, 'bursts', { ...flags, smooth: true, rate: 200, burst: 1, linger: 0 }), p50Of)
+      const p50Of = (result: Measured): number => result.latencyMs!.p50
+      const produce = compare(await inTurns(context, pair, franzGo(context, 'latency', flags)), p50Of)
+      const endToEnd = compare(
+        await inTurns(context, pair, franzGo(context, 'bursts', { ...flags, smooth: true, rate: 200, burst: 1, linger: 0 })),
+        p50Of,
+      )
       return { addedMs: produce.added, addedEndToEndMs: endToEnd.added, direct: produce.direct }
     },
   }
@@ -141,21 +199,35 @@ interface Round<T> {
   readonly direct: T
 }
 
-/** With the CPU time of both brokers. */
-type Measured = LoadResult & { readonly cpuSeconds: number }
+type Outcome = Pick<LoadResult, 'records' | 'megabytesPerSecond' | 'latencyMs'>
+/** Runs a load through this broker. */
+type Drive = (target: Target) => Promise<Outcome>
+type Measured = Outcome & { readonly atLeader: Usage; readonly atFront: Usage }
+
+/** So that the flush of its records counts for a load, and does not slow the next one down. */
+function untilFlushed({ leader }: Pair, drive: Drive): Drive {
+  return async target => {
+    const outcome = await drive(target)
+    await flushed(leader)
+    return outcome
+  }
+}
+
+function franzGo(context: CaseContext, mode: LoadMode, flags: LoadFlags): Drive {
+  return target => load(context, target, mode, { size: SIZE, ...flags })
+}
 
 /** Returns the results of each round. One more warms both ways up, and every other one is in reverse order. */
-async function inTurns(context: CaseContext, { leader, front }: Pair, mode: LoadMode, flags: LoadFlags): Promise<Round<Measured>[]> {
+async function inTurns(context: CaseContext, { leader, front }: Pair, drive: Drive): Promise<Round<Measured>[]> {
   const forwarded = async (): Promise<number> => (await front.metrics())['bayou_front_bytes_total'] ?? 0
   const measure = async (target: Target): Promise<Measured> => {
     const before = await forwarded()
     const samplers = await Promise.all([leader, front].map(({ pid }) => UsageSampler.start(pid)))
-    const result = await load(context, target, mode, { size: SIZE, ...flags })
-    if (mode === 'produce') await flushed(leader)
+    const result = await drive(target)
     const used = await Promise.all(samplers.map(sampler => sampler.stop()))
     const isForwarded = (await forwarded()) > before + SIZE
     if (isForwarded !== (target === front)) throw new Error('the load has not taken the way that it should')
-    return { ...result, cpuSeconds: used[0]!.cpuSeconds + used[1]!.cpuSeconds }
+    return { ...result, atLeader: used[0]!, atFront: used[1]! }
   }
   const rounds: Round<Measured>[] = []
   while (rounds.length <= (context.quick ? 1 : ROUNDS)) {

@@ -52,7 +52,7 @@ function latencyCase(
   return {
     name,
     theme: 'Latency',
-    about: `one record of 100 B after the other with ${client}, acks=all, one in flight; raw conditional PUTs of 4 KiB alternate with it`,
+    about: `one record of 100 B after the other with ${client}, acks=all, one in flight; raw conditional PUTs of the size of its segments alternate with it`,
     subjects: brokers,
     stores,
     columns: [
@@ -67,25 +67,34 @@ function latencyCase(
       await load(context, target, 'create', { topic: 'one' })
       // Runtimes compile a function after hundreds or thousands of calls.
       await produce(context, target, context.quick ? 2 : 5)
-      const raw: number[] = []
+      const bytes = await segmentBytes(target)
+      const raw: Quantiles[] = []
       const produced: Pick<Quantiles, 'p50' | 'p99'>[] = []
       const meter = await Meter.start(target)
-      const slices = context.quick ? 2 : 4
+      const slices = context.quick ? 2 : 8
       const seconds = secondsOf(context, 8, 4) / slices
       for (let i = 0; i < slices; i++) {
-        raw.push(...(await putLatencies(objects, seconds / 2)))
+        raw.push(quantiles(await putLatencies(objects, seconds / 2, bytes)))
         produced.push(await produce(context, target, seconds))
       }
       const cost = await meter.stop()
       await objects.close()
       await target.stop()
-      const put = quantiles(raw)
+      const put = { p50: median(raw.map(slice => slice.p50)), p99: median(raw.map(slice => slice.p99)) }
+      const ratioOf = (key: 'p50' | 'p99'): number => median(produced.map((slice, i) => slice[key] / raw[i]![key]))
       const times = { p50Ms: median(produced.map(slice => slice.p50)), p99Ms: median(produced.map(slice => slice.p99)) }
       // Kafka does not write to this store, so a ratio to its raw PUTs would mean nothing.
-      const ratios: Numbers = target.subject === 'kafka' ? {} : { ratioP50: times.p50Ms / put.p50, ratioP99: times.p99Ms / put.p99 }
+      const ratios: Numbers = target.subject === 'kafka' ? {} : { ratioP50: ratioOf('p50'), ratioP99: ratioOf('p99') }
       return { ...times, ...ratios, rawP50Ms: put.p50, rawP99Ms: put.p99, ...cost }
     },
   }
+}
+
+/** The mean size of the segments that Bayou has written; undefined for other brokers. */
+async function segmentBytes(target: Target): Promise<number | undefined> {
+  if (target.subject !== 'bayou') return undefined
+  const metrics = await target.metrics()
+  return Math.round(metrics['bayou_store_bytes_total{cause="lane",operation="putIfAbsent"}']! / metrics['bayou_lane_segments_total']!)
 }
 
 function transactionsCase(name: string, records: number, partitions: number): Case {
