@@ -46,7 +46,7 @@ const suitesOf = (clients: string): string => `node test/conformance/run.ts --tu
 
 /** Each set has its own fixed seeds, and its own await points of the systematic modes. */
 function simulation(set: number): Stage {
-  const seeds = { random: 100, damaged: 17, cluster: 10, clusterShort: 200, clusterRounds: 50, laneStores: 30 }
+  const seeds = { random: 100, damaged: 17, cluster: 10, clusterShort: 200, clusterRounds: 35, clusterReshards: 15, laneStores: 30 }
   const runs = Object.entries(seeds).map(([mode, count]) => `--mode ${mode} --seeds ${count} --from ${1 + (set - 1) * count}`)
   runs.push(`--seeds 0 --step 33 --from ${1 + (set - 1) * 11}`)
   return stage(`simulation-${set}`, 200, ...runs.map(flags => `node test/simulation/main.ts ${flags}`))
@@ -115,7 +115,7 @@ export const suites: readonly Suite[] = [
     always: [
       stage('failover-balancer', 50, failover('and restart: coordinator', '--balancer')),
       stage('failover-zones', 55, failover('and restart: other', '--zones')),
-      stage('failover-upgrade', 70, failover('rolling', '--upgrade')),
+      stage('failover-upgrade', 100, failover('rolling|splits', '--upgrade')),
     ],
     more: [
       stage('faults-1', 200, failover('and restart: coordinator|SIGSTOP: coordinator|moves')),
@@ -123,7 +123,7 @@ export const suites: readonly Suite[] = [
       stage('faults-3', 200, failover('SIGTERM: coordinator|scaling|hangs: coordinator')),
       stage('faults-4', 160, failover('restart: other|SIGTERM: other')),
       stage('faults-5', 160, failover('SIGSTOP: other|resets')),
-      stage('balancer-moves', 120, failover('moves|rolling', '--balancer')),
+      stage('balancer-moves', 150, failover('moves|rolling|splits', '--balancer')),
       stage('balancer-parcels', 80, failover('and restart: coordinator', '--balancer', '--parcels')),
     ],
   },

@@ -30,6 +30,8 @@ export interface SpreaderOptions extends InternalPlacement {
 
 /** The interval of checks, which make no request unless there is work. */
 const CHECK_MS = 1000
+/** The interval doubles up to this while a split has to wait. */
+const CHECK_MAX_MS = 30_000
 /** For so long the brokers must have been the same, so that those that start together cause one split. */
 const SPLIT_AFTER_MS = 2000
 
@@ -38,6 +40,8 @@ export class Spreader {
   #brokers = ''
   #changedMs = 0
   #hasWarned = false
+  /** Attempts in a row at which a split had to wait. */
+  #waits = 0
 
   constructor(options: SpreaderOptions) {
     this.#options = options
@@ -48,7 +52,7 @@ export class Spreader {
     const { env, log } = this.#options
     while (!signal.aborted) {
       try {
-        await env.clock.sleep(CHECK_MS * (0.5 + env.random()), signal)
+        await env.clock.sleep(Math.min(CHECK_MS * 2 ** this.#waits, CHECK_MAX_MS) * (0.5 + env.random()), signal)
         await this.#step()
       } catch (err) {
         if (!signal.aborted) log.warn({ err }, 'a background task failed and will be tried again')
@@ -58,6 +62,8 @@ export class Spreader {
 
   async #step(): Promise<void> {
     const { journal, engine, topics, log } = this.#options
+    const waits = this.#waits
+    this.#waits = 0
     if (this.#plan() === null) return
     // Several coordinators must agree on the numbers of partitions, and know the topic to which a marker goes.
     for (const name of [OFFSETS_TOPIC, TRANSACTIONS_TOPIC]) {
@@ -67,8 +73,9 @@ export class Spreader {
     await journal.poll()
     const plan = this.#plan()
     if (plan === null) return
-    log.info({ before: plan.bundles.length, after: plan.into.length }, 'dividing the groups and transactions anew among the brokers')
-    await engine.bundles.reshard(plan)
+    if (waits === 0)
+      log.info({ before: plan.bundles.length, after: plan.into.length }, 'dividing the groups and transactions anew among the brokers')
+    if (!(await engine.bundles.reshard(plan))) this.#waits = waits + 1
   }
 
   #plan(): Resharding | null {

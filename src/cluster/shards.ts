@@ -7,7 +7,8 @@ import type { JournalChange, TopicRecord } from '../../storage/journal/entries.t
 import { isSpread } from '../../storage/journal/internal-bundles.ts'
 import { brokersBelow, raisesTo } from '../../storage/journal/levels.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
-import { shardConfig, shardCount, shardIndexOf, shardWidth, shardsProblem } from '../../storage/journal/shards.ts'
+import { mayChangeShards } from '../../storage/journal/resharding.ts'
+import { levelOfShards, shardConfig, shardCount, shardIndexOf, shardWidth, shardsProblem } from '../../storage/journal/shards.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import { requiredCount } from './coordinator-placement.ts'
 import { topicError } from './topic-outcome.ts'
@@ -34,13 +35,19 @@ export function allowShards(state: JournalState, before: TopicRecord | null, aft
   const hasWidth = shardWidth(after) !== Infinity
   if (hasWidth && (after.internal || isAttached(after)))
     return topicError(KafkaError.INVALID_CONFIG, `An ${after.internal ? 'internal' : 'attached'} topic cannot have ${shardConfig}.`)
-  const problem = shardsProblem(before, after)
+  const problem = shardsProblem(after)
   const isGrowing = before !== null && before.partitions < after.partitions
   if (problem !== null) return topicError(isGrowing ? KafkaError.INVALID_PARTITIONS : KafkaError.INVALID_CONFIG, problem)
+  if (after.shards !== before?.shards && !after.internal && !mayChangeShards(after))
+    return topicError(
+      KafkaError.INVALID_CONFIG,
+      `The partitions of a mirror cannot change their shard. Promote it before you alter ${shardConfig}.`,
+    )
   // Also for a single shard: a broker of an earlier release would add partitions to it.
-  if (!hasWidth || state.level >= shardsLevel) return []
-  const behind = brokersBelow(state, shardsLevel)
-  if (behind.length === 0) return raisesTo(state, shardsLevel)
-  const reason = `${shardConfig} needs all brokers to run a release that can split topics. Upgrade these brokers: ${behind.join(', ')}.`
+  const level = Math.max(hasWidth ? shardsLevel : 1, levelOfShards(after))
+  if (state.level >= level) return []
+  const behind = brokersBelow(state, level)
+  if (behind.length === 0) return raisesTo(state, level)
+  const reason = `This value of ${shardConfig} needs all brokers to run a release that has it. Upgrade these brokers: ${behind.join(', ')}.`
   return topicError(KafkaError.POLICY_VIOLATION, reason)
 }

@@ -3,7 +3,7 @@
  * what they do here. CreateTopics and the alter APIs validate against this table, DescribeConfigs prints it. Configs that nothing here acts
  * on are kept and shown all the same, because clients set them and compare them with what they have set.
  */
-import { FIXED_SHARDS_MAX, shardConfig } from '../../storage/journal/shards.ts'
+import { SHARDS_MAX, shardConfig } from '../../storage/journal/shards.ts'
 import { settingOf } from '../config/settings.ts'
 import type { Config, SettingName } from '../config/settings.ts'
 import {
@@ -358,7 +358,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     type: 'int',
     default: '0',
     check: int(0),
-    documentation: `Splits the topic into at most ${FIXED_SHARDS_MAX} shards of so many consecutive partitions, which have a leader each and share the table. 0: all partitions have one leader. Partitions never change their shard, so an existing topic takes no value below its number of partitions, and is split when partitions are added.`,
+    documentation: `Divides the topic into at most ${SHARDS_MAX} shards of so many consecutive partitions, which have a leader each and share the table. It can be altered under load, and a value of at least the number of partitions keeps the topic whole. 0: the brokers split the topic when it is too busy for one of them, and join it when it has been quiet.`,
   },
   attachment(
     'bayou.attach.table',

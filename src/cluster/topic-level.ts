@@ -25,7 +25,7 @@ export function allowTopic(
   const level = levelOf(after.configs, config)
   if ('kind' in forShards || level < schemasLevel || state.level >= level || after.internal) return forShards
   const behind = brokersBelow(state, level)
-  if (behind.length === 0) return raisesTo(state, level)
+  if (behind.length === 0) return raisesTo(state, Math.max(level, state.level + forShards.length))
   // The settings of the broker must not keep topics from being created. Their messages stay whole until a flush can raise the level.
   if (levelOf({}, config) >= level) return forShards
   const reason = `These configs of values or keys need all brokers to run a release that has them. Upgrade these brokers: ${behind.join(', ')}.`

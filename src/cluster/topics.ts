@@ -12,6 +12,7 @@ import { brokersBelow, raisesTo } from '../../storage/journal/levels.ts'
 import { isMirror } from '../../storage/journal/links.ts'
 import { attachedLocation, isAttached, newLocation, ownLocation } from '../../storage/journal/locations.ts'
 import { collisionKey, lengthOf, topicByName } from '../../storage/journal/state.ts'
+import { withConfigs } from '../../storage/journal/shards.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import type { PartitionLog } from '../../storage/partition/types.ts'
 import type { Config } from '../config/settings.ts'
@@ -325,7 +326,7 @@ export class Topics {
       const growth = { before: lengthOf(topic.configs), after: lengthOf(own), ownerBefore: topic.configsOwner, owner: options.owner }
       const tooMuch = configsGrowthProblem(state, growth)
       if (tooMuch !== null) return error(KafkaError.POLICY_VIOLATION, tooMuch)
-      const raised = allowTopic(state, topic, { ...topic, configs: own }, this.#deps.config)
+      const raised = allowTopic(state, topic, withConfigs(topic, own), this.#deps.config)
       return 'kind' in raised ? raised : [...raised, { type: 'topic-configs-set', id: topic.id, configs: own, ...ownerAfter(growth) }]
     }
     const early = build(journal.state)

@@ -10,6 +10,8 @@ import type { AppendedCalls, AppendedDependencies, AppendedTopic, Offsets, Wante
 export class AllPartitions {
   readonly #topic: AppendedTopic
   readonly #deps: AppendedDependencies
+  /** As of `#shards`. */
+  readonly #record: AppendedTopic['record']
   readonly #shards: Shards<AppendedCalls>
   /** Other shards that have reserved offsets, with the ends of these. */
   readonly #reserved = new Map<Uuid, Offsets>()
@@ -18,6 +20,7 @@ export class AllPartitions {
   constructor(topic: AppendedTopic, deps: AppendedDependencies) {
     this.#topic = topic
     this.#deps = deps
+    this.#record = topic.record
     this.#shards = deps.shardsOf(topic)
   }
 
@@ -64,7 +67,7 @@ export class AllPartitions {
   }
 
   #shardOf(partition: number): Uuid {
-    const id = this.#shards.ids[shardIndexOf(this.#topic.record, partition)]
+    const id = this.#shards.ids[shardIndexOf(this.#record, partition)]
     if (id === undefined) throw new StoreError('unavailable', 'the topic has changed')
     return id
   }

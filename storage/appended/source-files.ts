@@ -15,7 +15,7 @@ import type { CommittedFile } from '../flush/committed-files.ts'
 import { fileStats } from '../flush/file-stats.ts'
 import { assertLed } from '../flush/table-position.ts'
 import { schemasLevel } from '../journal/cluster-changes.ts'
-import { shardWidth } from '../journal/shards.ts'
+import { shardBlock } from '../journal/shards.ts'
 import { timestampMsMax } from '../limits.ts'
 import { inputsOf, rangesOf, writeFile } from '../maintenance/rewriting.ts'
 import { assertKey, bodyBytes } from '../objects/keys.ts'
@@ -250,7 +250,7 @@ export class SourceFiles {
       const numbered = await parquet.numberRows({
         ...request,
         rowGroup,
-        shardWidth: shardWidth(topic.record),
+        shardWidth: shardBlock(topic.record),
         nextOffsets,
         hasTemplates: takesTemplates && hasTemplateColumn(topic.table.snapshot.metadata),
       })

@@ -1,4 +1,5 @@
 /** The object that a broker overwrites to show that it works, and that tells others of its traffic (docs/FORMATS.md, "Heartbeats"). */
+import { atOnce } from '../at-once.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { jsonFields } from '../journal/json-fields.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
@@ -14,6 +15,7 @@ export interface Traffic {
 
 const LISTED_MAX = 64
 const BYTES_MAX = 64 * 1024
+const READS_AT_ONCE = 16
 
 /** Lists the busiest bundles. Throws StoreErrors. */
 export async function writeHeartbeat(store: ObjectStore, incarnation: Incarnation, count: number, traffic: Traffic): Promise<void> {
@@ -26,6 +28,17 @@ export async function writeHeartbeat(store: ObjectStore, incarnation: Incarnatio
 export async function readHeartbeat(store: ObjectStore, incarnation: Incarnation): Promise<string | null> {
   const bytes = await store.get(heartbeatKey(incarnation), BYTES_MAX)
   return bytes === null ? null : new TextDecoder().decode(bytes)
+}
+
+/** Adds the traffic of brokers to `reports`. Throws StoreErrors. */
+export async function readPeerTraffic(
+  store: ObjectStore,
+  peers: readonly { readonly incarnation: Incarnation }[],
+  reports: Map<Incarnation, Traffic>,
+): Promise<void> {
+  await atOnce(READS_AT_ONCE, peers, async ({ incarnation }) => {
+    reports.set(incarnation, trafficOf(await readHeartbeat(store, incarnation)))
+  })
 }
 
 /** A heartbeat that is missing or cannot be decoded reports no traffic. */

@@ -1,6 +1,6 @@
 /**
  * A broker process as a member of its cluster (docs/CLUSTER.md, "Heartbeats and balance"): it shows that it works, fences brokers that do
- * not, and moves bundles. Without peers it only polls the journal. Before `join` it does nothing.
+ * not, and moves, splits and joins bundles. Without peers it only polls the journal. Before `join` it does nothing.
  */
 import { StorageEngine } from '../engine/engine.ts'
 import type { EngineDependencies } from '../engine/engine-dependencies.ts'
@@ -20,6 +20,7 @@ import { JournalFollower } from './journal-follower.ts'
 import { Mover } from './mover.ts'
 import { claimAddresses } from './own-address.ts'
 import { Placement } from './placement.ts'
+import { Resharder } from './resharder.ts'
 import { confirmSameStore } from './same-store.ts'
 import { TrafficMeter } from './traffic-meter.ts'
 import { Watcher } from './watcher.ts'
@@ -74,7 +75,8 @@ export class ClusterMember {
       throw error
     }
     const { context, watcher } = this.#parts!
-    void new Mover({ ...context, bundles: this.#engine.bundles, overdue: () => watcher.overdue() }).run()
+    const moving = { ...context, bundles: this.#engine.bundles, overdue: () => watcher.overdue() }
+    for (const loop of [new Mover(moving), new Resharder(moving)]) void loop.run()
     return this.#engine
   }
 

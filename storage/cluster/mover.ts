@@ -1,5 +1,4 @@
 /** Moves bundles of this process to other brokers: at once if they must not stay, and from time to time for balance. */
-import { atOnce } from '../at-once.ts'
 import type { LedBundles } from '../engine/led-bundles.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { liveIncarnations } from '../journal/cluster-state.ts'
@@ -8,7 +7,7 @@ import { storedTopicOfShard } from '../journal/kept-topics.ts'
 import type { Incarnation } from '../types.ts'
 import { Alarm, peersOf, within } from './context.ts'
 import type { MemberContext, MoveReason } from './context.ts'
-import { readHeartbeat, trafficOf } from './heartbeat-object.ts'
+import { readPeerTraffic } from './heartbeat-object.ts'
 import type { Traffic } from './heartbeat-object.ts'
 import { Loads, mayLeadMisplaced } from './loads.ts'
 import { BUSY_BROKER, balancingMoves, requiredMoves } from './plans.ts'
@@ -24,7 +23,6 @@ export interface MoverConfig extends MemberContext {
 const RESTING_CHECKS = 10
 /** After a broker has joined, the others balance in so many turns, so that each sees the moves of those before it. */
 const TURNS = 8
-const READS_AT_ONCE = 16
 const NAMED_MAX = 10
 /** Time for the requests of clients that were told of this coordinator just before it began to drain. */
 const COORDINATOR_GRACE_MS = 250
@@ -106,9 +104,7 @@ export class Mover {
 
   async #readTraffic(reports: Map<Incarnation, Traffic>): Promise<void> {
     const { store, journal, incarnation: own } = this.#deps
-    await atOnce(READS_AT_ONCE, peersOf(journal.state, own), async ({ incarnation }) => {
-      reports.set(incarnation, trafficOf(await readHeartbeat(store, incarnation)))
-    })
+    await readPeerTraffic(store, peersOf(journal.state, own), reports)
   }
 
   #plan(reports: ReadonlyMap<Incarnation, Traffic>, balances: boolean): Move[] {

@@ -13,7 +13,7 @@ export function partitionOfTxn({ appId }: Txn): number {
   return Number(appId.split('/')[2])
 }
 
-/** The actions of a commit of Bayou for which a shard answers: all, those of its partitions in a joint flush, or null. */
+/** The actions of a commit of Bayou for which a shard answers: all, those of its partitions in a flush of several shards, or null. */
 export function shareOf(commit: Commit, shard: PartitionRange | undefined): Commit | null {
   const { bayouShard = 0, bayouJoint } = commit.commitInfo ?? {}
   // Any shard may have to put the table back in its place.
@@ -21,10 +21,14 @@ export function shareOf(commit: Commit, shard: PartitionRange | undefined): Comm
   const txns = commit.txns.filter(txn => hasPartition(shard, partitionOfTxn(txn)))
   // A hand-over cannot be made again in parts. The first shard and those with new rows answer for all of it.
   if ((shard.first === 0 ? commit.txns : txns).some(({ appId }) => appId.endsWith(appendedSuffix))) return commit
-  if (bayouJoint !== true) return bayouShard === shard.first ? commit : null
+  // The shard that has made it may have been split or joined since.
+  const isMaker = hasPartition(shard, bayouShard)
+  const isForeign = (txn: Txn): boolean => partitionOfTxn(txn) >= 0 && !hasPartition(shard, partitionOfTxn(txn))
+  const isShared = bayouJoint === true || (isMaker ? commit.txns.some(isForeign) : txns.length > 0)
+  if (!isShared) return isMaker ? commit : null
   const adds = addsOf(commit, shard)
   // A commit that repeats a joint one may also undo merges. The shard that has made it answers for that.
-  const removes = bayouShard === shard.first ? commit.removes : []
+  const removes = isMaker ? commit.removes : []
   return txns.length + adds.length + removes.length === 0 ? null : { ...commit, txns, adds, removes }
 }
 

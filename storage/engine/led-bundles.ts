@@ -5,6 +5,7 @@
  *
  * A bundle without hops has nothing to recover, and is served at once.
  */
+import { isUnsettled } from '../appended/reservations.ts'
 import type { BundleId, Resharding } from '../journal/cluster-changes.ts'
 import { leadsAt } from '../journal/cluster-state.ts'
 import { withLeaders } from '../journal/state.ts'
@@ -13,6 +14,7 @@ import type { LaneCheckpoints } from '../recovery/lane-checkpoints.ts'
 import { restoreLogs } from '../recovery/log-restoration.ts'
 import { recover } from '../recovery/recovery.ts'
 import type { RecoveryDependencies } from '../recovery/recovery.ts'
+import { allowsResharding } from '../recovery/resharded-transfer.ts'
 import type { Settlement } from '../recovery/settlement.ts'
 import { resumeTables } from '../recovery/table-resumption.ts'
 import type { Destination, Transfers } from '../recovery/transfers.ts'
@@ -110,32 +112,40 @@ export class LedBundles {
    * Gives those of the bundles that are `serving` to another broker. Resolves when they have left, or when this process is fenced or stops.
    * If `to` no longer serves, they arrive here again. Several moves may run at once.
    */
-  move(bundles: readonly BundleId[], to: Incarnation): Promise<void> {
-    return this.#send(bundles, to)
+  async move(bundles: readonly BundleId[], to: Incarnation): Promise<void> {
+    await this.#send(bundles, to)
   }
 
-  /** Splits or joins shards, like a move. Nothing happens unless all of them are `serving`, and their transactions and the journal allow it. */
-  async reshard(resharding: Resharding): Promise<void> {
-    if (canReshard(this.#deps.journal.state, resharding)) await this.#send(resharding.bundles, resharding)
+  /**
+   * Splits or joins shards, like a move. Nothing happens unless all of them are `serving`, and their transactions and the journal allow it.
+   * Returns whether the journal has the change.
+   */
+  async reshard(resharding: Resharding): Promise<boolean> {
+    const { journal, topics } = this.#deps
+    const { bundles } = resharding
+    if (!canReshard(journal.state, resharding) || bundles.some(id => this.statusOf(id) !== 'serving')) return false
+    if (resharding.into.length > 1) for (const topic of bundles.flatMap(id => topics.of(id))) topic.prepareSplit()
+    return await this.#send(bundles, resharding)
   }
 
-  async #send(bundles: readonly BundleId[], to: Destination): Promise<void> {
+  async #send(bundles: readonly BundleId[], to: Destination): Promise<boolean> {
     const { env, topics, transfers, settlement, observer, signal } = this.#deps
     const served = (): LedBundle[] => [...new Set(bundles)].flatMap(id => (this.statusOf(id) === 'serving' ? [this.#bundles.get(id)!] : []))
     const flushes = served().flatMap(({ id }) => topics.of(id).map(topic => topic.flushNow()))
     await withTimeout(env.clock, FLUSH_WAIT_MS, Promise.all(flushes))
     const leaving = served()
-    if (leaving.length < (typeof to === 'number' ? 1 : bundles.length) || signal.aborted || this.#deps.isReadOnly) return
+    if (leaving.length < (typeof to === 'number' ? 1 : bundles.length) || signal.aborted || this.#deps.isReadOnly) return false
     const moved = leaving.flatMap(({ id }) => topics.of(id))
-    if (typeof to !== 'number' && !moved.every(bundles.length === 1 ? maySplit : mayJoin)) return
+    if (typeof to !== 'number' && (moved.some(isUnsettled) || !allowsResharding(moved, to))) return false
     const startedMs = env.clock.monotonic()
     for (const led of leaving) led.status = 'leaving'
     for (const { id } of leaving) settlement.forget(id)
     this.#announce(leaving)
-    await transfers.send(new Map(leaving.map(({ id, epoch }) => [id, epoch])), moved, to)
+    const isDone = await transfers.send(new Map(leaving.map(({ id, epoch }) => [id, epoch])), moved, to)
     const toIncarnation = typeof to === 'number' ? to : to.into.map(({ leader }) => leader)
     if (!signal.aborted)
       observer.info('moved', { topics: moved.length, toIncarnation, millis: Math.round(env.clock.monotonic() - startedMs) })
+    return isDone
   }
 
   /** This process is fenced or stops: all bundles are `elsewhere`. */
@@ -221,8 +231,8 @@ export class LedBundles {
     for (const topic of all) topic.phase = 'serving'
     topics.sync({ isForced: true })
     const checked = (): void => {
-      const isUnsettled = ({ id, status }: LedBundle): boolean => status === 'serving' && journal.state.leaders.get(id)?.hops.length !== 0
-      for (const led of serving.filter(isUnsettled)) settlement.add(led.id, led.epoch, received.get(led)!)
+      const hasHops = ({ id, status }: LedBundle): boolean => status === 'serving' && journal.state.leaders.get(id)?.hops.length !== 0
+      for (const led of serving.filter(hasHops)) settlement.add(led.id, led.epoch, received.get(led)!)
     }
     const resume = async (): Promise<void> => {
       await resumeTables(all, services, checked)
@@ -261,14 +271,4 @@ export class LedBundles {
   #announce(changed: readonly LedBundle[]): void {
     for (const { id, status } of changed) for (const listener of this.#listeners) listener(id, status)
   }
-}
-
-/** A flush may have left out a transaction because of its part in another partition. A new shard would not know that, and skip its own part. */
-function maySplit({ logs }: LedTopic): boolean {
-  return logs.every(log => log.endedTransactions.every(({ committed, whole }) => !committed || whole.parts.length + whole.open === 1))
-}
-
-/** Each shard numbers its transactions by itself, so those of two shards would be mixed up. */
-function mayJoin({ logs, hasPending }: LedTopic): boolean {
-  return !hasPending && logs.every(log => log.transactions?.isIdle !== false)
 }

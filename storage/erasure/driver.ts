@@ -11,7 +11,7 @@ import type { ErasureProgress, RunningErasure } from '../journal/erasures.ts'
 import type { Journal } from '../journal/journal.ts'
 import { storedTopic } from '../journal/kept-topics.ts'
 import { raisesTo } from '../journal/levels.ts'
-import { shardIdsOf } from '../journal/shards.ts'
+import { possibleShardIds } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
 import { listPages } from '../objects/list-pages.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
@@ -107,7 +107,7 @@ class Drive {
     const { env, journal, shardsOf } = this.#parts
     const { id, topicId, step, tableVersion, currentVersion = 0 } = erasure
     const topic = storedTopic(journal.state, topicId) ?? journal.state.deletedTopics.get(topicId)
-    this.#shardIds = topic === undefined ? this.#shardIds : shardIdsOf(topic)
+    this.#shardIds = topic === undefined ? this.#shardIds : possibleShardIds(topic)
     // The purge of a topic deletes its table, but not its records in the lanes.
     if (journal.state.deletedTopics.has(topicId)) return false
     if (step === 'lanes' && erasure.lanes.some(incarnation => journal.state.incarnations.has(incarnation))) return false

@@ -68,8 +68,9 @@ export function report(logs: readonly StoredPartitionLog[], proposed: Cut): Shar
     for (const producerId of log.transactions?.openProducers ?? []) open.add(producerId)
     for (const { partition, lastOffset, producerId, whole } of unflushedOf(log)) {
       const decidedMs = log.batches.maxTimestamp(log.batches.firstAtOrAfter(lastOffset))
-      if (isComplete(whole) && lastOffset < (ends.get(partition) ?? 0)) markers.push([partition, lastOffset, producerId, decidedMs])
-      else lower(beyond, producerId, decidedMs)
+      const isBelow = lastOffset < (ends.get(partition) ?? 0)
+      if (isBelow) markers.push([partition, lastOffset, producerId, decidedMs])
+      if (!isBelow || !isComplete(whole)) lower(beyond, producerId, decidedMs)
     }
   }
   return { markers, beyond: [...beyond], open: [...open] }

@@ -3,6 +3,7 @@ import type { Incarnation, Uuid } from '../types.ts'
 import type { BundleId, Resharding, ShardStart } from './cluster-changes.ts'
 import type { TopicRecord } from './entries.ts'
 import { SLOTS, firstSlots, internalBundleAt, isInternalBundle } from './internal-bundles.ts'
+import { isFedFromOutside } from './links.ts'
 import { SHARDS_MAX, shardsOf, topicOfShard, variantOf } from './shards.ts'
 
 export interface Resharded {
@@ -31,11 +32,16 @@ export function keepsShareGroupsWhole({ topics }: State): boolean {
   )
 }
 
+/** Internal topics follow their bundles, and the markers of a mirror do not tell which of them belong to one transaction. */
+export function mayChangeShards(topic: TopicRecord): boolean {
+  return !topic.internal && !isFedFromOutside(topic)
+}
+
 /** Returns null if the change does not fit the state. */
 export function resharded(state: State, { bundles, into }: Resharding): Resharded | null {
   if (bundles.length === 0) return null
   const topic = isInternalBundle(bundles[0]!) ? null : topicOfShard(state.topics, bundles[0]!)
-  if (topic === undefined || topic?.internal === true || (topic === null && !keepsShareGroupsWhole(state))) return null
+  if (topic === undefined || !(topic === null ? keepsShareGroupsWhole(state) : mayChangeShards(topic))) return null
   const before = topic === null ? firstSlots(state.leaders).map(slot => ({ first: slot, variant: slot })) : shardsOf(topic)
   const idOf = ({ variant }: ShardStart): BundleId => (topic === null ? internalBundleAt(variant) : variantOf(topic.id, variant))
   const ids = before.map(idOf)

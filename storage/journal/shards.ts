@@ -9,13 +9,13 @@ import { reshardingLevel, shardsLevel } from './cluster-changes.ts'
 import type { ShardStart } from './cluster-changes.ts'
 import type { TopicRecord } from './entries.ts'
 
-/** The topic config with the number of consecutive partitions in a shard. Without it, a topic is one shard. */
+/** The topic config with the number of consecutive partitions in a shard. Without it, the shards follow the traffic. */
 export const shardConfig = 'bayou.shard.partitions'
 
 /** The values of one character of an id (`variantOf`). */
 export const SHARDS_MAX = 64
-/** For the config. Each shard commits to the table, and a Delta log on S3 takes fewer than ten commits a second. */
-export const FIXED_SHARDS_MAX = 16
+/** The limit of the releases below `reshardingLevel`. */
+const FIXED_SHARDS_MAX = 16
 
 type Shape = Pick<TopicRecord, 'partitions' | 'configs' | 'shards'>
 
@@ -39,6 +39,12 @@ export function shardCount(topic: Shape): number {
 export function shardsOf(topic: Shape): readonly ShardStart[] {
   const width = Math.min(shardWidth(topic), topic.partitions)
   return topic.shards ?? Array.from({ length: shardCount(topic) }, (_, index) => ({ first: index * width, variant: index }))
+}
+
+/** The greatest number such that the partitions with the same quotient by it lie in one shard; Infinity if all do. */
+export function shardBlock(topic: Pick<TopicRecord, 'configs' | 'shards'>): number {
+  const gcd = (a: number, b: number): number => (b === 0 ? a : gcd(b, a % b))
+  return topic.shards === undefined ? shardWidth(topic) : topic.shards.reduce((block, { first }) => gcd(block, first), 0) || Infinity
 }
 
 /** The number of the shard that has a partition, counted from 0. */
@@ -90,23 +96,34 @@ export function topicOfShard(topics: ReadonlyMap<Uuid, TopicRecord>, shardId: Uu
   return undefined
 }
 
-/** Why a topic cannot get this shape, for its administrator; null if it can. `before` is null for a new topic. */
-export function shardsProblem(before: Shape | null, after: Shape & Pick<TopicRecord, 'internal'>): string | null {
-  if (after.shards !== undefined) return null
-  const count = shardCount(after)
-  if (count > 1 && after.internal) return `An internal topic cannot be split with ${shardConfig}.`
-  if (count > FIXED_SHARDS_MAX)
-    return `${after.partitions} partitions with ${shardConfig}=${shardWidth(after)} would be ${count} shards; a topic has at most ${FIXED_SHARDS_MAX}.`
-  if (before === null || Math.min(shardWidth(before), before.partitions) === Math.min(shardWidth(after), before.partitions)) return null
-  return shardCount(before) > 1
-    ? `The topic is split into shards, so ${shardConfig} must stay ${shardWidth(before)}.`
-    : `Partitions cannot change their shard: ${shardConfig} must be at least ${before.partitions}. Partitions that are added afterwards form new shards.`
+/** Why a topic cannot have this shape, for its administrator; null if it can. */
+export function shardsProblem(topic: Shape & Pick<TopicRecord, 'internal'>): string | null {
+  const count = Math.ceil(topic.partitions / shardWidth(topic))
+  if (count > 1 && topic.internal) return `An internal topic cannot be split with ${shardConfig}.`
+  if (count <= SHARDS_MAX) return null
+  return `${topic.partitions} partitions with ${shardConfig}=${shardWidth(topic)} would be ${count} shards; a topic has at most ${SHARDS_MAX}.`
+}
+
+/** A topic with other configs. Its partitions stay in their shards, also if the config asks for others: only a leader can change them. */
+export function withConfigs(topic: TopicRecord, configs: TopicRecord['configs']): TopicRecord {
+  const isSame = Math.min(shardWidth(topic), topic.partitions) === Math.min(shardWidth({ configs }), topic.partitions)
+  return isSame ? { ...topic, configs } : { ...topic, configs, shards: shardsOf(topic) }
 }
 
 /** The level of the cluster that the shards of a topic need. */
 export function levelOfShards(topic: Shape): number {
   const count = shardCount(topic)
-  return topic.shards !== undefined ? reshardingLevel : count > 1 ? shardsLevel : 1
+  return topic.shards !== undefined || count > FIXED_SHARDS_MAX ? reshardingLevel : count > 1 ? shardsLevel : 1
+}
+
+/** The ids that shards of the topic have, or may have had. */
+export function possibleShardIds(topic: TopicRecord): readonly Uuid[] {
+  return topic.shards === undefined ? shardIdsOf(topic) : Array.from({ length: SHARDS_MAX }, (_, variant) => variantOf(topic.id, variant))
+}
+
+/** What the ids of all shards of a topic have in common. */
+export function stemOf(shardId: Uuid): string {
+  return shardId.slice(0, VARIED_AT) + shardId.slice(VARIED_AT + 1)
 }
 
 /** Which variant of the topic's id a shard has. */

@@ -24,7 +24,7 @@ import type { KeptTopic, StoredTopics } from './kept-topics.ts'
 import { decodeLink, isMirror, withoutMirror } from './links.ts'
 import type { LinkRecord } from './links.ts'
 import { isRemembered, locationKey } from './locations.ts'
-import { levelOfShards, shardIdsOf, shardsProblem, topicOfShard } from './shards.ts'
+import { levelOfShards, shardIdsOf, shardsProblem, topicOfShard, variantIn, withConfigs } from './shards.ts'
 
 export type { ResourceRecord }
 export { lengthOf }
@@ -205,6 +205,12 @@ export class JournalFold {
         if (topic === undefined) return false
         this.#cluster.shardPurged(change.id)
         if (shardIdsOf(topic).some(id => this.#state.leaders.has(id))) return true
+        // The bundles of an internal topic outlive it, so its record says which shards are left.
+        const shards = topic.internal ? (topic.shards?.filter(({ variant }) => variant !== variantIn(topic.id, change.id)) ?? []) : []
+        if (shards.length > 0) {
+          this.#map('deletedTopics').set(topic.id, { ...topic, shards })
+          return true
+        }
         if (!isRemembered(topic.location)) this.#forgetLocation(topic.location)
         return this.#map('deletedTopics').delete(topic.id)
       }
@@ -218,7 +224,7 @@ export class JournalFold {
       case 'topic-configs-set': {
         const topic = state.topics.get(change.id)
         const owned = change.owner === undefined ? {} : { configsOwner: change.owner }
-        if (topic === undefined || !this.#reshape(topic, { ...topic, ...owned, configs: change.configs })) return false
+        if (topic === undefined || !this.#reshape(topic, { ...withConfigs(topic, change.configs), ...owned })) return false
         this.#count(0, lengthOf(change.configs) - lengthOf(topic.configs))
         return true
       }
@@ -322,7 +328,7 @@ export class JournalFold {
 
   /** Sets the record of a topic, unless it cannot have these shards. */
   #reshape(before: TopicRecord | null, after: TopicRecord): boolean {
-    if (shardsProblem(before, after) !== null || this.#state.level < levelOfShards(after)) return false
+    if (shardsProblem(after) !== null || this.#state.level < levelOfShards(after)) return false
     this.#map('topics').set(after.id, after)
     if (before !== null) holdTopic(this.#holdings, before, -1)
     holdTopic(this.#holdings, after, 1)

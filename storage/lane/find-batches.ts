@@ -31,15 +31,18 @@ export interface SearchedLane {
 /**
  * Returns for each partition the batches from `fromOffset` on that are still in the lanes, markers included, in the order of their offsets.
  * Reads the indexes of segments from the newest to the oldest, and stops when all partitions are complete. Leaves damaged segments out.
- * Returns about `batchesMax` at most, the newest ones. Throws StoreErrors.
+ * Returns about `batchesMax` at most, the newest ones. Shards whose ids have the same `stemOf` count as one, because a partition may have
+ * changed its shard. Throws StoreErrors.
  */
 export async function findBatches(
   store: ObjectStore,
   lanes: readonly SearchedLane[],
   partitions: readonly SearchedPartition[],
+  stemOf: (shardId: Uuid) => string,
   batchesMax = Infinity,
 ): Promise<Map<SearchedPartition, readonly FoundBatch[]>> {
   const found = new Map(partitions.map(partition => [partition, [] as FoundBatch[]]))
+  const nameOf = ({ topicId, partition }: Omit<SearchedPartition, 'fromOffset'>): string => `${stemOf(topicId)}/${partition}`
   let count = 0
   for (const { lane, endSeq } of lanes.toReversed()) {
     // A topic may have left a lane and returned, so each lane is searched for all partitions.
@@ -73,8 +76,4 @@ export async function findBatches(
 function asMissing(error: unknown): null {
   if (error instanceof SegmentCorruptError) return null
   throw error
-}
-
-function nameOf({ topicId, partition }: { readonly topicId: Uuid; readonly partition: number }): string {
-  return `${topicId}/${partition}`
 }

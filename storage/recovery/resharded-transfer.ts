@@ -1,9 +1,44 @@
-/** The transfer of a split or a join has the ids of the old shards. This reads it by the shards that its topics have now. */
+/** The transfer of a split or a join has the ids of the old shards. This says when it may be written, and reads it by the new shards. */
+import type { Resharding } from '../journal/cluster-changes.ts'
 import { storedTopic, storedTopicOfShard } from '../journal/kept-topics.ts'
 import type { StoredTopics } from '../journal/kept-topics.ts'
 import { SHARDS_MAX, shardIdOf, variantOf } from '../journal/shards.ts'
+import type { PartitionCheckpoint } from '../partition/partition-checkpoint.ts'
+import { isComplete } from '../partition/transactions.ts'
+import type { LedTopic } from '../topic/led-topic.ts'
 import type { Uuid } from '../types.ts'
 import type { ShardStates } from './checkpoint-codec.ts'
+
+/** Whether the transactions of these shards allow that they are replaced. */
+export function allowsResharding(shards: readonly LedTopic[], { bundles, into }: Resharding): boolean {
+  if (into.length > 1 && !shards.map(shard => shard.prepareSplit()).every(Boolean)) return false
+  return (
+    bundles.length === 1 ||
+    Map.groupBy(shards, ({ topicId }) => topicId)
+      .values()
+      .every(areEndsKnown)
+  )
+}
+
+/**
+ * Whether each transaction that is open in one of the shards has no marker in any of them. A producer with an open transaction must have the
+ * marker of its newest commit in the same shard: otherwise that one may be on its way, and the open transaction be the same.
+ */
+function areEndsKnown(shards: readonly LedTopic[]): boolean {
+  const newestIn = shards.map(() => new Map<number, number>())
+  const newest = new Map<number, number>()
+  for (const [i, { logs }] of shards.entries()) {
+    for (const { endedTransactions, batches } of logs) {
+      for (const { producerId, lastOffset, committed, whole } of endedTransactions) {
+        if (!isComplete(whole)) return false
+        const decidedMs = committed ? batches.maxTimestamp(batches.firstAtOrAfter(lastOffset)) : 0
+        for (const known of [newest, newestIn[i]!]) known.set(producerId, Math.max(decidedMs, known.get(producerId) ?? 0))
+      }
+    }
+  }
+  const openIn = ({ logs }: LedTopic): number[] => logs.flatMap(log => [...(log.transactions?.openProducers ?? [])])
+  return shards.every((shard, i) => openIn(shard).every(id => (newestIn[i]!.get(id) ?? 0) === (newest.get(id) ?? 0)))
+}
 
 /** Each new shard gets the copies of the commits of all old ones. */
 export function byNewShards(transfer: ShardStates, state: StoredTopics): ShardStates {
@@ -16,7 +51,7 @@ export function byNewShards(transfer: ShardStates, state: StoredTopics): ShardSt
     *partitions(shardIds) {
       const wanted = new Set(shardIds)
       for (const topic of new Set(wanted.values().map(id => storedTopicOfShard(state, id)))) {
-        for (const old of topic === undefined ? [] : transfer.partitions(possibleIds(topic.id))) {
+        for (const old of topic === undefined ? [] : withJointNumbers([...transfer.partitions(possibleIds(topic.id))])) {
           const topicId = shardIdOf(topic!, old.partition)
           if (wanted.has(topicId)) yield { ...old, topicId, unflushed: Array.from(old.unflushed, batch => ({ ...batch, topicId })) }
         }
@@ -29,4 +64,28 @@ export function byNewShards(transfer: ShardStates, state: StoredTopics): ShardSt
         return commits.map(commit => ({ ...commit, topicId })).sort((a, b) => a.version - b.version)
       }),
   }
+}
+
+/**
+ * Each shard numbers its transactions by itself. After a join, the parts of one need the same number: those that a producer has open, and
+ * those that it has committed at the same time (`areEndsKnown`).
+ */
+function withJointNumbers(partitions: readonly PartitionCheckpoint[]): readonly PartitionCheckpoint[] {
+  if (partitions.every(({ topicId }) => topicId === partitions[0]!.topicId)) return partitions
+  const numbers = new Map<string, number>()
+  const numberOf = (oldName: string, jointName: string): number => {
+    const number = numbers.get(oldName) ?? numbers.get(jointName) ?? numbers.size
+    numbers.set(oldName, number).set(jointName, number)
+    return number
+  }
+  return partitions.map(old => {
+    if (old.transactions === null) return old
+    const times = new Map(Array.from(old.unflushed, ({ lastOffset, maxTimestamp }) => [lastOffset, maxTimestamp]))
+    const open = old.transactions.open.map(([id, first, number]) => [id, first, numberOf(`${old.topicId}#${number}`, `${id}`)] as const)
+    const ended = old.transactions.ended.map(([id, first, last, committed, number]) => {
+      const oldName = `${old.topicId}#${number}`
+      return [id, first, last, committed, numberOf(oldName, committed === 1 ? `${id}@${times.get(last)}` : oldName)] as const
+    })
+    return { ...old, transactions: { open, ended } }
+  })
 }

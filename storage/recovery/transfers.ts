@@ -24,6 +24,7 @@ import type { LedTopic } from '../topic/led-topic.ts'
 import type { Incarnation, LogVersion } from '../types.ts'
 import type { LaneCheckpoints } from './lane-checkpoints.ts'
 import type { MoveOffers } from './move-offers.ts'
+import { allowsResharding } from './resharded-transfer.ts'
 
 export interface TransfersConfig {
   readonly store: ObjectStore
@@ -68,12 +69,17 @@ export class Transfers {
     return this.#written.values().every(written => written >= number)
   }
 
-  /** Moves bundles, whose topics are `topics`. Resolves when the journal has the move, or when this process is fenced or stops. */
-  async send(bundles: Epochs, topics: readonly LedTopic[], to: Destination): Promise<void> {
+  /**
+   * Moves bundles, whose topics are `topics`. Resolves when the journal has the move, or when this process is fenced or stops. Returns whether
+   * they went to their destination.
+   */
+  async send(bundles: Epochs, topics: readonly LedTopic[], wanted: Destination): Promise<boolean> {
     const { store, journal, writer, checkpoints, offers, signal } = this.#deps
     for (const topic of topics) topic.seal()
     if (topics.some(topic => topic.hasPending)) await writer.flush()
-    if (writer.state !== 'open') return
+    if (writer.state !== 'open') return false
+    // What has become durable since the seal may stand against a join.
+    const to = typeof wanted === 'number' || allowsResharding(topics, wanted) ? wanted : writer.lane.incarnation
     const transfer = { number: this.#next++, endSeq: writer.committedSeq }
     this.#written.add(transfer.number)
     const segments = unflushedSegments(topics, writer.lane.incarnation)
@@ -82,10 +88,17 @@ export class Transfers {
     const leaders = new Set(typeof to === 'number' ? [to] : to.into.map(({ leader }) => leader))
     for (const leader of leaders) offers.offerTransfer(leader, transfer.number, body)
     await this.#insist(() => writeTransfer(store, writer.lane, transfer.number, body))
-    await this.#insist(() => journal.append(state => this.#changes(state, bundles, to, transfer), { signal }))
-    if (signal.aborted) return
+    let made: JournalChange | undefined
+    const changes = (state: JournalState): JournalChange[] => {
+      const all = this.#changes(state, bundles, to, transfer)
+      made = all.at(-1) ?? made
+      return all
+    }
+    await this.#insist(() => journal.append(changes, { signal }))
+    if (signal.aborted) return false
     for (const leader of leaders) offers.offerEntries(leader)
     this.#decided.set(transfer.number, segments)
+    return made?.type === 'bundles-resharded' || (made?.type === 'bundles-moved' && made.to === wanted)
   }
 
   /** Deletes the transfers that no hop names any more, and releases their segments. Throws StoreErrors. */
@@ -125,9 +138,10 @@ export class Transfers {
   }
 }
 
-/** Whether the journal would take a split or a join of its leader now. */
+/** Whether the journal would take a split or a join of its leader now. An erasure keeps its shards until it ends. */
 export function canReshard(state: JournalState, resharding: Resharding): boolean {
-  return brokersBelow(state, reshardingLevel).length === 0 && resharded(state, resharding) !== null
+  const after = brokersBelow(state, reshardingLevel).length === 0 ? resharded(state, resharding) : null
+  return after !== null && !state.erasures.values().some(({ topicId }) => topicId === after.topic?.id)
 }
 
 function unflushedSegments(topics: readonly LedTopic[], incarnation: Incarnation): ReadonlySet<LogVersion> {

@@ -22,6 +22,7 @@ import type { CurrentKeeper } from '../erasure/current-table.ts'
 import { ShardErasures } from '../erasure/shard-erasures.ts'
 import { CommittedFiles } from '../flush/committed-files.ts'
 import type { CommittedFile } from '../flush/committed-files.ts'
+import { leftOutOf } from '../flush/flush-plan.ts'
 import { FlushSchedule, intervalMinMs } from '../flush/flush-schedule.ts'
 import type { ScheduledTopic } from '../flush/flush-schedule.ts'
 import { ReadFlushes, placeOf } from '../flush/read-flushes.ts'
@@ -34,7 +35,7 @@ import { reachLevel } from '../journal/levels.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { bundleOfShard, isLive } from '../journal/cluster-state.ts'
 import type { TopicRecord } from '../journal/entries.ts'
-import { isFirstShard, partitionsOf, shardCount, shardIndexOf, shardWidth } from '../journal/shards.ts'
+import { isFirstShard, partitionsOf, shardBlock, shardCount, shardIndexOf, shardWidth } from '../journal/shards.ts'
 import { ColumnWidening } from '../maintenance/column-widening.ts'
 import { isRetyped } from '../maintenance/jobs/retype.ts'
 import { Retyping } from '../maintenance/retyping/retyping.ts'
@@ -43,6 +44,7 @@ import { TableMaintenance } from '../maintenance/table-maintenance.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { StoredPartitionLog } from '../partition/log.ts'
 import { TopicTransactions } from '../partition/transactions.ts'
+import type { TopicTransaction } from '../partition/transactions.ts'
 import type { TopicLogConfig } from '../partition/types.ts'
 import type { TableLayout } from '../table-layout.ts'
 import type { Scope } from '../tasks/scope.ts'
@@ -97,6 +99,8 @@ export class LedTopic implements TableOwner, ScheduledTopic, RetainedTopic, Repa
   readonly #services: TopicServices
   readonly #byNumber: (StoredPartitionLog | undefined)[] = []
   readonly #providing = new SingleFlight()
+  /** The transactions that the table lacked when a split was first prepared. */
+  #beforeSplit: readonly TopicTransaction[] | undefined
   #held: PromiseWithResolvers<void> | undefined
   #flushes: FlushSchedule | undefined
   #readFlushes: ReadFlushes | undefined
@@ -145,17 +149,18 @@ export class LedTopic implements TableOwner, ScheduledTopic, RetainedTopic, Repa
     return this.#partitions
   }
   get shardWidth(): number {
-    return this.record.shards === undefined ? shardWidth(this.record) : this.isSplit ? 1 : Infinity
+    return shardBlock(this.record)
   }
   get shardEnd(): number {
     const { first, end } = this.#partitions
-    return this.record.shards === undefined ? first + this.shardWidth : end < this.record.partitions ? end : Infinity
+    return this.record.shards === undefined ? first + shardWidth(this.record) : end < this.record.partitions ? end : Infinity
   }
   get shardIndex(): number {
     return shardIndexOf(this.record, this.#partitions.first)
   }
+  /** Also from `prepareSplit` on, so that flushes end at consistent cuts. */
   get isSplit(): boolean {
-    return shardCount(this.record) > 1
+    return this.#beforeSplit !== undefined || shardCount(this.record) > 1
   }
   get name(): string {
     return this.record.name
@@ -180,6 +185,17 @@ export class LedTopic implements TableOwner, ScheduledTopic, RetainedTopic, Repa
   /** Whether something was accepted that is not durable yet. */
   get hasPending(): boolean {
     return this.pendingControls > 0 || this.logs.some(log => log.durableEnd < log.logEndOffset)
+  }
+
+  /**
+   * Returns whether the shard may be split. A flush of a whole topic may pass some markers of a transaction and leave it out, and a new shard
+   * would take its own part for flushed. So from the first call on flushes pass all markers or none, and the split waits for the transactions
+   * that had one then. Late commits of this leader or an earlier one cannot pass others.
+   */
+  prepareSplit(): boolean {
+    const lacking = new Set([...leftOutOf(this.logs).values()].flat().map(({ whole }) => whole))
+    this.#beforeSplit = this.#beforeSplit?.filter(transaction => lacking.has(transaction)) ?? [...lacking]
+    return this.#beforeSplit.length === 0
   }
 
   /** Refuses appends, and ends the work on the table. */

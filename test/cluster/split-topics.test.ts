@@ -82,9 +82,9 @@ async function splitOver(name: string, ...leaders: number[]): Promise<TestTopic 
 
 test('only a change that is made raises the level, and not while a broker of the previous release lives', async () => {
   assert.equal(await create('first', 0, 4), 'NONE')
-  assert.deepEqual([await create('large', 1, 17), await create('large', 1, 17, true)], ['INVALID_CONFIG', 'INVALID_CONFIG'])
+  assert.deepEqual([await create('large', 1, 65), await create('large', 1, 65, true)], ['INVALID_CONFIG', 'INVALID_CONFIG'])
   assert.deepEqual([await create('first', 1, 2), await create('__consumer_offsets', 9, 2)], ['TOPIC_ALREADY_EXISTS', 'INVALID_CONFIG'])
-  assert.deepEqual([await alter('first', -1), await alter('first', 2)], ['INVALID_CONFIG', 'INVALID_CONFIG'])
+  assert.deepEqual([await alter('first', -1), await alter('first', 2, true)], ['INVALID_CONFIG', 'NONE'])
   assert.deepEqual([await create('tried', 1, 2, true), await alter('first', 4, true)], ['NONE', 'NONE'])
   const attached = { ...topics.byName('first')!, configs: { [shardConfig]: '9' }, location: attachedLocation('first', 'id') }
   assert.partialDeepStrictEqual(allowShards(journal.state, null, attached), { message: `An attached topic cannot have ${shardConfig}.` })
@@ -92,6 +92,7 @@ test('only a change that is made raises the level, and not while a broker of the
   const started = await journal.append(() => [{ type: 'incarnation-started', brokerId: 9, host: {}, level: 2, endpoints: [] }])
   assert.ok(started.kind === 'appended')
   assert.deepEqual([await create('early', 1, 2), await alter('first', 4)], ['POLICY_VIOLATION', 'POLICY_VIOLATION'])
+  assert.deepEqual([await alter('first', 2), await create('wide', 1, 17)], ['POLICY_VIOLATION', 'POLICY_VIOLATION'])
   const by = cluster.brokers[0]!.incarnation
   await journal.append(() => [{ type: 'incarnation-fenced', incarnation: started.version, by, why: 'stopped', to: [] }])
   assert.equal(journal.state.level, 2)
@@ -105,11 +106,8 @@ test('new partitions fill the last shard and form new ones, where their lists sa
   assert.equal(await grow('grown', 5, [[1], [1], [1], [0]]), 'NONE')
   assert.deepEqual(await leadersOf('grown'), [1, 1, 1, 1, 0])
   assert.equal((await partitionsOf('grown'))[2]!.leaderEpoch, cluster.brokers[1]!.incarnation, 'the shard has not moved')
-  assert.equal(await grow('grown', 33), 'INVALID_PARTITIONS')
-  assert.deepEqual(
-    [await alter('grown', 0), await alter('grown', 5), await alter('grown', 2)],
-    ['INVALID_CONFIG', 'INVALID_CONFIG', 'NONE'],
-  )
+  assert.equal(await grow('grown', 129), 'INVALID_PARTITIONS')
+  assert.equal(await alter('grown', 2), 'NONE')
   assert.equal(await grow('grown', 7), 'NONE')
   assert.deepEqual(await leadersOf('grown'), [1, 1, 1, 1, 0, 0, 2])
 })

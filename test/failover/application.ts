@@ -15,6 +15,8 @@ export class Application {
   readonly #input: Writable
   #committedMs = performance.now()
   #gapMs = 0
+  #ackedMs = performance.now()
+  #ackGapMs = 0
 
   /** With a `zone`, the clients name it, and the input has keys so large that reading it through the store pays. */
   constructor(history: Workload, [command, ...args]: readonly string[], brokers: string, zone: string, logFile: string) {
@@ -29,6 +31,10 @@ export class Application {
       log(line)
       const isLate = line.startsWith('error') && performance.now() - this.#committedMs >= HOLD_MS
       history.add(isLate ? `${line} ${LATE}` : line)
+      if (line.startsWith('acked')) {
+        this.#ackGapMs = Math.max(this.#ackGapMs, performance.now() - this.#ackedMs)
+        this.#ackedMs = performance.now()
+      }
       if (!history.isCommit(line)) return
       this.#gapMs = Math.max(this.#gapMs, performance.now() - this.#committedMs)
       this.#committedMs = performance.now()
@@ -39,6 +45,13 @@ export class Application {
   takeGapMs(): number {
     const gapMs = this.#gapMs
     this.#gapMs = 0
+    return gapMs
+  }
+
+  /** Returns the longest time between two acknowledgements since the last call. */
+  takeAckGapMs(): number {
+    const gapMs = this.#ackGapMs
+    this.#ackGapMs = 0
     return gapMs
   }
 

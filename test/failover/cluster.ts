@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { AlterPartitionReassignments } from '../../protocol/messages/45-alter-partition-reassignments.ts'
+import { AlterConfigs } from '../../protocol/messages/33-alter-configs.ts'
 import { CreateTopics } from '../../protocol/messages/19-create-topics.ts'
 import { Metadata } from '../../protocol/messages/03-metadata.ts'
 import { shardConfig } from '../../storage/journal/shards.ts'
@@ -13,12 +14,14 @@ import type { SupervisedBroker } from './supervised-broker.ts'
 import { until } from './until.ts'
 
 const BROKERS = 3
+const TOPIC_RESOURCE = 2
 
 export class Cluster {
   readonly brokers: readonly SupervisedBroker[]
   /** A fourth one, which runs only while the cluster is scaled up. Apache Kafka has none. */
   readonly spare: SupervisedBroker | undefined
   readonly isKafka: boolean
+  readonly #topics: string[] = []
   readonly #split = new Set<string>()
   /** The leaders of each topic by partition. */
   readonly #assigned = new Map<string, readonly number[]>()
@@ -57,6 +60,7 @@ export class Cluster {
   /** Each partition of a topic that `isSplit` gets a leader of its own. */
   async create(names: readonly string[], isSplit = false): Promise<void> {
     const configs = isSplit && !this.isKafka ? [{ name: shardConfig, value: '1' }] : []
+    this.#topics.push(...names)
     if (isSplit) for (const name of names) this.#split.add(name)
     const wanted = names.map(name => ({ name, numPartitions: PARTITIONS, replicationFactor: this.#replicas, assignments: [], configs }))
     const { topics } = await ask(this.brokers[0]!, CreateTopics, 7, { topics: wanted, timeoutMs: 30_000 })
@@ -77,6 +81,21 @@ export class Cluster {
     await until('the topics have moved', async () => {
       const view = await viewOf(this.brokers[0]!)
       return wanted.every(([name, leaders]) => isDeepStrictEqual(view.leaders.get(name), leaders))
+    })
+  }
+
+  /** Splits the whole topics and joins the split ones, or undoes that. Resolves when the brokers have done so. Assignments end. */
+  async reshard(isUndoing: boolean): Promise<void> {
+    const resources = this.#topics.map(resourceName => {
+      const value = String(this.#split.has(resourceName) === isUndoing ? 1 : PARTITIONS)
+      return { resourceType: TOPIC_RESOURCE, resourceName, configs: [{ name: shardConfig, value }] }
+    })
+    const left = new Set(this.#topics)
+    const { responses } = await ask(this.brokers[0]!, AlterConfigs, 2, { resources, validateOnly: false })
+    for (const { errorCode, errorMessage } of responses) assert.equal(errorCode, 0, String(errorMessage))
+    await until('all topics are split or joined', () => {
+      for (const name of this.brokers.flatMap(({ resharded }) => resharded.splice(0))) left.delete(name)
+      return left.size === 0
     })
   }
 

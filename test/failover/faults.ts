@@ -15,6 +15,8 @@ export interface Stage {
   readonly faultMs: number
   /** Resolves when new records have gone through all roles of all applications whose clients can go on. */
   readonly progress: (mute?: Mute) => Promise<unknown>
+  /** Prints the longest wait of each application's producer since the last step, or since the fault began. */
+  readonly step: (name: string) => void
 }
 
 /** What clients meet: brokers that hand their work over, connections that break, requests without a response, or a fenced broker. */
@@ -44,6 +46,7 @@ export const processFaults: readonly Fault[] = [
 /** These do not run with Apache Kafka. */
 export const bayouFaults: readonly Fault[] = [
   { name: 'moves', symptoms: ['hand-over'], run: moves },
+  { name: 'splits and joins', symptoms: ['hand-over'], run: reshardings },
   { name: 'scaling up and down', symptoms: ['hand-over'], run: scaling },
   { name: 'the store resets: all', symptoms: ['silence'], run: stage => outage(stage, 'resets') },
   { name: 'the store hangs: all', symptoms: ['silence'], run: stage => outage(stage, 'hangs') },
@@ -83,6 +86,16 @@ async function moves({ cluster, progress }: Stage): Promise<void> {
     await cluster.rotate(steps)
     await progress()
   }
+}
+
+/** Each topic is split and joined once, under its idempotent or transactional load. */
+async function reshardings({ cluster, progress, step }: Stage): Promise<void> {
+  for (const isUndoing of [false, true]) {
+    await cluster.reshard(isUndoing)
+    await progress()
+    step(isUndoing ? 'joins, and splits of NAME-b' : 'splits, and joins of NAME-b')
+  }
+  await cluster.rotate(0)
 }
 
 /** The fourth broker stops while it leads topics. */

@@ -98,7 +98,8 @@ function matching<T extends { readonly name: string }>(all: readonly T[], patter
 async function inject({ name, symptoms, run }: Fault): Promise<void> {
   try {
     if (symptoms.some(symptom => symptom !== 'hand-over')) await endanger()
-    await run({ cluster, faultMs: Number(options['fault-seconds']) * 1000, progress })
+    for (const one of applications) one.takeAckGapMs()
+    await run({ cluster, faultMs: Number(options['fault-seconds']) * 1000, progress, step })
     await cluster.whole()
     await progress()
   } catch (cause) {
@@ -107,6 +108,11 @@ async function inject({ name, symptoms, run }: Fault): Promise<void> {
   for (const history of histories) history.isInDanger &&= false
   const gaps = applications.map(one => `${one.history.name} ${(one.takeGapMs() / 1000).toFixed(1)} s`)
   report(`${name.padEnd(38)}${gaps.join(', ')}`, [], symptoms)
+}
+
+function step(name: string): void {
+  const waits = applications.map(one => `${one.history.name} ${Math.round(one.takeAckGapMs())} ms`)
+  console.log(`     ${name}; longest time between two acknowledgements: ${waits.join(', ')}`)
 }
 
 /** Resolves when the records that were sent with acks=0 before are stored, so that only later ones are excused. */

@@ -31,6 +31,8 @@ export class SupervisedBroker {
   readonly link: StoreLink | null
   /** Exit codes and log lines that no fault excuses. */
   readonly problems: string[] = []
+  /** The name of a topic for each time that it has split or joined it. */
+  readonly resharded: string[] = []
   /** How many of its processes have ended because the others had fenced them. */
   fenced = 0
   isReady = false
@@ -57,6 +59,7 @@ export class SupervisedBroker {
     createInterface({ input: child.stdout }).on('line', line => {
       appendFileSync(join(folder, `broker-${this.id}.log`), `${line}\n`)
       if (line.includes(readyText)) this.isReady = true
+      if (/"msg":"(split|joined shards of) a topic"/.test(line)) this.resharded.push((JSON.parse(line) as { topic: string }).topic)
       if (line.includes('"msg":"a bug')) this.problems.push(line)
     })
     child.once('close', code => {

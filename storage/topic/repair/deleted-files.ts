@@ -17,6 +17,7 @@ import type { PlannedRun } from '../../flush/flush-plan.ts'
 import { addActions } from '../../flush/flusher.ts'
 import { commitBytesMax, commitWhileLed, whileLed } from '../../flush/table-position.ts'
 import { columnsOf } from '../../flush/typed-encoding.ts'
+import { stemOf } from '../../journal/shards.ts'
 import { findBatches } from '../../lane/find-batches.ts'
 import type { FoundBatch, SearchedPartition } from '../../lane/find-batches.ts'
 import { isApplied, rangesOf, removalOf } from '../../maintenance/rewriting.ts'
@@ -84,7 +85,7 @@ async function restore(topics: readonly RepairedTopic[], deps: RepairDependencie
   if (gaps.size === 0) return
   const searches = Array.from(new Set([...gaps.values()].flat().map(({ search }) => search)))
   const { env, store } = deps
-  const batches = await retry(env, async () => findBatches(store, await deps.lanes(), searches), { signal: deps.signal })
+  const batches = await retry(env, async () => findBatches(store, await deps.lanes(), searches, stemOf), { signal: deps.signal })
   await atOnce(RESTORED_AT_ONCE, [...gaps], ([one, missing]) =>
     one.topic.scope.attempt(
       () => refillGaps(one, missing, batches, deps),

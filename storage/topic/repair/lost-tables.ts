@@ -13,6 +13,7 @@ import { Spans, spansOf } from '../../delta/spans.ts'
 import type { PlannedRun } from '../../flush/flush-plan.ts'
 import { addActions } from '../../flush/flusher.ts'
 import { assertLed, commitBytesMax } from '../../flush/table-position.ts'
+import { stemOf } from '../../journal/shards.ts'
 import { findBatches } from '../../lane/find-batches.ts'
 import type { FoundBatch, SearchedPartition } from '../../lane/find-batches.ts'
 import type { ObjectStore } from '../../objects/object-store.ts'
@@ -139,7 +140,7 @@ export class LostTables {
   }
 
   #find(partitions: readonly SearchedPartition[]): Promise<ReadonlyMap<SearchedPartition, readonly FoundBatch[]>> {
-    return this.#untilAnswered(async () => findBatches(this.#deps.store, await this.#deps.lanes(), partitions, BATCHES_MAX))
+    return this.#untilAnswered(async () => findBatches(this.#deps.store, await this.#deps.lanes(), partitions, stemOf, BATCHES_MAX))
   }
 
   #untilAnswered<T>(task: () => Promise<T>): Promise<T> {

@@ -6,6 +6,7 @@ import { laneCheckpointKey } from '../../../storage/paths.ts'
 import { newestTwo } from '../disk.ts'
 import { describe } from '../sim-broker.ts'
 import type { SimBroker } from '../sim-broker.ts'
+import { joinShards, pinShards, splitShard } from './resharding.ts'
 import type { ClusterWorld } from './world.ts'
 
 /** `other` may be `broker` itself. */
@@ -23,6 +24,13 @@ export const accidents = {
     broker.process.killAfter(world.env.below(80))
     return move(broker, other, someBundles(world, broker))
   },
+  split: (world, broker, other) => splitShard(world, broker, other),
+  splitAndDie: (world, broker, other) => {
+    world.pick([broker, other])!.process.killAfter(world.env.below(150))
+    return splitShard(world, broker, other)
+  },
+  joinShards: (world, broker) => joinShards(world, broker),
+  pinShards: (world, broker) => pinShards(world, broker),
   kill: (world, broker) => broker.process.killAfter(world.env.below(30)),
   damage: (world, broker) => killAndDamage(world, broker),
   pause: async (world, broker) => {

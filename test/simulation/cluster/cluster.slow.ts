@@ -15,6 +15,8 @@ test('brokers that move topics, die, sleep and fence each other keep every promi
     'runs with transactions over shards',
     'topics with added partitions',
     'topics deleted',
+    'shards split',
+    'shards joined',
     'moveBack',
     'damage',
     'silent brokers fenced',

@@ -3,6 +3,7 @@
  * and flushed, every bundle is settled, every dead lane is retired, and everything is compared with the ledger.
  */
 import { isLive, openHops } from '../../../storage/journal/cluster-state.ts'
+import { shardCount, shardWidth, shardsOf } from '../../../storage/journal/shards.ts'
 import { checkTidy } from '../checkers/tidy.ts'
 import { CommittedReader, checkTransactionsInTable } from '../checkers/transactions.ts'
 import { compare, PURGED_MS } from '../finale.ts'
@@ -75,6 +76,11 @@ export function unrest(world: ClusterWorld): string | null {
     const shard = world.leader(ledger)?.engine!.shardOf(ledger.topic.record.id, ledger.partition)
     if (shard?.isClosed !== false || ledger.partition >= shard.partitions.end) return `${ledger.name} is not served`
     if (shard.logs.some(log => log.flushedOffset < log.logEndOffset)) return `${ledger.name} is not flushed`
+  }
+  for (const topic of journal.topics.values()) {
+    const width = shardWidth(topic)
+    const isPinned = shardCount(topic) === Math.ceil(topic.partitions / width) && shardsOf(topic).every(({ first }) => first % width === 0)
+    if (width !== Infinity && !isPinned) return `the shards of ${topic.name} differ from its config`
   }
   if (openHops(journal).length > 0) return `hops are left: ${JSON.stringify(openHops(journal))}`
   if (journal.incarnations.size > living.length) return `some of the lanes ${[...journal.incarnations.keys()].join()} are not retired`

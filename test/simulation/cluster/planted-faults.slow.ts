@@ -13,7 +13,7 @@ import type { Proposal, ShardReport } from '../../../storage/flush/cut.ts'
 import { Journal } from '../../../storage/journal/journal.ts'
 import type { PlantedFault } from '../../model/faults.ts'
 import { play } from '../runs.ts'
-import { roundsScript, shortScript } from './random-run.ts'
+import { reshardsScript, roundsScript, shortScript } from './random-run.ts'
 import { ClusterWorld } from './world.ts'
 
 Error.stackTraceLimit = 0
@@ -78,8 +78,12 @@ const roundPlants: Record<string, () => unknown> = {
   },
 }
 
-for (const [fault, plant] of Object.entries({ ...plants, ...offerPlants, ...roundPlants })) {
-  const script = fault in roundPlants ? roundsScript : shortScript
+const reshardPlants: Record<string, () => unknown> = {
+  'a split does not wait for transactions that the table has half passed': () => around(LedTopic.prototype, 'prepareSplit', () => true),
+}
+
+for (const [fault, plant] of Object.entries({ ...plants, ...offerPlants, ...roundPlants, ...reshardPlants })) {
+  const script = fault in roundPlants ? roundsScript : fault in reshardPlants ? reshardsScript : shortScript
   test(`the simulation finds a planted fault: ${fault}`, async t => {
     for (let seed = 1; seed <= SEEDS_MAX; seed++) {
       const world = new ClusterWorld(seed, undefined, true)

@@ -8,6 +8,7 @@ import { accuseUnnoticed, anyAccident } from './accidents.ts'
 import { clusterFinale } from './finale.ts'
 import { plainTopic, transactionalTopic } from './load.ts'
 import type { Load } from './load.ts'
+import { joinShards, splitShard } from './resharding.ts'
 import type { ClusterWorld } from './world.ts'
 
 /** Three to seven brokers, topics of all kinds that come and go, and up to twelve accidents. */
@@ -90,6 +91,30 @@ export async function roundsScript(world: ClusterWorld): Promise<void> {
     await env.clock.sleep(700)
   }
   await strike(world, env.below(3), 300)
+  await clusterFinale(world, false)
+}
+
+/** A transactional and a plain topic that are whole at first, and are split and joined again and again among other accidents. */
+export async function reshardsScript(world: ClusterWorld): Promise<void> {
+  const { env } = world
+  const topic = { flushIntervalMs: 10 + env.below(200), flushBytes: env.oneIn(2) ? 100 : 10_000 }
+  world.settings = { ...shortSettings(world), topic, sessionTimeoutMs: 600 }
+  await startBrokers(world, 3)
+  const load = { partitions: 2 + env.below(3), batchesMax: 36, pauseMs: 5 + env.below(40) }
+  const plain = env.oneIn(3) && plainTopic(world, 'plain', { ...load, batchesMax: 12, pauseMs: 200 })
+  const [{ partitions }] = await Promise.all([transactionalTopic(world, 'transactional', load), plain])
+  beginFaults(world)
+  const reshard = async (): Promise<void> => {
+    while (!world.draining) {
+      await env.clock.sleep(env.below(250))
+      const [broker, other] = [world.leader(world.pick(partitions)!), world.leader()]
+      if (broker === null || other === null) continue
+      await Promise.race([env.oneIn(2) ? splitShard(world, broker, other) : joinShards(world, broker), env.clock.sleep(400)])
+    }
+  }
+  world.clients.push({ done: reshard() })
+  await strike(world, env.below(4), 500)
+  await env.clock.sleep(env.below(1000))
   await clusterFinale(world, false)
 }
 

@@ -1,5 +1,6 @@
 /** A world in which several brokers serve at once, and clients look for the leader of their partition. */
 import { bundleOf } from '../../../storage/journal/cluster-state.ts'
+import type { JournalState } from '../../../storage/journal/state.ts'
 import type { FaultRule } from '../../../storage/objects/faulty-store.ts'
 import type { PartitionLedger, TopicLedger } from '../ledger.ts'
 import type { BrokerSettings, SimBroker } from '../sim-broker.ts'
@@ -56,14 +57,19 @@ export class ClusterWorld extends World {
   /** The broker that the journal names for a partition. Without one, any broker: each may change the journal. */
   override leader(ledger?: PartitionLedger): SimBroker | null {
     if (ledger === undefined) return this.pick(this.serving())
-    const leader = this.disk.journal.leaders.get(bundleOf(ledger.topic.record, ledger.partition))?.leader
+    const leader = leaderIn(this.disk.journal, ledger)
     return this.serving().find(({ engine }) => engine!.incarnation === leader) ?? null
   }
 
   /** Asks any broker for the leader, as a client does with Metadata. The answer may be old. */
   override contact(ledger: PartitionLedger): SimBroker | null {
     const serving = this.serving()
-    const leader = this.pick(serving)?.journal!.state.leaders.get(bundleOf(ledger.topic.record, ledger.partition))?.leader
+    const asked = this.pick(serving)
+    const leader = asked === null ? undefined : leaderIn(asked.journal!.state, ledger)
     return serving.find(({ engine }) => engine!.incarnation === leader) ?? null
   }
+}
+
+function leaderIn({ leaders, topics }: JournalState, { topic: { record }, partition }: PartitionLedger): number | undefined {
+  return leaders.get(bundleOf(topics.get(record.id) ?? record, partition))?.leader
 }

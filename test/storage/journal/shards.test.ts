@@ -68,7 +68,7 @@ test('no topic is split while a broker of an earlier release lives, and none of 
   assert.equal(after(raised, { type: 'incarnation-started', brokerId: 9, host: {}, level: 2 }).incarnations.size, 1)
 })
 
-test('a change is void if a partition would change its shard, or if there would be too many', () => {
+test('below level 5 a change is void if a partition would change its shard, or if there would be too many', () => {
   const widthAfter = (before: TopicRecord, width?: number): string | undefined => {
     const changes: JournalChange[] = [
       raise,
@@ -84,7 +84,7 @@ test('a change is void if a partition would change its shard, or if there would 
   assert.deepEqual([widthAfter(topic(4, 2), 3), widthAfter(topic(4, 2), 4), widthAfter(topic(4, 2))], ['2', '2', '2'])
   for (const [level, most] of [
     [3, 16],
-    [5, 16],
+    [5, 64],
   ]) {
     const full = after(cluster(level), ...raisesTo(cluster(level), level), { type: 'topic-created', topic: topic(most, 1) })
     assert.equal(after(full, { type: 'partitions-created', id, partitions: most + 1 }).topics.get(id)!.partitions, most)
@@ -130,6 +130,28 @@ test('a leader splits and joins its shards, and the others keep their ids', () =
   for (const misfit of misfits) assert.deepEqual(after(again, misfit).leaders, again.leaders)
   const joined = after(again, resharding(2, [id, second], [0, 2]), { type: 'partitions-created', id, partitions: 12 })
   assert.deepEqual([rangesOf(joined), joined.leaders.has(second), topicOfShard(joined.topics, second)], [['0-7', '7-12'], false, undefined])
+})
+
+test('partitions stay in their shards when the config asks for others', () => {
+  const created = after(newest(), { type: 'topic-created', topic: topic(4, 2) })
+  for (const width of [undefined, 1, 3]) {
+    const altered = after(created, { type: 'topic-configs-set', id, configs: configsOf(width) })
+    assert.deepEqual(
+      [altered.topics.get(id).configs, rangesOf(altered), altered.leaders],
+      [configsOf(width), ['0-2', '2-4'], created.leaders],
+    )
+    assert.deepEqual(shardIdsOf(altered.topics.get(id)), shardIdsOf(created.topics.get(id)))
+  }
+})
+
+test('a deleted internal topic is remembered until each of its shards is purged', () => {
+  const created = { type: 'topic-created', topic: { ...topic(4), internal: true } }
+  const deleted = after(newest(), created, resharding(2, ['internal'], [0, 2], [32, 4]), { type: 'topic-deleted', id })
+  const purges = shardIdsOf(deleted.deletedTopics.get(id)).map(shard => ({ type: 'topic-purged', id: shard }))
+  for (const [one, other] of [purges, purges.toReversed()]) {
+    const half = decodeSnapshot(encodeSnapshot(after(deleted, one, one)))
+    assert.deepEqual([shardIdsOf(half.deletedTopics.get(id)), after(half, other).deletedTopics.size], [[other.id], 0])
+  }
 })
 
 test('an internal topic has the shards of the internal bundles, whether it is created before or after their split', () => {

@@ -10,7 +10,7 @@ import { erasuresLevel } from '../../../../storage/journal/erasures.ts'
 import type { RunningErasure } from '../../../../storage/journal/erasures.ts'
 import { brokersBelow } from '../../../../storage/journal/levels.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
-import { shardIdsOf } from '../../../../storage/journal/shards.ts'
+import { possibleShardIds } from '../../../../storage/journal/shards.ts'
 import { topicByName } from '../../../../storage/journal/state.ts'
 import type { JournalState } from '../../../../storage/journal/state.ts'
 import { StoreError } from '../../../../storage/objects/object-store.ts'
@@ -43,7 +43,7 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
         firstOffset: bounds[0]!,
         lastOffset: bounds.at(-1)! - 1,
       }))
-      const quarantined = (await quarantinedKeys(context.parts.tables.store, shardIdsOf(topic))).length
+      const quarantined = (await quarantinedKeys(context.parts.tables.store, possibleShardIds(topic))).length
       return { records: countOf(positions), partitions, quarantined, warnings: [...warnings, ...copyWarnings(topic, context)] }
     }),
 

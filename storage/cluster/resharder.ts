@@ -1,0 +1,213 @@
+/**
+ * Splits and joins the shards of this process: as the configs of their topics ask, and else by their traffic (ADR 65). It makes requests only
+ * while a shard is busy, or may be joined, or differs from its config.
+ */
+import { atOnce } from '../at-once.ts'
+import { reshardingLevel } from '../journal/cluster-changes.ts'
+import type { BundleId } from '../journal/cluster-changes.ts'
+import type { TopicRecord } from '../journal/entries.ts'
+import { brokersBelow } from '../journal/levels.ts'
+import { mayChangeShards } from '../journal/resharding.ts'
+import { shardCount, shardWidth, topicOfShard } from '../journal/shards.ts'
+import type { JournalState } from '../journal/state.ts'
+import { backoffMs } from '../tasks/retry.ts'
+import type { Incarnation } from '../types.ts'
+import { Alarm, peersOf } from './context.ts'
+import { readPeerTraffic } from './heartbeat-object.ts'
+import type { Traffic } from './heartbeat-object.ts'
+import { Loads } from './loads.ts'
+import type { MoverConfig } from './mover.ts'
+import { BUSY_SHARD, QUIET_SHARDS, shardsIn, splitOf, stepsForBusy, stepsForQuiet, stepsToConfig } from './shard-plans.ts'
+import type { Shard, ShardStep } from './shard-plans.ts'
+
+const CHECK_MS = 10_000
+/** A shard must have been busy for so long. After so long the moving averages also fit the shards that a split or a join has made. */
+const STEADY_MS = 60_000
+/** A shard must have been quiet for so long to take in its neighbours. */
+const JOIN_AFTER_MS = 25 * 60_000
+/** To be moved to its neighbour it needs longer, so that it is joined on arrival, before the balance parts them again. */
+const GATHER_AFTER_MS = 30 * 60_000
+const RETRY_MS = 250
+const RETRY_MAX_MS = 30_000
+/** A shard with so many hops stays as it is until it is settled, because a user who may configure a topic can ask for splits without end. */
+const HOPS_MAX = 32
+const STEPS_AT_ONCE = 4
+
+type Reports = ReadonlyMap<Incarnation, Traffic>
+
+interface Observation {
+  /** Own shards that have been busy. */
+  readonly busy: readonly Shard[]
+  /** For how long own shards have been quiet. */
+  readonly quietMs: ReadonlyMap<BundleId, number>
+  /** The topics of those that have been quiet for `JOIN_AFTER_MS`. */
+  readonly quiet: readonly TopicRecord[]
+  /** The names of the shards that are not new, also of other brokers. */
+  readonly steady: ReadonlySet<string>
+}
+
+export class Resharder {
+  readonly #deps: MoverConfig
+  readonly #alarm: Alarm
+  /** Since when conditions have held at every check, by their names. */
+  #sinceMs = new Map<string, number>()
+  #checkedMs: number
+  /** The last check has found shards that may take in their neighbours. */
+  #mayJoin = false
+  /** For the steps that have to wait, by their first shard. */
+  readonly #retries = new Map<BundleId, { readonly attempts: number; readonly atMs: number }>()
+  /** The topics that have been split, as of one value of `JournalState.topics`. */
+  #split: { readonly of: JournalState['topics']; readonly topics: readonly TopicRecord[] } | undefined
+
+  constructor(deps: MoverConfig) {
+    this.#deps = deps
+    this.#alarm = new Alarm(deps.env.clock, deps.signal)
+    this.#checkedMs = deps.env.clock.monotonic()
+  }
+
+  /** Runs until the signal aborts. */
+  async run(): Promise<void> {
+    const { env, journal, bundles, observer, signal } = this.#deps
+    journal.watch(() => this.#alarm.ring())
+    bundles.watch((bundle, status) => {
+      if (status === 'elsewhere') this.#retries.delete(bundle)
+      if (status !== 'serving') return
+      if (this.#mayJoin) this.#checkedMs = -Infinity
+      this.#alarm.ring()
+    })
+    while (!signal.aborted) {
+      let untilMs = env.clock.monotonic() + CHECK_MS
+      try {
+        untilMs = await this.#step()
+      } catch (err) {
+        if (!signal.aborted) observer.warn('a background task failed and will be tried again', { err })
+      }
+      await this.#alarm.wait(untilMs - env.clock.monotonic())
+    }
+  }
+
+  /** Returns when the next step is due. */
+  async #step(): Promise<number> {
+    const { env, journal, incarnation, options } = this.#deps
+    const { state } = journal
+    if (state.incarnations.get(incarnation)?.status !== 'serving') return Infinity
+    const follows = options.balanceIntervalMs !== undefined && (this.#splitTopics().length > 0 || peersOf(state, incarnation).length > 0)
+    const pinned = this.#splitTopics().filter(topic => shardWidth(topic) !== Infinity)
+    const steps = pinned.flatMap(topic => stepsToConfig(topic, shard => this.#isOwn(shard)))
+    await this.#takeAll(steps, new Map())
+    if (follows && env.clock.monotonic() >= this.#checkedMs + CHECK_MS) await this.#followTraffic()
+    const retriesMs = steps.map(({ shards }) => this.#retries.get(shards[0].id)?.atMs ?? 0)
+    return retriesMs.reduce((first, atMs) => Math.min(first, atMs), follows ? this.#checkedMs + CHECK_MS : Infinity)
+  }
+
+  async #followTraffic(): Promise<void> {
+    const { env, journal, overdue } = this.#deps
+    const nowMs = (this.#checkedMs = env.clock.monotonic())
+    const { busy, quiet, steady, quietMs } = this.#observe(nowMs)
+    this.#mayJoin = quiet.length > 0
+    if (busy.length + quiet.length === 0 || brokersBelow(journal.state, reshardingLevel).length > 0) return
+    const reports = await this.#readTraffic()
+    const { state } = journal
+    const loads = new Loads(state, reports, overdue())
+    const rateOf = ({ id }: Shard): number => reports.values().reduce((sum, { bundles }) => sum + (bundles.get(id) ?? 0), 0)
+    const joinedRateOf = (shard: Shard): number =>
+      steady.has(nameOf(shard)) && !state.assignments.has(shard.id) ? rateOf(shard) : Infinity
+    const current = ({ id }: TopicRecord): TopicRecord[] => [state.topics.get(id) ?? []].flat().filter(followsTraffic)
+    const splits = busy.flatMap(shard => current(shard.topic).flatMap(topic => stepsForBusy({ ...shard, topic }, rateOf(shard), loads)))
+    const joins = quiet.flatMap(current).flatMap(topic => stepsForQuiet(topic, shard => this.#isOwn(shard), joinedRateOf))
+    const isDue = ({ kind, shards }: ShardStep): boolean =>
+      (quietMs.get(shards[0].id) ?? 0) >= (kind === 'join' ? JOIN_AFTER_MS : GATHER_AFTER_MS)
+    // One split at a time, because each changes the loads.
+    await this.#takeAll([...splits.slice(0, 1), ...joins.filter(isDue)], reports)
+  }
+
+  #observe(nowMs: number): Observation {
+    const { journal, traffic } = this.#deps
+    const { topics, assignments, leaders } = journal.state
+    const rates = traffic().bundles
+    const before = this.#sinceMs
+    this.#sinceMs = new Map()
+    const heldMs = (condition: string): number => {
+      this.#sinceMs.set(condition, before.get(condition) ?? nowMs)
+      return nowMs - this.#sinceMs.get(condition)!
+    }
+    const busy = [...rates].flatMap(([id, rate]) => {
+      const topic = rate >= BUSY_SHARD && !assignments.has(id) ? topicOfShard(topics, id) : undefined
+      const shard = topic !== undefined && followsTraffic(topic) ? shardsIn(topic).find(one => one.id === id) : undefined
+      return shard !== undefined && this.#isOwn(shard) && heldMs(`busy ${nameOf(shard)}`) >= STEADY_MS ? [shard] : []
+    })
+    const quiet: TopicRecord[] = []
+    const quietMs = new Map<BundleId, number>()
+    const steady = new Set<string>()
+    for (const topic of this.#splitTopics().filter(one => followsTraffic(one) && shardCount(one) > 1)) {
+      const shards = shardsIn(topic)
+      const own = shards.filter(({ id }) => leaders.get(id)?.leader === this.#deps.incarnation)
+      if (own.length === 0) continue
+      for (const name of shards.map(nameOf)) if (heldMs(name) >= STEADY_MS) steady.add(name)
+      for (const { id } of own) if ((rates.get(id) ?? 0) < QUIET_SHARDS) quietMs.set(id, heldMs(`quiet ${id}`))
+      if (own.some(({ id }) => (quietMs.get(id) ?? 0) >= JOIN_AFTER_MS)) quiet.push(topic)
+    }
+    return { busy, quietMs, quiet, steady }
+  }
+
+  /** Throws StoreError. */
+  async #readTraffic(): Promise<Reports> {
+    const { store, journal, incarnation: own, traffic } = this.#deps
+    const reports = new Map([[own, traffic()]])
+    await readPeerTraffic(store, peersOf(journal.state, own), reports)
+    await journal.poll()
+    return reports
+  }
+
+  async #takeAll(steps: readonly ShardStep[], reports: Reports): Promise<void> {
+    const { env, observer } = this.#deps
+    const due = steps.filter(({ shards }) => (this.#retries.get(shards[0].id)?.atMs ?? 0) <= env.clock.monotonic())
+    await atOnce(STEPS_AT_ONCE, due, async step => {
+      const { id, topic, first } = step.shards[0]
+      const attempts = (this.#retries.get(id)?.attempts ?? 0) + 1
+      const isDone = await this.#take(step, reports)
+      const fields = { topic: topic.name, partitions: `${first}-${step.shards.at(-1)!.end - 1}`, attempts }
+      const reason = shardWidth(topic) === Infinity ? 'traffic' : 'config'
+      if (isDone && step.kind === 'split') observer.info('split a topic', { ...fields, at: step.cuts, reason })
+      if (isDone && step.kind === 'join') observer.info('joined shards of a topic', { ...fields, reason })
+      if (isDone) this.#retries.delete(id)
+      else this.#retries.set(id, { attempts, atMs: env.clock.monotonic() + backoffMs(env, attempts, RETRY_MS, RETRY_MAX_MS) })
+    })
+  }
+
+  /** Returns false if the step has to wait. */
+  async #take(step: ShardStep, reports: Reports): Promise<boolean> {
+    const { journal, bundles, incarnation, overdue } = this.#deps
+    const { state } = journal
+    const [shard] = step.shards
+    const ids = step.shards.map(({ id }) => id)
+    if (ids.some(id => (state.leaders.get(id)?.hops.length ?? Infinity) >= HOPS_MAX)) return false
+    if (state.topics.get(shard.topic.id)?.configs !== shard.topic.configs) return false
+    if (step.kind === 'join') return await bundles.reshard({ bundles: ids, into: [{ first: shard.first, leader: incarnation }] })
+    if (step.kind === 'split') return await bundles.reshard(splitOf(shard, step.cuts, incarnation, new Loads(state, reports, overdue())))
+    const leader = state.leaders.get(step.toward)?.leader ?? incarnation
+    if (leader === incarnation || state.incarnations.get(leader)?.status !== 'serving' || overdue().has(leader)) return false
+    if (state.assignments.has(shard.id)) await journal.append(() => [{ type: 'bundle-assigned', bundle: shard.id }])
+    await bundles.move(ids, leader)
+    return journal.state.leaders.get(shard.id)?.leader !== incarnation
+  }
+
+  #isOwn({ id }: Shard): boolean {
+    return this.#deps.bundles.statusOf(id) === 'serving'
+  }
+
+  #splitTopics(): readonly TopicRecord[] {
+    const { topics } = this.#deps.journal.state
+    if (this.#split?.of !== topics)
+      this.#split = { of: topics, topics: [...topics.values()].filter(topic => topic.shards !== undefined && mayChangeShards(topic)) }
+    return this.#split.topics
+  }
+}
+
+function followsTraffic(topic: TopicRecord): boolean {
+  return shardWidth(topic) === Infinity && mayChangeShards(topic)
+}
+
+function nameOf({ id, first, end }: Shard): string {
+  return `${id} ${first} ${end}`
+}
