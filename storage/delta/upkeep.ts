@@ -9,7 +9,7 @@ import type { Env } from '../env.ts'
 import { createOnce } from '../log/create-once.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectMeta, ObjectStore } from '../objects/object-store.ts'
-import { changeDataFolder } from '../paths.ts'
+import { changeDataFolder, isOwnDataFile } from '../paths.ts'
 import { Serial } from '../tasks/serial.ts'
 import { encodePath, isAbsolutePath } from './actions.ts'
 import { readCheckpointPart } from './checkpoint-engine.ts'
@@ -440,6 +440,8 @@ export class TableUpkeep {
 
 /** Whether a decoded path may be that of a data file: inside the table's folder, and neither hidden nor part of the log. */
 function isDataPath(path: string): boolean {
+  // Their random names may begin with an underscore.
+  if (isOwnDataFile(path)) return true
   return !isAbsolutePath(path) && path.split('/').every(name => name !== '' && !name.startsWith('.') && !name.startsWith('_'))
 }
 

@@ -13,7 +13,7 @@ import { DeltaTable } from '../../../storage/delta/table.ts'
 import { TableUpkeep, checkpointEvery } from '../../../storage/delta/upkeep.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
-import { deltaCommitKey } from '../../../storage/paths.ts'
+import { deltaCommitKey, sharedFilePath } from '../../../storage/paths.ts'
 import { realClock, testEnv } from '../../support/env.ts'
 import { addOf, flush, foreign, location, removeOf, topicId } from './support.ts'
 
@@ -149,6 +149,19 @@ describe('checkpoints of a table', () => {
     assert.equal((await upkeep.checkpoint()).kind, 'written')
     assert.equal(table.checkpoint.tombstones, 0)
     assert.deepEqual(contents(await reloaded(store)), contents(table))
+  })
+
+  test('do not spare a removed file of ours because its name begins with an underscore', async () => {
+    const store = new MemoryStore()
+    const { env, time } = movableEnv(1_700_000_000_000)
+    const { table, upkeep } = await tableWith(store, env)
+    const add = { ...addOf(0, 0, 4, 'f1'), path: sharedFilePath('_'.padEnd(22, 'A')) }
+    await store.put(`${location}/${add.path}`, [Buffer.from('x')])
+    await table.commit({ ...flush(0, 0, 5, 'f1'), adds: [add] })
+    await table.commit({ commitId: 'd', operation: 'DELETE', adds: [], removes: [removeOf(add)], txns: [] })
+    time.nowMs += 8 * day
+    await upkeep.vacuum()
+    assert.equal(await store.get(`${location}/${add.path}`), null)
   })
 
   test('keep the files that a pinned version has, until the pin lapses', async () => {
