@@ -152,6 +152,14 @@ export class FlushSchedule {
     await this.#running
   }
 
+  /** See `JointCalls.flushAlong`. Soon is within half an interval, so that the schedules of the shards fall into step. */
+  async flushAlong(): Promise<boolean> {
+    if (this.flusher.isCommitting) await this.#running
+    if (this.flusher.needsRound) return false
+    if (this.#timer !== null && !this.#isResting && this.#dueAtMs - this.#now() <= this.intervalMs / 2) void this.flushNow()
+    return this.#running !== null
+  }
+
   /** Flushes everything that is durable now, for an orderly stop. Resolves when that is done, or a flush has taken nothing. */
   async drain(): Promise<void> {
     // The flush that runs may have been planned before the last batches came.

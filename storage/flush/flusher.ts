@@ -3,8 +3,8 @@
  *
  *   plan → data files → commit (rebased over other writers' commits, or planned anew) → check of the files → batches are flushed
  *
- * From then on the lanes no longer have to keep the batches. A shard of a split topic leaves plan and commit to a round (`rounds.ts`) if the
- * flush would pass the commit marker of a transaction.
+ * From then on the lanes no longer have to keep the batches. A shard of a split topic commits together with the others (`joint-commits.ts`),
+ * and also leaves the plan to a round (`rounds.ts`) if the flush would pass the commit marker of a transaction.
  */
 import { encodePath } from '../delta/actions.ts'
 import type { AddFile } from '../delta/actions.ts'
@@ -29,9 +29,11 @@ import { addOfFile } from './file-stats.ts'
 import type { FlushObserver } from './flush-observer.ts'
 import { isProgress, planFlush, planUpTo } from './flush-plan.ts'
 import type { FlushPlan } from './flush-plan.ts'
+import { JointCommits } from './joint-commits.ts'
+import type { JointCalls, Part } from './joint-commits.ts'
 import { runRound } from './rounds.ts'
 import type { RoundCalls, RoundsDependencies, StagedPart } from './rounds.ts'
-import type { Handlers } from './shard-calls.ts'
+import type { Handlers, Shards } from './shard-calls.ts'
 import {
   adoptFlushed,
   appIdOf,
@@ -58,6 +60,7 @@ export interface FlushedTopic extends FlushableTopic {
 }
 
 export interface FlusherDependencies extends RoundsDependencies {
+  readonly shardsOf: (topic: FlushableTopic) => Shards<RoundCalls & JointCalls>
   readonly files: DataFiles
   /** For the flushes that may run at once, over all topics. */
   readonly slots: Slots
@@ -117,6 +120,8 @@ export class Flusher {
   /** Rounds call while the topic flushes by itself. */
   readonly #turns = new Serial()
   readonly #round = new SingleFlight<boolean>()
+  readonly #joint: JointCommits
+  #isCommitting = false
   #ahead: WrittenAhead | null = null
   #staged: Staged | null = null
   /** Flushes in a row that failed because a lane object is gone. */
@@ -132,14 +137,16 @@ export class Flusher {
   constructor(topic: FlushedTopic, deps: FlusherDependencies, flushedInRound: () => void) {
     this.#topic = topic
     this.#deps = deps
+    this.#joint = new JointCommits(topic, deps)
     this.#flushedInRound = flushedInRound
     topic.scope.defer(() => this.#turns.run(() => this.#abandonAhead()))
   }
 
   /** What a shard of a split topic answers. */
-  get handlers(): Handlers<RoundCalls> {
+  get handlers(): Handlers<RoundCalls & Pick<JointCalls, 'commitPart'>> {
     const topic = this.#topic
     return {
+      commitPart: ({ shardId, part }) => this.#joint.take(shardId, part),
       round: () => this.#round.run(() => runRound(topic, this.#deps)),
       propose: async ({ scale, stretches }) => {
         if (!hasCommitMarkers(topic.logs)) return { cut: [], limited: [] }
@@ -150,6 +157,15 @@ export class Flusher {
       stage: ({ commitId, cut }) => this.#deps.slots.run(() => this.#turns.run(() => this.#stage(commitId, cut)), topic.scope.signal),
       finish: () => this.#turns.run(() => this.#catchUp()).then(() => null),
     }
+  }
+
+  /** Whether the flush that runs, or else the last one, has come as far as its commit. */
+  get isCommitting(): boolean {
+    return this.#isCommitting
+  }
+
+  get needsRound(): boolean {
+    return needsRound(this.#topic)
   }
 
   /** Whether the next flush can begin with its commit. */
@@ -184,7 +200,7 @@ export class Flusher {
    */
   async flush(): Promise<number> {
     const topic = this.#topic
-    this.#isAllHeld = false
+    this.#isAllHeld = this.#isCommitting = false
     // A round that was running already may have begun without the markers of this shard.
     for (let rounds = 0; ; rounds++) {
       const restMs = await this.#turns.run(() => this.#readingLanes(() => this.#flush()))
@@ -242,25 +258,34 @@ export class Flusher {
       const prepared = ahead ?? (await this.#prepare(plan))
       if (ahead !== null) this.#writeAhead(plan)
       await this.#widen(prepared)
-      const outcome = await commitWhileLed(topic, env, changeOf(prepared, topic, env), error =>
-        observer.trouble(topic, 'the commit of a flush is not settled yet and is tried again', error),
-      )
+      const change = changeOf(prepared, topic, env)
+      this.#isCommitting = true
+      const joint = await this.#joint.handIn(change)
+      const unused = joint === 'alone' ? prepared.files : []
+      const outcome =
+        typeof joint === 'number'
+          ? ({ kind: 'committed', version: joint } as const)
+          : await commitWhileLed(topic, env, change, error =>
+              observer.trouble(topic, 'the commit of a flush is not settled yet and is tried again', error),
+            )
       switch (outcome.kind) {
         case 'closed':
-          await this.#deps.files.discard(topic, prepared.files)
+          await this.#deps.files.discard(topic, unused)
           return 0
         case 'committed':
           await this.#finish(prepared, outcome.version, startedMs)
           return 0
         case 'already-applied':
           await topic.table.poll()
-          continue
+          if (joint !== 'unknown' || !change.adds.some(({ path }) => topic.table.snapshot.hasFile(path))) continue
+          await this.#finish(prepared, topic.table.snapshot.version, startedMs)
+          return 0
         case 'conflict':
-          await this.#deps.files.discard(topic, prepared.files)
+          await this.#deps.files.discard(topic, unused)
           await topic.table.poll()
           continue
         case 'suspended':
-          return await this.#suspended(outcome.reason, prepared.files)
+          return await this.#suspended(outcome.reason, unused)
         default:
           return assertNever(outcome)
       }
@@ -449,7 +474,7 @@ function changeOf(prepared: Prepared, topic: FlushableTopic, env: Env): TableCha
   return { commitId: env.uuid(), operation: 'STREAMING UPDATE', removes: [], endOffsets, ...contentOf(prepared, topic, env) }
 }
 
-function contentOf({ plan, txns, files }: Prepared, topic: FlushableTopic, env: Env): Pick<TableChange, 'adds' | 'txns' | 'columns'> {
+function contentOf({ plan, txns, files }: Prepared, topic: FlushableTopic, env: Env): Part {
   return {
     adds: addActions(files, env.clock.now()),
     txns: Array.from(plan.ends, ([log, to]) => ({ appId: appIdOf(topic, log), from: txns.get(log) ?? null, to })).concat(

@@ -1,5 +1,5 @@
 /**
- * Flushes the transactions of split topics. A shard flushes by itself as long as that passes no commit marker. Otherwise it asks the first
+ * Flushes the transactions of split topics. A shard plans its flushes by itself as long as that passes no commit marker. Otherwise it asks the first
  * shard for a *round*, which ends in one commit for all shards (P4):
  *
  *   propose (ends) → report (markers) → a consistent cut (`cut.ts`) → stage (data files) → commit → finish
@@ -7,16 +7,16 @@
  * Nothing about a round is stored. If it breaks off, the next one begins from what the table has; a late commit is a conflict or has a
  * consistent cut of its own.
  */
-import type { TableChange } from '../delta/change.ts'
 import { dataFileKey } from '../delta/snapshot.ts'
 import type { Env } from '../env.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { Uuid } from '../types.ts'
-import { fitsInto, joinedFields } from '../values/schema-growth.ts'
-import type { ValueField } from '../values/schema-growth.ts'
+import { fitsInto } from '../values/schema-growth.ts'
 import { consistentCut, heldPartitions } from './cut.ts'
 import type { Cut, Proposal, ShardReport, Stretches } from './cut.ts'
+import { jointChange } from './joint-commits.ts'
+import type { Part } from './joint-commits.ts'
 import type { Shards } from './shard-calls.ts'
 import { commitWhileLed } from './table-position.ts'
 import type { FlushableTopic } from './table-position.ts'
@@ -24,8 +24,7 @@ import type { FlushableTopic } from './table-position.ts'
 /** How much further a partition that cannot move proposes in the next attempt. */
 const STRETCH = 4
 
-/** A shard's part of the commit of a round. Its files are in the store. */
-export interface StagedPart extends Pick<TableChange, 'adds' | 'txns' | 'columns'> {
+export interface StagedPart extends Part {
   /** False if it only moves ends past records of transactions that stay left out. */
   readonly isProgress: boolean
 }
@@ -88,19 +87,10 @@ async function flush(
   const failure = results.find(result => result.status === 'rejected')
   if (failure !== undefined) return await giveUp(topic, store, parts, failure.reason)
   if (!parts.some(({ isProgress }) => isProgress)) return false
-  const typed = parts.flatMap(({ columns }) => (columns === undefined ? [] : [columns]))
-  const columns = typed.reduce<readonly ValueField[]>(joinedFields, [])
+  const joint = jointChange(commitId, parts)
   // Shards have found a new column with different types. The table gets one of them, which the files of the next round have.
-  const isMixed = typed.some(fields => !fitsInto(columns, fields))
-  const change: TableChange = {
-    commitId: isMixed ? env.uuid() : commitId,
-    operation: 'STREAMING UPDATE',
-    adds: isMixed ? [] : parts.flatMap(({ adds }) => adds),
-    removes: [],
-    txns: isMixed ? [] : parts.flatMap(({ txns }) => txns),
-    isJoint: true,
-    ...(typed.length > 0 && { columns }),
-  }
+  const isMixed = parts.some(({ columns }) => columns !== undefined && !fitsInto(joint.columns!, columns))
+  const change = isMixed ? { ...joint, commitId: env.uuid(), adds: [], txns: [] } : joint
   const outcome = await commitWhileLed(topic, env, change)
   if (isMixed || outcome.kind !== 'committed') {
     const reason = outcome.kind === 'suspended' ? outcome.reason : outcome.kind === 'conflict' ? outcome.detail : 'the table has changed'

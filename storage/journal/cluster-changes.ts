@@ -27,6 +27,8 @@ export const keptTopicsLevel = 5
 export const linksLevel = 5
 /** The level at which partitions may change their shard. The first split raises the cluster to it. */
 export const reshardingLevel = 5
+/** Brokers of this level commit the flushes of other shards with their own. That changes nothing that is stored. */
+export const jointCommitsLevel = 5
 
 /** Names partitions that always have the same leader: the id of a topic or of one of its shards (`shards.ts`), or an internal bundle. */
 export type BundleId = string

@@ -52,10 +52,20 @@ export class Slots {
     }
   }
 
+  /** As `aside`, but goes on at once, if need be above the limit. For a task that holds something for which others wait in their slots. */
+  async lend<T>(work: Promise<T>): Promise<T> {
+    this.leave()
+    try {
+      return await work
+    } finally {
+      this.#free--
+    }
+  }
+
   /** Lets the next task in. A call without `enter` raises the limit by one. */
   leave(): void {
     const [admit] = this.#waiting
-    if (admit === undefined) return void this.#free++
+    if (admit === undefined || this.#free < 0) return void this.#free++
     this.#waiting.delete(admit)
     admit()
   }

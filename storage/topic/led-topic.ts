@@ -325,7 +325,8 @@ export class LedTopic implements TableOwner, ScheduledTopic, RetainedTopic, Repa
     }
     const retypeForRead = (): Promise<TablePlace> => this.#retypeForRead()
     const erasures = (this.#erasures ??= new ShardErasures(this, this.#services.maintenance)).handlers
-    return { ...this.flushes.flusher.handlers, ...this.appended.handlers, ...tableHandlers(this), ...erasures, flushForRead, retypeForRead }
+    const flushes = { ...this.flushes.flusher.handlers, flushAlong: () => this.flushes.flushAlong() }
+    return { ...flushes, ...this.appended.handlers, ...tableHandlers(this), ...erasures, flushForRead, retypeForRead }
   }
 
   /** See `ReadCalls`. */

@@ -77,7 +77,7 @@ simulated('rows are found for a consumer of the last shard, and the shards are s
   scene.carry = ({ name }) => void calls.push(name)
   await scene.produce('later', 4)
   await scene.pass(70_000)
-  assert.deepEqual(calls, [])
+  assert.deepEqual(new Set(calls), new Set(['commitPart', 'flushAlong']), 'only those of the flush')
 })
 
 for (const [partition, who] of [

@@ -1,15 +1,51 @@
-/** Topics with several shards: flushes of each shard by itself, and rounds, which put a transaction into one version of the table (P4). */
+/** Topics with several shards: joint commits of their flushes, and rounds, which put a transaction into one version of the table (P4). */
 import assert from 'node:assert/strict'
 import { bundleOf } from '../../../storage/journal/cluster-state.ts'
 import { dataFilesIn } from '../../support/table-rows.ts'
 import { LOCATION, simulated } from './split-scene.ts'
 import { Door } from './support.ts'
 
-simulated('shards without transactions flush to one table, and do not call each other', async scene => {
+simulated('the flushes of all shards are one commit', async scene => {
   for (const partition of [0, 1, 2, 3]) await scene.plain(partition, `p${partition}`)
   await scene.pass()
-  assert.deepEqual((await scene.versions()).sort(), ['p0 p1', 'p2 p3'])
-  assert.deepEqual([scene.calls, scene.brokers.flatMap(({ warnings }) => warnings)], [[], []])
+  assert.deepEqual([await scene.versions(), scene.warnings], [['p0 p1 p2 p3'], []])
+  scene.calls.length = 0
+  await scene.env.clock.sleep(120_000)
+  assert.deepEqual(scene.calls, [])
+})
+
+simulated('shards that do not reach each other flush by themselves', async scene => {
+  scene.carry = () => new Promise(() => undefined)
+  for (const partition of [0, 2]) await scene.plain(partition, `p${partition}`)
+  await scene.pass()
+  assert.deepEqual([await scene.versions(), scene.warnings], [['p0', 'p2'], []])
+})
+
+simulated('a shard whose files take long does not hold up the others', async scene => {
+  const slow = scene.leaderOf(2).engine.lane.brokerId
+  scene.gate = (nodeId, _, key) => (nodeId === slow && key.endsWith('.parquet') ? scene.env.clock.sleep(10_000) : undefined)
+  for (const partition of [0, 2]) await scene.plain(partition, `p${partition}`)
+  await scene.env.clock.sleep(1000)
+  assert.deepEqual(await scene.versions(), ['p0'])
+})
+
+for (const isResponse of [false, true]) {
+  simulated(`a part whose ${isResponse ? 'response' : 'request'} comes late is in the table once, with its file`, async scene => {
+    scene.carry = (request, is) => (request.name === 'commitPart' && is === isResponse ? scene.env.clock.sleep(5000) : undefined)
+    await scene.plain(2, 'late')
+    await scene.env.clock.sleep(20_000)
+    assert.deepEqual([await scene.versions(), scene.log(2).unflushedBytes, scene.warnings], [['late'], 0, []])
+  })
+}
+
+simulated('a shard that is led by an earlier release gets no call that it does not know', async scene => {
+  const { journal } = scene.leaderOf(2)
+  const first = scene.leaderOf(0).engine.incarnation
+  const { incarnations } = journal.state
+  incarnations.set(first, { ...incarnations.get(first), level: 4 })
+  await scene.plain(2, 'alone')
+  await scene.leaderOf(2).flushed(scene.topic, 2)
+  assert.deepEqual([await scene.versions(), scene.calls.includes('commitPart')], [['alone'], false])
 })
 
 simulated('a transaction waits for its marker in another shard, and is then one version', async scene => {

@@ -143,7 +143,7 @@ simulated(
     const deletes = watch(scene, /^delete topics/)
     const sweeps = watch(scene, /^list topics\/orders\/$/)
     for (const value of series(70)) {
-      await scene.flush([0, 2], value)
+      for (const partition of [0, 2]) await scene.flush([partition], value)
       await scene.env.clock.sleep(10_000)
     }
     assert.equal(checkpoints.length, 1)
@@ -161,18 +161,18 @@ simulated(
 simulated(
   'a shard that was idle while the other one wrote and cleaned the log does not read the commits between',
   async scene => {
-    await scene.flush([0], 'first')
+    await scene.flush([2], 'first')
     await scene.env.clock.sleep(5 * minute)
     for (const value of series(130)) {
-      await scene.flush([2], value)
+      await scene.flush([0], value)
       await scene.env.clock.sleep(5000)
     }
     await scene.env.clock.sleep(5 * minute)
     assert.equal((await readHint(scene.store, LOCATION))?.version, (await scene.snapshot()).version)
     const reads = watch(scene, /^get.*\.json$/)
-    await scene.flush([0], 'last')
+    await scene.flush([2], 'last')
     assert.ok(reads.length < 10, `${reads.length} reads`)
-    assert.deepEqual([await textsOf(scene.log(0), 0), scene.warnings], [['first0', 'last0'], []])
+    assert.deepEqual([await textsOf(scene.log(2), 0), scene.warnings], [['first2', 'last2'], []])
   },
   merging,
 )

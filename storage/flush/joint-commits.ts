@@ -1,0 +1,170 @@
+/**
+ * Puts the flushes of all shards of a topic into one commit, so that the commits of a table do not grow with its shards (ADR 65). Each shard
+ * writes its files by itself, and hands its *part* to the first shard. That one asks the others to flush along, and commits what comes in time.
+ *
+ * A part is valid by itself, and its `txn` actions let it into the table once. So a shard that gets no answer commits its part alone.
+ */
+import type { TableChange } from '../delta/change.ts'
+import type { Env } from '../env.ts'
+import { StoreError } from '../objects/object-store.ts'
+import { allEnded } from '../tasks/all-ended.ts'
+import type { Slots } from '../tasks/slots.ts'
+import { withTimeout } from '../timeout.ts'
+import type { Uuid } from '../types.ts'
+import { fitsInto, joinedFields } from '../values/schema-growth.ts'
+import type { ValueField } from '../values/schema-growth.ts'
+import type { Shards } from './shard-calls.ts'
+import { commitWhileLed } from './table-position.ts'
+import type { FlushableTopic } from './table-position.ts'
+
+/** A shard's share of a joint commit. Its files are in the store. */
+export type Part = Pick<TableChange, 'adds' | 'txns' | 'columns'>
+
+export interface JointCalls {
+  /** To the first shard. Returns the id of the commit that has the part, or null if none has it or ever will. */
+  commitPart(args: { readonly shardId: Uuid; readonly part: Part }): string | null
+  /** Begins the next flush if it is due soon. Returns whether a part is to be expected. */
+  flushAlong(args: null): boolean
+}
+
+export interface JointDependencies {
+  readonly env: Env
+  readonly slots: Slots
+  readonly shardsOf: (topic: FlushableTopic) => Shards<JointCalls>
+}
+
+/** The version that has a part; `alone` if none will; `unknown` if one may, so that its files must stay. */
+export type PartOutcome = number | 'alone' | 'unknown'
+
+interface Waiting {
+  readonly shardId: Uuid
+  readonly part: Part
+  readonly outcome: PromiseWithResolvers<string | null>
+}
+
+/** A commit waits so long for the parts of other shards. Those of slower ones go into the next. */
+const GATHER_MS = 500
+/** A shard waits so long for the commit of its part. */
+const ANSWER_MS = 2000
+/** After it has got no answer, it commits alone for so long. */
+const ALONE_MS = 5000
+
+export class JointCommits {
+  readonly #topic: FlushableTopic
+  readonly #deps: JointDependencies
+  #aloneUntilMs = -Infinity
+  /** The parts for the next commit, at the first shard. */
+  #waiting: Waiting[] = []
+  #arrived: ((shardId: Uuid) => void) | null = null
+  #isCommitting = false
+
+  constructor(topic: FlushableTopic, deps: JointDependencies) {
+    this.#topic = topic
+    this.#deps = deps
+  }
+
+  /** Has the first shard commit a part of this one. To be called in a slot. Throws StoreError and DeltaError. */
+  async handIn({ adds, txns, columns }: Part): Promise<PartOutcome> {
+    const { id, topicId, table, scope, isSplit } = this.#topic
+    const { env, slots, shardsOf } = this.#deps
+    if (!isSplit || env.clock.monotonic() < this.#aloneUntilMs || shardsOf(this.#topic).ids.length < 2) return 'alone'
+    // As before any commit.
+    const isReady = await allEnded([table.lookBack(), table.keepCopies()]).catch(unavailable)
+    if (isReady === undefined || scope.isClosed) return 'alone'
+    const call = shardsOf(this.#topic).call(topicId, 'commitPart', { shardId: id, part: { adds, txns, ...(columns && { columns }) } })
+    const commitId = await slots.lend(withTimeout(env.clock, ANSWER_MS, call.catch(unavailable), scope.signal))
+    if (commitId === null) return 'alone'
+    if (commitId === undefined) this.#aloneUntilMs = env.clock.monotonic() + ALONE_MS
+    else await table.poll().catch(unavailable)
+    return (commitId === undefined ? null : table.claim(commitId)) ?? 'unknown'
+  }
+
+  /** See `JointCalls.commitPart`. */
+  take(shardId: Uuid, part: Part): Promise<string | null> {
+    const outcome = Promise.withResolvers<string | null>()
+    this.#waiting.push({ shardId, part, outcome })
+    this.#arrived?.(shardId)
+    if (!this.#isCommitting) void this.#commitAll()
+    return outcome.promise
+  }
+
+  /** Never rejects: the callers of `take` get the errors. */
+  async #commitAll(): Promise<void> {
+    this.#isCommitting = true
+    while (this.#waiting.length > 0) {
+      const gathered = this.#gather()
+      await Promise.allSettled([gathered])
+      const batch = this.#waiting.splice(0)
+      await gathered
+        .then(() => this.#commit(batch))
+        .catch((error: unknown) => {
+          for (const { outcome } of batch) outcome.reject(error)
+        })
+    }
+    this.#isCommitting = false
+  }
+
+  async #gather(): Promise<void> {
+    const { env, shardsOf } = this.#deps
+    const shards = shardsOf(this.#topic)
+    const missing = new Set(shards.ids)
+    for (const { shardId } of this.#waiting) missing.delete(shardId)
+    if (missing.size === 0) return
+    const all = Promise.withResolvers<void>()
+    const done = (id: Uuid): void => void (missing.delete(id) && missing.size === 0 && all.resolve())
+    this.#arrived = done
+    const ask = async (id: Uuid): Promise<void> => {
+      if ((await shards.call(id, 'flushAlong', null).catch(unavailable)) !== true) done(id)
+    }
+    for (const id of missing) ask(id).catch(all.reject)
+    await withTimeout(env.clock, GATHER_MS, all.promise, this.#topic.scope.signal)
+  }
+
+  async #commit(batch: readonly Waiting[]): Promise<void> {
+    const topic = this.#topic
+    const { env } = this.#deps
+    const taken = compatible(batch)
+    const change = jointChange(
+      env.uuid(),
+      taken.map(({ part }) => part),
+    )
+    await topic.ensureTable()
+    const { kind } = await commitWhileLed(topic, env, change)
+    // The commit may be our own.
+    if (kind === 'already-applied') throw new StoreError('unavailable', 'the table has changed')
+    for (const one of batch) one.outcome.resolve(kind === 'committed' && taken.includes(one) ? change.commitId : null)
+  }
+}
+
+/** The columns of the result fit all parts, unless these have a new column with different types. */
+export function jointChange(commitId: string, parts: readonly Part[]): TableChange {
+  const typed = parts.flatMap(({ columns }) => (columns === undefined ? [] : [columns]))
+  return {
+    commitId,
+    operation: 'STREAMING UPDATE',
+    adds: parts.flatMap(({ adds }) => adds),
+    removes: [],
+    txns: parts.flatMap(({ txns }) => txns),
+    isJoint: true,
+    ...(typed.length > 0 && { columns: typed.reduce<readonly ValueField[]>(joinedFields, []) }),
+  }
+}
+
+/** Leaves out parts with the partitions of an earlier one, as from two leaders of a shard, and those with another type for a column. */
+function compatible(batch: readonly Waiting[]): Waiting[] {
+  const appIds = new Set<string>()
+  let known: readonly ValueField[] = []
+  return batch.filter(({ part: { txns, columns = [] } }) => {
+    const joined = joinedFields(known, columns)
+    if (txns.some(({ appId }) => appIds.has(appId)) || !fitsInto(joined, columns) || !fitsInto(joined, known)) return false
+    for (const { appId } of txns) appIds.add(appId)
+    known = joined
+    return true
+  })
+}
+
+/** The shard goes on without the others, and its own commit reports what is wrong with the store. */
+function unavailable(error: unknown): undefined {
+  if (error instanceof StoreError) return undefined
+  throw error
+}
