@@ -111,8 +111,8 @@ class Table {
         continue
       }
       if (job === 'start') {
-        const { name, mayBeginAt } = this.#of(Number(partition)).ledger
-        if (txn.version > mayBeginAt)
+        const { name, mayBeginAt, topic } = this.#of(Number(partition)).ledger
+        if (txn.version > mayBeginAt && topic.retentionMs === Infinity)
           world.fail(`P4: ${where}: the log start of ${name} is ${txn.version}, but deletions end at ${mayBeginAt}`)
         continue
       }
