@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import type { TopicDetail, TopicElsewhere, TopicSummary, VersionOffsets } from '../../src/http/http-source.ts'
+import { JointCommits } from '../../storage/flush/joint-commits.ts'
 import { shardConfig, shardIdsOf } from '../../storage/journal/shards.ts'
 import { batchOf, produceOk } from '../api/support.ts'
 import { eventually } from '../support/broker.ts'
@@ -95,6 +96,7 @@ test('a broker without a shard names the leaders, and knows the versions', async
 test('a flush of one shard does not hide the trouble of another', async t => {
   await place(0, 0, 0)
   const { engine } = brokers[0]!
+  t.mock.method(JointCommits.prototype, 'handIn', async () => 'alone')
   const commit = t.mock.method(engine.topic(shards[2]!)!.table, 'commit', () => Promise.resolve({ kind: 'suspended', reason: 'a test' }))
   const status = async (): Promise<TopicDetail['table']> => (await get<TopicDetail>(0, '/orders')).table
   await write(0, 4)
