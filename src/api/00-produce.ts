@@ -187,7 +187,9 @@ function resultsOf(topic: Topic, parts: Part[], broker: Broker, context: Request
     topicId: topic.topicId,
     partitionResponses: topic.partitionData.map(({ index, records }) => {
       const result: PartitionResult = { index, baseOffset: -1 }
-      const log = found === null ? null : broker.topics.partition(found.id, index)
+      const led = found === null ? null : broker.topics.partition(found.id, index)
+      // A front pipelines within one epoch. If the partition has come back since, an earlier request may have been refused.
+      const log = led !== null && led.leaderEpoch > context.routedAtVersion ? null : led
       parts.push({
         topic: found,
         log,

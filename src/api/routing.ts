@@ -59,7 +59,7 @@ export function routed(handler: RegisteredHandler, forwarding: Forwarding | null
         const steady = (): Promise<void> => broker.leaders.whenSteady(unmet(request, broker, context).moving ?? [])
         const { version } = broker.journal.state
         await steady()
-        // After a split or a join, its partitions may be in another bundle that arrives here. A refusal would let later requests pass it.
+        // After a split or a join, its partitions may be in another bundle that arrives here.
         if (broker.journal.state.version !== version) await steady()
       }
       return inOrder(context, wait(), () => answer(request, broker, context))

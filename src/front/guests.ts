@@ -48,6 +48,7 @@ export function linkHandlers(
     const guest = guestOf(envelope, link)
     const exchange = new Exchange(guest, frame.length)
     exchange.transactionStartMs = envelope.transactionStartMs?.[0] ?? null
+    exchange.routedAtVersion = envelope.journalVersion
     exchange.placesZone = envelope.placesZone || null
     if ('frame' in envelope) exchange.shareMemory(link.memory)
     else exchange.ownMemory(frame)

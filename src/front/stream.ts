@@ -125,6 +125,7 @@ export class Stream {
     exchange.clientId = context.clientId
     exchange.waitMsMax = context.waitMsMax
     exchange.transactionStartMs = options.transactionStartMs ?? null
+    exchange.routedAtVersion = broker.journal.state.version
     exchange.shareMemory(options.memory ?? null)
     const { promise, resolve, reject } = Promise.withResolvers<unknown>()
     guest.start(exchange, () => {

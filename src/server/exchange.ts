@@ -36,6 +36,7 @@ export class Exchange implements RequestContext {
   apiName = 'unknown'
   clientId: string | null = null
   transactionStartMs: number | null = null
+  routedAtVersion = Infinity
   placesZone: string | null = null
   leadersBusyMs = 0
   /** Undefined until the answer is there; null when nothing is sent. */

@@ -58,6 +58,8 @@ export interface RequestContext {
   readonly connection: ClientConnection | null
   /** Start time of the transaction for which a front has meant the request; null if it is for any. */
   readonly transactionStartMs: number | null
+  /** The version of the journal by which a front has chosen this broker; Infinity for a direct client. */
+  readonly routedAtVersion: number
   /** The zone of the front that has passed a fetch on, if it takes places in the store for records; otherwise null. */
   readonly placesZone: string | null
   /** Bytes of the frame with its length field. */

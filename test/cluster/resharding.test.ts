@@ -3,14 +3,17 @@ import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import kafkajs from 'kafkajs'
 import { shardConfig, shardCount } from '../../storage/journal/shards.ts'
+import { fetchOne, recordsIn } from '../api/support.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
+import type { ClusterBroker } from '../support/cluster.ts'
 
 const PARTITIONS = [0, 1, 2, 3]
 
 const cluster = await TestCluster.start(3, { flags: { '--broker-session-timeout-ms': '600000' } })
 const kafka = new kafkajs.Kafka({ brokers: [cluster.brokers[0]!.address], logLevel: kafkajs.logLevel.NOTHING })
 const [admin, producer, consumer] = [kafka.admin(), kafka.producer(), kafka.consumer({ groupId: 'readers', maxWaitTimeInMs: 100 })]
+await Promise.all([admin, producer, consumer].map(client => client.connect()))
 after(async () => {
   await Promise.all([admin, producer, consumer].map(client => client.disconnect()))
   await cluster.stop()
@@ -19,7 +22,6 @@ after(async () => {
 test('records without acknowledgements arrive once and in order through splits and joins', async () => {
   const topic = 'live'
   const id = await cluster.createTopic(topic, cluster.brokers[1]!, PARTITIONS.length)
-  await Promise.all([admin, producer, consumer].map(client => client.connect()))
   const read = PARTITIONS.map((): number[] => [])
   await consumer.subscribe({ topic, fromBeginning: true })
   await consumer.run({ eachMessage: async ({ partition, message }) => void read[partition]!.push(Number(message.value)) })
@@ -43,4 +45,37 @@ test('records without acknowledgements arrive once and in order through splits a
   await send()
   await eventually('the last records', () => read.every(values => values.at(-1) === sent - 1))
   for (const values of read) assert.deepEqual(values, [...Array(sent).keys()])
+})
+
+test('a forwarded request does not pass one that was refused while its partition was away', async t => {
+  const topic = 'back'
+  const { port } = (await admin.describeCluster()).brokers.find(({ nodeId }) => nodeId === 1000)!
+  const front = cluster.brokers.find(({ address }) => address.endsWith(`:${port}`))!
+  const [leader, other] = cluster.brokers.filter(broker => broker !== front) as [ClusterBroker, ClusterBroker]
+  const id = await cluster.createTopic(topic, leader)
+  const send = (value: string, acks = 0) => producer.send({ topic, acks, messages: [{ value }] })
+  await send('0', -1)
+  const { peers } = front.services
+  const sendOnLink = peers.sendOnLink.bind(peers)
+  const doors = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const replies: Promise<unknown>[] = []
+  t.mock.method(peers, 'sendOnLink', (...args: Parameters<typeof sendOnLink>) => {
+    const isHeld = (args[2] as { frame?: Uint8Array[] }).frame?.some(chunk => Buffer.from(chunk).includes('held')) === true
+    if (!isHeld || replies.length === doors.length) return sendOnLink(...args)
+    replies.push(doors[replies.length]!.promise.then(() => sendOnLink(...args)))
+    return replies.at(-1)
+  })
+  for (const value of ['held 1', 'held 2']) await send(value)
+  await eventually('two requests in flight', () => replies.length === 2)
+  for (const [i, to] of [other, leader].entries()) {
+    await cluster.move(id, to)
+    doors[i]!.resolve()
+    await replies[i]
+  }
+  await send('3', -1)
+  const client = await leader.connect()
+  const values: (string | null)[] = []
+  while (values.at(-1) !== '3')
+    values.push(...recordsIn(await fetchOne(client, { name: topic, id }, values.length)).map(({ value }) => value))
+  assert.deepEqual(values, ['0', 'held 1', 'held 2', '3'])
 })
