@@ -1,6 +1,6 @@
 /** JSON documents: made-up events, and real ones from the npm package vega-datasets, which is fetched once into `~/.cache/bayou` or $BAYOU_CACHE. */
 import { existsSync } from 'node:fs'
-import { mkdir } from 'node:fs/promises'
+import { mkdir, rename, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { seededRandom } from '../test/support/env.ts'
@@ -8,14 +8,14 @@ import { runToEnd } from './peers/processes.ts'
 
 const version = '3.3.1'
 const limit = { timeoutMs: 300_000 }
+const folder = join(process.env['BAYOU_CACHE'] ?? join(homedir(), '.cache', 'bayou'), 'bench-json')
 
 export const dataSets = ['movies', 'flights-20k', 'earthquakes', 'football'] as const
 export const documentSets = [...dataSets, 'events'] as const
 
 /** Returns the objects of a data set. Rejects with the output of npm or tar. */
 export async function documentsOf(name: (typeof documentSets)[number]): Promise<readonly object[]> {
-  if (name === 'events') return events(10_000)
-  const folder = join(process.env['BAYOU_CACHE'] ?? join(homedir(), '.cache', 'bayou'), 'bench-json')
+  if (name === 'events') return [...events(10_000)]
   const archive = join(folder, `vega-datasets-${version}.tgz`)
   await mkdir(folder, { recursive: true })
   if (!existsSync(archive)) await runToEnd('npm', ['pack', `vega-datasets@${version}`, '--pack-destination', folder], limit)
@@ -25,27 +25,50 @@ export async function documentsOf(name: (typeof documentSets)[number]): Promise<
   return Array.isArray(parsed) ? parsed : parsed.features
 }
 
+/** Returns the path of a file with an event on each line, which is written once. */
+export async function eventsFile(count: number): Promise<string> {
+  const path = join(folder, `events-${count}.jsonl`)
+  if (existsSync(path)) return path
+  await mkdir(folder, { recursive: true })
+  await writeFile(`${path}.${process.pid}`, linesOf(events(count)))
+  await rename(`${path}.${process.pid}`, path)
+  return path
+}
+
+function* linesOf(documents: Iterable<object>): Generator<string> {
+  let lines = ''
+  for (const document of documents) {
+    lines += `${JSON.stringify(document)}\n`
+    if (lines.length < 1e6) continue
+    yield lines
+    lines = ''
+  }
+  yield lines
+}
+
 const eventTypes = ['page_view', 'click', 'search', 'add_to_cart', 'purchase']
 const countries = ['US', 'DE', 'IN', 'BR', 'JP', 'FR', 'GB', 'NG']
 const browsers = ['Chrome 131', 'Safari 18', 'Firefox 133', 'Edge 131']
 
 /** Events of a shop, of about 330 B, with ids, a time, nested objects, a list and an optional field. */
-function events(count: number): object[] {
+function events(count: number): Iterable<object> {
   const random = seededRandom(1)
   const below = (end: number): number => Math.floor(random() * end)
   const oneOf = (texts: readonly string[]): string => texts[below(texts.length)]!
   const hex = (digits: number): string => Array.from({ length: digits }, () => below(16).toString(16)).join('')
-  return Array.from({ length: count }, (_, n) => ({
-    event_id: [8, 4, 4, 4, 12].map(hex).join('-'),
-    type: oneOf(eventTypes),
-    time: new Date(1_790_000_000_000 + 7 * n).toISOString(),
-    user: { id: below(1e6), country: oneOf(countries), is_member: random() < 0.3 },
-    session: hex(12),
-    page: `https://shop.example.com/products/${below(5000)}`,
-    device: { browser: oneOf(browsers), width: 320 + 16 * below(100) },
-    price: below(50_000) / 100,
-    quantity: 1 + below(5),
-    tags: Array.from({ length: below(4) }, () => `tag-${below(40)}`),
-    ...(random() < 0.2 && { coupon: `SAVE${below(50)}` }),
-  }))
+  return Array.from({ length: count })
+    .keys()
+    .map(n => ({
+      event_id: [8, 4, 4, 4, 12].map(hex).join('-'),
+      type: oneOf(eventTypes),
+      time: new Date(1_790_000_000_000 + 7 * n).toISOString(),
+      user: { id: below(1e6), country: oneOf(countries), is_member: random() < 0.3 },
+      session: hex(12),
+      page: `https://shop.example.com/products/${below(5000)}`,
+      device: { browser: oneOf(browsers), width: 320 + 16 * below(100) },
+      price: below(50_000) / 100,
+      quantity: 1 + below(5),
+      tags: Array.from({ length: below(4) }, () => `tag-${below(40)}`),
+      ...(random() < 0.2 && { coupon: `SAVE${below(50)}` }),
+    }))
 }

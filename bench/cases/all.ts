@@ -10,6 +10,7 @@ import { consumeCases } from './consume.ts'
 import { costCases } from './costs.ts'
 import { currentCases } from './current.ts'
 import { currentTableCases } from './current-table.ts'
+import { eventCases } from './events.ts'
 import { freshnessCases } from './freshness.ts'
 import { frontCases } from './front.ts'
 import { growthCases } from './growth.ts'
@@ -37,6 +38,7 @@ export const cases: readonly Case[] = [
   ...currentCases,
   ...currentTableCases,
   ...otherWriterCases,
+  ...eventCases,
   ...jsonCases,
   ...retypeCases,
   ...schemaCases,

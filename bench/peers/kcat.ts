@@ -1,13 +1,18 @@
-/** kcat (librdkafka) as a consumer, with its defaults. */
+/** kcat (librdkafka) as a consumer and a producer, with its defaults. */
 import { runToEnd } from './processes.ts'
 
-const consumeMsMax = 180_000
+const runMsMax = 180_000
 
 /** Reads the first `records` records of a topic without printing them. Returns the seconds that this took. */
 export async function kcatConsume(address: string, topic: string, records: number): Promise<number> {
   const startedAt = performance.now()
   await runToEnd('kcat', ['-C', '-q', '-b', address, '-t', topic, '-o', 'beginning', '-c', String(records), '-f', ''], {
-    timeoutMs: consumeMsMax,
+    timeoutMs: runMsMax,
   })
   return (performance.now() - startedAt) / 1000
+}
+
+/** Sends each line of a file as a record, and resolves when all are acknowledged. */
+export async function kcatProduce(address: string, topic: string, file: string): Promise<void> {
+  await runToEnd('kcat', ['-P', '-q', '-b', address, '-t', topic, '-l', file], { timeoutMs: runMsMax })
 }

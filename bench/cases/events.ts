@@ -1,0 +1,92 @@
+/** The whole way of JSON events: from kcat into a typed table, and from there back to kcat. */
+import { stat } from 'node:fs/promises'
+import { eventsFile } from '../json-documents.ts'
+import { secondsUntilSunk } from '../peers/json-sink.ts'
+import { kcatConsume, kcatProduce } from '../peers/kcat.ts'
+import type { Target } from '../target.ts'
+import type { Case, CaseContext } from './case.ts'
+import { bandwidth, clientPerGb, cpuPerGb, mainPerGb, storePerGb, withKafka } from './case.ts'
+import { MB, Meter, atRest, flushed, load } from './parts.ts'
+
+const common = { theme: 'JSON topics', subjects: withKafka, stores: ['minio'] } as const
+const typed = ['--table-value-format', 'auto']
+const costColumns = [cpuPerGb, mainPerGb, storePerGb, clientPerGb] as const
+
+export const eventCases: readonly Case[] = [
+  {
+    ...common,
+    name: 'events-table',
+    needs: 'python',
+    about: 'kcat produces a million JSON events, until they are in a table with `auto`; Kafka without a table, and with a sink of delta-rs',
+    columns: [
+      { ...bandwidth, title: 'Kafka without a table' },
+      { key: 'sinkMegabytesPerSecond', title: 'Kafka with a sink', unit: 'MB/s', better: 'higher' },
+      ...costColumns,
+    ],
+    async run(context) {
+      const events = await eventsOf(context)
+      const target = await context.start({ args: typed })
+      await fill(context, target, 'warm-up', events)
+      const meter = await Meter.start(target)
+      const seconds = await fill(context, target, 'events', events)
+      const cost = await meter.stop(events.megabytes)
+      const sinkSeconds = target.subject === 'bayou' ? seconds : await fillWithSink(context, target, events)
+      await target.stop()
+      return { megabytesPerSecond: events.megabytes / seconds, sinkMegabytesPerSecond: events.megabytes / sinkSeconds, ...cost }
+    },
+  },
+  {
+    ...common,
+    name: 'events-replay',
+    about: 'kcat reads a million JSON events; Bayou was started again, and prints them from the typed columns of its table',
+    columns: [bandwidth, ...costColumns],
+    async run(context) {
+      const events = await eventsOf(context)
+      const args = [...typed, '--lane-retention-bytes', '0']
+      let target = await context.start({ args })
+      for (const topic of ['warm-up', 'events']) await fill(context, target, topic, events)
+      if (target.subject === 'bayou') {
+        await atRest(target)
+        await target.stop()
+        target = await context.start({ args, url: target.store })
+      }
+      await kcatConsume(target.address, 'warm-up', events.records)
+      const meter = await Meter.start(target)
+      const seconds = await kcatConsume(target.address, 'events', events.records)
+      const cost = await meter.stop(events.megabytes)
+      await target.stop()
+      return { megabytesPerSecond: events.megabytes / seconds, ...cost }
+    },
+  },
+]
+
+interface Events {
+  readonly file: string
+  readonly records: number
+  /** Of the values. */
+  readonly megabytes: number
+}
+
+async function eventsOf({ quick }: CaseContext): Promise<Events> {
+  const records = quick ? 200_000 : 1_000_000
+  const file = await eventsFile(records)
+  return { file, records, megabytes: ((await stat(file)).size - records) / MB }
+}
+
+/** Returns the seconds until all events are acknowledged, and with Bayou in the table. */
+async function fill(context: CaseContext, target: Target, topic: string, { file }: Events): Promise<number> {
+  await load(context, target, 'create', { topic })
+  if (target.subject === 'bayou') await atRest(target)
+  const startedAt = performance.now()
+  await kcatProduce(target.address, topic, file)
+  await flushed(target)
+  return (performance.now() - startedAt) / 1000
+}
+
+async function fillWithSink(context: CaseContext, target: Target, { file, records }: Events): Promise<number> {
+  const { address } = target
+  const topic = 'sunk'
+  await load(context, target, 'create', { topic })
+  const options = { python: context.python(), env: context.store.env, address, topic, records, table: context.store.freshUrl() }
+  return await secondsUntilSunk(options, () => kcatProduce(address, topic, file))
+}
