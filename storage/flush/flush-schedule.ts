@@ -7,7 +7,7 @@
 import type { Env, Timer } from '../env.ts'
 import { Flusher } from './flusher.ts'
 import type { FlushedTopic, FlusherDependencies, FlusherOptions } from './flusher.ts'
-import { flushableBytes, unflushedBytes } from './table-position.ts'
+import { commitBytesMax, flushableBytes, unflushedBytes } from './table-position.ts'
 import type { FlushableTopic } from './table-position.ts'
 
 export interface FlushOptions extends FlusherOptions {
@@ -38,6 +38,11 @@ const GATHER_MS = 50
 const GATHER_PART = 0.1
 /** A flush of so many bytes is worth its requests: the next one may follow after the shortest interval. */
 const WORTHWHILE_BYTES = 4 * 1024 * 1024
+/**
+ * A flush of half a full commit is part of a bulk load. The load has ended if nothing arrives for as long as that flush took, and at least
+ * for this time. Its rest is then flushed at once.
+ */
+const LOAD_PAUSE_MS = 100
 /** After a late flush, the next one may start up to this much early. Otherwise one delay would shift the schedule permanently. */
 const EARLY_MS = 250
 /** Topics that are flushed right after a pause, per second. If more wake up at once, they are spread over time. */
@@ -88,6 +93,10 @@ export class FlushSchedule {
   #smallFlushes = 0
   /** The last flush failed or could take nothing, so the next one waits, however much arrives meanwhile. */
   #isResting = false
+  /** When a batch became durable last. */
+  #touchedMs = 0
+  /** The pause that ends a load; Infinity unless the last flush was part of one. */
+  #loadPauseMs = Infinity
 
   constructor(topic: ScheduledTopic, deps: FlushScheduleDependencies) {
     this.#topic = topic
@@ -99,6 +108,7 @@ export class FlushSchedule {
   /** A batch of so many bytes became durable. Cheap if a flush is scheduled already. */
   touch(bytes = 0): void {
     this.bytesSinceStart += bytes
+    if (bytes > 0) this.#touchedMs = this.#now()
     if (this.#running !== null) return
     const { flushBytes, flushIntervalMs } = this.#topic.config
     const isMuch = this.bytesSinceStart >= flushBytes
@@ -174,6 +184,7 @@ export class FlushSchedule {
   #flushedInRound(): void {
     if (this.#running !== null) return
     this.#lastStartMs = this.#now()
+    this.#loadPauseMs = Infinity
     this.bytesSinceStart = 0
     this.#isResting = false
     this.#topic.heldBack(this.flusher.heldBackBytes)
@@ -185,6 +196,10 @@ export class FlushSchedule {
     if (this.flusher.hasWrittenAhead || bytes >= this.#topic.config.flushBytes) return 0
     const intervalMs = bytes >= WORTHWHILE_BYTES ? intervalMinMs(this.#topic, this.#deps.options) : this.intervalMs
     return Math.max(0, this.#lastStartMs + intervalMs - this.#now())
+  }
+
+  #untilLoadEndsMs(): number {
+    return this.#loadPauseMs - (this.#now() - this.#touchedMs)
   }
 
   #smallFlushesAt(nowMs: number): number {
@@ -199,7 +214,11 @@ export class FlushSchedule {
     if (this.#topic.scope.isClosed) return
     this.#disarm()
     this.#dueAtMs = this.#now() + delayMs
-    this.#timer = this.#deps.env.clock.schedule(delayMs, () => void this.flushNow())
+    const untilPauseMs = this.#isResting ? Infinity : Math.max(0, this.#untilLoadEndsMs())
+    this.#timer = this.#deps.env.clock.schedule(Math.min(delayMs, untilPauseMs), () => {
+      if (untilPauseMs < delayMs && this.#untilLoadEndsMs() > 0) this.#arm(Math.max(0, this.#dueAtMs - this.#now()))
+      else void this.flushNow()
+    })
     if (!this.#isResting) this.#deps.queue.waiting.add(this)
   }
 
@@ -215,7 +234,8 @@ export class FlushSchedule {
     const { slots, options, observer } = this.#deps
     if (!(await slots.enter(topic.scope.signal))) return 0
     const nowMs = this.#now()
-    const isSmall = flushableBytes(topic) < Math.min(WORTHWHILE_BYTES, topic.config.flushBytes)
+    const bytes = flushableBytes(topic)
+    const isSmall = bytes < Math.min(WORTHWHILE_BYTES, topic.config.flushBytes)
     const { intervalMs } = this
     this.#smallFlushes = this.#smallFlushesAt(nowMs)
     // A late start counts as up to EARLY_MS earlier, so that there is one flush per interval on average.
@@ -231,6 +251,7 @@ export class FlushSchedule {
     } finally {
       slots.leave()
     }
+    this.#loadPauseMs = bytes < commitBytesMax(topic) / 2 ? Infinity : Math.max(LOAD_PAUSE_MS, this.#now() - nowMs)
     // Bytes held back by an open transaction cannot be flushed, however often it is tried.
     topic.heldBack(restMs > 0 ? Infinity : this.flusher.heldBackBytes)
     return restMs

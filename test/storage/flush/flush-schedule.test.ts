@@ -96,6 +96,26 @@ test('the rest of a backlog is in the table soon, however many commits the backl
   assert.equal(log.flushedOffset, 205)
 })
 
+test('the end of a bulk load is in the table without a wait for the interval, and a load that goes on keeps its interval', async () => {
+  const { env, broker, topic, trickle } = await scene(MINUTE, { flushBytes: 100_000 })
+  const log = broker.log(topic)
+  const load = async () => {
+    const end = log.highWatermark + 8
+    for (let i = 0; i < 8; i++) log.append(batchOf(['x'.repeat(4500)]), { origin: 'client' })
+    for (let ms = 0; ms < 1000 && log.flushedOffset < end; ms += 10) await env.pass(10)
+    assert.equal(log.flushedOffset, end)
+  }
+  await load()
+  await env.run(broker.produce(topic, ['last']))
+  await env.pass(200)
+  assert.equal(log.flushedOffset, 9)
+  await env.pass(10 * MINUTE)
+  await load()
+  const { flushedOffset } = log
+  await trickle(20, 500)
+  assert.equal(log.flushedOffset, flushedOffset)
+})
+
 test('a busy partition gets the part of a commit that quiet ones do not need', async () => {
   const { env, broker, topic } = await scene(MINUTE, { partitions: 50 })
   const logs = Array.from({ length: 50 }, (_, partition) => broker.log(topic, partition))
