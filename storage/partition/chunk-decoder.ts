@@ -16,6 +16,8 @@ export interface ChunkOrder {
   readonly source: RowSource
   readonly parts: readonly ChunkPart[]
   readonly size: ChunkSize
+  /** See `planChunk`. */
+  readonly offsetBytes?: number
   readonly epochOf: (offset: Offset) => number
 }
 
@@ -66,8 +68,9 @@ export class ChunkDecoder {
     return { next: parts.at(-1)?.endOffset ?? endOffset, batches, bytes }
   }
 
-  async #decodePart({ source, size, epochOf }: ChunkOrder, part: ChunkPart): ReturnType<ParquetCodec['decode']> {
-    const inputs = await Promise.all(part.files.map(file => this.#files.openInOrder(source, file, part.following)))
+  async #decodePart({ source, size, offsetBytes = 0, epochOf }: ChunkOrder, part: ChunkPart): ReturnType<ParquetCodec['decode']> {
+    const comesBack = (part.endOffset - part.fromOffset) * offsetBytes > size.enough
+    const inputs = await Promise.all(part.files.map(file => this.#files.openInOrder(source, file, part.following, comesBack)))
     const decoded = await this.#parquet.decode({
       file: inputs,
       partitionColumn: source.partitionColumn,
@@ -87,8 +90,18 @@ export class ChunkDecoder {
   }
 }
 
-/** Plans a chunk that begins at `from`: as many files, in order, as it takes to fill it. */
-export function planChunk(snapshot: SnapshotView, partition: number, from: Offset, endOffset: Offset, size: ChunkSize): ChunkPart[] {
+/**
+ * Plans a chunk that begins at `from`: as many files, in order, as it takes to fill it. The size of a file says little about that of its
+ * records, above all with typed columns. So `offsetBytes` is what an offset took in the chunk before, or 0.
+ */
+export function planChunk(
+  snapshot: SnapshotView,
+  partition: number,
+  from: Offset,
+  endOffset: Offset,
+  size: ChunkSize,
+  offsetBytes = 0,
+): ChunkPart[] {
   const parts: ChunkPart[] = []
   let bytes = 0
   let at = from
@@ -105,7 +118,10 @@ export function planChunk(snapshot: SnapshotView, partition: number, from: Offse
     let end = Math.min(endOffset, ...covering.map(file => file.last + 1))
     if (next !== undefined && next.first > at) end = Math.min(end, next.first)
     parts.push({ files: covering, fromOffset: at, endOffset: end, following: next })
-    bytes += covering.reduce((sum, file) => sum + file.bytes * (file.expansion ?? 1), 0)
+    bytes += Math.max(
+      (end - at) * offsetBytes,
+      covering.reduce((sum, file) => sum + file.bytes * (file.expansion ?? 1), 0),
+    )
     at = end
   }
   return parts.filter(part => part.files.length > 0)

@@ -21,6 +21,8 @@ import type { PartitionLog } from './types.ts'
 const WHOLE_FILE_BYTES_MAX = 8 * 1024 * 1024
 /** Bytes of files that are fetched ahead of decoding, for all readers. */
 const FETCH_AHEAD_BYTES = 32 * 1024 * 1024
+/** Files that are read whole and take several chunks are kept for the next one: so many, for all readers. */
+const UNFINISHED_MAX = 2
 /** Readers see changes of other writers after at most this time. */
 export const TABLE_AGE_MAX_MS = 1000
 /** Most attempts of a search, which starts again if files vanish during it. */
@@ -37,6 +39,8 @@ type Located = Pick<DeltaTable, 'location'>
 export class TableFiles {
   readonly #deps: TableFilesDependencies
   readonly #fetchAhead: FetchAhead
+  /** By key, the oldest first. */
+  readonly #unfinished = new Map<string, Uint8Array>()
 
   constructor(deps: TableFilesDependencies) {
     this.#deps = deps
@@ -69,10 +73,11 @@ export class TableFiles {
     return await this.#withoutDeleted(table, file, input)
   }
 
-  /** As `#open`, for a reader that continues with `following`. */
-  async openInOrder(table: Located, file: FilePlace, following: FilePlace | undefined): Promise<ParquetInput> {
+  /** As `#open`, for a reader that continues with `following`, or if it `comesBack` with the same file. */
+  async openInOrder(table: Located, file: FilePlace, following: FilePlace | undefined, comesBack = false): Promise<ParquetInput> {
+    if (!isLarge(file)) return await this.#withoutDeleted(table, file, await this.#wholeInOrder(table, file, comesBack))
     // Of a shared file only some ranges are read.
-    if (!isLarge(file) || file.isShared) return await this.#open(table, file)
+    if (file.isShared) return await this.#open(table, file)
     const next = following === undefined || following.isShared || !isLarge(following) ? null : this.#dataFile(table, following)
     return await this.#withoutDeleted(table, file, this.#fetchAhead.readerInOrder(this.#dataFile(table, file), next))
   }
@@ -89,6 +94,17 @@ export class TableFiles {
     const key = dataFileKey(table.location, file)
     if (key === null) throw new Error(`${file.path} lies outside of its table and cannot be read`)
     return { key, size: file.objectBytes }
+  }
+
+  async #wholeInOrder(table: Located, file: FilePlace, comesBack: boolean): Promise<Uint8Array> {
+    const { key } = this.#dataFile(table, file)
+    const kept = this.#unfinished.get(key)
+    this.#unfinished.delete(key)
+    const bytes = kept ?? (await this.#whole(table, file))
+    if (!comesBack) return bytes
+    this.#unfinished.set(key, new Uint8Array(bytes))
+    if (this.#unfinished.size > UNFINISHED_MAX) this.#unfinished.delete(this.#unfinished.keys().next().value!)
+    return bytes
   }
 
   async #whole(table: Located, file: FilePlace): Promise<Uint8Array> {

@@ -58,6 +58,8 @@ interface PartitionReads {
   readerNext: Offset
   readerEnd: Offset
   isReadingAhead: boolean
+  /** Of the last chunk: its bytes for each offset. */
+  offsetBytes: number
 }
 
 export class TableReads implements ColdReads {
@@ -185,7 +187,7 @@ export class TableReads implements ColdReads {
     if (partitions === undefined) this.#partitions.set(table, (partitions = new Map()))
     let partition = partitions.get(log.partition)
     if (partition === undefined) {
-      partition = { chunks: new Map(), loading: new Map(), readerNext: 0, readerEnd: 0, isReadingAhead: false }
+      partition = { chunks: new Map(), loading: new Map(), readerNext: 0, readerEnd: 0, isReadingAhead: false, offsetBytes: 0 }
       partitions.set(log.partition, partition)
     }
     return partition
@@ -204,7 +206,8 @@ export class TableReads implements ColdReads {
     }
     const load = async (): Promise<Chunk> => {
       try {
-        const range = await this.#files.searching(log, table => this.#decodeChunk(log, table, from, endOffset))
+        const range = await this.#files.searching(log, table => this.#decodeChunk(log, table, from, endOffset, partition.offsetBytes))
+        if (range !== null && range.next > from) partition.offsetBytes = range.bytes / (range.next - from)
         const chunk = new Chunk(range ?? { from, next: endOffset, batches: [], bytes: 0, rowsAsOf: -1 }, loading.readers)
         if (chunk.range.batches.length > 0) this.#cache.add(chunk, partition.chunks)
         return chunk
@@ -249,12 +252,12 @@ export class TableReads implements ColdReads {
     return null
   }
 
-  async #decodeChunk(log: PartitionLog, table: DeltaTable, from: Offset, endOffset: Offset): Promise<DecodedRange> {
+  async #decodeChunk(log: PartitionLog, table: DeltaTable, from: Offset, endOffset: Offset, offsetBytes: number): Promise<DecodedRange> {
     const snapshot = await this.#files.snapshot(log, table)
     const size = this.#budget.chunk
-    const parts = planChunk(snapshot, log.partition, from, endOffset, size)
+    const parts = planChunk(snapshot, log.partition, from, endOffset, size, offsetBytes)
     const rowsAsOf = snapshot.rowsEpoch
-    const order = { source: this.#sourceOf(log, table), parts, size, epochOf: (offset: Offset) => log.epochOf(offset) }
+    const order = { source: this.#sourceOf(log, table), parts, size, offsetBytes, epochOf: (offset: Offset) => log.epochOf(offset) }
     return { ...(await this.#decoder.decode(order, endOffset)), from, rowsAsOf }
   }
 

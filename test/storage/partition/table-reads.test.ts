@@ -31,10 +31,16 @@ class World {
   /** Jobs that left the event loop. */
   readonly jobs: string[] = []
   valueBytes = 0
+  compression = 'none'
+  decodedRecords = 0
   readonly reads = new TableReads({
     store: this.store,
     parquet: {
-      decode: request => this.parquet.decode(request),
+      decode: async request => {
+        const decoded = await this.parquet.decode(request)
+        for (const batch of decoded.batches) this.decodedRecords += recordsOf(batch).length
+        return decoded
+      },
       offsetRange: async request => {
         await this.beforeRange()
         return await this.parquet.offsetRange(request)
@@ -60,7 +66,7 @@ class World {
       value: Buffer.from(String(offset).padEnd(this.valueBytes)),
     }))
     const batch = encodeBatch({ baseOffset: offsets[0]!, records })
-    const written = await this.parquet.encode({ batches: [batch], fromOffset: 0, endOffset: 1e9, compression: 'none' })
+    const written = await this.parquet.encode({ batches: [batch], fromOffset: 0, endOffset: 1e9, compression: this.compression })
     const path = partitionedLayout.dataFilePath(0, offsets[0]!, this.env.uuid())
     await this.store.put(`${location}/${path}`, [joinBody(written.parquet!)])
     const stats = statistics ? { stats: fileStats(written) } : {}
@@ -95,7 +101,7 @@ class World {
   async offsets(): Promise<number[]> {
     const offsets: number[] = []
     for (let from = 0; from < this.next;) {
-      const batches = await this.reads.read(this.log, from, this.next, 1 << 20, [])
+      const batches = await this.reads.read(this.log, from, this.next, 1 << 22, [])
       if (batches.length === 0) break
       for (const batch of batches)
         for (const { start } of iterateBatches(batch))
@@ -127,6 +133,16 @@ test('rows that somebody deleted are no longer served, neither from the cache no
     await foreign(world.store, 3, { adds: [rest], removes: [removeOf(first, true)] }, 'DELETE')
     await world.env.clock.sleep(1500)
     assert.deepEqual(await world.offsets(), [0, 1, 4, 5, 6, 7, 8, 9])
+  }))
+
+test('files whose records are far larger than they are, are not decoded in vain', () =>
+  inWorld(async world => {
+    world.compression = 'zstd'
+    world.valueBytes = 10_000
+    for (let file = 0; file < 40; file++) await world.flush(30)
+    assert.deepEqual(await world.offsets(), range(0, 1200))
+    // Only the first chunk is planned by the sizes of the files.
+    assert.ok(world.decodedRecords <= 1200 + 8 * 30, `${world.decodedRecords} records`)
   }))
 
 test('rows that are marked as deleted in a deletion vector are not served', () =>
