@@ -7,6 +7,7 @@ import { codecNumber } from '../../protocol/records/compression.ts'
 import type { CodecName } from '../../protocol/records/compression.ts'
 import { BatchBuilder } from '../../protocol/records/encoder.ts'
 import { isValid } from './arrow-views.ts'
+import { isAscending } from './ascending.ts'
 import type { RangeReader } from './byte-source.ts'
 import { unescapeKey } from './header-keys.ts'
 import { forEachOrdered, openFile } from './ordered-rows.ts'
@@ -26,8 +27,8 @@ export interface DecodeFileOptions {
   /** Stops once the batches hold this many bytes before compression; at least one batch is returned if there is a row. */
   readonly maxBytes: number
   /**
-   * Stops at the end of a row group once the batches hold this many bytes; default `maxBytes`. This avoids stops inside a row group, which
-   * would have to be decompressed again for its rest.
+   * Stops at the end of a row group, or of a section of its typed columns, once the batches hold this many bytes; default `maxBytes`. This
+   * avoids stops inside one, which would have to be decompressed again for its rest.
    */
   readonly enoughBytes?: number
   /** Codec of the batches; `producer` for the codec in which producers sent all records, if there is one. Default `none`. */
@@ -91,13 +92,6 @@ const chunkBytesMin = 1024 * 1024
  */
 const timestampSpanMax = 2 ** 51
 const offsetSpanMax = 2 ** 31 - 1
-
-/** Whether these are all rows, in their order. */
-function isAscending(order: Int32Array, rows: number): boolean {
-  if (order.length !== rows) return false
-  for (let i = 0; i < rows; i++) if (order[i] !== i) return false
-  return true
-}
 
 class BatchAssembler {
   readonly #codec: number

@@ -101,7 +101,7 @@ export class BatchEncoder {
   /** `columns` is working memory, which can be reused for the next file when this one is finished. */
   constructor(options: EncodeOptions, columns: RowColumns) {
     this.#options = options
-    const values = options.values === undefined ? null : new ValueEncoder(options.values)
+    const values = options.values === undefined ? null : new ValueEncoder(options.values, columns.takeSpare())
     this.#values = values
     this.#writer =
       values === null ? new TopicFileWriter(columns, options) : new TopicFileWriter(columns, options, values.columns, () => values.cut())

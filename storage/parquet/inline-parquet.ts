@@ -35,8 +35,7 @@ export class InlineParquet extends JobRunner implements ParquetCodec {
     try {
       return await use(columns)
     } finally {
-      columns.typed = null
-      columns.clear()
+      columns.retire()
       if (this.#columns.length === 0) this.#columns.push(columns)
     }
   }

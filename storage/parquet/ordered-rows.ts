@@ -9,6 +9,7 @@
  * Files that we wrote (sorted, disjoint) cost one pass and no copies. Rows without an offset are skipped, because they are no messages yet.
  * If two rows have the same offset, only the first one found is visited.
  */
+import { ascending } from './ascending.ts'
 import { readFooter } from './byte-source.ts'
 import type { RangeReader } from './byte-source.ts'
 import { DeletedRows } from './deleted-rows.ts'
@@ -33,7 +34,7 @@ export interface OrderedRowsOptions {
   readonly chunkBytes: number
   /** Most rows to decode at once. No limit if absent. */
   readonly chunkRows?: number
-  /** Called after every chunk. Unlike `visit`, it may use the Parquet library. Returning false stops the iteration. */
+  /** Called after every chunk, and between its sections. Unlike `visit`, it may use the Parquet library. Returning false stops the iteration. */
   readonly betweenChunks?: () => boolean | Promise<boolean>
   /** Only rows with this value in the column `partition`. Absent for tables that are partitioned by it. */
   readonly partitionColumn?: number | undefined
@@ -160,7 +161,8 @@ async function visitGroups(groups: readonly Group[], options: OrderedRowsOptions
     const frontier = Math.min(groups[i + 1]?.min ?? endOffset, endOffset)
     while (next < frontier) {
       const plan = planChunk(active, next, frontier, { chunkBytes: options.chunkBytes, chunkRows })
-      const outcome = plan.picks.length === 0 || (await visitChunk(plan.picks, wanted, active.length > decodedGroupsMax, visit))
+      const outcome =
+        plan.picks.length === 0 || (await visitChunk(plan.picks, wanted, active.length > decodedGroupsMax, visit, options.betweenChunks))
       if (outcome === false) return false
       if (outcome !== true) {
         chunkRows = outcome.rowsMax
@@ -387,6 +389,7 @@ async function visitChunk(
   columns: ReadonlySet<string>,
   isCrowded: boolean,
   visit: ChunkVisitor,
+  goesOn: OrderedRowsOptions['betweenChunks'],
 ): Promise<boolean | { readonly rowsMax: number }> {
   const firstOffset = picks[0]!.group.offsets[picks[0]!.from]
   const rows = picks.reduce((sum, { from, to }) => sum + to - from, 0)
@@ -397,7 +400,7 @@ async function visitChunk(
   if (picks.length === 1 && only !== undefined) {
     const { span, order } = spanOf(only)
     if (only.group.isInOrder) {
-      const result = await only.group.reader.readParts(columns, span, view => visit(view, ascending(view.rows)))
+      const result = await only.group.reader.readParts(columns, span, view => visit(view, ascending(view.rows)), goesOn)
       if (isCrowded) only.group.reader.forgetDecoded()
       if (result !== null) return result
     }
@@ -455,14 +458,6 @@ function spanOf({ group, from, to }: Pick): { span: RowSpan; order: Int32Array }
     i => group.offsets[from + i]!,
   )
   return { span, order: order.map(i => rows[i]! - first) }
-}
-
-let numbers = new Int32Array(0)
-
-/** 0 to `count` - 1. */
-function ascending(count: number): Int32Array {
-  if (numbers.length < count) numbers = Int32Array.from({ length: Math.max(count, numbers.length * 2) }, (_, i) => i)
-  return numbers.subarray(0, count)
 }
 
 /** `order` without the items whose offset is that of their predecessor. */

@@ -6,13 +6,14 @@ import { isValid } from './arrow-views.ts'
 import type { BytesView } from './arrow-views.ts'
 import type { RowView } from './row-view.ts'
 
-/** Bytes after which a part ends. */
-const partBytes = 1024 * 1024
+/** Bytes after which a part ends. It is copied into a batch while it is in the processor's cache. */
+const partBytes = 256 * 1024
+const partRows = 4096
 
 export class RestoredValues {
   readonly #typed: TypedRows
   readonly #stored: RowView
-  readonly #writer = new ValueWriter()
+  readonly #writer = new ValueWriter(partBytes + partBytes / 4)
 
   /** `stored`: the other columns of the same rows. */
   constructor(typed: TypedRows, stored: RowView) {
@@ -23,17 +24,23 @@ export class RestoredValues {
   /** Values of the rows [from, to), or of the first of them if they are long. The view is valid until the next call. */
   read(from: number, to: number): BytesView {
     const writer = this.#writer
-    const offsets = new Int32Array(to - from + 1)
-    const bits = new Uint8Array((to - from + 7) >> 3)
+    const end = Math.min(to, from + partRows)
+    const offsets = new Int32Array(end - from + 1)
+    const bits = new Uint8Array((end - from + 7) >> 3)
     writer.used = 0
     let row = from
-    for (; row < to && writer.used < partBytes; row++) {
+    let values = 0
+    for (; row < end && writer.used < partBytes; row++) {
       const at = row - from
-      if (printValue(writer, this.#typed, this.#stored, row)) bits[at >> 3]! |= 1 << (at & 7)
+      if (printValue(writer, this.#typed, this.#stored, row)) {
+        bits[at >> 3]! |= 1 << (at & 7)
+        values++
+      }
       offsets[at + 1] = writer.used
     }
     const length = row - from
-    return { kind: 'bytes', length, validity: { bits, from: 0 }, offsets: offsets.subarray(0, length + 1), bytes: writer.bytes }
+    const validity = values === length ? null : { bits, from: 0 }
+    return { kind: 'bytes', length, validity, offsets: offsets.subarray(0, length + 1), bytes: writer.bytes }
   }
 }
 

@@ -51,6 +51,7 @@ interface PartitionRun {
 export class RowColumns {
   /** Columns of JSON values, for rows that have them in place of `value`; null for other files. */
   typed: TypedColumns | null = null
+  #spare: TypedColumns | null = null
   #rows = 0
   /** Partition of the next rows, -1 if the rows have none; those of earlier rows, and where each begins. */
   #partition = -1
@@ -225,6 +226,22 @@ export class RowColumns {
     for (const column of [this.#keys, this.#values, this.#headerKeys, this.#headerValues]) column.trim(keptBytesMax)
     this.typed?.clear()
     this.startPartition(this.#partition)
+  }
+
+  /** As `clear`, at the end of a file. The memory of its typed columns is kept for `takeSpare`. */
+  retire(): void {
+    const { typed } = this
+    this.typed = null
+    this.clear()
+    if (typed === null || typed.capacityBytes > keptBytesMax) return
+    typed.clear()
+    this.#spare = typed
+  }
+
+  takeSpare(): TypedColumns | null {
+    const spare = this.#spare
+    this.#spare = null
+    return spare
   }
 
   /** The rows of each partition. Rows must ascend by partition and offset. */

@@ -8,6 +8,8 @@ import { readColumn } from './format/column-reader.ts'
 import { columnChunk, columnMeta, excerpt, footerOf } from './format/footer.ts'
 import type { ColumnChunk, ParquetFooter, RowGroup } from './format/footer.ts'
 import { PagedColumn } from './format/paged-column.ts'
+import { sectionsOf } from './format/sections.ts'
+import type { Section } from './format/sections.ts'
 import { numberField, structField } from './format/thrift-compact.ts'
 import { hasTemplates, readTypedRows, typedSchemaOf } from './format/typed-reader.ts'
 import { parquetLibrary } from './library-on-demand.ts'
@@ -27,9 +29,14 @@ const wholeRowGroupBytesMax = 64 * 1024 * 1024
 const decodedBytesMax = 32 * 1024 * 1024
 /** Columns that may have several pages in a row group. */
 const pagedColumns: ReadonlySet<string> = new Set(['key', 'value'])
+const storedColumns: readonly string[] = [...topicColumns, 'partition']
 
-/** Columns of a row group with typed values, all of them decoded. */
+/** Is asked before more is decoded. False stops the read. */
+type GoesOn = () => boolean | Promise<boolean>
+
+/** Columns of a row group with typed values, or of a section of it, all of them decoded. */
 interface TypedGroup {
+  readonly span: RowSpan
   readonly columns: ReadonlyMap<string, ColumnView>
   readonly typed: TypedRows
 }
@@ -59,6 +66,7 @@ export class RowGroupReader {
   readonly #asStored: boolean
   readonly #hasTypedValues: boolean
   #typedGroup: TypedGroup | null = null
+  #sections: readonly Section[] | null = null
   #bytes: Uint8Array | null = null
   /** Columns that were decoded whole; null for a column that the library has to read. */
   readonly #columns = new Map<string, ColumnView | null>()
@@ -111,9 +119,15 @@ export class RowGroupReader {
   /**
    * Decodes a span of rows as `read` does, in parts that end where a page of keys or values ends, so that nothing is copied. `visit` returns
    * false to stop. Resolves to null, without a call of `visit`, if the columns cannot be read in this way; else to the last result of `visit`.
+   * `goesOn` is asked between the sections of typed columns.
    */
-  async readParts(columns: ReadonlySet<string>, span: RowSpan, visit: (view: RowView) => boolean): Promise<boolean | null> {
-    if (this.#hasTypedValues && columns.has('value')) return await this.#readTyped(span, visit)
+  async readParts(
+    columns: ReadonlySet<string>,
+    span: RowSpan,
+    visit: (view: RowView) => boolean,
+    goesOn?: GoesOn,
+  ): Promise<boolean | null> {
+    if (this.#hasTypedValues && columns.has('value')) return await this.#readTyped(span, visit, goesOn)
     const whole = new Map<string, ColumnView>()
     const paged = new Map<string, PagedColumn>()
     for (const column of columns) {
@@ -144,7 +158,8 @@ export class RowGroupReader {
   /** Decodes all rows as they are stored, into one view that is valid until `drop`. Returns null if only the library can read them. */
   async readStored(): Promise<RowView | null> {
     if (this.#hasTypedValues) {
-      const { columns, typed } = (this.#typedGroup ??= await this.#decodeTyped())
+      if (this.#typedGroup?.span.count !== this.#meta.rows) this.#typedGroup = await this.#decodeTyped()
+      const { columns, typed } = this.#typedGroup
       return rowView(columns, this.#meta.rows, typed)
     }
     const decoded = await this.#decoded(new Set(topicColumns))
@@ -169,22 +184,43 @@ export class RowGroupReader {
     // The templates of typed values are used after their row group, and lie in its bytes unless these are compressed.
     if (this.#bytes !== null && !this.#hasTypedValues) this.#reader.spent?.(this.#bytes)
     this.#bytes = null
+    this.#sections = null
     this.#columns.clear()
     this.#typedGroup = null
   }
 
   /** Decodes a span of rows of a file with typed columns: in one part as they are stored, or else in parts of limited size. */
-  async #readTyped({ start, count }: RowSpan, visit: (view: RowView, firstRow: number) => boolean): Promise<boolean> {
-    const { columns, typed } = (this.#typedGroup ??= await this.#decodeTyped())
-    if (this.#asStored) return visit(spanView(rowView(columns, this.#meta.rows, typed), { start, count }), start)
-    const values = new RestoredValues(typed, rowView(columns, this.#meta.rows))
+  async #readTyped({ start, count }: RowSpan, visit: (view: RowView, firstRow: number) => boolean, goesOn?: GoesOn): Promise<boolean> {
+    if (this.#asStored) return visit(spanView((await this.readStored())!, { start, count }), start)
     for (let from = start; from < start + count;) {
-      const value = values.read(from, start + count)
-      const parts = new Map(Array.from(columns, ([name, view]) => [name, columnSpan(view, from, value.length)]))
-      if (!visit(rowView(parts.set('value', value), value.length), from)) return false
-      from += value.length
+      if (from > start && (await goesOn?.()) === false) return false
+      const { columns, typed, span } = await this.#typedAround(from)
+      const values = new RestoredValues(typed, rowView(columns, span.count))
+      for (const end = Math.min(start + count, span.start + span.count); from < end;) {
+        const value = values.read(from - span.start, end - span.start)
+        const parts = new Map(Array.from(columns, ([name, view]) => [name, columnSpan(view, from - span.start, value.length)]))
+        if (!visit(rowView(parts.set('value', value), value.length), from)) return false
+        from += value.length
+      }
     }
     return true
+  }
+
+  /** The section with this row, or else the whole row group. */
+  async #typedAround(row: number): Promise<TypedGroup> {
+    const isAround = ({ start, count }: RowSpan): boolean => row >= start && row < start + count
+    if (this.#typedGroup !== null && isAround(this.#typedGroup.span)) return this.#typedGroup
+    const footer = this.#footer
+    this.#sections ??= sectionsOf(this.#meta, typedSchemaOf(footer).leaves, await this.#chunks(new Set(footer.columns))) ?? []
+    const section = this.#sections.find(isAround)
+    const whole = section === undefined ? null : await this.#decoded(new Set(storedColumns))
+    if (section !== undefined && whole !== null) {
+      const columns = new Map(Array.from(whole, ([name, view]) => [name, columnSpan(view, section.start, section.count)]))
+      const { group, bytesOf } = section.open()
+      const typed = typedRowsOf(footer, group, bytesOf, columns, false)
+      if (typed !== null) return (this.#typedGroup = { columns, typed, span: section })
+    }
+    return (this.#typedGroup = await this.#decodeTyped())
   }
 
   async #decodeTyped(): Promise<TypedGroup> {
@@ -262,18 +298,29 @@ function decodeTyped(
   asStored: boolean,
 ): TypedGroup | null {
   const columns = new Map<string, ColumnView>()
-  for (const column of [...topicColumns, 'partition']) {
+  for (const column of storedColumns) {
     if (!footer.columns.includes(column)) continue
     const view = readColumn(footer, group, column, bytesOf)
     if (view === null) return null
     columns.set(column, view)
   }
+  const typed = typedRowsOf(footer, group, bytesOf, columns, asStored)
+  return typed === null ? null : { columns, typed, span: { start: 0, count: group.rows } }
+}
+
+/** `columns`: the others of the same rows. */
+function typedRowsOf(
+  footer: ParquetFooter,
+  group: RowGroup,
+  bytesOf: (chunk: ColumnChunk) => Uint8Array,
+  columns: ReadonlyMap<string, ColumnView>,
+  asStored: boolean,
+): TypedRows | null {
   const { leaves } = typedSchemaOf(footer)
-  let typed = readTypedRows(footer, group, leaves, bytesOf, asStored)
+  const typed = readTypedRows(footer, group, leaves, bytesOf, asStored)
   const lacksLists = typed !== null && !asStored && typed.leaves.length < leaves.length
-  if (lacksLists && hasRowOfColumnsAlone(rowView(columns, group.rows, typed)))
-    typed = readTypedRows(footer, group, leaves, bytesOf) ?? typed
-  return typed === null ? null : { columns, typed }
+  const needsLists = lacksLists && hasRowOfColumnsAlone(rowView(columns, group.rows, typed))
+  return (needsLists ? readTypedRows(footer, group, leaves, bytesOf) : null) ?? typed
 }
 
 /** Whether a row that is no tombstone has neither a value nor a template, so that all its columns are printed. */

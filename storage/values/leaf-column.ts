@@ -61,11 +61,12 @@ export class LeafColumn implements LeafValues {
   starts: Int32Array = noWords
   ends: Int32Array = noWords
   bytes: Uint8Array = nothing
+  /** On `bytes`. */
+  view = new DataView(nothing.buffer)
   /** Bytes of strings so far. */
   used = 0
   readonly #step: 0 | 1 | 2 | 4
   #doubles = new Float64Array(0)
-  #view = new DataView(nothing.buffer)
   readonly #copier = new RangeCopier()
 
   constructor(type: LeafType, path: readonly string[]) {
@@ -121,7 +122,7 @@ export class LeafColumn implements LeafValues {
 
   setBytes(entry: number, source: Uint8Array, start: number, end: number): void {
     const at = this.begin(entry, end - start)
-    this.#copier.copy(this.bytes, this.#view, at, source, start, end - start)
+    this.#copier.copy(this.bytes, this.view, at, source, start, end - start)
     this.end(entry, at + end - start)
   }
 
@@ -176,7 +177,7 @@ export class LeafColumn implements LeafValues {
     this.#copier.forget()
     if (this.bytes.length <= bytesMax) return
     this.bytes = nothing
-    this.#view = new DataView(nothing.buffer)
+    this.view = new DataView(nothing.buffer)
   }
 
   #copyEntry(entry: number, from: LeafValues, fromEntry: number): void {
@@ -199,7 +200,7 @@ export class LeafColumn implements LeafValues {
     const grown = new Uint8Array(Math.min(2 ** 31 - 1, Math.max(needed, this.bytes.length * 2, 4096)))
     grown.set(this.bytes.subarray(0, this.used))
     this.bytes = grown
-    this.#view = new DataView(grown.buffer)
+    this.view = new DataView(grown.buffer)
   }
 
   #allocate(entries: number): void {

@@ -4,16 +4,17 @@ import type { KnownText } from './known-text.ts'
 export class PrintedBytes {
   bytes: Uint8Array<ArrayBuffer>
   used = 0
-  #view: DataView
+  /** On `bytes`. */
+  view: DataView
 
   constructor(bytesExpected = 64 * 1024) {
     this.bytes = new Uint8Array(bytesExpected)
-    this.#view = new DataView(this.bytes.buffer)
+    this.view = new DataView(this.bytes.buffer)
   }
 
   text(text: KnownText): void {
     this.reserve(text.length)
-    text.writeTo(this.#view, this.used)
+    text.writeTo(this.view, this.used)
     this.used += text.length
   }
 
@@ -23,6 +24,23 @@ export class PrintedBytes {
     const { bytes, used } = this
     if (length > 64) bytes.set(source.subarray(start, end), used)
     else for (let i = 0; i < length; i++) bytes[used + i] = source[start + i]!
+    this.used = used + length
+  }
+
+  byte(byte: number): void {
+    this.reserve(1)
+    this.bytes[this.used++] = byte
+  }
+
+  /** Appends the last `length` decimal digits of a whole number from 0 to 2^31 - 1. */
+  digits(value: number, length: number): void {
+    this.reserve(length)
+    const { bytes, used } = this
+    for (let at = used + length - 1, rest = value | 0; at >= used; at--) {
+      const next = (rest / 10) | 0
+      bytes[at] = 0x30 + rest - next * 10
+      rest = next
+    }
     this.used = used + length
   }
 
@@ -41,6 +59,6 @@ export class PrintedBytes {
     const grown = new Uint8Array(Math.max(needed, this.bytes.length * 2))
     grown.set(this.bytes.subarray(0, this.used))
     this.bytes = grown
-    this.#view = new DataView(grown.buffer)
+    this.view = new DataView(grown.buffer)
   }
 }

@@ -94,10 +94,13 @@ function reachOf(leaf: LeafColumn, rows: number): Uint8Array {
   return reach
 }
 
-/** Whether a level is below `depth`. Most leaves have none, and Buffer searches many bytes at a time. */
 function lacksRows(reach: Uint8Array, depth: number, rows: number): boolean {
-  if (reach.length < rows) return true
-  const searched = Buffer.from(reach.buffer, reach.byteOffset, rows)
+  return reach.length < rows || hasLevelBelow(reach.subarray(0, rows), depth)
+}
+
+/** Most leaves have none, and Buffer searches many bytes at a time. */
+export function hasLevelBelow(levels: Uint8Array, depth: number): boolean {
+  const searched = Buffer.from(levels.buffer, levels.byteOffset, levels.length)
   for (let level = 0; level < depth; level++) if (searched.includes(level)) return true
   return false
 }

@@ -49,9 +49,19 @@ export class TypedColumns implements TypedRows {
   #source: Pick<TypedRows, 'leaves' | 'templates'> | null = null
   #targets: readonly (LeafColumn | null)[] = []
   #templateIds: Int32Array = new Int32Array(0)
+  #spare: ReadonlyMap<string, LeafColumn> | undefined
 
-  constructor(hasTemplates = true) {
+  /** `spare`: the columns of an earlier file, without rows. Leaves with the same path and type are taken from them, with their memory. */
+  constructor(hasTemplates = true, spare: TypedColumns | null = null) {
     this.hasTemplates = hasTemplates
+    if (spare === null) return
+    this.#spare = spare.#byPath
+    spare.#spare = undefined
+  }
+
+  /** Memory that the leaves have allocated, roughly. */
+  get capacityBytes(): number {
+    return this.leaves.reduce((sum, { bytes, levels }) => sum + bytes.length + levels.length * entryBytes, 0)
   }
 
   /** Returns the leaf with this path, which is added if it is missing. Throws RangeError if its type cannot hold `type`. */
@@ -59,7 +69,8 @@ export class TypedColumns implements TypedRows {
     const name = pathName(path)
     const known = this.#byPath.get(name)
     if (known === undefined) {
-      const leaf = new LeafColumn(type, path)
+      const spare = this.#spare?.get(name)
+      const leaf = spare?.type === type && spare.path.every((step, i) => step === path[i]) ? spare : new LeafColumn(type, path)
       this.#byPath.set(name, leaf)
       this.leaves.push(leaf)
       return leaf

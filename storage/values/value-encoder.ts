@@ -54,7 +54,7 @@ export interface TypedValues {
 }
 
 export class ValueEncoder {
-  readonly columns = new TypedColumns()
+  readonly columns: TypedColumns
   readonly #options: ValueOptions
   readonly #schema: ValueSchema
   readonly #reader: ValueReader
@@ -68,9 +68,10 @@ export class ValueEncoder {
   /** The current row has lost the columns of its key. */
   #wasCleared = false
 
-  constructor(options: ValueOptions) {
+  /** `spare`: see `TypedColumns`. */
+  constructor(options: ValueOptions, spare: TypedColumns | null = null) {
     const { format = 'json' } = options
-    const { columns } = this
+    const columns = (this.columns = new TypedColumns(true, spare))
     const schema = new ValueSchema(options.table, options.added, {
       ...options,
       widens: format === 'auto' || (format === 'bytes' && isAuto(options)),

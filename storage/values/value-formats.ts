@@ -1,5 +1,5 @@
 /** The formats of values, and which of them a stored row has. */
-import { formPrinter } from './json-forms/form.ts'
+import { formPrinter } from './json-forms/form-printer.ts'
 import type { Hint } from './json-forms/hints.ts'
 import { DocumentReader } from './json/document-reader.ts'
 import { jsonPrinter } from './json/prefixes.ts'

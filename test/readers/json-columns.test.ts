@@ -11,6 +11,7 @@ import * as fc from 'fast-check'
 import { valueFieldsOf } from '../../storage/delta/value-columns.ts'
 import { ownerOf } from '../../storage/values/value-fields.ts'
 import type { ValueField } from '../../storage/values/value-fields.ts'
+import { sectionedTable } from '../storage/values/sectioned-table.ts'
 import { JsonTable } from '../storage/values/support.ts'
 import { noDeltaReaders } from '../support/delta-reader.ts'
 import { writeTable } from './table-folder.ts'
@@ -78,9 +79,22 @@ test(`three readers agree with the documents in ${runs} tables with seed ${seed}
     await writeTable(table, folder)
     tables.push({ folder, columns: Object.fromEntries(fields.map(({ name }) => [name, rows.map(row => row[name])])) })
   }
+  await assertReadersFind(tables)
+})
+
+test('three readers agree with the documents in a row group of several sections', { skip: noDeltaReaders }, async t => {
+  const folder = await mkdtemp(join(tmpdir(), 'bayou-json-columns-'))
+  t.after(() => rm(folder, { recursive: true }))
+  const { table, documents } = await sectionedTable()
+  await writeTable(table, folder)
+  const columns = Object.fromEntries(Object.keys(documents[0]).map(name => [name, documents.map(document => document[name])]))
+  await assertReadersFind([{ folder, columns }])
+})
+
+async function assertReadersFind(tables: readonly { folder: string; columns: Record<string, unknown[]> }[]): Promise<void> {
   const script = fileURLToPath(new URL('read_columns.py', import.meta.url))
   const folders = tables.map(({ folder }) => folder)
   const { stdout } = await promisify(execFile)(process.env['BAYOU_PYTHON']!, [script, ...folders], { maxBuffer: 1 << 28 })
   const found = JSON.parse(stdout) as unknown[]
   for (const [i, { columns }] of tables.entries()) assert.deepEqual(found[i], { pyarrow: columns, DuckDB: columns, Polars: columns })
-})
+}

@@ -43,10 +43,20 @@ function isBelow(a: Bound, b: Bound): boolean {
 function integerBounds(words: Int32Array, step: number, entries: Int32Array): Bounds {
   let min = entries[0]! * step
   let max = min
+  // Most values of two words are exact as doubles, and lie between the two.
+  let least = step === 2 ? roundedAt(words, min) : NaN
+  let greatest = least
   for (let i = 1; i < entries.length; i++) {
     const at = entries[i]! * step
-    if (isLess(words, max, at, step)) max = at
-    else if (isLess(words, at, min, step)) min = at
+    const value = step === 2 ? roundedAt(words, at) : NaN
+    if (value >= least && value <= greatest && Math.abs(value) < 2 ** 53) continue
+    if (isLess(words, max, at, step)) {
+      max = at
+      greatest = value
+    } else if (isLess(words, at, min, step)) {
+      min = at
+      least = value
+    }
   }
   const valueAt = (at: number): bigint =>
     BigInt.asIntN(
@@ -54,6 +64,10 @@ function integerBounds(words: Int32Array, step: number, entries: Int32Array): Bo
       words.subarray(at, at + step).reduceRight((value, word) => (value << 32n) | BigInt(word >>> 0), 0n),
     )
   return { min: valueAt(min), max: valueAt(max) }
+}
+
+function roundedAt(words: Int32Array, at: number): number {
+  return words[at + 1]! * 2 ** 32 + (words[at]! >>> 0)
 }
 
 function isLess(words: Int32Array, a: number, b: number, step: number): boolean {

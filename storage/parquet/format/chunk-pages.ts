@@ -105,7 +105,10 @@ export function entryBytesOf(chunk: ColumnChunk, pages: Uint8Array): number {
 }
 
 /** Counts the rows that begin in a data page. Levels that only the library can read count as one long row, so that no page is left out. */
-function rowsIn({ struct, body }: StoredPage, { chunk, repetitionMax }: ChunkSource): { begun: number; beginsWithRow: boolean } {
+export function rowsIn(
+  { struct, body }: Pick<StoredPage, 'struct' | 'body'>,
+  { chunk, repetitionMax }: Pick<ChunkSource, 'chunk' | 'repetitionMax'>,
+): { begun: number; beginsWithRow: boolean } {
   const isV2 = numberField(struct, pageHeader.type) === pageType.dataV2
   const entries = numberField(structField(struct, isV2 ? pageHeader.dataV2 : pageHeader.data) ?? new Map(), 1) ?? -1
   if (entries < 0) throw new RangeError('a data page without its number of values')

@@ -6,6 +6,7 @@
  *
  * Source: parquet.thrift (SchemaElement, PageHeader, DataPageHeader, DataPageHeaderV2, Encoding); Parquet format, "Nested Encoding".
  */
+import { copyShort, shortMax } from '../../values/short-ranges.ts'
 import type { BytesView, ColumnView, IntegerView, Validity } from '../arrow-views.ts'
 import { ParquetFormatError } from '../errors.ts'
 import { isHybridRun, readDeltas, readHybrid } from './encodings.ts'
@@ -386,6 +387,10 @@ export function dataPageV2(struct: ThriftStruct, body: Uint8Array): DataPage {
   }
 }
 
+interface Dictionary extends Pick<LeafValues, 'words' | 'offsets' | 'bytes'> {
+  readonly count: number
+}
+
 /** Collects the values of a leaf that are not null, page after page. */
 class Values {
   readonly #leaf: Leaf
@@ -400,8 +405,7 @@ class Values {
   /** True while `#bytes` is the body of the only page so far, which is not ours to grow. */
   #borrowed = false
   #count = 0
-  #dictionary: { readonly words: Int32Array; readonly offsets: Int32Array; readonly bytes: Uint8Array; readonly count: number } | null =
-    null
+  #dictionary: Dictionary | null = null
   readonly #bytesExpected: number
 
   constructor(leaf: Leaf, entries: number, bytesExpected: number) {
@@ -563,18 +567,29 @@ class Values {
       if (isBytes) bytes += dictionary.offsets[index + 1]! - dictionary.offsets[index]!
     }
     if (this.#used + bytes > entryBytesMax) return false
-    if (isBytes) this.#reserve(bytes)
-    for (let i = 0; i < count; i++) {
-      const index = indexes[i]!
-      if (isBytes) {
-        const start = dictionary.offsets[index]!
-        const end = dictionary.offsets[index + 1]!
-        if (end > start) this.#bytes.set(dictionary.bytes.subarray(start, end), this.#used)
-        this.#used += end - start
-        this.#offsets[this.#count + i + 1] = this.#used
-      } else for (let k = 0; k < step; k++) this.#words[(this.#count + i) * step + k] = dictionary.words[index * step + k]!
-    }
+    if (isBytes) this.#addStrings(dictionary, indexes, bytes)
+    else
+      for (let i = 0; i < count; i++)
+        for (let k = 0; k < step; k++) this.#words[(this.#count + i) * step + k] = dictionary.words[indexes[i]! * step + k]!
     return true
+  }
+
+  /** Adds entries of a dictionary, which have `bytes` together. */
+  #addStrings({ offsets: starts, bytes: source }: Dictionary, indexes: Int32Array, bytes: number): void {
+    this.#reserve(bytes)
+    const target = this.#bytes
+    const from = new DataView(source.buffer, source.byteOffset, source.length)
+    const to = new DataView(target.buffer, target.byteOffset, target.length)
+    const offsets = this.#offsets.subarray(this.#count + 1)
+    let used = this.#used
+    for (let i = 0; i < indexes.length; i++) {
+      const start = starts[indexes[i]!]!
+      const length = starts[indexes[i]! + 1]! - start
+      if (length > shortMax) target.set(source.subarray(start, start + length), used)
+      else copyShort(to, used, from, start, length)
+      offsets[i] = used += length
+    }
+    this.#used = used
   }
 
   /** Makes space for `more` bytes, in memory that belongs to this object. */

@@ -23,12 +23,13 @@ const slotBits = 14
 const probesMax = 32
 /** The number of an entry plus 1, or 0. */
 const slots = new Uint16Array(1 << slotBits)
+/** Of each entry: its length, its first and its last word, which are all of a short value, and its start. */
+const known = new Int32Array(entriesMax * 4)
 
 /** Returns null if the rows have too many different values. */
-export function dictionaryOf(values: ByteRanges, rows: Int32Array): Dictionary | null {
+export function dictionaryOf({ bytes, starts, ends }: ByteRanges, rows: Int32Array): Dictionary | null {
   const limit = Math.min(entriesMax, Math.floor(rows.length / rowsPerEntryMin))
   if (limit === 0) return null
-  const { bytes, starts, ends } = values
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   const entries: number[] = []
   const indexes = new Int32Array(rows.length)
@@ -37,36 +38,49 @@ export function dictionaryOf(values: ByteRanges, rows: Int32Array): Dictionary |
   for (let i = 0; i < rows.length; i++) {
     const row = rows[i]!
     const start = starts[row]!
-    const end = ends[row]!
-    let slot = hashOf(view, start, end) >>> (32 - slotBits)
-    for (let probes = 0; slots[slot] !== 0 && !isEqual(view, values, entries[slots[slot]! - 1]!, start, end); probes++) {
+    const length = ends[row]! - start
+    const first = length < 4 ? shortWord(view, start, length) : view.getInt32(start, true)
+    const last = length <= 4 ? 0 : view.getInt32(start + length - 4, true)
+    let hash = mixed(length, first)
+    for (let at = 4; at < length - 4; at += 4) hash = mixed(hash, view.getInt32(start + at, true))
+    let slot = mixed(mixed(hash, last), 0) >>> (32 - slotBits)
+    let index = slots[slot]! - 1
+    for (let probes = 0; index >= 0; probes++) {
+      const at = index * 4
+      const isAlike = known[at] === length && known[at + 1] === first && known[at + 2] === last
+      if (isAlike && (length <= 8 || hasSameMiddle(view, known[at + 3]!, start, length))) break
       if (probes === probesMax) return null
       slot = (slot + 1) & (slots.length - 1)
+      index = slots[slot]! - 1
     }
-    if (slots[slot] === 0) {
-      size += end - start
+    if (index < 0) {
+      size += length
       if (entries.length === limit || size > bytesMax) return null
+      index = entries.length
       slots[slot] = entries.push(row)
+      known[index * 4] = length
+      known[index * 4 + 1] = first
+      known[index * 4 + 2] = last
+      known[index * 4 + 3] = start
     }
-    indexes[i] = slots[slot]! - 1
+    indexes[i] = index
   }
   return { entries, indexes }
 }
 
-function hashOf(view: DataView, start: number, end: number): number {
-  let hash = end - start
-  let at = start
-  // A product carries bits only upwards, so the high ones are moved down first.
-  for (; at + 4 <= end; at += 4) hash = Math.imul(hash ^ (hash >>> 15) ^ view.getInt32(at, true), 0x9e3779b1)
-  for (; at < end; at++) hash = Math.imul(hash ^ view.getUint8(at), 0x9e3779b1)
-  return Math.imul(hash ^ (hash >>> 15), 0x9e3779b1)
+/** All of up to three bytes. */
+function shortWord(view: DataView, start: number, length: number): number {
+  if (length === 0) return 0
+  return view.getUint8(start) | (view.getUint8(start + (length >> 1)) << 8) | (view.getUint8(start + length - 1) << 16)
 }
 
-function isEqual(view: DataView, { starts, ends }: ByteRanges, row: number, start: number, end: number): boolean {
-  const shift = starts[row]! - start
-  if (ends[row] !== end + shift) return false
-  let at = start
-  for (; at + 4 <= end; at += 4) if (view.getInt32(at, true) !== view.getInt32(at + shift, true)) return false
-  for (; at < end; at++) if (view.getUint8(at) !== view.getUint8(at + shift)) return false
+/** A product carries bits only upwards, so the high ones are moved down first. */
+function mixed(hash: number, word: number): number {
+  return Math.imul(hash ^ (hash >>> 15) ^ word, 0x9e3779b1)
+}
+
+/** Compares two values without their first and last word. */
+function hasSameMiddle(view: DataView, a: number, b: number, length: number): boolean {
+  for (let at = 4; at < length - 4; at += 4) if (view.getInt32(a + at, true) !== view.getInt32(b + at, true)) return false
   return true
 }

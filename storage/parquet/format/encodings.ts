@@ -84,7 +84,7 @@ export function readDeltas(
   let left = count - 1
   while (left > 0) {
     cursor.zigzag()
-    const minLow = cursor.low >>> 0
+    const minLow = cursor.low
     const minHigh = cursor.high
     const widthsAt = cursor.skip(miniblocks, miniblocks)
     for (let m = 0; m < miniblocks && left > 0; m++) {
@@ -93,23 +93,27 @@ export function readDeltas(
       const values = Math.min(left, perMiniblock)
       // The last miniblock may end right after its last value.
       const from = cursor.skip((perMiniblock * width) / 8, Math.ceil((values * width) / 8))
+      const lowWidth = Math.min(width, 32)
       for (let i = 0, bit = 0; i < values; i++, bit += width) {
-        let sum = (low >>> 0) + minLow
-        high = (high + minHigh + (sum > 0xffffffff ? 1 : 0)) | 0
-        low = sum | 0
-        if (width > 0) {
-          sum = (low >>> 0) + (bitsAt(bytes, from, bit, Math.min(width, 32)) >>> 0)
-          high = (high + (sum > 0xffffffff ? 1 : 0) + (width > 32 ? bitsAt(bytes, from, bit + 32, width - 32) : 0)) | 0
-          low = sum | 0
+        const bits = bitsAt(bytes, from, bit, lowWidth)
+        const least = (low + minLow) | 0
+        const sum = (least + bits) | 0
+        if (wide) {
+          const above = width > 32 ? bitsAt(bytes, from, bit + 32, width - 32) : 0
+          words[target + 1] = high = (high + minHigh + above + carryOf(low, minLow, least) + carryOf(least, bits, sum)) | 0
         }
-        words[target] = low
-        if (wide) words[target + 1] = high
+        words[target] = low = sum
         target += step
       }
       left -= values
     }
   }
   return cursor.at
+}
+
+/** The bit that the unsigned sum of two words has lost. */
+function carryOf(a: number, b: number, sum: number): number {
+  return ((a & b) | ((a | b) & ~sum)) >>> 31
 }
 
 function unpack(bytes: Uint8Array, from: number, width: number, count: number, out: Uint8Array | Int32Array, to: number): void {
@@ -124,9 +128,12 @@ function bitsAt(bytes: Uint8Array, from: number, bit: number, width: number): nu
   if (width === 0) return 0
   const at = from + (bit >>> 3)
   const shift = bit & 7
-  const word = bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)
-  let value = word >>> shift
-  if (shift + width > 32) value |= bytes[at + 4]! << (32 - shift)
+  const end = shift + width
+  let value = bytes[at]! >> shift
+  if (end > 8) value |= bytes[at + 1]! << (8 - shift)
+  if (end > 16) value |= bytes[at + 2]! << (16 - shift)
+  if (end > 24) value |= bytes[at + 3]! << (24 - shift)
+  if (end > 32) value |= bytes[at + 4]! << (32 - shift)
   return value & (-1 >>> (32 - width))
 }
 

@@ -54,13 +54,22 @@ export class PageBuffer {
     })
   }
 
-  /** Writes levels of `width` bits each. */
+  /** Writes levels of `width` bits each, at most 8. */
   levels(levels: Uint8Array, width: number): void {
     const groups = Math.ceil(levels.length / 8)
     this.#withLength(() => {
       this.#varint(groups * 2 + 1)
       const at = this.#zeros(groups * width)
-      for (let i = 0, bit = 0; i < levels.length; i++, bit += width) this.#putBits(at, bit, levels[i]!, width)
+      const bytes = this.#bytes
+      for (let i = 0, to = at, pending = 0, bits = 0; i < levels.length; i++) {
+        pending |= levels[i]! << bits
+        bytes[to] = pending
+        bits += width
+        if (bits < 8) continue
+        bits -= 8
+        pending >>= 8
+        if (++to < this.#length) bytes[to] = pending
+      }
     })
   }
 

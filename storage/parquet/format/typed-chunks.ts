@@ -1,14 +1,16 @@
 /**
  * Writes the typed columns of values: each leaf with its levels (Parquet format, "Nested Encoding"), and the templates as a
- * dictionary, so that a template is stored once in a row group.
+ * dictionary, so that a template is stored once in a row group. All have one page for each section of the rows (`sections.ts`).
  */
 import { digitsOf, isDecimal } from '../../values/decimal-type.ts'
 import { writeUnscaled } from '../../values/decimals.ts'
 import { wordsOf } from '../../values/leaf-column.ts'
 import type { LeafType, LeafValues, PlainType } from '../../values/leaf-column.ts'
 import { firstEntry, isMapKey, repetitionOf } from '../../values/repeats.ts'
+import { hasLevelBelow } from '../../values/struct-levels.ts'
 import type { Levels } from '../../values/struct-levels.ts'
 import type { TypedColumns } from '../../values/typed-columns.ts'
+import { ascending } from '../ascending.ts'
 import { boundsOf } from './bounds.ts'
 import { Chunk, encoding } from './column-chunk.ts'
 import type { PageCodec, WrittenChunk } from './column-chunk.ts'
@@ -21,7 +23,8 @@ import { templateColumn } from './typed-schema.ts'
 
 export { templateColumn }
 
-const pageBytes = 1024 * 1024
+/** Memory of the decoded columns of a section. Smaller ones cost flushes more calls of zstd, and larger ones cost consumers time. */
+const sectionBytes = 2 * 1024 * 1024
 
 interface Form {
   readonly physical: number
@@ -57,9 +60,11 @@ function fixedBytesOf(precision: number): number {
 /** The chunks of all leaves for `rows` rows, in the order of `typedElements`. */
 export function typedChunks(columns: TypedColumns, rows: number, codec: PageCodec, page: PageBuffer): WrittenChunk[] {
   const aligned = columns.alignLevels(rows)
-  const templates = columns.hasTemplates ? [templateChunk(columns, rows, codec, page)] : []
+  const sections = columns.hasTemplates ? Math.max(1, Math.round(columns.bytesOf(rows) / sectionBytes)) : 1
+  const sectionRows = Math.ceil(rows / sections)
+  const templates = columns.hasTemplates ? [templateChunk(columns, rows, sectionRows, codec, page)] : []
   const leaves = depthFirst(columns.leaves).map(leaf => {
-    const entries = entriesOf(leaf, aligned.of(leaf), rows)
+    const entries = entriesOf(leaf, aligned.of(leaf), rows, sectionRows)
     return dictionaryChunk(leaf, entries, codec, page) ?? leafChunk(leaf, entries, codec, page)
   })
   return [...templates, ...leaves]
@@ -77,14 +82,15 @@ interface Entries extends Levels {
   readonly repetitionMax: number
   /** Where the leaf has its values. */
   readonly present: Int32Array
+  /** Where each section ends. */
+  readonly ends: readonly Position[]
 }
 
-function entriesOf({ path, levels, repeats }: LeafValues, { definition, repetition }: Levels, rows: number): Entries {
+function entriesOf({ path, levels, repeats }: LeafValues, { definition, repetition }: Levels, rows: number, sectionRows: number): Entries {
   const depth = path.length
-  const present = new Int32Array(Math.min(levels.length, firstEntry(repeats, rows)))
-  let count = 0
-  for (let i = 0; i < present.length; i++) if (levels[i] === depth) present[count++] = i
-  const entries = { definition, repetition, definitionMax: depth, repetitionMax: repetitionOf(path), present: present.subarray(0, count) }
+  const present = valuesIn(levels.subarray(0, firstEntry(repeats, rows)), depth)
+  const ends = sectionEnds({ definition, repetition }, depth, present.length, sectionRows, rows)
+  const entries = { definition, repetition, definitionMax: depth, repetitionMax: repetitionOf(path), present, ends }
   if (!isMapKey(path)) return entries
   // Keys are required in a file, so they have one level less.
   if (definition.includes(depth - 1)) throw new RangeError(`the map ${path.slice(0, -2).join('.')} has a key that is null`)
@@ -92,25 +98,63 @@ function entriesOf({ path, levels, repeats }: LeafValues, { definition, repetiti
   return { ...entries, definitionMax: depth - 1 }
 }
 
-function templateChunk({ templates, templateOf }: TypedColumns, rows: number, codec: PageCodec, page: PageBuffer): WrittenChunk {
+/** The entries that have a value. The caller must not change them. */
+function valuesIn(levels: Uint8Array, depth: number): Int32Array {
+  if (!hasLevelBelow(levels, depth)) return ascending(levels.length)
+  const present = new Int32Array(levels.length)
+  let count = 0
+  for (let i = 0; i < levels.length; i++) {
+    present[count] = i
+    count += Number(levels[i] === depth)
+  }
+  return present.subarray(0, count)
+}
+
+function sectionEnds({ definition, repetition }: Levels, depth: number, values: number, sectionRows: number, rows: number): Position[] {
+  const ends: Position[] = []
+  const isFlat = repetition === null && values === rows
+  for (let end = sectionRows, row = 0, entry = 0, value = 0; end < rows; end += sectionRows) {
+    if (isFlat) entry = value = end
+    else
+      for (; row < end || (repetition !== null && repetition[entry] !== 0); entry++) {
+        if (repetition === null || repetition[entry] === 0) row++
+        if (definition[entry] === depth) value++
+      }
+    ends.push({ entry, value })
+  }
+  return [...ends, { entry: definition.length, value: values }]
+}
+
+function templateChunk(
+  { templates, templateOf }: TypedColumns,
+  rows: number,
+  sectionRows: number,
+  codec: PageCodec,
+  page: PageBuffer,
+): WrittenChunk {
   const leaf = { path: [templateColumn], physical: physical.byteArray, encoding: encoding.rleDictionary, annotation: annotations.text }
   const chunk = new Chunk(leaf, codec, page)
   page.clear()
   for (const template of templates) page.plainBytes(template)
   chunk.endDictionary(templates.length)
-  const levels = new Uint8Array(rows)
-  const indexes = new Int32Array(rows)
-  let count = 0
-  for (let row = 0; row < Math.min(rows, templateOf.length); row++) {
-    if (templateOf[row] === 0) continue
-    levels[row] = 1
-    indexes[count++] = templateOf[row]! - 1
+  const indexes = new Int32Array(sectionRows)
+  let nulls = 0
+  for (let from = 0; from < rows; from += sectionRows) {
+    const levels = new Uint8Array(Math.min(sectionRows, rows - from))
+    const ids = templateOf.subarray(from, from + levels.length)
+    let count = 0
+    for (let row = 0; row < ids.length; row++) {
+      if (ids[row] === 0) continue
+      levels[row] = 1
+      indexes[count++] = ids[row]! - 1
+    }
+    page.clear()
+    writeLevels(page, levels, 1, count)
+    page.indexes(indexes.subarray(0, count), 32 - Math.clz32(Math.max(1, templates.length - 1)))
+    chunk.endPage(levels.length)
+    nulls += levels.length - count
   }
-  page.clear()
-  writeLevels(page, levels, 1, count)
-  page.indexes(indexes.subarray(0, count), 32 - Math.clz32(Math.max(1, templates.length - 1)))
-  chunk.endPage(rows)
-  return chunk.finish({ nulls: rows - count, bounds: null })
+  return chunk.finish({ nulls, bounds: null })
 }
 
 /** Returns null unless the leaf has strings that repeat. */
@@ -125,9 +169,13 @@ function dictionaryChunk(leaf: LeafValues, entries: Entries, codec: PageCodec, p
   page.clear()
   for (const entry of distinct) page.plainBytes(bytes.subarray(starts[entry], ends[entry]))
   chunk.endDictionary(distinct.length)
-  beginPage(page, entries, 0, length, indexes.length)
-  page.indexes(indexes, 32 - Math.clz32(Math.max(1, distinct.length - 1)))
-  chunk.endPage(length)
+  let from = { entry: 0, value: 0 }
+  for (const to of entries.ends) {
+    beginPage(page, entries, from.entry, to.entry, to.value - from.value)
+    page.indexes(indexes.subarray(from.value, to.value), 32 - Math.clz32(Math.max(1, distinct.length - 1)))
+    chunk.endPage(to.entry - from.entry)
+    from = to
+  }
   return chunk.finish({ nulls: length - indexes.length, bounds: boundsOf(leaf, new Int32Array(distinct)) })
 }
 
@@ -148,8 +196,8 @@ function leafChunk(leaf: LeafValues, entries: Entries, codec: PageCodec, page: P
   const { path, type } = leaf
   const { definition, present } = entries
   const chunk = new Chunk({ path, type, ...formOf(type) }, codec, page)
-  for (let from = { entry: 0, value: 0 }; from.entry < definition.length;) {
-    const to = wordsOf(type) === 0 ? endOfPage(leaf, entries, from) : { entry: definition.length, value: present.length }
+  let from = { entry: 0, value: 0 }
+  for (const to of entries.ends) {
     beginPage(page, entries, from.entry, to.entry, to.value - from.value)
     writeValues(leaf, present.subarray(from.value, to.value), page)
     chunk.endPage(to.entry - from.entry)
@@ -162,17 +210,6 @@ interface Position {
   readonly entry: number
   /** Index into `Entries.present`. */
   readonly value: number
-}
-
-/** Pages end between rows. */
-function endOfPage({ starts, ends }: LeafValues, { definition, definitionMax, repetition, present }: Entries, from: Position): Position {
-  let { entry, value } = from
-  for (let bytes = 0; entry < definition.length && (bytes < pageBytes || (repetition !== null && repetition[entry] !== 0)); entry++) {
-    if (definition[entry] !== definitionMax) continue
-    const at = present[value++]!
-    bytes += ends[at]! - starts[at]!
-  }
-  return { entry, value }
 }
 
 function writeValues(leaf: LeafValues, rows: Int32Array, page: PageBuffer): void {
@@ -196,28 +233,31 @@ function writeValues(leaf: LeafValues, rows: Int32Array, page: PageBuffer): void
     }
     case 'integer':
     case 'date':
-    case 'float': {
-      const values = new Int32Array(length)
-      for (let i = 0; i < length; i++) values[i] = words[rows[i]!]!
-      if (type === 'float') return page.raw(new Uint8Array(values.buffer))
-      page.deltas(values, 0, length, false)
-      return
-    }
+    case 'float':
     case 'long':
     case 'timestamp':
     case 'double': {
-      const values = new Int32Array(length * 2)
-      for (let i = 0; i < length; i++) {
-        values[i * 2] = words[rows[i]! * 2]!
-        values[i * 2 + 1] = words[rows[i]! * 2 + 1]!
-      }
-      if (type === 'double') return page.raw(new Uint8Array(values.buffer))
-      page.deltas(values, 0, length, true)
+      const step = wordsOf(type)
+      const values = wordsAt(words, step, rows)
+      if (type === 'float' || type === 'double') return page.raw(new Uint8Array(values.buffer, values.byteOffset, values.byteLength))
+      page.deltas(values, 0, length, step === 2)
       return
     }
     default:
       return writeDecimals(leaf, digitsOf(type).precision, rows, page)
   }
+}
+
+/** The values of ascending entries, of one or two words each, side by side. */
+function wordsAt(words: Int32Array, step: number, entries: Int32Array): Int32Array {
+  const { length } = entries
+  if (entries.at(-1) === length - 1) return words.subarray(0, length * step)
+  const values = new Int32Array(length * step)
+  for (let i = 0; i < length; i++) {
+    values[i * step] = words[entries[i]! * step]!
+    if (step === 2) values[i * 2 + 1] = words[entries[i]! * 2 + 1]!
+  }
+  return values
 }
 
 function writeDecimals(leaf: LeafValues, precision: number, entries: Int32Array, page: PageBuffer): void {

@@ -70,13 +70,15 @@ export class AutoReader {
 
   /** As `SchemaDispatch.read`. */
   read(record: RecordParts, row: number): WholeValueReason | null {
-    const reason = this.#dispatch.read(record, row)
-    if (!isUnread(reason) || reason === 'limit') return reason
-    if (this.#lacksSubject) this.#marks.add(`${subjectKey}=unknown`)
     const { bytes } = record
     const isKey = this.#part === 'key'
     const start = isKey ? record.keyStart : record.valueStart
     const end = isKey ? record.keyEnd : record.valueEnd
+    const hasNoSchema = start < end && bytes[start] === braceOpen && record.headerCount === 0 && this.#options.subject === undefined
+    if (hasNoSchema) return this.#documents(bytes, start, start, end, row)
+    const reason = this.#dispatch.read(record, row)
+    if (!isUnread(reason) || reason === 'limit') return reason
+    if (this.#lacksSubject) this.#marks.add(`${subjectKey}=unknown`)
     const { body } = this.#dispatch
     const at = skipPrelude(bytes, body, end)
     if (at >= end || bytes[at] !== braceOpen) return reason

@@ -116,7 +116,8 @@ type Places = readonly [schema: Range, payload: Range]
 
 /** The index in `names` of the name at `at`, or -1. */
 function nameAt(bytes: Uint8Array, at: number, end: number): number {
-  return isWord(bytes, at, end, names[0]) ? 0 : isWord(bytes, at, end, names[1]) ? 1 : -1
+  const name = bytes[at + 1] === 0x73 ? 0 : 1
+  return bytes[at + 2] === names[name].charCodeAt(2) && isWord(bytes, at, end, names[name]) ? name : -1
 }
 
 /** Returns null unless the object at `open` has just these two members, in any order. */

@@ -2,8 +2,10 @@
  * Reads a document along a known form, in one pass. It accepts only what `FormPrinter` would print from the columns, and fills them as
  * `SlotFiller` would. It leaves maps, and objects whose members have no column, to these two.
  */
-import { kind, kinds } from '../json/json-syntax.ts'
-import { KnownText } from '../known-text.ts'
+import { kind, kinds, quote } from '../json/json-syntax.ts'
+import { readNumber, style } from '../json/json-text.ts'
+import { copyPlain, plainSlack } from '../json/plain-text.ts'
+import { KnownText, knownText } from '../known-text.ts'
 import type { LeafColumn } from '../leaf-column.ts'
 import { PrintedBytes } from '../printed-bytes.ts'
 import { rowEntriesMax } from '../repeats.ts'
@@ -12,10 +14,20 @@ import { scalarPrinter, styleOf } from './scalar-printers.ts'
 import type { ScalarPrinter } from './scalar-printers.ts'
 import { newScan } from './scalar-readers.ts'
 import type { Slot } from './slots.ts'
+import { parseUsualTime, setTime, usualTimeStyles } from './times.ts'
 
-const textOf = (text: string): KnownText => new KnownText(Buffer.from(text))
-const nothing = textOf('')
-const nullText = textOf('null')
+const nothing = knownText('')
+const nullText = knownText('null')
+
+/** How a step reads its values. The first four are scalars whose usual texts need no `ScalarReader`. */
+const way = { text: 0, whole: 1, real: 2, time: 3, scalar: 4, object: 5, list: 6, unknown: 7 } as const
+type Way = (typeof way)[keyof typeof way]
+
+/** Most bytes of a string that are copied while they are checked. Its column needs the space before. */
+const textBytesMax = 1024
+/** A double has all digits of such a number. */
+const wholeDigitsMax = 15
+const two32 = 4_294_967_296
 
 interface MemberStep {
   /** The text before the value, at the beginning of the object and after another member. */
@@ -28,8 +40,10 @@ interface MemberStep {
 
 /** The way to read the values of one slot. One class for all kinds, so that the code that reads them stays fast. */
 class Step {
-  kind: 'scalar' | 'object' | 'list' | 'unknown' = 'unknown'
+  way: Way = way.unknown
   readonly slot: Slot
+  /** Of a scalar. */
+  readonly column: LeafColumn | null
   print: ScalarPrinter | null = null
   /** A scalar with this bit in `Scan.styles` is known to be printed as it was written. */
   style = 0
@@ -45,42 +59,50 @@ class Step {
 
   constructor(form: Form, slot: Slot) {
     this.slot = slot
+    this.column = slot.column
     if ('spelling' in form) {
       const nanos = typeof slot.nanos === 'string' ? null : slot.nanos
       if (nanos?.path.at(-1) !== form.nanos) return
-      this.kind = 'scalar'
       this.print = scalarPrinter(slot.column!.type, form.spelling)
       this.style = styleOf(slot.column!.type, form.spelling, slot.hint)
       this.nanos = nanos
+      this.way = nanos === null ? wayOf(slot, this.style) : way.scalar
       return
     }
     if ('keys' in form || 'anchor' in form) return
     const brackets = 'element' in form ? '[]' : '{}'
     const { open = brackets[0]!, comma = ',', close = brackets[1]!, empty = brackets } = form
-    this.open = textOf(open)
-    this.comma = textOf(comma)
-    this.close = textOf(close)
-    this.empty = textOf(empty)
+    this.open = knownText(open)
+    this.comma = knownText(comma)
+    this.close = knownText(close)
+    this.empty = knownText(empty)
     if ('element' in form) {
-      this.kind = 'list'
+      this.way = way.list
       this.element = new Step(form.element, slot.item!)
       return
     }
     this.members = form.members.map(member => memberStep(member, slot, open, comma))
     // An empty list or object that has got a column since is not null there.
     if (form.members.some(({ otherwise = 'null' }, i) => otherwise !== 'null' && this.members[i]!.leaves.length > 0)) return
-    this.kind = 'object'
+    this.way = way.object
     const covered = new Set(this.members.flatMap(({ leaves }) => leaves))
     this.absent = slot.leaves.filter(leaf => !covered.has(leaf))
   }
 }
 
+function wayOf({ column, hint }: Slot, spelled: number): Way {
+  const { type } = column!
+  if (type === 'string') return spelled === style.plain || spelled === style.ascii ? way.text : way.scalar
+  if (hint !== undefined || spelled === 0) return way.scalar
+  return type === 'long' ? way.whole : type === 'double' ? way.real : type === 'timestamp' || type === 'date' ? way.time : way.scalar
+}
+
 function memberStep({ key, form, otherwise }: MemberForm, object: Slot, open: string, comma: string): MemberStep {
   const { slot } = object.members.get(JSON.parse(key.slice(0, key.lastIndexOf(':'))) as string)!
   return {
-    first: textOf(open + key),
-    later: textOf(comma + key),
-    otherwise: otherwise === undefined ? null : textOf(otherwise),
+    first: knownText(open + key),
+    later: knownText(comma + key),
+    otherwise: otherwise === undefined ? null : knownText(otherwise),
     value: form === undefined ? null : new Step(form, slot!),
     leaves: slot?.leaves ?? [],
   }
@@ -95,13 +117,15 @@ export class FormMatcher {
   #bytes: Buffer = Buffer.alloc(0)
   #view: DataView = new DataView(new ArrayBuffer(0))
   #end = 0
+  /** A word can be read at each position below this one. */
+  #wordsEnd = 0
   #row = 0
   #entries = 0
 
   /** The form was learned from `root`, whose documents are objects. The matcher is valid until a slot is added or gets a leaf. */
   constructor({ prefix = '', before = '', after = '', root: form }: DocumentForm, root: Slot) {
     this.#before = new KnownText(Buffer.concat([Buffer.from(prefix, 'hex'), Buffer.from(before)]))
-    this.#after = textOf(after)
+    this.#after = knownText(after)
     this.#root = new Step(form, root)
   }
 
@@ -109,6 +133,7 @@ export class FormMatcher {
   fill(bytes: Buffer, start: number, end: number, row: number): boolean {
     if (bytes !== this.#bytes) this.#view = new DataView((this.#bytes = bytes).buffer, bytes.byteOffset, bytes.length)
     this.#end = end
+    this.#wordsEnd = bytes.length - plainSlack
     this.#row = row
     this.#entries = 0
     if (!this.#before.isAt(this.#view, start, end)) return false
@@ -118,18 +143,75 @@ export class FormMatcher {
 
   /** Returns the end of a value that is not null, or -1, as the following methods do. */
   #value(step: Step, at: number, repetition: number): number {
-    if (step.kind === 'scalar') return this.#scalar(step, at, repetition)
-    if (step.kind === 'object') return this.#object(step, at, repetition)
-    return step.kind === 'list' ? this.#list(step, at, repetition) : -1
+    const how = step.way
+    if (how > way.scalar)
+      return how === way.object ? this.#object(step, at, repetition) : how === way.list ? this.#list(step, at, repetition) : -1
+    if (at >= this.#end) return -1
+    const column = step.column!
+    const entry = column.entry(this.#row, repetition)
+    let to = -1
+    if (how === way.text) to = this.#text(column, entry, at)
+    else if (how === way.whole) to = this.#whole(column, entry, at)
+    else if (how === way.real) to = this.#real(step, entry, at)
+    else if (how === way.time) to = this.#time(step, entry, at)
+    return to >= 0 ? to : this.#scalar(step, entry, at, repetition)
   }
 
-  #scalar(step: Step, at: number, repetition: number): number {
+  /** This method and the next three store nothing if they return -1. */
+  #text(column: LeafColumn, entry: number, at: number): number {
+    const view = this.#view
+    if (view.getUint8(at) !== quote) return -1
+    const start = at + 1
+    const stop = Math.min(this.#end, this.#wordsEnd, start + textBytesMax)
+    const to = column.begin(entry, textBytesMax + plainSlack)
+    const close = copyPlain(view, start, stop, column.view, to)
+    if (close >= stop || view.getUint8(close) !== quote) return -1
+    column.end(entry, to + close - start)
+    return close + 1
+  }
+
+  /** What follows the digits is left to the form, which has no text that begins like the rest of a number. */
+  #whole(column: LeafColumn, entry: number, at: number): number {
+    const view = this.#view
+    const first = view.getUint8(at) === 0x2d ? at + 1 : at
+    const stop = Math.min(this.#end, first + wholeDigitsMax + 1)
+    let next = first
+    let size = 0
+    for (; next < stop; next++) {
+      const digit = view.getUint8(next) - 0x30
+      if (digit >>> 0 > 9) break
+      size = size * 10 + digit
+    }
+    if (next === first || next === stop || (view.getUint8(first) === 0x30 && next > at + 1)) return -1
+    const value = first === at ? size : -size
+    column.setWords(entry, value | 0, Math.floor(value / two32))
+    return next
+  }
+
+  #real(step: Step, entry: number, at: number): number {
+    const { found } = this.#scan
+    found.isPlain = true
+    if ((readNumber(this.#bytes, at, this.#end, found) & step.style) === 0 || !found.isPlain) return -1
+    step.column!.setDouble(entry, found.value)
+    return found.at
+  }
+
+  #time(step: Step, entry: number, at: number): number {
+    const bytes = this.#bytes
+    const { time } = this.#scan
+    const close = bytes[at] === quote ? parseUsualTime(bytes, at + 1, this.#end, time) : -1
+    if (close < 0 || close >= this.#end || bytes[close] !== quote) return -1
+    if ((time.nanos | 0) % 1000 !== 0 || (usualTimeStyles(close - at - 1, time.nanos) & step.style) === 0) return -1
+    setTime(step.column!, entry, time)
+    return close + 1
+  }
+
+  #scalar(step: Step, entry: number, at: number, repetition: number): number {
     const { slot, nanos } = step
     const bytes = this.#bytes
     const scan = this.#scan
-    if (at >= this.#end || (kinds[bytes[at]!]! & ~kind.null) === 0) return -1
+    if ((kinds[bytes[at]!]! & ~kind.null) === 0) return -1
     const column = slot.column!
-    const entry = column.entry(this.#row, repetition)
     scan.styles = scan.time.nanos = 0
     scan.found.isPlain = true
     scan.isRounded = scan.hasStandIn = false

@@ -24,6 +24,7 @@ import { foundNumber, style } from '../json/json-text.ts'
 import { doubleAt, floatAt, letters, printValue } from '../json/template.ts'
 import type { LeafType, LeafValues } from '../leaf-column.ts'
 import type { PrintedBytes } from '../printed-bytes.ts'
+import { remembered } from '../remembered.ts'
 import { writtenScale } from './hints.ts'
 import type { Hint } from './hints.ts'
 import { decimalSpeller, javaText } from './number-spellings.ts'
@@ -72,6 +73,12 @@ function encodedSpelling(type: LeafType, hint: Hint): string {
 
 /** A spelling that the type does not have counts as its usual one. */
 export function scalarPrinter(type: LeafType, spelling: string): ScalarPrinter {
+  return printers(`${type} ${spelling}`)
+}
+
+const printers = remembered(key => newPrinter(key.slice(0, key.indexOf(' ')) as LeafType, key.slice(key.indexOf(' ') + 1)))
+
+function newPrinter(type: LeafType, spelling: string): ScalarPrinter {
   const isQuoted = spelling.startsWith('"')
   const name = isQuoted ? spelling.slice(1, -1) : spelling
   const textOf = textMaker(type, name)

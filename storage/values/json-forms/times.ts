@@ -41,6 +41,8 @@ export function parseTime(text: string, time: Time): 'date' | 'timestamp' | 'loc
 
 const dateLength = 10
 const secondsLength = 19
+/** Most times are of the same month as the one before. */
+const lastMonth = { id: 0, daysBefore: 0 }
 
 /** As `parseTime`, for the bytes of `2026-03-01` and of `2026-03-01T10:00:00Z` with up to nine places. Returns their end, or -1. */
 export function parseUsualTime(bytes: Uint8Array, start: number, end: number, time: Time): number {
@@ -49,7 +51,11 @@ export function parseUsualTime(bytes: Uint8Array, start: number, end: number, ti
   const month = bytePair(bytes, start + 5)
   const day = bytePair(bytes, start + 8)
   if (year < 1 || year > 9999 || month < 1 || month > 12 || day < 1 || day > 31) return -1
-  const days = daysBefore(year, month) + day - 1
+  if (year * 16 + month !== lastMonth.id) {
+    lastMonth.id = year * 16 + month
+    lastMonth.daysBefore = daysBefore(year, month) | 0
+  }
+  const days = lastMonth.daysBefore + day - 1
   if (day > 28 && days >= daysBefore(year, month + 1)) return -1
   time.seconds = days * daySeconds
   time.nanos = 0
@@ -78,15 +84,17 @@ export const timeStyle = { date: 1 << 8, places: 1 << 9, s: 1 << 19, m: 1 << 20,
 export function usualTimeStyles(length: number, nanos: number): number {
   if (length === dateLength) return timeStyle.date
   const places = Math.max(0, length - secondsLength - 2)
-  const fewest = (step: number): boolean => places === 0 || (places % step === 0 && nanos % powersOfTen[9 - places + step]! !== 0)
+  const fewest = (step: number): boolean => places === 0 || (places % step === 0 && (nanos | 0) % powersOfTen[9 - places + step]! !== 0)
   return (timeStyle.places << places) | (fewest(1) ? timeStyle.s : 0) | (fewest(3) ? timeStyle.m : 0) | (fewest(6) ? timeStyle.u : 0)
 }
 
-const powersOfTen = Array.from({ length: 10 }, (_, exponent) => 10 ** exponent)
+const powersOfTen = Int32Array.from({ length: 10 }, (_, exponent) => 10 ** exponent)
 
 /** Two digits, or a number above all that a time has. */
 function bytePair(bytes: Uint8Array, at: number): number {
-  return isDigit(bytes[at]!) && isDigit(bytes[at + 1]!) ? (bytes[at]! - 0x30) * 10 + bytes[at + 1]! - 0x30 : 10_000
+  const tens = bytes[at]! - 0x30
+  const ones = bytes[at + 1]! - 0x30
+  return tens >= 0 && tens <= 9 && ones >= 0 && ones <= 9 ? tens * 10 + ones : 10_000
 }
 
 /** Two digits. */
@@ -185,14 +193,15 @@ export function timePrinter(spelling: string, quote = ''): (out: PrintedBytes, t
     if (!isInRange(time)) return false
     const days = Math.floor((time.seconds + offset) / daySeconds)
     const ofDay = (time.seconds + offset - days * daySeconds) | 0
+    const nanos = time.nanos | 0
     let length = fewest
-    if (step > 0) while (length < 9 && time.nanos % powersOfTen[9 - length]! !== 0) length += step
+    if (step > 0) while (length < 9 && nanos % powersOfTen[9 - length]! !== 0) length += step
     out.ascii(quote)
     out.ascii(dayText(days))
     printDigits(out, separator.charCodeAt(0), (ofDay / 3600) | 0, 2)
     printDigits(out, 0x3a, ((ofDay / 60) | 0) % 60, 2)
     if (places !== 'j' || length > 0 || ofDay % 60 !== 0) printDigits(out, 0x3a, ofDay % 60, 2)
-    if (length > 0) printDigits(out, 0x2e, (time.nanos / powersOfTen[Math.max(0, 9 - length)]!) | 0, Math.min(9, length))
+    if (length > 0) printDigits(out, 0x2e, (nanos / powersOfTen[Math.max(0, 9 - length)]!) | 0, Math.min(9, length))
     out.text(end)
     return true
   }
@@ -200,11 +209,8 @@ export function timePrinter(spelling: string, quote = ''): (out: PrintedBytes, t
 
 /** `before` is a byte. */
 function printDigits(out: PrintedBytes, before: number, value: number, digits: number): void {
-  out.reserve(digits + 1)
-  const { bytes } = out
-  bytes[out.used++] = before
-  for (let at = out.used + digits - 1, rest = value; at >= out.used; at--, rest = (rest / 10) | 0) bytes[at] = 0x30 + (rest % 10)
-  out.used += digits
+  out.byte(before)
+  out.digits(value, digits)
 }
 
 export function dateText(time: Time): string | null {
@@ -247,8 +253,8 @@ export function readTimeAt({ type, words }: LeafValues, entry: number, rest: num
   const high = words[entry * 2 + 1]!
   const upper = Math.floor(high / 1e6)
   const lower = (high - upper * 1e6) * two32 + (words[entry * 2]! >>> 0)
-  const micros = lower % 1e6
-  time.seconds = upper * two32 + (lower - micros) / 1e6
-  time.nanos = micros * 1000 + rest
+  const seconds = Math.floor(lower / 1e6)
+  time.seconds = upper * two32 + seconds
+  time.nanos = (lower - seconds * 1e6) * 1000 + rest
   return time
 }

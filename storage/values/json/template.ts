@@ -114,20 +114,14 @@ export function printValue(out: PrintedBytes, leaf: LeafValues, row: number, let
 }
 
 function printWhole(out: PrintedBytes, value: number): void {
-  out.reserve(20)
-  const { bytes } = out
-  let rest = Math.abs(value)
-  let length = value < 0 ? 2 : 1
-  for (let limit = 10; rest >= limit; limit *= 10) length++
-  const end = out.used + length
-  if (value < 0) bytes[out.used] = 0x2d
-  for (let at = end - 1; ; at--) {
-    const next = Math.floor(rest / 10)
-    bytes[at] = 0x30 + (rest - next * 10)
-    if (next === 0) break
-    rest = next
-  }
-  out.used = end
+  if (value < 0) out.byte(0x2d)
+  const size = Math.abs(value)
+  const billions = size < 1e9 ? 0 : Math.floor(size / 1e9)
+  const first = (billions === 0 ? size : billions) | 0
+  let length = 1
+  for (let limit = 10; length < 9 && first >= limit; limit *= 10) length++
+  out.digits(first, length)
+  if (billions > 0) out.digits(size - billions * 1e9, 9)
 }
 
 /** Prints a number with at most four decimal places, of which there are many. Returns false for others. */
@@ -139,22 +133,15 @@ function printDecimal(out: PrintedBytes, value: number, isFloat: boolean): boole
     const digits = Math.round(size * scale)
     // Of at most 15 digits, so no other text of that length stands for the same number.
     if (digits / scale !== size) continue
-    if (value < 0) out.ascii('-')
+    if (value < 0) out.byte(0x2d)
     const whole = Math.floor(digits / scale)
     printWhole(out, whole)
     if (places === 0) {
       if (isFloat) out.ascii('.0')
       return true
     }
-    out.reserve(places + 1)
-    out.bytes[out.used] = 0x2e
-    let rest = digits - whole * scale
-    for (let at = out.used + places; at > out.used; at--) {
-      const next = Math.floor(rest / 10)
-      out.bytes[at] = 0x30 + rest - next * 10
-      rest = next
-    }
-    out.used += places + 1
+    out.byte(0x2e)
+    out.digits(digits - whole * scale, places)
     return true
   }
   return false

@@ -11,7 +11,6 @@ import { LeafCursor } from './leaf-cursor.ts'
 import type { Part } from './leaf-cursor.ts'
 import { leafTypeOf } from './leaf-types.ts'
 import type { LeafKind } from './leaf-types.ts'
-import { KeptView } from './short-ranges.ts'
 import { Symbols } from './symbols.ts'
 import { narrowLeaf, needsConversion, widened } from './wider-leaves.ts'
 import { WireInput, overLimit, valueLimits } from './wire-input.ts'
@@ -53,7 +52,6 @@ export interface Spelling {
 export class Site {
   readonly input = new WireInput()
   out: PrintedBytes = new PrintedBytes(0)
-  readonly outView = new KeptView()
   readonly leaves: LeafCursor[] = []
   /** Of the parts that have one, in the order in which they were made. Templates rely on that order. */
   readonly spellings: Spelling[] = []
@@ -73,7 +71,7 @@ export class Site {
   }
 
   leaf(type: LeafKind, path: ColumnPath): LeafCursor {
-    const leaf = new LeafCursor(this.#leafOf(leafTypeOf(type), path), this.outView)
+    const leaf = new LeafCursor(this.#leafOf(leafTypeOf(type), path))
     this.leaves.push(leaf)
     return leaf
   }
@@ -82,7 +80,7 @@ export class Site {
   scalar(type: LeafKind, path: ColumnPath, make: (leaf: LeafCursor) => Part): Part {
     const leaf = this.leaf(type, path)
     if (!needsConversion(leaf.values.type, leafTypeOf(type))) return make(leaf)
-    const narrow = new LeafCursor(narrowLeaf(leafTypeOf(type)), this.outView)
+    const narrow = new LeafCursor(narrowLeaf(leafTypeOf(type)))
     return widened(make(narrow), narrow, leaf, this.input, () => this.lose(path))
   }
 

@@ -13,7 +13,7 @@ import { printColumnLayout } from './column-layout.ts'
 import { layoutTemplate } from './layout-template.ts'
 import type { Layout } from './layout.ts'
 import { place } from './placement.ts'
-import { isSameShort } from './short-ranges.ts'
+import { isSameShort } from '../short-ranges.ts'
 import { wireFormats } from './wire-formats.ts'
 import { WireInput, faultOf } from './wire-input.ts'
 import type { Fault } from './wire-input.ts'
@@ -191,7 +191,7 @@ function comesBack({ site, codec }: Compiled, bytes: Uint8Array, start: number, 
   const { used } = printed
   if (used !== end - start) return false
   if (used > 512) return Buffer.compare(printed.bytes.subarray(0, used), bytes.subarray(start, end)) === 0
-  return isSameShort(site.outView.of(printed.bytes), site.input.view, start, used)
+  return isSameShort(printed.view, site.input.view, start, used)
 }
 
 /** As `MissedField.field`. */

@@ -4,7 +4,7 @@ import { wellFormed } from '../json/json-syntax.ts'
 import type { LeafColumn, LeafValues } from '../leaf-column.ts'
 import type { PrintedBytes } from '../printed-bytes.ts'
 import { firstEntry } from '../repeats.ts'
-import { KeptView, copyShort, shortMax } from './short-ranges.ts'
+import { KeptView, copyShort, shortMax } from '../short-ranges.ts'
 import type { WireInput } from './wire-input.ts'
 
 export const two32 = 4_294_967_296
@@ -37,18 +37,15 @@ export class LeafCursor {
   readonly #isDouble: boolean
   readonly #isText: boolean
   readonly #view = new KeptView()
-  readonly #outView: KeptView
   #at = 0
   #end = 0
 
-  /** `outView` is for the bytes that it prints into. */
-  constructor(values: LeafValues, outView: KeptView) {
+  constructor(values: LeafValues) {
     this.values = values
     this.column = values as LeafColumn
     this.depth = values.path.length
     this.#isDouble = values.type === 'double'
     this.#isText = values.type === 'string'
-    this.#outView = outView
   }
 
   setNull(row: number, repetition: number, level: number): void {
@@ -74,7 +71,7 @@ export class LeafCursor {
     const length = input.at - start
     const entry = column.entry(row, repetition)
     const at = column.begin(entry, length)
-    const isAscii = length === 0 || (length <= shortMax && copyShort(this.#view.of(column.bytes), at, input.view, start, length))
+    const isAscii = length === 0 || (length <= shortMax && copyShort(column.view, at, input.view, start, length))
     if (isAscii) column.end(entry, at + length)
     else this.#setOther(entry, input, input.bytes.subarray(start, input.at))
   }
@@ -134,7 +131,7 @@ export class LeafCursor {
     const start = starts[entry]!
     if (length > shortMax) return out.append(bytes, start, start + length)
     out.reserve(length)
-    copyShort(this.#outView.of(out.bytes), out.used, this.#view.of(bytes), start, length)
+    copyShort(out.view, out.used, this.#view.of(bytes), start, length)
     out.used += length
   }
 

@@ -1,7 +1,7 @@
 /** Reads the bytes of one value, and ends the work on it when it is damaged or too costly. */
 import { isUtf8 } from 'node:buffer'
 import { ordinaryItems } from '../item-budget.ts'
-import { KeptView } from './short-ranges.ts'
+import { KeptView } from '../short-ranges.ts'
 
 /**
  * Why a value has no columns.

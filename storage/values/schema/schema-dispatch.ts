@@ -31,7 +31,7 @@ const badSchema: Decoder = () => 'bad-schema'
 class Decoders {
   readonly #schema: Layout | Decoder
   readonly #supply: SchemaSupply
-  readonly #ref: SchemaRef | null
+  readonly ref: SchemaRef | null
   readonly #byRoot = new Map<Layout['root'], Decoder>()
   readonly #indexes: number[] = []
   /** The indexes that were valid last, which the next value usually has too. */
@@ -40,7 +40,7 @@ class Decoders {
   #plain: Decoder | undefined
 
   constructor(schema: Layout | Decoder, supply: SchemaSupply, ref: SchemaRef | null) {
-    this.#ref = ref
+    this.ref = ref
     this.#schema = schema
     this.#supply = supply
   }
@@ -77,7 +77,7 @@ class Decoders {
   #of(layout: Layout | null): Decoder {
     if (layout === null) return badSchema
     let decoder = this.#byRoot.get(layout.root)
-    if (decoder === undefined) this.#byRoot.set(layout.root, (decoder = this.#supply.decoderOf(layout, this.#ref)))
+    if (decoder === undefined) this.#byRoot.set(layout.root, (decoder = this.#supply.decoderOf(layout, this.ref)))
     return decoder
   }
 }
@@ -98,6 +98,7 @@ export class SchemaDispatch {
   readonly #header: Span = { start: -1, end: -1 }
   readonly #lastGuid = new Uint8Array(17)
   #guid = ''
+  #last: Decoders | null = null
 
   constructor(part: keyof typeof idHeaders, supply: SchemaSupply) {
     this.#part = part
@@ -111,7 +112,7 @@ export class SchemaDispatch {
     const isKey = this.#part === 'key'
     const start = isKey ? record.keyStart : record.valueStart
     const end = isKey ? record.keyEnd : record.valueEnd
-    findHeader(record, idHeaders[this.#part], this.#header)
+    findHeader(record, isKey ? idHeaders.key : idHeaders.value, this.#header)
     const inHeader = this.#header.start < 0 ? -1 : idEnd(bytes, this.#header.start, this.#header.end)
     const header = inHeader < 0 ? null : this.#header
     const from = header === null ? idEnd(bytes, start, end) : inHeader
@@ -149,8 +150,9 @@ export class SchemaDispatch {
   }
 
   #decodersOf(ref: SchemaRef): Decoders | undefined {
+    if (this.#last?.ref === ref) return this.#last
     let decoders = this.#known.get(ref)
-    if (decoders !== undefined) return decoders
+    if (decoders !== undefined) return (this.#last = decoders)
     const schema = this.#supply.find(ref)
     if (schema !== undefined) this.#known.set(ref, (decoders = new Decoders(schema, this.#supply, ref)))
     return decoders

@@ -15,7 +15,7 @@ const indexesMax = 32
 /** Returns the end of the id at `start`, or -1 if there is none. */
 export function idEnd(bytes: Uint8Array, start: number, end: number): number {
   const magic = bytes[start]
-  const to = start + (magic === 0 ? 5 : magic === 1 ? 17 : Infinity)
+  const to = magic === 0 ? start + 5 : magic === 1 ? start + 17 : -1
   return to <= end ? to : -1
 }
 

@@ -139,3 +139,18 @@ test('usual times and counts are read as all others', () => {
     { ...fuzz, numRuns: 100 * fuzz.numRuns },
   )
 })
+
+test('strings of every length, with each kind of byte at each place', () => {
+  for (const odd of ['', ' ', '~', '\x7f', 'é', '<', String.raw`\"`, String.raw`\\`, String.raw`\n`, '\n', '\0', '"', '\\'])
+    check(
+      [0, 1, 2, 3, 4, 5, 7, 8, 9, 1023, 1024, 1025].flatMap(before =>
+        [0, 1, 2, 3, 4].flatMap(after => ['a', 'a', 'a', 'x'.repeat(before) + odd + 'y'.repeat(after)].map(text => `{"text":"${text}"}`)),
+      ),
+    )
+})
+
+test('whole numbers of every length', () => {
+  const sizes = Array.from({ length: 19 }, (_, digits) => 10n ** BigInt(digits)).flatMap(size => [size - 1n, size, size + 1n])
+  const wholes = [...sizes, 2n ** 31n, 2n ** 32n, 2n ** 53n - 1n].flatMap(size => [`${size}`, `-${size}`, `0${size}`])
+  check(wholes.flatMap(whole => ['1', '1', '1', whole]).map(whole => `{"whole":${whole}}`))
+})

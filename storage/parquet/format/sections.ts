@@ -1,0 +1,85 @@
+/**
+ * A *section* is a span of a row group for which each typed column has one page, as `typed-chunks.ts` writes them. A consumer that needs a
+ * part of a row group then decodes only its sections. Nothing in the file states them, so they are found from the pages.
+ */
+import { repetitionOf } from '../../values/repeats.ts'
+import type { RowSpan } from '../parquet-library.ts'
+import { rowsIn } from './chunk-pages.ts'
+import { orFormatError, pageHeader, pageType } from './column-reader.ts'
+import { columnChunk, columnMeta, concatenate } from './footer.ts'
+import type { ColumnChunk, RowGroup } from './footer.ts'
+import { pagesOf } from './page-codec.ts'
+import { i64Field, numberField, patched, structField, thriftType } from './thrift-compact.ts'
+import { chunkOf, templateColumn } from './typed-schema.ts'
+import type { TypedLeaf } from './typed-schema.ts'
+
+export interface Section extends RowSpan {
+  /** The section as a row group of its own, for `readTypedRows`. */
+  readonly open: () => { readonly group: RowGroup; readonly bytesOf: (chunk: ColumnChunk) => Uint8Array }
+}
+
+interface DataPage {
+  /** Header and body. */
+  readonly bytes: Uint8Array
+  readonly entries: number
+  readonly rows: number
+}
+
+interface Pages {
+  readonly dictionary: Uint8Array | null
+  readonly data: readonly DataPage[]
+}
+
+/** Returns null unless the row group has several sections. Throws ParquetFormatError on damaged pages. */
+export function sectionsOf(group: RowGroup, leaves: readonly TypedLeaf[], bytesOf: (chunk: ColumnChunk) => Uint8Array): Section[] | null {
+  const template = group.chunks.find(({ column }) => column === templateColumn)
+  const pattern = template === undefined ? null : pagesIn(template, bytesOf(template), 0)
+  if (pattern === null || pattern.data.length < 2 || pattern.data.reduce((sum, { rows }) => sum + rows, 0) !== group.rows) return null
+  const byChunk = new Map([[template!, pattern]])
+  for (const leaf of leaves) {
+    const chunk = chunkOf(group, leaf)
+    const pages = chunk === undefined ? null : pagesIn(chunk, bytesOf(chunk), repetitionOf(leaf.path))
+    if (pages?.data.length !== pattern.data.length || pages.data.some(({ rows }, i) => rows !== pattern.data[i]!.rows)) return null
+    byChunk.set(chunk!, pages)
+  }
+  let end = 0
+  return pattern.data.map(({ rows }, index) => ({
+    start: (end += rows) - rows,
+    count: rows,
+    open: () => opened(group, byChunk, index, rows),
+  }))
+}
+
+/** Returns null unless all data pages are of version 1 and begin with a row. */
+function pagesIn(chunk: ColumnChunk, bytes: Uint8Array, repetitionMax: number): Pages | null {
+  return orFormatError(chunk.column, () => {
+    const data: DataPage[] = []
+    let dictionary: Uint8Array | null = null
+    let at = 0
+    for (const { struct, body, originalBytes } of pagesOf(bytes)) {
+      const page = bytes.subarray(at, (at += originalBytes))
+      const header = structField(struct, pageHeader.data)
+      if (numberField(struct, pageHeader.type) === pageType.dictionary && page.length === at) dictionary = page
+      else {
+        const found = header === undefined ? null : rowsIn({ struct, body }, { chunk, repetitionMax })
+        if (found?.beginsWithRow !== true) return null
+        data.push({ bytes: page, entries: numberField(header!, 1)!, rows: found.begun })
+      }
+    }
+    return { dictionary, data }
+  })
+}
+
+function opened(group: RowGroup, byChunk: ReadonlyMap<ColumnChunk, Pages>, index: number, rows: number): ReturnType<Section['open']> {
+  const bytes = new Map<ColumnChunk, Uint8Array>()
+  const chunks = group.chunks.map(whole => {
+    const pages = byChunk.get(whole)
+    if (pages === undefined) return whole
+    const page = pages.data[index]!
+    const meta = patched(structField(whole.struct, columnChunk.metaData)!, { [columnMeta.values]: i64Field(page.entries) })
+    const chunk = { ...whole, struct: patched(whole.struct, { [columnChunk.metaData]: { type: thriftType.struct, value: meta } }) }
+    bytes.set(chunk, pages.dictionary === null ? page.bytes : concatenate([pages.dictionary, page.bytes]))
+    return chunk
+  })
+  return { group: { ...group, rows, chunks }, bytesOf: chunk => bytes.get(chunk)! }
+}
