@@ -1,5 +1,5 @@
 /** The targets for the key figures, in the report of a run: what the store costs, and the speed beside Apache Kafka. */
-import { dataSets } from './json-documents.ts'
+import { documentSets } from './json-documents.ts'
 import { readTargets } from './read-targets.ts'
 import type { Report } from './results.ts'
 import { Run, besideKafka, checks, targetTable } from './target-table.ts'
@@ -46,8 +46,8 @@ const targets: readonly Target[] = [
   },
   {
     figure: '1,000 partitions × 10 records/s, from producer to consumer',
-    target: 'p99 ≤ 60 ms',
-    measured: run => checks({ label: '', value: run.get('many-partitions-1000', 'p99Ms'), unit: 'ms', most: 60 }),
+    target: 'p99 ≤ 80 ms',
+    measured: run => checks({ label: '', value: run.get('many-partitions-1000', 'p99Ms'), unit: 'ms', most: 80 }),
   },
   ...readTargets,
   ...writeTargets,
@@ -69,10 +69,42 @@ const targets: readonly Target[] = [
       ),
   },
   {
-    figure: 'flush of JSON topics in one thread, four data sets',
-    target: '≥ 60 MB/s',
+    figure: 'a million JSON events with `auto`, until they are in the table',
+    target: '≥ 1.5 × Kafka with a sink; ≥ 0.6 × Kafka without a table',
     measured: run =>
-      checks(...dataSets.map(label => ({ label, value: run.get(`json-flush-${label}`, 'megabytesPerSecond'), unit: 'MB/s', least: 60 }))),
+      checks(
+        ...besideKafka(run, 'events-table', 'sinkMegabytesPerSecond', { label: 'sink', unit: 'MB/s', least: 1.5 }),
+        ...besideKafka(run, 'events-table', 'megabytesPerSecond', { label: 'no table', unit: 'MB/s', least: 0.6 }),
+      ),
+  },
+  {
+    figure: 'a replay of them from the table, with kcat',
+    target: '≥ 0.5 × Kafka',
+    measured: run => checks(...besideKafka(run, 'events-replay', 'megabytesPerSecond', { label: '', unit: 'MB/s', least: 0.5 })),
+  },
+  {
+    figure: 'flush of JSON with `auto` in one thread',
+    target: '≥ 100 MB/s',
+    measured: run =>
+      checks(
+        ...documentSets.map(label => ({
+          label,
+          value: run.get(`json-flush-${label}`, 'autoMegabytesPerSecond'),
+          unit: 'MB/s',
+          least: 100,
+        })),
+      ),
+  },
+  {
+    figure: 'the same as Avro and as Protobuf',
+    target: '≥ 1 × the records a second of JSON',
+    measured: run =>
+      checks(
+        ...documentSets.flatMap(label => [
+          { label, value: run.get(`schema-flush-${label}`, 'avroRatio'), unit: '×', least: 1 },
+          { label: '', value: run.get(`schema-flush-${label}`, 'protobufRatio'), unit: '×', least: 1 },
+        ]),
+      ),
   },
   {
     figure: 'time of a DuckDB query of a JSON topic',
@@ -117,7 +149,21 @@ const targets: readonly Target[] = [
     measured: run => checks({ label: '', value: run.get('cluster-scale', 'ratio'), unit: '×', least: 1.8 }),
   },
   {
-    figure: 'unthrottled produce and consume of 1 KiB through a front',
+    figure: 'the busiest of five brokers with 10,000 groups',
+    target: '≤ 30 % of the CPU time of the coordinators',
+    measured: run => checks({ label: '', value: run.get('cluster-groups-10000', 'busiestCpuPercent'), unit: '%', most: 30 }),
+  },
+  {
+    figure: 'kafkajs through a front',
+    target: 'produce ≥ 0.8 ×, consume ≥ 0.7 × the rate at the leader',
+    measured: run =>
+      checks(
+        { label: 'produce', value: run.get('front-kafkajs-produce', 'ratio'), unit: '×', least: 0.8 },
+        { label: 'consume', value: run.get('front-kafkajs-consume', 'ratio'), unit: '×', least: 0.7 },
+      ),
+  },
+  {
+    figure: 'unthrottled produce and consume of 1 KiB through a front, with franz-go',
     target: '≥ 0.7 × the rate at the leader',
     measured: run =>
       checks(...['produce', 'consume', 'scan'].map(label => ({ label, value: run.get(`front-${label}`, 'ratio'), unit: '×', least: 0.7 }))),

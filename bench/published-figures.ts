@@ -1,5 +1,5 @@
 /** The results table of docs/PERFORMANCE.md: one figure in each row, beside Apache Kafka. key-figures.ts has the targets for them. */
-import { dataSets } from './json-documents.ts'
+import { documentSets } from './json-documents.ts'
 import type { Report } from './results.ts'
 import { round } from './stats.ts'
 import type { StoreName } from './stores.ts'
@@ -27,12 +27,27 @@ const groups: Readonly<Record<string, readonly Row[]>> = {
     ['1 KiB from a broker at rest, with kcat', 'read-rested-1k', rate],
     ['1 KiB from the table, batch headers only', 'catch-up-tables-1k', rate],
   ],
+  'A million JSON events with kcat and `auto`, MB/s': [
+    ['until they are in the table; Kafka with a sink', 'events-table', 'sinkMegabytesPerSecond'],
+    ['the same; Kafka without a table', 'events-table', rate],
+    ['a replay, from the table', 'events-replay', rate],
+  ],
   'Transactions a second': [['of one record, one after the other', 'transactions-1', 'transactionsPerSecond']],
   'Until acknowledged, p50 in ms': [
     ['one record after the other', 'latency', 'p50Ms'],
     ['the same with kafkajs', 'latency-kafkajs', 'p50Ms'],
     ['one record after the other, on a directory', 'latency', 'p50Ms', 'dir'],
     ['the same with kafkajs, on a directory', 'latency-kafkajs', 'p50Ms', 'dir'],
+  ],
+  'The same over a raw PUT': [
+    ['one record after the other', 'latency', 'ratioP50'],
+    ['the same with kafkajs', 'latency-kafkajs', 'ratioP50'],
+  ],
+  'Through a front, over the rate at the leader': [
+    ['kafkajs produces', 'front-kafkajs-produce', 'ratio'],
+    ['kafkajs consumes', 'front-kafkajs-consume', 'ratio'],
+    ['franz-go produces', 'front-produce', 'ratio'],
+    ['franz-go consumes', 'front-consume', 'ratio'],
   ],
   'From producer to consumer, ms': [
     ...['70k', '250k'].flatMap(speed =>
@@ -53,7 +68,9 @@ const groups: Readonly<Record<string, readonly Row[]>> = {
     ['a move of a busy topic, p50', 'cluster-move', 'p50Ms'],
     ['the same, worst of ten', 'cluster-move', 'maxMs'],
   ],
-  'Flush of JSON in one thread, MB/s': dataSets.map(name => [name, `json-flush-${name}`, rate]),
+  'Flush of JSON with `auto` in one thread, MB/s': documentSets.map(name => [name, `json-flush-${name}`, 'autoMegabytesPerSecond']),
+  'The same as Avro, over the records a second of JSON': documentSets.map(name => [name, `schema-flush-${name}`, 'avroRatio']),
+  'The same as Protobuf': documentSets.map(name => [name, `schema-flush-${name}`, 'protobufRatio']),
   'Peak memory, MB': [
     ['unthrottled producers', ['produce-1k', 'produce-100', 'apache-producer', 'produce-tls'], 'rssPeakMb'],
     ['producing and reading gigabytes', ['read-back-1k', 'read-back-100', 'read-rested-1k'], 'rssPeakMb'],
@@ -73,6 +90,9 @@ function lineOf(report: Report, [figure, cases, key, store = 'minio']: Row): str
   const run = new Run(report, store)
   const ours = [cases].flat().flatMap(name => run.get(name, key) ?? [])
   if (ours.length === 0) return null
-  const beside = typeof cases === 'string' ? [run.get(cases, key, 'kafka'), run.ratio(cases, key, 'kafka')] : [undefined, undefined]
+  const beside =
+    typeof cases === 'string' && !key.startsWith('ratio')
+      ? [run.get(cases, key, 'kafka'), run.ratio(cases, key, 'kafka')]
+      : [undefined, undefined]
   return `| ${figure} | ${[Math.max(...ours), ...beside].map(value => (value === undefined ? '' : round(value))).join(' | ')} |`
 }

@@ -8,7 +8,7 @@ const burstNames = ['bursts-10k', 'bursts-30k', 'bursts-70k', 'bursts-150k', 'bu
 
 const targets: readonly Target[] = [
   {
-    figure: 'one-record produce (acks=all) on MinIO over a raw conditional PUT of 4 KiB',
+    figure: 'one-record produce (acks=all) on MinIO over a raw conditional PUT of its size',
     target: 'p50 ≤ 1.5 ×, p99 ≤ 2 ×',
     measured: run =>
       checks(

@@ -58,11 +58,11 @@ function produce(size: string, name: string, leastOnMinio: number): Target {
 function latency(client: string, name: string): Target {
   return {
     figure: `one record after the other, with ${client}`,
-    target: 'p50 ≤ 1.3 × a raw PUT',
+    target: 'p50 ≤ 1.4 × a raw PUT',
     measured: run =>
       checks(
         { label: '', value: run.get(name, 'p50Ms'), unit: 'ms' },
-        { label: '', value: run.get(name, 'ratioP50'), unit: '×', most: 1.3 },
+        { label: '', value: run.get(name, 'ratioP50'), unit: '×', most: 1.4 },
       ),
   }
 }

@@ -6,6 +6,7 @@ import { linkCases } from './link.ts'
 import { burstCases } from './bursts.ts'
 import type { Case } from './case.ts'
 import { clusterCases } from './cluster.ts'
+import { commitCases } from './commits.ts'
 import { consumeCases } from './consume.ts'
 import { costCases } from './costs.ts'
 import { currentCases } from './current.ts'
@@ -46,6 +47,7 @@ export const cases: readonly Case[] = [
   ...growthCases,
   ...adminCases,
   ...clusterCases,
+  ...commitCases,
   ...frontCases,
   ...zoneCases,
   ...costCases,

@@ -20,7 +20,7 @@ export const schemaCases: readonly Case[] = documentSets.map(name => ({
   subjects: bayouAlone,
   stores: ['minio'],
   name: `schema-flush-${name}`,
-  about: `the data set ${name} as Avro, Protobuf and JSON in turns, from a batch to a Parquet file with zstd, by the CPU time of one thread`,
+  about: `the data set ${name} as Avro, Protobuf and JSON in turns, with \`auto\`, from a batch to a Parquet file with zstd, by the CPU time of one thread`,
   columns: [
     { key: 'avroRatio', title: 'Avro over JSON', unit: '×', better: 'higher' },
     { key: 'protobufRatio', title: 'Protobuf over JSON', unit: '×', better: 'higher' },
@@ -33,7 +33,7 @@ export const schemaCases: readonly Case[] = documentSets.map(name => ({
       const byRef = new Map([[schemaId, layoutOf({ type, text: schema, dependencies: [] })!]])
       return samplerOf(
         values.map(value => Buffer.concat([prefix, value])),
-        { format: 'schema', schemas: { byRef } },
+        { schemas: { byRef } },
       )
     }
     const samplers = [await samplerOf(json, {}), await withSchema('AVRO', avro), await withSchema('PROTOBUF', protobuf)] as const
@@ -47,15 +47,15 @@ export const schemaCases: readonly Case[] = documentSets.map(name => ({
   },
 }))
 
-/** Returns a function that measures records a second. Rejects unless every value comes back, and with a schema from columns alone. */
-async function samplerOf(values: readonly Uint8Array[], format: Pick<ValueOptions, 'format' | 'schemas'>): Promise<() => Promise<number>> {
+/** Returns a function that measures records a second. Rejects unless every value comes back, from columns alone. */
+async function samplerOf(values: readonly Uint8Array[], schemas: Pick<ValueOptions, 'schemas'>): Promise<() => Promise<number>> {
   const parquet = new InlineParquet()
   const records = values.map(value => ({ timestamp: Date.now(), key: null, value }))
   const batch = { batches: [encodeBatch({ baseOffset: 0, records })], compression: 'zstd' } as const
-  const options = { ...format, table: [], added: [], columnsMax: 200 }
+  const options = { ...schemas, format: 'auto', table: [], added: [], columnsMax: 200 } as const
   const request = { ...batch, values: { ...options, table: (await parquet.encode({ ...batch, values: options })).values!.added } }
   const encoded = await parquet.encode(request)
-  if (format.format === 'schema' && encoded.values!.wholeValues > 0) throw new Error('a value is not in columns alone')
+  if (encoded.values!.wholeValues > 0) throw new Error('a value is not in columns alone')
   const { batches } = await parquet.decode({ file: joinBody(encoded.parquet!), fromOffset: 0, maxBytes: 1e8 })
   const back = batches.flatMap(one => recordsOf(one))
   if (values.some((value, i) => Buffer.compare(value, back[i]!.value!) !== 0)) throw new Error('a record came back changed')
