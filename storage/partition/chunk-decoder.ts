@@ -81,6 +81,7 @@ export class ChunkDecoder {
       enoughBytes: size.enough,
       compression: source.compression,
     })
+    if (decoded.done) for (const file of part.files) this.#files.passed(source, file)
     for (const batch of decoded.batches) {
       // The epoch of the last record: a batch may cross the end of an epoch, and a consumer that has read it must not seem to be beyond
       // that end (KIP-320).

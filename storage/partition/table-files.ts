@@ -16,13 +16,12 @@ import { FetchAhead, FileGoneError } from './fetch-ahead.ts'
 import type { DataFile } from './fetch-ahead.ts'
 import type { FilePlace } from './places.ts'
 import type { PartitionLog } from './types.ts'
+import { UnfinishedFiles } from './unfinished-files.ts'
 
 /** Smaller files are read whole; larger ones in ranges. */
 const WHOLE_FILE_BYTES_MAX = 8 * 1024 * 1024
 /** Bytes of files that are fetched ahead of decoding, for all readers. */
 const FETCH_AHEAD_BYTES = 32 * 1024 * 1024
-/** Files that are read whole and take several chunks are kept for the next one: so many, for all readers. */
-const UNFINISHED_MAX = 2
 /** Readers see changes of other writers after at most this time. */
 export const TABLE_AGE_MAX_MS = 1000
 /** Most attempts of a search, which starts again if files vanish during it. */
@@ -39,8 +38,7 @@ type Located = Pick<DeltaTable, 'location'>
 export class TableFiles {
   readonly #deps: TableFilesDependencies
   readonly #fetchAhead: FetchAhead
-  /** By key, the oldest first. */
-  readonly #unfinished = new Map<string, Uint8Array>()
+  readonly #unfinished = new UnfinishedFiles(key => this.#whole(key))
 
   constructor(deps: TableFilesDependencies) {
     this.#deps = deps
@@ -69,17 +67,25 @@ export class TableFiles {
   }
 
   async #open(table: Located, file: FilePlace): Promise<ParquetInput> {
-    const input = isLarge(file) ? this.#fetchAhead.reader(this.#dataFile(table, file)) : await this.#whole(table, file)
+    const input = isLarge(file) ? this.#fetchAhead.reader(this.#dataFile(table, file)) : await this.#whole(this.#dataFile(table, file).key)
     return await this.#withoutDeleted(table, file, input)
   }
 
   /** As `#open`, for a reader that continues with `following`, or if it `comesBack` with the same file. */
   async openInOrder(table: Located, file: FilePlace, following: FilePlace | undefined, comesBack = false): Promise<ParquetInput> {
-    if (!isLarge(file)) return await this.#withoutDeleted(table, file, await this.#wholeInOrder(table, file, comesBack))
+    if (!isLarge(file)) {
+      const next = comesBack && following !== undefined && !isLarge(following) ? dataFileKey(table.location, following) : null
+      return await this.#withoutDeleted(table, file, await this.#unfinished.read(this.#dataFile(table, file).key, next, comesBack))
+    }
     // Of a shared file only some ranges are read.
     if (file.isShared) return await this.#open(table, file)
     const next = following === undefined || following.isShared || !isLarge(following) ? null : this.#dataFile(table, following)
     return await this.#withoutDeleted(table, file, this.#fetchAhead.readerInOrder(this.#dataFile(table, file), next))
+  }
+
+  /** A reader of `openInOrder` has got the last rows of the file. */
+  passed(table: Located, file: FilePlace): void {
+    this.#unfinished.passed(this.#dataFile(table, file).key)
   }
 
   /** Adds the deletion vector of the file, so that readers skip the rows that another program has deleted. */
@@ -96,19 +102,7 @@ export class TableFiles {
     return { key, size: file.objectBytes }
   }
 
-  async #wholeInOrder(table: Located, file: FilePlace, comesBack: boolean): Promise<Uint8Array> {
-    const { key } = this.#dataFile(table, file)
-    const kept = this.#unfinished.get(key)
-    this.#unfinished.delete(key)
-    const bytes = kept ?? (await this.#whole(table, file))
-    if (!comesBack) return bytes
-    this.#unfinished.set(key, new Uint8Array(bytes))
-    if (this.#unfinished.size > UNFINISHED_MAX) this.#unfinished.delete(this.#unfinished.keys().next().value!)
-    return bytes
-  }
-
-  async #whole(table: Located, file: FilePlace): Promise<Uint8Array> {
-    const { key } = this.#dataFile(table, file)
+  async #whole(key: string): Promise<Uint8Array> {
     const bytes = await this.#deps.store.get(key, WHOLE_FILE_BYTES_MAX)
     if (bytes === null) throw new FileGoneError(`${key} is gone`)
     return bytes

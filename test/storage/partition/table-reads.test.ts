@@ -145,6 +145,18 @@ test('files whose records are far larger than they are, are not decoded in vain'
     assert.ok(world.decodedRecords <= 1200 + 8 * 30, `${world.decodedRecords} records`)
   }))
 
+test('a small file that takes several chunks is fetched once', t =>
+  inWorld(async world => {
+    world.compression = 'zstd'
+    world.valueBytes = 10_000
+    for (let file = 0; file < 4; file++) await world.flush(file === 0 ? 1 : 500)
+    await world.reads.read(world.log, 0, 1, 1 << 22, [])
+    const get = t.mock.method(world.store, 'get')
+    assert.deepEqual(await world.offsets(), range(0, 1501))
+    const keys = get.mock.calls.map(call => call.arguments[0]).filter(key => key.endsWith('.parquet'))
+    assert.deepEqual([keys.length, new Set(keys).size], [3, 3])
+  }))
+
 test('rows that are marked as deleted in a deletion vector are not served', () =>
   inWorld(async world => {
     const [first] = [await world.flush(5), await world.flush(5)]
