@@ -4,6 +4,7 @@
  */
 import type { FetchRequest, FetchResponse } from '../../protocol/messages/01-fetch.ts'
 import type { Timer } from '../../storage/env.ts'
+import type { JournalState } from '../../storage/journal/state.ts'
 import { releaseAll } from '../../storage/partition/batch-memory.ts'
 import type { BatchMemory } from '../../storage/partition/batch-memory.ts'
 import type { Incarnation } from '../../storage/types.ts'
@@ -35,6 +36,8 @@ export interface Result {
   readonly partitions: Map<Wanted, PartitionResult>
   readonly bytes: number
   readonly arrivedMs: number
+  /** The leader knew at least this state. */
+  readonly askedIn: JournalState
   /** Frees the records. */
   readonly release: () => void
 }
@@ -42,6 +45,8 @@ export interface Result {
 export interface LegOwner {
   readonly budget: ForwardingBudget
   readonly places: PlaceReads
+  /** The time of the leaders that the client has not been charged for yet. */
+  leadersBusyMs: number
   /** Called for a partition without records whose offsets have changed. */
   changed(wanted: Wanted): void
   /** Called when the leg has a result or can fetch again. */
@@ -89,6 +94,7 @@ export class FetchLeg {
   #kept: { readonly lease: Lease; readonly timer: Timer } | null = null
   /** Set while it reads ahead. */
   #reserved: Lease | null = null
+  #isAhead = false
 
   constructor(to: Incarnation, owner: LegOwner) {
     this.to = to
@@ -103,9 +109,9 @@ export class FetchLeg {
     return this.#state === 'fetching'
   }
 
-  /** Whether its fetch was sent before the client has asked for it. */
+  /** Whether its fetch was sent since the last response, before the client has asked for it. */
   get isAhead(): boolean {
-    return this.#reserved !== null
+    return this.#isAhead
   }
 
   /** Whether its fetch is about to end, so that another one can be sent. */
@@ -115,6 +121,7 @@ export class FetchLeg {
 
   /** Called when the client is answered. A leader that hangs is waited for once. */
   missResponse(): void {
+    this.#isAhead = false
     if (this.#state !== 'hurried' && this.#state !== 'fetching') return
     if (this.#state === 'hurried') this.#state = 'late'
     this.isDue = false
@@ -153,7 +160,7 @@ export class FetchLeg {
   reserve(bytes: number): boolean {
     const { budget } = this.#owner
     this.#reserved = budget.covers(bytes) ? budget.take(new Set([ACCOUNT]), bytes) : null
-    return this.#reserved !== null
+    return (this.#isAhead = this.#reserved !== null)
   }
 
   /** Only while `isIdle`. */
@@ -181,12 +188,14 @@ export class FetchLeg {
     if (this.result === null || this.#kept !== null) return
     const { budget } = this.#owner
     const lease = budget.covers(this.result.bytes) ? budget.take(new Set([ACCOUNT]), this.result.bytes) : null
-    const drop = (): void => {
-      this.take().release()
-      this.isDue = true
-    }
-    if (lease === null) drop()
-    else this.#kept = { lease, timer: this.#last!.call.broker.env.clock.schedule(KEPT_MS_MAX, drop) }
+    if (lease === null) this.#drop()
+    else this.#kept = { lease, timer: this.#last!.call.broker.env.clock.schedule(KEPT_MS_MAX, () => this.#drop()) }
+  }
+
+  /** Drops a result that was asked for before the topics or the ACLs became those of this state. */
+  dropIfBefore({ version, topics, resources }: JournalState): void {
+    const asked = this.result?.askedIn
+    if (asked !== undefined && asked.version < version && (asked.topics !== topics || asked.resources !== resources)) this.#drop()
   }
 
   close(): void {
@@ -194,6 +203,11 @@ export class FetchLeg {
     if (this.result !== null) this.take().release()
     this.#endStream()
     if (this.#state === 'idle') this.#closeSession()
+  }
+
+  #drop(): void {
+    this.take().release()
+    this.isDue = true
   }
 
   #settle(): void {
@@ -227,16 +241,17 @@ export class FetchLeg {
   async #fetch(launch: Launch): Promise<void> {
     const { call, maxWaitMs } = launch
     const request = this.#nextRequest(launch)
+    const askedIn = call.broker.journal.state
     let release = (): void => undefined
     let isAway = true
     try {
       const { places } = this.#owner
       const placesZone = !this.#needsBytes && places.suits(this.to) ? call.broker.zones.own : null
-      const options = { waitMs: maxWaitMs, placesZone, onHeld: (held: () => void) => (release = held) }
+      const options = { waitMs: maxWaitMs, placesZone, charged: this.#owner, onHeld: (held: () => void) => (release = held) }
       const response = await (this.#stream ??= new Stream(call.broker)).send<FetchResponse>(this.to, call, request, options)
       const memories: BatchMemory[] = []
       this.#needsBytes = placesZone !== null && !this.#isClosed && !(await places.resolve(response, this.to, launch.maxBytes, memories))
-      isAway = this.#receive(response, launch, () => {
+      isAway = this.#receive(response, launch, askedIn, () => {
         release()
         releaseAll(memories)
       })
@@ -271,7 +286,12 @@ export class FetchLeg {
   }
 
   /** Returns whether the leader has refused partitions, which the client is not told. */
-  #receive({ errorCode = 0, sessionId = 0, responses }: FetchResponse, launch: Launch, release: () => void): boolean {
+  #receive(
+    { errorCode = 0, sessionId = 0, responses }: FetchResponse,
+    launch: Launch,
+    askedIn: JournalState,
+    release: () => void,
+  ): boolean {
     const epoch = this.#session?.id === sessionId ? nextSessionEpoch(this.#session.epoch) : 1
     this.#session = errorCode === 0 && sessionId !== 0 ? { id: sessionId, epoch } : null
     if (SESSION_ERRORS.has(errorCode)) return this.#failures > 0
@@ -300,7 +320,7 @@ export class FetchLeg {
     const isTooLittle =
       (launch.isCutShort || this.#state !== 'fetching') && !hasErrors && bytes < Math.min(launch.request.minBytes, launch.maxBytes)
     if (partitions.size === 0 || isTooLittle || this.#isClosed) release()
-    else this.result = { partitions, bytes, arrivedMs: launch.call.broker.env.clock.monotonic(), release }
+    else this.result = { partitions, bytes, arrivedMs: launch.call.broker.env.clock.monotonic(), askedIn, release }
     return isAway
   }
 }

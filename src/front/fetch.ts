@@ -43,6 +43,7 @@ export async function forwardFetch(request: FetchRequest, call: Call, client: Cl
 class FetchRelay implements LegOwner {
   readonly budget: ForwardingBudget
   readonly places: PlaceReads
+  leadersBusyMs = 0
   readonly #broker: Broker
   readonly #signal: AbortSignal
   #wanted = new Map<string, Wanted>()
@@ -226,6 +227,7 @@ class FetchRelay implements LegOwner {
     const startedMs = clock.monotonic()
     const untilMs = startedMs + (Math.min(request.minBytes, maxBytes) > 0 ? Math.min(request.maxWaitMs, call.context.waitMsMax) : 0)
     const launched = new Set<FetchLeg>()
+    const { state } = this.#broker.journal
     while (!this.#signal.aborted) {
       if (this.#failure !== null) throw this.#failure.error
       this.#followLeaders()
@@ -234,6 +236,7 @@ class FetchRelay implements LegOwner {
       const nowMs = clock.monotonic()
       const leftMs = Math.max(0, Math.floor(untilMs - nowMs))
       for (const leg of legs) {
+        leg.dropIfBefore(state)
         leg.hurryIfOutdated()
         if (!leg.isIdle || (leftMs === 0 && launched.has(leg))) continue
         launched.add(leg)
@@ -277,6 +280,8 @@ class FetchRelay implements LegOwner {
       releases.push(release)
       total += bytes
     }
+    context.leadersBusyMs += this.leadersBusyMs
+    this.leadersBusyMs = 0
     this.#ahead.responded(results)
     if (releases.length > 0) context.whenSent(() => releases.forEach(release => release()))
     const told = isFull ? this.#wanted.values() : new Set([...results.keys(), ...this.#news])

@@ -37,6 +37,8 @@ export interface SendOptions {
   readonly placesZone?: string | null
   /** Receives a function that frees the records of the response. It may be called once, when they have been sent or dropped. */
   readonly onHeld?: (release: () => void) => void
+  /** Gets the leader's time in place of the call, which may be answered first. */
+  readonly charged?: Pick<RequestContext, 'leadersBusyMs'>
 }
 
 /** A leader waits this much longer at most: for the journal, a move, or a read from the store. */
@@ -81,7 +83,7 @@ export class Stream {
 
   async #forward(to: Incarnation, { handler: { api }, context }: Call, request: unknown, options: SendOptions): Promise<unknown> {
     const { peers, journal, metrics } = this.#broker
-    const { waitMs, memory = null, mayFollow, transactionStartMs = null } = options
+    const { waitMs, memory = null, mayFollow, transactionStartMs = null, charged = context } = options
     const { apiVersion, clientId } = context
     const frame = encodeRequestFrame(api, apiVersion, { correlationId: 0, clientId }, request as never)
     const envelope = {
@@ -111,7 +113,7 @@ export class Stream {
     const response = reply.frame![0]!
     // A frame of this size has a buffer of its own.
     if (response.length >= SPARE_BYTES_MIN) options.onHeld?.(() => returnBuffer(response.buffer as ArrayBuffer))
-    context.leadersBusyMs += reply.busyMs
+    charged.leadersBusyMs += reply.busyMs
     metrics.forwarded(api.name, requestBytes, response.length)
     // The leader has held the same response, so there is no limit on its decoded size.
     const headerBytes = LENGTH_BYTES + CORRELATION_ID_BYTES + api.responseHeaderVersion(apiVersion)

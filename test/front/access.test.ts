@@ -9,6 +9,7 @@ import { AlterClientQuotas } from '../../protocol/messages/49-alter-client-quota
 import { Forward } from '../../src/front/envelope.ts'
 import { batchOf, fetchOne, fetchRequest, isError, listOffset, produce, produceOk, produceRequest } from '../api/support.ts'
 import { AUTHORIZER, PASSWORD, createAcls, logIn } from '../security/support.ts'
+import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 import type { ClusterBroker } from '../support/cluster.ts'
 import type { RawClient } from '../support/raw-client.ts'
@@ -19,9 +20,9 @@ const cluster = await TestCluster.start(2, {
     ...behindOneAddress,
     '--listeners': 'SASL_PLAINTEXT://127.0.0.1:0',
     '--sasl-enabled-mechanisms': 'PLAIN',
-    '--sasl-users': ['admin', 'alice', 'bob', 'carol', 'dave'].map(user => `${user}:${PASSWORD}`).join(','),
+    '--sasl-users': ['admin', 'alice', 'bob', 'carol', 'dave', 'erin'].map(user => `${user}:${PASSWORD}`).join(','),
     '--authorizer-class-name': AUTHORIZER,
-    '--super-users': 'User:admin;User:carol;User:dave',
+    '--super-users': 'User:admin;User:carol;User:dave;User:erin',
   },
 })
 const [leader, front] = cluster.brokers as [ClusterBroker, ClusterBroker]
@@ -91,4 +92,39 @@ test('the front charges quotas for bytes, and the leader does not', async () => 
   assert.ok((await (await as('dave')).send(Fetch, 13, fetchRequest(own, 0))).throttleTimeMs > 0)
   assert.equal(await metric(front, 'bayou_throttled_requests_total'), 2)
   assert.equal(await metric(leader, 'bayou_throttled_requests_total'), 0)
+})
+
+/** A topic with four records, and a consumer that reads one of them in each fetch. */
+async function backlog(user: string) {
+  const own = await topicAt(cluster, leader)
+  for (const value of 'abcd') await produceOk(admin, own, batchOf([value]))
+  const client = await as(user)
+  const fetch = (offset: number) => client.send(Fetch, 13, fetchRequest(own, offset, { maxBytes: batchOf(['a']).length }))
+  return { own, fetch }
+}
+
+test('records that were read ahead are not delivered after the right to them is gone', async () => {
+  const { own, fetch } = await backlog('alice')
+  await createAcls(admin, [`TOPIC:LITERAL:${own.name} ALLOW READ * User:alice`])
+  for (const offset of [0, 1]) await fetch(offset)
+  const fetched = (): Promise<number> => metric(leader, 'bayou_fetched_bytes_total', { topic: own.name })
+  await eventually('the third record', async () => (await fetched()) === 3 * batchOf(['a']).length)
+  await createAcls(admin, [`TOPIC:LITERAL:${own.name} DENY READ * User:alice`])
+  isError((await fetch(2)).responses[0]!.partitions[0]!.errorCode, 'TOPIC_AUTHORIZATION_FAILED')
+})
+
+test('the time that a leader spends on reading ahead counts for the quota', async t => {
+  const { fetch } = await backlog('erin')
+  const ops = [{ key: 'request_percentage', value: 1000, remove: false }]
+  await admin.send(AlterClientQuotas, 1, { entries: [{ entity: [{ entityType: 'user', entityName: 'erin' }], ops }], validateOnly: false })
+  const { peers } = front.services
+  const send = peers.sendOnLink.bind(peers)
+  let forwarded = 0
+  t.mock.method(peers, 'sendOnLink', async (...call: Parameters<typeof send>) => {
+    const isThird = call[1].key === Forward.key && ++forwarded === 3
+    return { ...((await send(...call)) as object), ...(isThird && { busyMs: 3_600_000 }) }
+  })
+  const throttles: boolean[] = []
+  for (const offset of [0, 1, 2]) throttles.push((await fetch(offset)).throttleTimeMs > 0)
+  assert.deepEqual(throttles, [false, false, true])
 })

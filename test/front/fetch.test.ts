@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import { errorName } from '../../protocol/errors.ts'
 import { Fetch } from '../../protocol/messages/01-fetch.ts'
-import { batchOf, isError, produceOk, recordsIn } from '../api/support.ts'
+import { batchOf, fetchRequest, isError, produceOk, recordsIn } from '../api/support.ts'
 import type { FetchOptions, FetchResult, TestTopic } from '../api/support.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
@@ -205,4 +205,41 @@ test('a consumer goes on through a move, and what was read ahead is freed when i
   assert.match(String(await next([3])), /^0: 6 .*d/)
   client.close()
   await eventually('free memory', async () => (await metric(front, 'bayou_front_memory_bytes')) <= before)
+})
+
+test('what was read ahead of a deleted topic is not taken for records of its successor', async () => {
+  const topic = await topicAt(cluster, b)
+  for (const value of 'abcd') await write(topic, value)
+  const client = await front.connect()
+  const size = batchOf(['a']).length
+  // This version has the names of topics.
+  const fetch = async (offset: number) =>
+    (await client.send(Fetch, 11, fetchRequest(topic, offset, { maxBytes: size }))).responses[0]!.partitions[0]!
+  for (const offset of [0, 1]) await fetch(offset)
+  await eventually('the third record', async () => (await metric(b, 'bayou_fetched_bytes_total', { topic: topic.name })) === 3 * size)
+  await b.services.topics.delete(topic.id)
+  await cluster.createTopic(topic.name, b)
+  await cluster.sync()
+  isError((await fetch(2)).errorCode, 'OFFSET_OUT_OF_RANGE')
+})
+
+test('a leader that hangs while it is read ahead is waited for once', async t => {
+  const { topics, fetch, told } = await scene([b, c])
+  for (const value of 'abcd') await write(topics[1], value)
+  const options = { maxWaitMs: 0, maxBytes: batchOf(['a']).length }
+  await fetch([0, 0], options)
+  const { peers, env } = front.services
+  const send = peers.sendOnLink.bind(peers)
+  let sent = 0
+  t.mock.method(peers, 'sendOnLink', (...call: Parameters<typeof send>) =>
+    call[0] === c.incarnation && ++sent > 1 ? new Promise(() => {}) : send(...call),
+  )
+  assert.deepEqual(told(await fetch([0, 1], options)), ['0: 0', '1: 4 b'])
+  await write(topics[0], 'x')
+  assert.deepEqual(told(await fetch([0, 2], options)), ['0: 1 x', '1: 4'])
+  await write(topics[0], 'y')
+  // A second wait would never end.
+  const nowMs = env.clock.monotonic()
+  t.mock.method(env.clock, 'monotonic', () => nowMs)
+  assert.deepEqual(told(await fetch([1, 2], options)), ['0: 2 y', '1: 4'])
 })
