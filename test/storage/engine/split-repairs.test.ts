@@ -5,6 +5,7 @@ import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint
 import { flushAppId } from '../../../storage/delta/app-ids.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
 import { TableUpkeep } from '../../../storage/delta/upkeep.ts'
+import { shardIdsOf } from '../../../storage/journal/shards.ts'
 import { deltaCommitKey, deltaLogPrefix } from '../../../storage/paths.ts'
 import { dataFilesIn } from '../../support/table-rows.ts'
 import { foreign } from '../delta/support.ts'
@@ -213,3 +214,44 @@ test('all shards follow the table to another folder if its own is occupied', () 
   }
   return scene.env.run(run())
 })
+
+/** Makes one shard of the two, or three. The last one goes to the leader of the first. */
+async function reshard(scene: Scene, how: 'split' | 'join'): Promise<void> {
+  const [first, second] = [scene.leaderOf(0), scene.leaderOf(2)]
+  const ids = shardIdsOf(first.journal.state.topics.get(scene.topic)!)
+  const leader = first.engine.incarnation
+  if (how === 'split')
+    assert.ok(await second.engine.bundles.reshard({ bundles: ids.slice(1), into: [2, 3].map(at => ({ first: at, leader })) }))
+  else {
+    await second.engine.bundles.move(ids, leader)
+    await scene.pass()
+    assert.ok(await first.engine.bundles.reshard({ bundles: ids, into: [{ first: 0, leader }] }))
+  }
+}
+
+for (const how of ['split', 'join'] as const) {
+  simulated(`a flush that is replaced after a ${how} is made again once`, async scene => {
+    await scene.flush([2, 3], 'a')
+    await reshard(scene, how)
+    await scene.pass()
+    await replace(scene, 1)
+    await scene.flush([3], 'b')
+    await scene.env.clock.sleep(2 * minute)
+    assert.equal(await scene.values(), 'a2 a3 b3')
+  })
+
+  simulated(
+    `files that are deleted at a ${how} are written again from the lane of the earlier shard`,
+    async scene => {
+      await scene.flush([3], 'a')
+      await reshard(scene, how)
+      await deleteDataFiles(scene)
+      await foreign(scene.store, (await scene.snapshot()).version + 1, {}, 'VACUUM END')
+      await scene.pass()
+      await scene.env.clock.sleep(2 * minute)
+      assert.equal(await scene.values(), 'a3')
+      assertNothingLost(scene)
+    },
+    settings,
+  )
+}
