@@ -31,6 +31,8 @@ const decodedBytesMax = 32 * 1024 * 1024
 const pagedColumns: ReadonlySet<string> = new Set(['key', 'value'])
 const storedColumns: readonly string[] = [...topicColumns, 'partition']
 
+type BytesOf = (chunk: ColumnChunk) => Uint8Array
+
 /** Is asked before more is decoded. False stops the read. */
 type GoesOn = () => boolean | Promise<boolean>
 
@@ -169,6 +171,7 @@ export class RowGroupReader {
   /** Leaves the decoded columns to the garbage collector. They are decoded again if they are needed, without another fetch. */
   forgetDecoded(): void {
     this.#paged.clear()
+    this.#sections = null
     this.#columns.clear()
     this.#typedGroup = null
   }
@@ -211,20 +214,25 @@ export class RowGroupReader {
     const isAround = ({ start, count }: RowSpan): boolean => row >= start && row < start + count
     if (this.#typedGroup !== null && isAround(this.#typedGroup.span)) return this.#typedGroup
     const footer = this.#footer
-    this.#sections ??= sectionsOf(this.#meta, typedSchemaOf(footer).leaves, await this.#chunks(new Set(footer.columns))) ?? []
+    // The bytes of a large row group are not kept, so all that follows has to use this fetch.
+    let fetched: BytesOf | undefined
+    if (this.#sections === null) {
+      fetched = await this.#chunks(new Set(footer.columns))
+      this.#sections = sectionsOf(this.#meta, typedSchemaOf(footer).leaves, fetched) ?? []
+    }
     const section = this.#sections.find(isAround)
-    const whole = section === undefined ? null : await this.#decoded(new Set(storedColumns))
+    const whole = section === undefined ? null : await this.#decoded(new Set(storedColumns), fetched)
     if (section !== undefined && whole !== null) {
       const columns = new Map(Array.from(whole, ([name, view]) => [name, columnSpan(view, section.start, section.count)]))
       const { group, bytesOf } = section.open()
       const typed = typedRowsOf(footer, group, bytesOf, columns, false)
       if (typed !== null) return (this.#typedGroup = { columns, typed, span: section })
     }
-    return (this.#typedGroup = await this.#decodeTyped())
+    return (this.#typedGroup = await this.#decodeTyped(fetched))
   }
 
-  async #decodeTyped(): Promise<TypedGroup> {
-    const bytesOf = await this.#chunks(new Set(this.#footer.columns))
+  async #decodeTyped(fetched?: BytesOf): Promise<TypedGroup> {
+    const bytesOf = fetched ?? (await this.#chunks(new Set(this.#footer.columns)))
     const decoded = decodeTyped(this.#footer, this.#meta, bytesOf, this.#asStored)
     if (decoded !== null) return decoded
     // The library reads every codec and encoding, and writes those that we read.
@@ -239,21 +247,21 @@ export class RowGroupReader {
   }
 
   /** Returns null if the library has to read one of the columns. It then reads all of them. */
-  async #decoded(columns: ReadonlySet<string>): Promise<ReadonlyMap<string, ColumnView> | null> {
+  async #decoded(columns: ReadonlySet<string>, fetched?: BytesOf): Promise<ReadonlyMap<string, ColumnView> | null> {
     const decoded = new Map<string, ColumnView>()
     for (const column of columns) {
       if (!this.#footer.columns.includes(column)) continue
-      const view = await this.#column(column)
+      const view = await this.#column(column, fetched)
       if (view === null) return null
       decoded.set(column, view)
     }
     return decoded
   }
 
-  async #column(column: string): Promise<ColumnView | null> {
+  async #column(column: string, fetched?: BytesOf): Promise<ColumnView | null> {
     let view = this.#columns.get(column)
     if (view === undefined) {
-      const bytesOf = await this.#chunks(new Set([column]))
+      const bytesOf = fetched ?? (await this.#chunks(new Set([column])))
       view = readColumn(this.#footer, this.#meta, column, bytesOf)
       this.#columns.set(column, view)
     }
@@ -276,7 +284,7 @@ export class RowGroupReader {
   }
 
   /** Fetches the chunks of some columns; the whole row group with one read if it is not large. */
-  async #chunks(columns: ReadonlySet<string>): Promise<(chunk: ColumnChunk) => Uint8Array> {
+  async #chunks(columns: ReadonlySet<string>): Promise<BytesOf> {
     const meta = this.#meta
     if (this.#bytes === null && !this.#isNarrow && meta.end - meta.start <= wholeRowGroupBytesMax) {
       this.#bytes = await readExactly(this.#reader, meta.start, meta.end)
@@ -291,12 +299,7 @@ export class RowGroupReader {
   }
 }
 
-function decodeTyped(
-  footer: ParquetFooter,
-  group: RowGroup,
-  bytesOf: (chunk: ColumnChunk) => Uint8Array,
-  asStored: boolean,
-): TypedGroup | null {
+function decodeTyped(footer: ParquetFooter, group: RowGroup, bytesOf: BytesOf, asStored: boolean): TypedGroup | null {
   const columns = new Map<string, ColumnView>()
   for (const column of storedColumns) {
     if (!footer.columns.includes(column)) continue
@@ -312,7 +315,7 @@ function decodeTyped(
 function typedRowsOf(
   footer: ParquetFooter,
   group: RowGroup,
-  bytesOf: (chunk: ColumnChunk) => Uint8Array,
+  bytesOf: BytesOf,
   columns: ReadonlyMap<string, ColumnView>,
   asStored: boolean,
 ): TypedRows | null {

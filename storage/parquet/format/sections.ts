@@ -1,5 +1,5 @@
 /**
- * A *section* is a span of a row group for which each typed column has one page, as `typed-chunks.ts` writes them. A consumer that needs a
+ * A *section* is a span of a row group at which each typed column begins a page, as `typed-chunks.ts` writes them. A consumer that needs a
  * part of a row group then decodes only its sections. Nothing in the file states them, so they are found from the pages.
  */
 import { repetitionOf } from '../../values/repeats.ts'
@@ -12,6 +12,9 @@ import { pagesOf } from './page-codec.ts'
 import { i64Field, numberField, patched, structField, thriftType } from './thrift-compact.ts'
 import { chunkOf, templateColumn } from './typed-schema.ts'
 import type { TypedLeaf } from './typed-schema.ts'
+
+/** Each section decodes the dictionaries and templates again. So small pages, which other programs may write, share one. */
+const sectionsMax = 16
 
 export interface Section extends RowSpan {
   /** The section as a row group of its own, for `readTypedRows`. */
@@ -34,7 +37,7 @@ interface Pages {
 export function sectionsOf(group: RowGroup, leaves: readonly TypedLeaf[], bytesOf: (chunk: ColumnChunk) => Uint8Array): Section[] | null {
   const template = group.chunks.find(({ column }) => column === templateColumn)
   const pattern = template === undefined ? null : pagesIn(template, bytesOf(template), 0)
-  if (pattern === null || pattern.data.length < 2 || pattern.data.reduce((sum, { rows }) => sum + rows, 0) !== group.rows) return null
+  if (pattern === null || pattern.data.length < 2 || rowsOf(pattern.data) !== group.rows) return null
   const byChunk = new Map([[template!, pattern]])
   for (const leaf of leaves) {
     const chunk = chunkOf(group, leaf)
@@ -42,12 +45,18 @@ export function sectionsOf(group: RowGroup, leaves: readonly TypedLeaf[], bytesO
     if (pages?.data.length !== pattern.data.length || pages.data.some(({ rows }, i) => rows !== pattern.data[i]!.rows)) return null
     byChunk.set(chunk!, pages)
   }
-  let end = 0
-  return pattern.data.map(({ rows }, index) => ({
-    start: (end += rows) - rows,
-    count: rows,
-    open: () => opened(group, byChunk, index, rows),
-  }))
+  const sections: Section[] = []
+  const step = Math.ceil(pattern.data.length / sectionsMax)
+  for (let from = 0, start = 0; from < pattern.data.length; from += step) {
+    const count = rowsOf(pattern.data.slice(from, from + step))
+    sections.push({ start, count, open: () => opened({ ...group, rows: count }, byChunk, from, from + step) })
+    start += count
+  }
+  return sections
+}
+
+function rowsOf(pages: readonly DataPage[]): number {
+  return pages.reduce((sum, { rows }) => sum + rows, 0)
 }
 
 /** Returns null unless all data pages are of version 1 and begin with a row. */
@@ -70,16 +79,19 @@ function pagesIn(chunk: ColumnChunk, bytes: Uint8Array, repetitionMax: number): 
   })
 }
 
-function opened(group: RowGroup, byChunk: ReadonlyMap<ColumnChunk, Pages>, index: number, rows: number): ReturnType<Section['open']> {
+/** With the data pages [from, to) of each chunk. */
+function opened(group: RowGroup, byChunk: ReadonlyMap<ColumnChunk, Pages>, from: number, to: number): ReturnType<Section['open']> {
   const bytes = new Map<ColumnChunk, Uint8Array>()
   const chunks = group.chunks.map(whole => {
     const pages = byChunk.get(whole)
     if (pages === undefined) return whole
-    const page = pages.data[index]!
-    const meta = patched(structField(whole.struct, columnChunk.metaData)!, { [columnMeta.values]: i64Field(page.entries) })
+    const data = pages.data.slice(from, to)
+    const values = data.reduce((sum, { entries }) => sum + entries, 0)
+    const meta = patched(structField(whole.struct, columnChunk.metaData)!, { [columnMeta.values]: i64Field(values) })
     const chunk = { ...whole, struct: patched(whole.struct, { [columnChunk.metaData]: { type: thriftType.struct, value: meta } }) }
-    bytes.set(chunk, pages.dictionary === null ? page.bytes : concatenate([pages.dictionary, page.bytes]))
+    const parts = [...(pages.dictionary === null ? [] : [pages.dictionary]), ...data.map(page => page.bytes)]
+    bytes.set(chunk, parts.length === 1 ? parts[0]! : concatenate(parts))
     return chunk
   })
-  return { group: { ...group, rows, chunks }, bytesOf: chunk => bytes.get(chunk)! }
+  return { group: { ...group, chunks }, bytesOf: chunk => bytes.get(chunk)! }
 }

@@ -1,6 +1,7 @@
 /** Consumers read a row group with typed columns section by section. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { WriterPropertiesBuilder, readParquet, writeParquet } from 'parquet-wasm'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { recordsOf } from '../../../protocol/records/record.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
@@ -19,16 +20,24 @@ async function read(file, options) {
   return { values: batches.flatMap(batch => recordsOf(batch)).map(({ value }) => Buffer.from(value).toString()), done }
 }
 
+function sectionStarts(file) {
+  const footer = footerOf(file)
+  const sections = sectionsOf(footer.rowGroups[0], typedSchemaOf(footer).leaves, ({ start, end }) => file.subarray(start, end))
+  return sections.map(({ start }) => start)
+}
+
+async function encode(codec, values, rowGroupBytes?: number) {
+  const records = values.map(value => ({ timestamp: 1, key: null, value: Buffer.from(value) }))
+  const options = { format: 'auto', table: [], added: [], columnsMax: 200 }
+  const batches = [encodeBatch({ baseOffset: 0, records })]
+  return joinBody((await codec.encode({ batches, compression: 'none', rowGroupBytes, values: options })).parquet)
+}
+
 test('a read begins and ends at any row, also after a merge', async () => {
   const merged = joinBody((await parquet.mergeByOffset({ files: table.files, compression: 'zstd', partitionColumn: 0 })).parquet)
   assert.equal(table.wholeValues, 0)
   for (const file of [table.files[0], merged]) {
-    const footer = footerOf(file)
-    const sections = sectionsOf(footer.rowGroups[0], typedSchemaOf(footer).leaves, ({ start, end }) => file.subarray(start, end))
-    assert.deepEqual(
-      sections.map(({ start }) => start),
-      [0, 500, 1000],
-    )
+    assert.deepEqual(sectionStarts(file), [0, 500, 1000])
     for (const span of ['0 1500', '499 501', '500 1000', '777 1001', '1499 1500']) {
       const [fromOffset, endOffset] = span.split(' ').map(Number)
       assert.deepEqual(await read(file, { fromOffset, endOffset }), { values: texts.slice(fromOffset, endOffset), done: true })
@@ -42,14 +51,33 @@ test('a read that has enough ends with its section', async () => {
 })
 
 test('a file has nothing of the one before, whose memory it uses', async () => {
-  const encode = async (codec, values) => {
-    const records = values.map(value => ({ timestamp: 1, key: null, value: Buffer.from(value) }))
-    const options = { format: 'auto', table: [], added: [], columnsMax: 200 }
-    return joinBody(
-      (await codec.encode({ batches: [encodeBatch({ baseOffset: 0, records })], compression: 'none', values: options })).parquet,
-    )
-  }
   const next = ['{"ID":1,"text":2,"tags":["a"],"kind":"k"}', '{}', '{"flag":true}', '{"items":[{"N":1}]}']
   await encode(parquet, texts.slice(0, 20))
   assert.deepEqual(await encode(parquet, next), await encode(new InlineParquet(), next))
+})
+
+test('small pages of another writer make few sections, since each one decodes the dictionaries again', async () => {
+  const values = Array.from({ length: 100 }, (_, id) => JSON.stringify({ id, text: `text ${id}` }))
+  const properties = new WriterPropertiesBuilder().setDictionaryEnabled(false).setWriteBatchSize(1).setDataPageSizeLimit(1).build()
+  const file = writeParquet(readParquet(await encode(parquet, values)), properties)
+  const starts = Array.from({ length: 15 }, (_, i) => i * 7)
+  assert.deepEqual(sectionStarts(file), starts)
+  assert.deepEqual(await read(file, { fromOffset: 6 }), { values: values.slice(6), done: true })
+})
+
+test('a row group that is too large for one request is fetched once', async () => {
+  for (const text of ['short', 'x'.repeat(2e6)]) {
+    const values = [JSON.stringify({ text }), JSON.stringify({ text })]
+    const file = await encode(parquet, ['-'.repeat(65 * 1024 * 1024), ...values], 1e9)
+    let fetched = 0
+    const reader = {
+      size: file.length,
+      read(start, end) {
+        fetched += end - start
+        return Promise.resolve(file.subarray(start, end))
+      },
+    }
+    assert.deepEqual(await read(reader, { fromOffset: 1 }), { values, done: true })
+    assert.ok(fetched < file.length + 1e6, `${fetched} of ${file.length} bytes`)
+  }
 })
