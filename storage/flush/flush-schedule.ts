@@ -234,8 +234,8 @@ export class FlushSchedule {
     const { slots, options, observer } = this.#deps
     if (!(await slots.enter(topic.scope.signal))) return 0
     const nowMs = this.#now()
-    const bytes = flushableBytes(topic)
-    const isSmall = bytes < Math.min(WORTHWHILE_BYTES, topic.config.flushBytes)
+    const isLoad = this.flusher.readyBytes >= commitBytesMax(topic) / 2
+    const isSmall = flushableBytes(topic) < Math.min(WORTHWHILE_BYTES, topic.config.flushBytes)
     const { intervalMs } = this
     this.#smallFlushes = this.#smallFlushesAt(nowMs)
     // A late start counts as up to EARLY_MS earlier, so that there is one flush per interval on average.
@@ -251,7 +251,7 @@ export class FlushSchedule {
     } finally {
       slots.leave()
     }
-    this.#loadPauseMs = bytes < commitBytesMax(topic) / 2 ? Infinity : Math.max(LOAD_PAUSE_MS, this.#now() - nowMs)
+    this.#loadPauseMs = isLoad ? Math.max(LOAD_PAUSE_MS, this.#now() - nowMs) : Infinity
     // Bytes held back by an open transaction cannot be flushed, however often it is tried.
     topic.heldBack(restMs > 0 ? Infinity : this.flusher.heldBackBytes)
     return restMs
