@@ -27,9 +27,11 @@ const slots = new Uint16Array(1 << slotBits)
 const known = new Int32Array(entriesMax * 4)
 
 /** Returns null if the rows have too many different values. */
-export function dictionaryOf({ bytes, starts, ends }: ByteRanges, rows: Int32Array): Dictionary | null {
+export function dictionaryOf(values: ByteRanges, rows: Int32Array): Dictionary | null {
+  const { bytes, starts, ends } = values
   const limit = Math.min(entriesMax, Math.floor(rows.length / rowsPerEntryMin))
   if (limit === 0) return null
+  if (isConstant(values, rows)) return { entries: [rows[0]!], indexes: new Int32Array(rows.length) }
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   const entries: number[] = []
   const indexes = new Int32Array(rows.length)
@@ -66,6 +68,17 @@ export function dictionaryOf({ bytes, starts, ends }: ByteRanges, rows: Int32Arr
     indexes[i] = index
   }
   return { entries, indexes }
+}
+
+/** Whether all values are the same short one, as the name of a schema is. If they lie side by side, their bytes then repeat themselves. */
+function isConstant({ bytes, starts, ends }: ByteRanges, rows: Int32Array): boolean {
+  const start = starts[rows[0]!]!
+  const length = ends[rows[0]!]! - start
+  const end = start + length * rows.length
+  if (length > bytesMax || ends[rows.at(-1)!] !== end) return false
+  if (Buffer.compare(bytes.subarray(start, end - length), bytes.subarray(start + length, end)) !== 0) return false
+  for (let i = 1; i < rows.length; i++) if (starts[rows[i]!] !== start + i * length || ends[rows[i]!] !== start + (i + 1) * length) return false
+  return true
 }
 
 /** All of up to three bytes. */

@@ -1,5 +1,6 @@
 /** Fills the struct `valueSchema`, which says which schema and which type of event a row has. */
 import { FieldNode } from '../field-node.ts'
+import { knownText } from '../known-text.ts'
 import type { Layout } from '../layout/layout.ts'
 import type { LeafColumn } from '../leaf-column.ts'
 import type { ValueSchema } from '../schema-growth.ts'
@@ -26,14 +27,16 @@ export function schemaNote(schema: ValueSchema, columns: TypedColumns, id: Schem
   const names: LeafColumn = columns.leaf('string', nodes.name.path)
   const branches = typeof writer?.root === 'object' && writer.root[0] === 'union' ? writer.root[1] : null
   const roots = writer === null ? [] : (branches?.map(([, root]) => ({ ...writer, root })) ?? [writer])
-  const texts = roots.map(nameOf).map(name => (name === undefined ? undefined : Buffer.from(name.toWellFormed())))
+  const texts = roots.map(nameOf).map(name => (name === undefined ? undefined : knownText(name.toWellFormed())))
   return (row, bytes, body) => {
     if (typeof id === 'number') ids.setWords(row, id, 0)
     else ids.setNull(row, 1)
     // A union begins with the index of its branch, in zigzag encoding.
     const text =
       texts[branches === null ? 0 : bytes[body]! < 0x80 ? bytes[body]! >> 1 : ((bytes[body]! & 0x7f) >> 1) | (bytes[body + 1]! << 6)]
-    if (text === undefined) names.setNull(row, 1)
-    else names.setBytes(row, text, 0, text.length)
+    if (text === undefined) return names.setNull(row, 1)
+    const at = names.begin(row, text.length)
+    text.writeTo(names.view, at)
+    names.end(row, at + text.length)
   }
 }

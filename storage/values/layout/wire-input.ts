@@ -1,7 +1,6 @@
 /** Reads the bytes of one value, and ends the work on it when it is damaged or too costly. */
 import { isUtf8 } from 'node:buffer'
 import { ordinaryItems } from '../item-budget.ts'
-import { KeptView } from '../short-ranges.ts'
 
 /**
  * Why a value has no columns.
@@ -49,13 +48,11 @@ export class WireInput {
   isPlain = true
   /** Whether `takeText` refuses what is no UTF-8. Validation does; columns get U+FFFD instead. */
   checksText = false
-  readonly #view = new KeptView()
+  /** On the bytes of `open`. */
+  view: DataView = new DataView(this.bytes.buffer)
+  #opened = this.bytes
   #items = 0
   #itemsMax = 0
-
-  get view(): DataView {
-    return this.#view.of(this.bytes)
-  }
 
   /** The items of the value so far. */
   get spent(): number {
@@ -64,7 +61,8 @@ export class WireInput {
 
   /** `isScarce`: the value may only have an ordinary number of items. */
   open(bytes: Uint8Array, start: number, end: number, isScarce = false): void {
-    this.bytes = bytes
+    if (bytes !== this.#opened) this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+    this.bytes = this.#opened = bytes
     this.at = start
     this.end = end
     this.isPlain = true

@@ -34,6 +34,15 @@ test('a known text of any length is written, and differs from each text with ano
   }
 })
 
+test('a column is not constant just because its bytes repeat themselves', () => {
+  const entriesOf = ends => {
+    const starts = Int32Array.from([0, ...ends.slice(0, -1)])
+    return dictionaryOf({ bytes: Buffer.alloc(24, 'a'), starts, ends: Int32Array.from(ends) }, Int32Array.from(ends.keys())).entries
+  }
+  assert.deepEqual(entriesOf([2, 4, 6, 8, 10, 12, 14, 16, 18, 20, 22, 24]), [0])
+  assert.deepEqual(entriesOf([2, 4, 5, 8, 10, 12, 14, 16, 18, 20, 22, 24]), [0, 2, 3])
+})
+
 test('a dictionary tells strings apart that differ in one byte or in their length', () => {
   const variants = fc.tuple(fc.nat(24), fc.nat(24)).map(([length, at]) => Buffer.from(Array.from({ length }, (_, i) => Number(i === at))))
   fc.assert(
