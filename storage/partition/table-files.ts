@@ -20,6 +20,8 @@ import { UnfinishedFiles } from './unfinished-files.ts'
 
 /** Smaller files are read whole; larger ones in ranges. */
 const WHOLE_FILE_BYTES_MAX = 8 * 1024 * 1024
+/** From this size on, a shared file is kept for the readers of its other partitions. */
+const SHARED_FILE_BYTES_MIN = 512 * 1024
 /** Bytes of files that are fetched ahead of decoding, for all readers. */
 const FETCH_AHEAD_BYTES = 32 * 1024 * 1024
 /** Readers see changes of other writers after at most this time. */
@@ -75,7 +77,11 @@ export class TableFiles {
   async openInOrder(table: Located, file: FilePlace, following: FilePlace | undefined, comesBack = false): Promise<ParquetInput> {
     if (!isLarge(file)) {
       const next = comesBack && following !== undefined && !isLarge(following) ? dataFileKey(table.location, following) : null
-      return await this.#withoutDeleted(table, file, await this.#unfinished.read(this.#dataFile(table, file).key, next, comesBack))
+      return await this.#withoutDeleted(
+        table,
+        file,
+        await this.#unfinished.read(this.#dataFile(table, file).key, next, comesBack || isForOthers(file)),
+      )
     }
     // Of a shared file only some ranges are read.
     if (file.isShared) return await this.#open(table, file)
@@ -85,7 +91,7 @@ export class TableFiles {
 
   /** A reader of `openInOrder` has got the last rows of the file. */
   passed(table: Located, file: FilePlace): void {
-    this.#unfinished.passed(this.#dataFile(table, file).key)
+    if (!isForOthers(file)) this.#unfinished.passed(this.#dataFile(table, file).key)
   }
 
   /** Adds the deletion vector of the file, so that readers skip the rows that another program has deleted. */
@@ -124,6 +130,10 @@ export class TableFiles {
     const snapshot = await this.snapshot(log, table)
     return [...snapshot.filesFrom(log.partition, log.logStartOffset)]
   }
+}
+
+function isForOthers(file: FilePlace): boolean {
+  return file.isShared && file.objectBytes >= SHARED_FILE_BYTES_MIN
 }
 
 function isLarge(file: FilePlace): boolean {

@@ -77,7 +77,8 @@ function isConstant({ bytes, starts, ends }: ByteRanges, rows: Int32Array): bool
   const end = start + length * rows.length
   if (length > bytesMax || ends[rows.at(-1)!] !== end) return false
   if (Buffer.compare(bytes.subarray(start, end - length), bytes.subarray(start + length, end)) !== 0) return false
-  for (let i = 1; i < rows.length; i++) if (starts[rows[i]!] !== start + i * length || ends[rows[i]!] !== start + (i + 1) * length) return false
+  for (let i = 1; i < rows.length; i++)
+    if (starts[rows[i]!] !== start + i * length || ends[rows[i]!] !== start + (i + 1) * length) return false
   return true
 }
 
