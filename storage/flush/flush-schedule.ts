@@ -216,7 +216,7 @@ export class FlushSchedule {
     this.#dueAtMs = this.#now() + delayMs
     const untilPauseMs = this.#isResting ? Infinity : Math.max(0, this.#untilLoadEndsMs())
     this.#timer = this.#deps.env.clock.schedule(Math.min(delayMs, untilPauseMs), () => {
-      if (untilPauseMs < delayMs && this.#untilLoadEndsMs() > 0) this.#arm(Math.max(0, this.#dueAtMs - this.#now()))
+      if (untilPauseMs < delayMs && this.#untilLoadEndsMs() >= 1) this.#arm(Math.max(0, this.#dueAtMs - this.#now()))
       else void this.flushNow()
     })
     if (!this.#isResting) this.#deps.queue.waiting.add(this)
