@@ -41,6 +41,8 @@ export type Txns = ReadonlyMap<StoredPartitionLog, number | null>
 
 /** Bytes of batches in one commit, roughly, because its files are held in memory. The rest follows in the next commit. */
 const COMMIT_BYTES_MAX = 32 * 1024 * 1024
+/** The same for the part of a shard. A joint commit takes over twice as long, and a split must not make a topic slower. */
+const PART_BYTES_MAX = 4 * COMMIT_BYTES_MAX
 /** Partitions up to which every flush lists the ends of all. */
 const END_OFFSETS_MAX = 100
 
@@ -77,7 +79,7 @@ export function assertLed({ scope, name }: Pick<FlushableTopic, 'scope' | 'name'
 }
 
 export function commitBytesMax(topic: FlushableTopic): number {
-  return Math.max(Math.min(topic.config.flushBytes, COMMIT_BYTES_MAX), 1)
+  return Math.max(Math.min(topic.config.flushBytes, topic.isSplit ? PART_BYTES_MAX : COMMIT_BYTES_MAX), 1)
 }
 
 /** Here and in the budgets of flushes, batches count with their weight (`partition/batch-list.ts`). */
