@@ -4,7 +4,7 @@ import { monthSeconds } from './bill.ts'
 import type { Usage } from './bill.ts'
 import { WRITES_PER_FLUSH } from './ceiling.ts'
 import type { StorePrices } from './prices.ts'
-import { tableMax } from './sizing.ts'
+import { flushOf } from './sizing.ts'
 import type { Load, Sizing } from './sizing.ts'
 
 const config = defaultConfig(presets.balanced)
@@ -20,7 +20,9 @@ const READS_PER_HEARTBEAT = 4
 /** Returns the usage of one second. It depends on the prices, because the budget buys more writes where they are cheaper. */
 export function sizedUsage(load: Load, { brokers, shardsPerTable }: Sizing, prices: StorePrices): Usage {
   const { inBytesPerSecond: bytes, tables, retentionHours } = load
-  const flushes = tables * flushesPerSecond(bytes / tables, shardsPerTable)
+  const flush = shardsPerTable === 1 ? flushOf.whole : flushOf.shard
+  const commits = tables * commitsPerSecond(bytes / tables / shardsPerTable, flush.bytes)
+  const flushes = commits * shardsPerTable
   const heartbeats = brokers === 1 ? 0 : (brokers * 1000) / config['broker.heartbeat.interval.ms']
   const budgetWrites = (brokers * config['cost.budget.dollars'] * 1e6) / prices.writes / monthSeconds
   const segments = Math.max(
@@ -38,8 +40,8 @@ export function sizedUsage(load: Load, { brokers, shardsPerTable }: Sizing, pric
     requests: [
       { cause: 'lane', operation: 'putIfAbsent', requests: segments, bytes },
       { cause: 'tables', operation: 'put', requests: flushes, bytes: parquetBytes },
-      { cause: 'tables', operation: 'putIfAbsent', requests: flushes, bytes: 0 },
-      { cause: 'tables', operation: 'get', requests: flushes * shardsPerTable, bytes: 0 },
+      { cause: 'tables', operation: 'putIfAbsent', requests: commits, bytes: 0 },
+      { cause: 'tables', operation: 'get', requests: flushes * flush.reads, bytes: 0 },
       { cause: 'maintenance', operation: 'put', requests: flushes * (WRITES_PER_FLUSH - 2), bytes: parquetBytes },
       { cause: 'maintenance', operation: 'get', requests: flushes, bytes: parquetBytes },
       { cause: 'metadata', operation: 'put', requests: heartbeats, bytes: 0 },
@@ -48,8 +50,7 @@ export function sizedUsage(load: Load, { brokers, shardsPerTable }: Sizing, pric
   }
 }
 
-/** Of one table. Shards that have to wait for its log make larger commits, until these are full. */
-function flushesPerSecond(bytesPerSecond: number, shards: number): number {
-  const due = Math.max(Math.min(shards, bytesPerSecond / PROMPT_FLUSH_BYTES), (shards * 1000) / config['table.flush.interval.ms'])
-  return Math.max(Math.min(due, tableMax.commitsPerSecond), bytesPerSecond / tableMax.commitBytes)
+/** Of one table, whose shards each get this rate and commit together. */
+function commitsPerSecond(bytesPerSecond: number, flushBytes: number): number {
+  return Math.max(Math.min(1, bytesPerSecond / PROMPT_FLUSH_BYTES), 1000 / config['table.flush.interval.ms'], bytesPerSecond / flushBytes)
 }

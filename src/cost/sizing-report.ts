@@ -1,15 +1,16 @@
 /** The result of `bayou cost --in`, as data and as text. */
+import { SHARDS_MAX } from '../../storage/journal/shards.ts'
 import { billsAsJson, monthlyBill } from './bill.ts'
 import { storePrices } from './prices.ts'
 import { billTable } from './report.ts'
 import { PARQUET_RATIO, sizedUsage } from './sized-usage.ts'
-import { TARGET_UTILIZATION, sizeCluster, tableMax } from './sizing.ts'
+import { TARGET_UTILIZATION, flushOf, sizeCluster } from './sizing.ts'
 import type { Limit, Load } from './sizing.ts'
 
 const limitTexts: Readonly<Record<Limit['name'], string>> = {
-  commits: `commits to the Delta log (fewer than ${tableMax.commitsPerSecond} a second for a table on S3, of ${tableMax.commitBytes / 1024 ** 2} MiB each)`,
-  'main-threads': `the main threads of a table's ${tableMax.shards} shards`,
-  'parquet-threads': `the Parquet threads of a table's ${tableMax.shards} shards`,
+  commits: `commits to the Delta log (${flushOf.shard.perSecond} a second for a table on S3, with ${flushOf.shard.bytes / 1024 ** 2} MiB of each of ${SHARDS_MAX} shards)`,
+  'main-threads': `the main threads of a table's ${SHARDS_MAX} shards`,
+  'parquet-threads': `the Parquet threads of a table's ${SHARDS_MAX} shards`,
 }
 
 const lacks = [
@@ -25,9 +26,9 @@ export function sizingReport(load: Load): { readonly json: object; readonly text
   const bills = storePrices.map(prices => monthlyBill(sizedUsage(load, sizing, prices), prices))
   const assumes = [
     'CPU time as measured for one broker on MinIO (AMD EPYC, large batches of 1 KiB records), growing linearly',
-    load.values === 'json' ? 'JSON in columns of basic types; the format auto takes more CPU time' : 'values that stay bytes (--values)',
+    load.values === 'json' ? 'JSON in the columns of the format auto' : 'values that stay bytes (--values)',
     `an even load on tables and shards, and threads at up to ${percent(TARGET_UTILIZATION)} while shards can be added`,
-    'the profile balanced, producers that never pause, and consumers that read from memory',
+    'the profile balanced, cache.bytes of 256 MiB, producers that never pause, and consumers that read from memory',
     `tables that keep ${counted(load.retentionHours, 'hour')} (--retention-hours), at ${percent(PARQUET_RATIO)} of the produced size`,
   ]
   const text = [
@@ -38,7 +39,9 @@ export function sizingReport(load: Load): { readonly json: object; readonly text
     `${fits ? 'It needs' : 'Without these limits it would need'} ${counted(brokers, 'broker')}, with ${cores} cores and ` +
       `${memoryBytes / 1024 ** 3} GiB of memory in all, and ${counted(shardsPerTable, 'shard')} for each table.`,
     `The busiest broker has its main thread at ${percent(utilization.main)} and its Parquet thread at ${percent(utilization.parquet)}.`,
-    ...(fits && shardsPerTable > 1 ? ['Split each topic with bayou.shard.partitions when you create it.'] : []),
+    ...(fits && shardsPerTable > 1
+      ? ['Give each topic at least as many partitions. It splits by itself, or at once with bayou.shard.partitions.']
+      : []),
     '',
     'The store, in US dollars for a month:',
     '',

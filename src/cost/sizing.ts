@@ -1,4 +1,5 @@
 /** The brokers that a load needs, and the limits that it meets (docs/SIZING.md). */
+import { SHARDS_MAX } from '../../storage/journal/shards.ts'
 
 export interface Load {
   /** Above 0. */
@@ -30,11 +31,15 @@ export interface Sizing {
 }
 
 /** From docs/PERFORMANCE.md, on MinIO. JSON is the slowest of its data sets. */
-export const cpuSecondsPerGB = { mainIn: 3.1, mainOut: 1.6, othersOut: 0.1, flush: { bytes: 2.9, json: 1000 / 40.5 } } as const
+export const cpuSecondsPerGB = { mainIn: 3.1, mainOut: 1.6, othersOut: 0.1, flush: { bytes: 2.9, json: 1000 / 100 } } as const
 /** The broker that was measured: a main thread and one Parquet thread, in the container of docs/RUNNING.md. */
 export const brokerSize = { cores: 2, memoryBytes: 1024 ** 3 } as const
-/** Shards and commits as in ADR 29, and the most bytes of batches in a flush. */
-export const tableMax = { shards: 16, commitsPerSecond: 10, commitBytes: 32 * 1024 ** 2 } as const
+/** The flushes of a topic that is whole, and of a shard: as measured with the delays of S3 Standard, and their most bytes by default. */
+export const flushOf = {
+  whole: { perSecond: 3.9, bytes: 32 * 1024 ** 2, reads: 2 },
+  shard: { perSecond: 1.5, bytes: 64 * 1024 ** 2, reads: 4 },
+} as const
+type Flush = (typeof flushOf)[keyof typeof flushOf]
 /** The rest is for bursts and merges. */
 export const TARGET_UTILIZATION = 0.7
 
@@ -43,16 +48,19 @@ export function sizeCluster({ inBytesPerSecond, outBytesPerSecond, tables, value
     (inBytesPerSecond * secondsIn + outBytesPerSecond * secondsOut) / 1e9 / tables
   const main = coresPerTable(cpuSecondsPerGB.mainIn, cpuSecondsPerGB.mainOut)
   const parquet = coresPerTable(cpuSecondsPerGB.flush[values], cpuSecondsPerGB.othersOut)
+  const commitsAs = ({ perSecond, bytes }: Flush): number => inBytesPerSecond / tables / perSecond / bytes
   const limits: Limit[] = [
-    { name: 'commits', inBytesPerSecond: tables * tableMax.commitsPerSecond * tableMax.commitBytes },
-    { name: 'main-threads', inBytesPerSecond: (inBytesPerSecond * tableMax.shards) / main },
-    { name: 'parquet-threads', inBytesPerSecond: (inBytesPerSecond * tableMax.shards) / parquet },
+    { name: 'commits', inBytesPerSecond: (inBytesPerSecond * SHARDS_MAX) / commitsAs(flushOf.shard) },
+    { name: 'main-threads', inBytesPerSecond: (inBytesPerSecond * SHARDS_MAX) / main },
+    { name: 'parquet-threads', inBytesPerSecond: (inBytesPerSecond * SHARDS_MAX) / parquet },
   ]
   const fits = limits.every(limit => inBytesPerSecond <= limit.inBytesPerSecond)
 
-  const brokersPerTable = Math.max(main, parquet) / TARGET_UTILIZATION
+  // What waits for a commit is in the cache of a broker, so the limit of a shard is also that of its broker.
+  const brokersAs = (flush: Flush): number => Math.max(main, parquet, commitsAs(flush)) / TARGET_UTILIZATION
+  const brokersPerTable = brokersAs(brokersAs(flushOf.whole) <= 1 ? flushOf.whole : flushOf.shard)
   // A table that cannot have more shards runs above the target.
-  const shardsPerTable = Math.min(Math.ceil(brokersPerTable), fits ? tableMax.shards : Infinity)
+  const shardsPerTable = Math.min(Math.ceil(brokersPerTable), fits ? SHARDS_MAX : Infinity)
   const shards = tables * shardsPerTable
   // A broker leads whole shards.
   const brokers = Math.ceil(shards / Math.max(1, Math.floor(shardsPerTable / brokersPerTable)))

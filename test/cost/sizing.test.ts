@@ -5,56 +5,48 @@ import { test } from 'node:test'
 import { InvalidArgumentError } from 'commander'
 import * as fc from 'fast-check'
 import { byteRate } from '../../src/cli/cost-load.ts'
-import { runCli } from '../../src/cli/program.ts'
+import { defaultConfig, presets } from '../../src/config/settings.ts'
 import { monthlyBill } from '../../src/cost/bill.ts'
 import { storePrices } from '../../src/cost/prices.ts'
 import { sizedUsage } from '../../src/cost/sized-usage.ts'
-import { TARGET_UTILIZATION, sizeCluster, tableMax } from '../../src/cost/sizing.ts'
+import { TARGET_UTILIZATION, flushOf, sizeCluster } from '../../src/cost/sizing.ts'
 import { commitBytesMax } from '../../storage/flush/table-position.ts'
 import { SHARDS_MAX } from '../../storage/journal/shards.ts'
+import { bayou } from '../cli/support.ts'
 
-const never = (): never => assert.fail('not this command')
-
-async function cost(line: string): Promise<{ code: number; out: string; error: string }> {
-  const result = { out: '', error: '' }
-  const code = await runCli(['cost', ...line.split(' ')], {
-    environment: {},
-    out: text => void (result.out += text),
-    error: text => void (result.error += text),
-    serve: never,
-    drain: never,
-    addUser: never,
-  })
-  return { code, ...result }
-}
-
+const cost = (line: string) => bayou({}, `cost ${line}`)
 const sized = async (line: string) => JSON.parse((await cost(`${line} --json`)).out)
 
 test('a load gets brokers, a bill, its first limit and the assumptions', async () => {
-  const { code, out } = await cost('--in 200MB/s --out 600MB/s --tables 4 --values json')
+  const { code, out } = await cost('--in 200MB/s --out 600MB/s --tables 2 --values json')
   assert.equal(code, 0)
-  assert.match(out, /It needs 8 brokers, with 16 cores and 8 GiB of memory in all, and 2 shards/)
-  assert.match(out, /^First limit, at 1\.34 GB\/s in: commits[^]*^total +1369\.[^]*assumes:[^]*lacks:/m)
+  assert.match(out, /It needs 4 brokers, with 8 cores and 4 GiB of memory in all, and 2 shards/)
+  assert.match(out, /^First limit, at [\d.]+ GB\/s in: [^]*^total +\d+\.[^]*assumes:[^]*lacks:/m)
 })
 
 test('10 GB/s into one table meet the limits that the page names', async () => {
   const page = readFileSync(new URL('../../docs/SIZING.md', import.meta.url), 'utf8')
-  for (const [values, order] of [
-    ['bytes', /out of reach[^]*in: commits[^]*in: the main[^]*in: the Parquet[^]*would need 45 brokers/],
-    ['json', /out of reach[^]*in: commits[^]*in: the Parquet[^]*in: the main[^]*would need 353 brokers/],
-  ] as const) {
+  for (const values of ['bytes', 'json']) {
     const { out } = await cost(`--in 10GB/s --out 0 --values ${values}`)
-    assert.match(out, order)
-    for (const [, rate] of out.matchAll(/at (\S+ \S+) in:/g)) assert.ok(page.includes(`| ${rate} |`), rate)
+    const rates = Array.from(out.matchAll(/at (\S+ \S+) in:/g), ([, rate]) => rate)
+    assert.match(out, /out of reach/)
+    assert.equal(rates.length, 3)
+    for (const rate of rates) assert.ok(page.includes(`| ${rate} |`), rate)
   }
-  const { fits, brokers, stores } = await sized('--in 10GB/s --out 0 --tables 45')
-  assert.deepEqual([fits, brokers, Math.round(stores[0].total / 1000)], [true, 45, 46])
+  assert.equal((await sized('--in 10GB/s --out 0')).limits[0].name, 'commits')
+  const { fits, brokers, stores } = await sized('--in 10GB/s --out 0 --tables 2')
+  assert.deepEqual([fits, brokers, Math.round(stores[0].total / 1000)], [true, 128, 35])
+})
+
+test('a table is split when its commits need it', async () => {
+  assert.equal((await sized('--in 90MB/s --out 0')).shardsPerTable, 1)
+  assert.equal((await sized('--in 100MB/s --out 0')).shardsPerTable, 2)
 })
 
 test('consumers can make the main threads the first limit', async () => {
-  const { fits, shardsPerTable, limits } = await sized('--in 100MB/s --out 9GB/s')
-  assert.deepEqual([fits, shardsPerTable, limits[0].name], [true, 16, 'main-threads'])
-  assert.equal((await sized('--in 100MB/s --out 10GB/s')).fits, false)
+  const { fits, shardsPerTable, limits } = await sized('--in 100MB/s --out 36GB/s')
+  assert.deepEqual([fits, shardsPerTable, limits[0].name], [true, 64, 'main-threads'])
+  assert.equal((await sized('--in 100MB/s --out 40GB/s')).fits, false)
 })
 
 test('a trickle costs the budget, and a busy broker its full segments', async () => {
@@ -64,9 +56,11 @@ test('a trickle costs the budget, and a busy broker its full segments', async ()
   assert.deepEqual([byCause.lane.toFixed(2), storage.toFixed(2)], ['129.60', '34.83'])
 })
 
-test('the broker allows the commits and shards of the model', () => {
-  assert.equal(tableMax.commitBytes, commitBytesMax({ config: { flushBytes: Infinity } } as never))
-  assert.ok(tableMax.shards <= SHARDS_MAX)
+test('the broker allows the commits of the model', () => {
+  const config = { flushBytes: defaultConfig(presets.balanced)['table.flush.bytes'] }
+  assert.equal(flushOf.whole.bytes, commitBytesMax({ config, isSplit: false } as never))
+  assert.equal(flushOf.shard.bytes, commitBytesMax({ config, isSplit: true } as never))
+  assert.equal(commitBytesMax({ config: { flushBytes: Infinity }, isSplit: true } as never), 128 * 1024 ** 2)
 })
 
 test('no load overloads a thread, or needs fewer brokers than half of it', () => {
@@ -82,7 +76,7 @@ test('no load overloads a thread, or needs fewer brokers than half of it', () =>
   const holds = fc.property(loads, load => {
     const sizing = sizeCluster(load)
     const { main, parquet } = sizing.utilization
-    assert.ok(Math.max(main, parquet) <= (sizing.shardsPerTable === tableMax.shards ? 1 : TARGET_UTILIZATION) + 1e-9)
+    assert.ok(Math.max(main, parquet) <= (sizing.shardsPerTable === SHARDS_MAX ? 1 : TARGET_UTILIZATION) + 1e-9)
     assert.ok(sizeCluster({ ...load, inBytesPerSecond: load.inBytesPerSecond / 2 }).brokers <= sizing.brokers)
     for (const prices of storePrices) assert.ok(Number.isFinite(monthlyBill(sizedUsage(load, sizing, prices), prices).total))
   })
