@@ -29,6 +29,8 @@ const JOIN_AFTER_MS = 25 * 60_000
 const GATHER_AFTER_MS = 30 * 60_000
 const RETRY_MS = 250
 const RETRY_MAX_MS = 30_000
+/** A step that still has to wait at this attempt is logged. Shorter waits are usual under load. */
+const LOGGED_ATTEMPT = 7
 /** A shard with so many hops stays as it is until it is settled, because a user who may configure a topic can ask for splits without end. */
 const HOPS_MAX = 32
 const STEPS_AT_ONCE = 4
@@ -170,6 +172,8 @@ export class Resharder {
       const reason = shardWidth(topic) === Infinity ? 'traffic' : 'config'
       if (isDone && step.kind === 'split') observer.info('split a topic', { ...fields, at: step.cuts, reason })
       if (isDone && step.kind === 'join') observer.info('joined shards of a topic', { ...fields, reason })
+      if (!isDone && attempts === LOGGED_ATTEMPT)
+        observer.info('a split or a join of a topic has to wait', { ...fields, reason, waitsFor: this.#obstacleOf(step) })
       if (isDone) this.#retries.delete(id)
       else this.#retries.set(id, { attempts, atMs: env.clock.monotonic() + backoffMs(env, attempts, RETRY_MS, RETRY_MAX_MS) })
     })
@@ -181,7 +185,7 @@ export class Resharder {
     const { state } = journal
     const [shard] = step.shards
     const ids = step.shards.map(({ id }) => id)
-    if (ids.some(id => (state.leaders.get(id)?.hops.length ?? Infinity) >= HOPS_MAX)) return false
+    if (hasManyHops(state, step)) return false
     if (state.topics.get(shard.topic.id)?.configs !== shard.topic.configs) return false
     if (step.kind === 'join') return await bundles.reshard({ bundles: ids, into: [{ first: shard.first, leader: incarnation }] })
     if (step.kind === 'split') return await bundles.reshard(splitOf(shard, step.cuts, incarnation, new Loads(state, reports, overdue())))
@@ -190,6 +194,14 @@ export class Resharder {
     if (state.assignments.has(shard.id)) await journal.append(() => [{ type: 'bundle-assigned', bundle: shard.id }])
     await bundles.move(ids, leader)
     return journal.state.leaders.get(shard.id)?.leader !== incarnation
+  }
+
+  #obstacleOf(step: ShardStep): string {
+    const { state } = this.#deps.journal
+    if (hasManyHops(state, step)) return 'the settling of earlier moves'
+    if (step.kind === 'gather') return 'the leader of the neighbouring shard'
+    const isErasing = state.erasures.values().some(({ topicId }) => topicId === step.shards[0].topic.id)
+    return isErasing ? 'an erasure' : 'transactions or appended rows to reach the table'
   }
 
   #isOwn({ id }: Shard): boolean {
@@ -202,6 +214,10 @@ export class Resharder {
       this.#split = { of: topics, topics: [...topics.values()].filter(topic => topic.shards !== undefined && mayChangeShards(topic)) }
     return this.#split.topics
   }
+}
+
+function hasManyHops({ leaders }: JournalState, { shards }: ShardStep): boolean {
+  return shards.some(({ id }) => (leaders.get(id)?.hops.length ?? Infinity) >= HOPS_MAX)
 }
 
 function followsTraffic(topic: TopicRecord): boolean {

@@ -74,3 +74,16 @@ clusterTest('shards follow the config, through any widths up to 64 shards', asyn
       )
   }
 })
+
+clusterTest('a step that has to wait says once for what', async cluster => {
+  const node = await start(cluster, 2)
+  const id = await node.createTopic(64)
+  for (const width of [1, 64, 32]) {
+    await pin(node, id, width)
+    await cluster.until(() => startsOf(node, id).length === 64 / width, 180_000)
+  }
+  assert.deepEqual(
+    cluster.nodes.flatMap(({ told }) => told.flatMap(fields => ('waitsFor' in fields ? [fields.waitsFor] : []))),
+    ['the settling of earlier moves'],
+  )
+})

@@ -27,6 +27,8 @@ export class TestNode {
   member!: ClusterMember
   gate: Gate | null = null
   requests: StoreOperation[] = []
+  /** The fields of the lines of level info. */
+  readonly told: object[] = []
   /** While it is set, neither sleeps nor requests of the process end. */
   paused: Promise<void> | null = null
 
@@ -95,7 +97,7 @@ export class Members {
         node.member = new ClusterMember({
           ...deps,
           options: { session, balanceIntervalMs: 30_000, idleAfterMs: 30_000, ...options },
-          observer: { ...deps.observer, moved: (_, bundles) => (this.moves += bundles) },
+          observer: { ...deps.observer, info: (_, fields) => void node.told.push(fields), moved: (_, bundles) => (this.moves += bundles) },
           wake: ({ endpoints }) => this.nodes[endpoints[0]!.port]!.member.connected(),
         })
         return node.member.join({ ...deps, registration }, {})
