@@ -84,7 +84,7 @@ const differences = [
     'and can be cancelled after its end ' +
     '([BROKERS](BROKERS.md#reassignments)). A broker that does not lead a partition answers WriteTxnMarkers, ShareFetch and ShareAcknowledge ' +
     'with NOT_LEADER_OR_FOLLOWER, and only the coordinator describes the offsets of share groups. `test/cluster/two-brokers.test.ts` compares with two brokers of Kafka.',
-  'All partitions of a topic have one leader, unless `bayou.shard.partitions` splits it. With several brokers, ' +
+  'All partitions of a topic have one leader, unless it is [split](BROKERS.md#a-topic-larger-than-one-broker). With several brokers, ' +
     'DescribeQuorum is refused, because there is no quorum ([CLUSTER.md](CLUSTER.md#clients)).',
   'For 30 s after a retriable refusal of a batch, partitions that expect its sequence answer later ones with NOT_LEADER_OR_FOLLOWER. So these cannot overtake a first batch, and librdkafka gets no OUT_OF_ORDER_SEQUENCE_NUMBER, after which it may write batches twice.',
   'Clients that name no software and use Produce up to v7 may be kafkajs. Their empty requests are refused, and a batch counts as a repetition only if it has the stored records ([BROKERS](BROKERS.md#kafkajs-with-several-brokers)).',

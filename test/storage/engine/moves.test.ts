@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { readCommit } from '../../../storage/delta/load.ts'
+import { JointCommits } from '../../../storage/flush/joint-commits.ts'
 import { LOST_OFFSETS_MAX } from '../../../storage/recovery/lost-offsets.ts'
 import { OpenTopics } from '../../../storage/topic/open-topics.ts'
 import { Journal } from '../../../storage/journal/journal.ts'
@@ -323,7 +324,9 @@ simulated('a broker that a topic has left does not begin an empty log in place o
   assert.deepEqual(await offsets(a, topic), [0])
 })
 
-simulated('a flush that lands after its shard has left is a commit of that shard', async (start, store, env) => {
+simulated('a flush that a shard commits alone, and that lands after it has left, is a commit of that shard', async (start, store, env) => {
+  using _ = { [Symbol.dispose]: () => handIn.mock.restore() }
+  const handIn = mock.method(JointCommits.prototype, 'handIn', async () => 'alone')
   const commit = new Door()
   let isSlow = false
   const a = await start(1, (operation, key) => (isSlow && operation === 'get' && key.includes('_delta_log/') ? commit.pass() : undefined))
