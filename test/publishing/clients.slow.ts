@@ -84,11 +84,16 @@ test('Glue', { skip: noDeltaReaders }, async t => {
   assert.equal((await reader.summary('deltalake', StorageDescriptor!.Location!)).count, 1)
 
   const stock = await createTopic(client, { name: 'stock', configs: kept })
+  // The process that merges has the lowest priority, so it is slow beside other tests.
   const currentWith = (columns: string) =>
-    eventually(columns, async () => {
-      const found = (await tables()).find(({ Name }) => Name === 'stock__current')?.StorageDescriptor
-      return found?.Columns?.map(({ Name, Type }) => `${Name} ${Type}`).join() === columns ? found : null
-    })
+    eventually(
+      columns,
+      async () => {
+        const found = (await tables()).find(({ Name }) => Name === 'stock__current')?.StorageDescriptor
+        return found?.Columns?.map(({ Name, Type }) => `${Name} ${Type}`).join() === columns ? found : null
+      },
+      90_000,
+    )
   await produceOk(client, stock, changeOf({ id: 1, units: 1 }))
   await currentWith('id bigint,units bigint')
   await produceOk(client, stock, changeOf({ id: 1, units: 0.5, note: 'new' }))
