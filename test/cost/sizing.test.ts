@@ -20,7 +20,7 @@ const sized = async (line: string) => JSON.parse((await cost(`${line} --json`)).
 test('a load gets brokers, a bill, its first limit and the assumptions', async () => {
   const { code, out } = await cost('--in 200MB/s --out 600MB/s --tables 2 --values json')
   assert.equal(code, 0)
-  assert.match(out, /It needs 4 brokers, with 8 cores and 4 GiB of memory in all, and 2 shards/)
+  assert.match(out, /It needs 6 brokers, with 12 cores and 6 GiB of memory in all, and 3 shards/)
   assert.match(out, /^First limit, at [\d.]+ GB\/s in: [^]*^total +\d+\.[^]*assumes:[^]*lacks:/m)
 })
 
@@ -44,9 +44,9 @@ test('a table is split when its commits need it', async () => {
 })
 
 test('consumers can make the main threads the first limit', async () => {
-  const { fits, shardsPerTable, limits } = await sized('--in 100MB/s --out 36GB/s')
+  const { fits, shardsPerTable, limits } = await sized('--in 100MB/s --out 45GB/s')
   assert.deepEqual([fits, shardsPerTable, limits[0].name], [true, 64, 'main-threads'])
-  assert.equal((await sized('--in 100MB/s --out 40GB/s')).fits, false)
+  assert.equal((await sized('--in 100MB/s --out 50GB/s')).fits, false)
 })
 
 test('a trickle costs the budget, and a busy broker its full segments', async () => {

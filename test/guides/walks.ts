@@ -195,7 +195,7 @@ export const walks: Readonly<Record<string, (reader: Reader) => Promise<void>>> 
   },
 
   async 'docs/SIZING.md'(reader) {
-    await reader.block('--in 200MB/s', { prints: /It needs 4 brokers/ })
+    await reader.block('--in 200MB/s', { prints: /It needs 6 brokers/ })
     await reader.block('--in 10GB/s', { prints: /out of reach[^]*First limit, at 6.44 GB/ })
   },
 
