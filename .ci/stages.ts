@@ -80,7 +80,7 @@ function simulation(): Stage {
 
 const earlierReleases = releases.slice(0, -1).map(({ commit }) => commit)
 const releaseTests = (commit: string, ...args: string[]): string =>
-  `TEST_RELEASE=${commit} BAYOU_HELM=$(test/helm/helm.sh) ${busyTests(2, ...args)}`
+  `TEST_RELEASE=${commit} BAYOU_TEST_HELM=$(test/helm/helm.sh) ${busyTests(2, ...args)}`
 const releaseFiles = matching('test/releases/*.slow.ts')
 
 const shortReaders = ['test/readers/kill.slow.ts', 'test/readers/transactions.slow.ts']
@@ -319,12 +319,12 @@ export const suites: readonly Suite[] = [
       stage(
         'alerts',
         20,
-        `BAYOU_HELM=$(test/helm/helm.sh) ${tests("--test-name-pattern='each alert'", 'test/monitoring/prometheus.slow.ts')}`,
+        `BAYOU_TEST_HELM=$(test/helm/helm.sh) ${tests("--test-name-pattern='each alert'", 'test/monitoring/prometheus.slow.ts')}`,
       ),
     ],
     more: [
       stage('helm-upgrades', 180, 'test/helm/upgrades.sh'),
-      stage('monitoring', 120, `BAYOU_HELM=$(test/helm/helm.sh) ${tests(...matching('test/monitoring/*.slow.ts'))}`),
+      stage('monitoring', 120, `BAYOU_TEST_HELM=$(test/helm/helm.sh) ${tests(...matching('test/monitoring/*.slow.ts'))}`),
     ],
   },
   {
@@ -336,7 +336,7 @@ export const suites: readonly Suite[] = [
     ],
     more: [
       stage('installs', 200, tests('test/package/install.slow.ts')),
-      stage('image', 400, `BAYOU_HELM=$(test/helm/helm.sh) ${tests('test/package/image.slow.ts')}`),
+      stage('image', 400, `BAYOU_TEST_HELM=$(test/helm/helm.sh) ${tests('test/package/image.slow.ts')}`),
       stage('site', 200, tests('test/package/site.slow.ts')),
     ],
   },

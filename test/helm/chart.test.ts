@@ -1,7 +1,7 @@
 /**
  * The chart as helm renders it. Each file of values/ results in objects that fit together and in settings that the broker accepts. Each
  * file of wrong/ is refused with the message in its first line. Needs helm, which `test/helm/chart.sh` finds or builds; skipped if
- * BAYOU_HELM is not set.
+ * BAYOU_TEST_HELM is not set.
  */
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Prints the path of helm: from BAYOU_HELM, from PATH, from conda-forge, or built with Go into the cache (once, some minutes).
+# Prints the path of helm: from BAYOU_TEST_HELM, from PATH, from conda-forge, or built with Go into the cache (once, some minutes).
 #   BAYOU_CACHE   where to keep it (default ~/.cache/bayou)
 # Exits with 77 and a message where there is neither helm nor Go.
 set -euo pipefail
-if [ -n "${BAYOU_HELM:-}" ]; then
-  echo "$BAYOU_HELM"
+if [ -n "${BAYOU_TEST_HELM:-}" ]; then
+  echo "$BAYOU_TEST_HELM"
   exit
 fi
 if command -v helm; then exit; fi

@@ -10,8 +10,8 @@ import { root } from '../support/source-scan.ts'
 import { unless } from '../support/tools.ts'
 
 export const run = promisify(execFile)
-export const helm = process.env['BAYOU_HELM'] ?? ''
-export const noHelm = unless(helm !== '', 'BAYOU_HELM is not set; test/helm/chart.sh sets it')
+export const helm = process.env['BAYOU_TEST_HELM'] ?? ''
+export const noHelm = unless(helm !== '', 'BAYOU_TEST_HELM is not set; test/helm/chart.sh sets it')
 export const chart = join(root, 'helm', 'bayou')
 export const folder = (name: string): string => join(root, 'test', 'helm', name)
 

@@ -2,8 +2,8 @@
 # Installs and upgrades the chart against a real API server and StatefulSet controller from conda-forge. Needs Linux and MinIO.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-BAYOU_HELM="$(test/helm/helm.sh)"
+BAYOU_TEST_HELM="$(test/helm/helm.sh)"
 BAYOU_KUBERNETES="$(test/support/conda.sh kubernetes kubernetes-server etcd)"
 kubectl="$(test/support/conda.sh kubectl kubernetes-client)"
-export BAYOU_HELM BAYOU_KUBERNETES
+export BAYOU_TEST_HELM BAYOU_KUBERNETES
 PATH="$PWD/node_modules/.bin:$kubectl:$PATH" exec node --test --import ./test/support/whole-report.ts --test-force-exit "$@" test/helm/upgrades.slow.ts
