@@ -234,10 +234,15 @@ def change(command):
     if op == "zorder":
         return dt.optimize.z_order(command["columns"], commit_properties=patient)
     if op == "vacuum":
-        return dt.vacuum(
-            retention_hours=command.get("retention_hours", 0), dry_run=False, enforce_retention_duration=False, full=command.get("full", False),
-            commit_properties=patient,
-        )
+        options = dict(retention_hours=command.get("retention_hours", 0), enforce_retention_duration=False, full=command.get("full", False))
+        try:
+            return dt.vacuum(dry_run=False, commit_properties=patient, **options)
+        except OSError as error:
+            # delta-rs names a file twice if two commits have removed it. MinIO deletes the files, but delta-rs cannot read its response.
+            paths = dt.vacuum(dry_run=True, **options)
+            if "missing field `Key`" not in str(error) or len(set(paths)) == len(paths):
+                raise
+            return paths
     if op == "delete":
         return dt.delete(command["where"], commit_properties=patient)
     if op == "update":
