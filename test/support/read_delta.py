@@ -223,6 +223,26 @@ def insert_select(table, sql, mode):
     write_deltalake(table, rows, mode=mode, schema_mode="merge", storage_options=options_for(table))
 
 
+def vacuum(command, commit_properties):
+    from deltalake.exceptions import CommitFailedError
+
+    options = dict(retention_hours=command.get("retention_hours", 0), enforce_retention_duration=False, full=command.get("full", False))
+    for tries_left in reversed(range(30)):
+        dt = delta_table(command["table"])
+        try:
+            return dt.vacuum(dry_run=False, commit_properties=commit_properties, **options)
+        except CommitFailedError as error:
+            # Its first commit gives up after 15 lost races, whatever `max_commit_retries` says.
+            if tries_left == 0 or not str(error).endswith(": 15"):
+                raise
+        except OSError as error:
+            # delta-rs names a file twice if two commits have removed it. MinIO deletes the files, but delta-rs cannot read its response.
+            paths = dt.vacuum(dry_run=True, **options)
+            if "missing field `Key`" not in str(error) or len(set(paths)) == len(paths):
+                raise
+            return paths
+
+
 def change(command):
     from deltalake import CommitProperties
 
@@ -234,15 +254,7 @@ def change(command):
     if op == "zorder":
         return dt.optimize.z_order(command["columns"], commit_properties=patient)
     if op == "vacuum":
-        options = dict(retention_hours=command.get("retention_hours", 0), enforce_retention_duration=False, full=command.get("full", False))
-        try:
-            return dt.vacuum(dry_run=False, commit_properties=patient, **options)
-        except OSError as error:
-            # delta-rs names a file twice if two commits have removed it. MinIO deletes the files, but delta-rs cannot read its response.
-            paths = dt.vacuum(dry_run=True, **options)
-            if "missing field `Key`" not in str(error) or len(set(paths)) == len(paths):
-                raise
-            return paths
+        return vacuum(command, patient)
     if op == "delete":
         return dt.delete(command["where"], commit_properties=patient)
     if op == "update":
