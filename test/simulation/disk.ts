@@ -181,6 +181,7 @@ export class Disk implements ObjectStore {
 
   #journal(version: number, bytes: Buffer): void {
     if (this.trimmed.has(version)) return this.#count('writes in the place of a trimmed entry')
+    if (version !== this.journal.version + 1) return this.#fail(`journal entry ${version} was written after ${this.journal.version}`)
     const entry = decodeEntry(JSON.parse(bytes.toString()), version)
     for (const change of entry.changes) {
       if (change.type === 'topic-created') {

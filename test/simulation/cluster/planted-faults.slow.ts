@@ -5,6 +5,9 @@ import { DeadLanes } from '../../../storage/recovery/dead-lanes.ts'
 import { LaneCheckpoints } from '../../../storage/recovery/lane-checkpoints.ts'
 import { MoveOffers } from '../../../storage/recovery/move-offers.ts'
 import { Settlement } from '../../../storage/recovery/settlement.ts'
+import { Duties } from '../../../storage/tasks/duties.ts'
+import type { Duty } from '../../../storage/tasks/duties.ts'
+import type { Scope } from '../../../storage/tasks/scope.ts'
 import { ShardNetwork } from '../../../storage/topic/shard-network.ts'
 import type { ShardRequest, ShardResponse } from '../../../storage/topic/shard-network.ts'
 import { LedTopic } from '../../../storage/topic/led-topic.ts'
@@ -39,8 +42,7 @@ const plants: Record<PlantedFault, (world: ClusterWorld) => unknown> = {
     })
   },
   'settled while a checkpoint refers to another lane': () => around(Settlement.prototype, 'add', (real, id, epoch) => real(id, epoch, [])),
-  'a lane is emptied before its bundles are settled': world =>
-    around(DeadLanes.prototype, 'retireUnneeded', real => withoutHops(world, real)),
+  'a lane is emptied before its bundles are settled': world => aroundSteps('dead-lanes', step => withoutHops(world, step)),
   'a checkpoint claims bundles that have not arrived': () => around(LaneCheckpoints.prototype, 'recovered', real => real(1_000_000)),
 }
 
@@ -106,6 +108,15 @@ function around<T extends object>(prototype: T, name: keyof T & string, instead:
   const real = methods[name]!
   mock.method(methods, name, function (this: T, ...args: unknown[]) {
     return instead(real.bind(this), ...args)
+  })
+}
+
+/** The same for the steps of the duties of one kind. */
+function aroundSteps(kind: string, instead: (real: Method) => unknown): void {
+  around(Duties.prototype, 'add', (real, added, owner) => {
+    const duty = added as Duty
+    const begin = (term: Scope) => instead.bind(null, duty.begin(term))
+    return real(duty.kind === kind ? { ...duty, begin } : duty, owner)
   })
 }
 
