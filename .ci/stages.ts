@@ -273,7 +273,7 @@ export const suites: readonly Suite[] = [
       stage(
         'secured-clients',
         500,
-        suitesOf('apache-tools librdkafka-sasl librdkafka-reauth librdkafka-acls librdkafka-acl-admin'),
+        suitesOf('kafka-python apache-tools librdkafka-sasl librdkafka-reauth librdkafka-acls librdkafka-acl-admin'),
         tests('test/conformance/secured-clients.ts'),
       ),
     ],
