@@ -59,10 +59,34 @@ export function encodeResponseFrame<Input>(
 ): Uint8Array[] {
   const writer = new Writer()
   writer.beginFrame()
+  writeResponse(writer, api, version, correlationId, response)
+  return writer.finish()
+}
+
+/** The same bytes as `encodeResponseFrame`, with a yield after about `stepBytes` each. */
+export function* encodeResponseFrameInSteps<Input>(
+  api: Api<unknown, never, unknown, Input>,
+  version: number,
+  correlationId: number,
+  response: Input,
+  stepBytes = 32 * 1024,
+): Generator<void, Uint8Array[]> {
+  const chunks = yield* Writer.inSteps(writer => writeResponse(writer, api, version, correlationId, response), stepBytes)
+  const length = new Writer()
+  length.int32(chunks.reduce((sum, chunk) => sum + chunk.length, 0))
+  return [...length.finish(), ...chunks]
+}
+
+function writeResponse<Input>(
+  writer: Writer,
+  api: Api<unknown, never, unknown, Input>,
+  version: number,
+  correlationId: number,
+  response: Input,
+): void {
   writer.int32(correlationId)
   if (api.responseHeaderVersion(version) === 1) writer.uvarint(0)
   api.writeResponse(writer, version, response)
-  return writer.finish()
 }
 
 /** A whole request as it goes to the socket: length, header and body. */

@@ -2,7 +2,7 @@
  * Turns a declaration into the encoder of one version: a closure per field that knows its wire type and its default.
  */
 import { errorText } from '../error-text.ts'
-import { Writer } from '../wire/writer.ts'
+import { Writer, type Write } from '../wire/writer.ts'
 import { ProtocolError } from '../wire/protocol-error.ts'
 import { defaultOf, emptyOf, existsIn, isTaggedIn, type FieldSpec, type FieldType } from './field.ts'
 import { generated } from './generated.ts'
@@ -142,10 +142,20 @@ function compileType(type: FieldType, version: number, flexible: boolean): Encod
 
 function compileArray(type: ArrayType, version: number, flexible: boolean): Encode {
   const encode = compileField(type.element, version, flexible)
+  const from =
+    (values: readonly unknown[], first: number): Write =>
+    writer =>
+      encodeFrom(writer, values, first)
+  const encodeFrom = (writer: Writer, values: readonly unknown[], first: number): void => {
+    for (let index = first; index < values.length; index++) {
+      if (writer.isFull) return writer.postpone(from(values, index))
+      encode(writer, values[index])
+    }
+  }
   return (writer, value) => {
     const values = value as readonly unknown[]
     encodeLength(writer, values.length, flexible)
-    for (let index = 0; index < values.length; index++) encode(writer, values[index])
+    encodeFrom(writer, values, 0)
   }
 }
 

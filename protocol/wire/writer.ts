@@ -29,12 +29,17 @@ const SLAB_REST_MIN = 256
 const slabs: { readonly buffer: Buffer; readonly position: number }[] = []
 const SLABS_MAX = 4
 
+export type Write = (writer: Writer) => void
+
 /**
  * Appends values; `finish` returns the chunks. A value that the protocol cannot carry (an int16 of 70000, a UUID of
  * other than 22 characters, a string that is too long for its length field) raises `ProtocolError`.
  */
 export class Writer {
   readonly #chunks: Uint8Array[] = []
+  readonly #stepBytes: number
+  /** What was postponed, with the number of chunks before it. */
+  #postponed: { readonly at: number; readonly write: Write }[] | null = null
   #buffer: Buffer = NO_BUFFER
   #start = 0
   #position = 0
@@ -42,9 +47,45 @@ export class Writer {
   #frameBuffer: Buffer | undefined
   #frameAt = 0
 
+  /** `stepBytes` is for `inSteps`. With 0, the writer is never full. */
+  constructor(stepBytes = 0) {
+    this.#stepBytes = stepBytes
+  }
+
+  /** Returns the chunks of `write`, and yields after about `stepBytes` each. Only arrays are interrupted. */
+  static *inSteps(write: Write, stepBytes: number): Generator<void, Uint8Array[]> {
+    const chunks: Uint8Array[] = []
+    /** Last first. */
+    const rest: (Uint8Array | Write)[] = [write]
+    for (let next = rest.pop(); next !== undefined; next = rest.pop()) {
+      if (typeof next !== 'function') {
+        chunks.push(next)
+        continue
+      }
+      const writer = new Writer(stepBytes)
+      next(writer)
+      const parts: (Uint8Array | Write)[] = writer.finish()
+      for (const part of writer.#postponed?.toReversed() ?? []) parts.splice(part.at, 0, part.write)
+      for (const part of parts.toReversed()) rest.push(part)
+      yield
+    }
+    return chunks
+  }
+
   /** Bytes written so far. */
   get length(): number {
     return this.#chunkBytes + this.#position - this.#start
+  }
+
+  /** True if this step has written enough, so that further elements of arrays should be postponed. */
+  get isFull(): boolean {
+    return this.#stepBytes !== 0 && this.length >= this.#stepBytes
+  }
+
+  /** Leaves a gap here, which `write` fills in a later step. Only for a writer that is full. */
+  postpone(write: Write): void {
+    this.#flush()
+    ;(this.#postponed ??= []).push({ at: this.#chunks.length, write })
   }
 
   int8(value: number): void {

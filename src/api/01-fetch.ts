@@ -10,6 +10,7 @@ import { Fetch } from '../../protocol/messages/01-fetch.ts'
 import type { FetchRequest, FetchResponse } from '../../protocol/messages/01-fetch.ts'
 import { releaseAll } from '../../storage/partition/batch-memory.ts'
 import type { BatchMemory } from '../../storage/partition/batch-memory.ts'
+import { Turns } from '../../storage/turns.ts'
 import { collect } from '../fetch/collect.ts'
 import type { CollectOptions } from '../fetch/collect.ts'
 import { CurrentEnds } from '../fetch/current-ends.ts'
@@ -40,6 +41,8 @@ const ERROR_SINCE = 7
 const TOPIC_IDS_SINCE = 13
 const FINAL_EPOCH = -1
 const INITIAL_EPOCH = 0
+/** A fetch of more partitions opens its session, reads, and makes its response in separate turns of the event loop. */
+const READS_IN_ONE_TURN = 8192
 
 export const fetch: ApiHandler<FetchRequest, FetchResponse> = {
   api: Fetch,
@@ -53,10 +56,10 @@ export const fetch: ApiHandler<FetchRequest, FetchResponse> = {
     const quotaBytesMax = broker.quotas.fetchBytesMax(context)
     const maxBytes = Math.max(0, Math.min(request.maxBytes, broker.config['fetch.max.bytes'], context.answerBytesMax, quotaBytesMax))
     const ends = CurrentEnds.of(context.signal, broker.env.clock)
-    const finish = (): FetchResponse => {
+    const finish = inNextTurnIfMany(reads, broker, () => {
       ends.answered()
       return respond(reads, session, incremental, broker, context)
-    }
+    })
     const minBytes = Math.min(request.minBytes, quotaBytesMax)
     const maxWaitMs = Math.min(request.maxWaitMs, context.waitMsMax)
     const { clock } = broker.env
@@ -69,13 +72,13 @@ export const fetch: ApiHandler<FetchRequest, FetchResponse> = {
     const watchOthers: CollectOptions['watchOthers'] = incremental
       ? added => session!.parked.watch(added === null ? null : read => added(admit(read)))
       : undefined
-    const give = (): FetchResponse | Promise<FetchResponse> => {
+    const give = inNextTurnIfMany(reads, broker, () => {
       begin(reads, isolation, broker, context)
       preferReplicas(reads, request.rackId, broker, context)
       const startedMs = clock.monotonic()
       const refreshed = context.signal.aborted ? null : ends.beforeFetch(reads, broker.links)
       return refreshed === null ? gather(maxWaitMs) : refreshed.then(() => gather(maxWaitMs - (clock.monotonic() - startedMs)))
-    }
+    })
     const gather = (waitMs: number): FetchResponse | Promise<FetchResponse> => {
       // The connection is closing and only sends the responses that it still owes, so nothing is read for this one.
       if (context.signal.aborted) return finish()
@@ -102,6 +105,12 @@ export const fetch: ApiHandler<FetchRequest, FetchResponse> = {
     })
     return { responses: request.topics.map(failed) }
   },
+}
+
+type Answer = () => FetchResponse | Promise<FetchResponse>
+
+function inNextTurnIfMany(reads: readonly PartitionFetch[], { env }: Broker, answer: Answer): Answer {
+  return reads.length <= READS_IN_ONE_TURN ? answer : () => new Turns(env.clock).next().then(answer)
 }
 
 function isolationOf({ isolationLevel }: FetchRequest): Isolation {
@@ -238,11 +247,7 @@ function begin(reads: readonly PartitionFetch[], isolation: Isolation, broker: B
 }
 
 /** Marks the session as busy while `give` runs, so that no other fetch uses its partitions. If `give` fails, they drop their records. */
-function inSession(
-  session: FetchSession,
-  reads: readonly PartitionFetch[],
-  give: () => FetchResponse | Promise<FetchResponse>,
-): FetchResponse | Promise<FetchResponse> {
+function inSession(session: FetchSession, reads: readonly PartitionFetch[], give: Answer): FetchResponse | Promise<FetchResponse> {
   const failed = (error: unknown): never => {
     session.parked.wakeAll()
     for (const read of reads) read.forget()

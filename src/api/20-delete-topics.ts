@@ -6,6 +6,7 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { DeleteTopics } from '../../protocol/messages/20-delete-topics.ts'
 import type { DeleteTopicsRequest, DeleteTopicsResponse } from '../../protocol/messages/20-delete-topics.ts'
+import { Turns } from '../../storage/turns.ts'
 import { keepMsOf } from '../cluster/deleted-topics.ts'
 import { CHANGES_PER_REQUEST_MAX, EXCESSIVE_BATCH } from '../cluster/metadata-limits.ts'
 import { QUOTA_EXCEEDED } from '../quotas/client-quotas.ts'
@@ -13,7 +14,6 @@ import type { MutationQuota } from '../quotas/client-quotas.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { isStrictQuota } from '../server/quota-use.ts'
 import { inTurns } from './in-turns.ts'
-import { occurrences } from './occurrences.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
 type TopicResult = DeleteTopicsResponse['responses'][number]
@@ -30,17 +30,24 @@ export const deleteTopics: ApiHandler<DeleteTopicsRequest, DeleteTopicsResponse>
   versions: [0, 6],
 
   async handle(request, broker, context) {
-    const asked = askedTopics(request, context)
-    const counts = occurrences(asked.map(keyOf))
-    const unique = new Map(asked.map(topic => [keyOf(topic), topic]))
+    const { clock } = broker.env
+    const unique = new Map<string, Asked>()
+    const repeated = new Set<string>()
+    const turns = new Turns(clock)
+    for (const topic of askedTopics(request, context)) {
+      if (turns.isOver) await turns.next()
+      const key = keyOf(topic)
+      if (unique.has(key)) repeated.add(key)
+      unique.set(key, topic)
+    }
     if (unique.size > CHANGES_PER_REQUEST_MAX) {
-      return { responses: Array.from(unique.values(), topic => failed(topic, KafkaError.POLICY_VIOLATION, EXCESSIVE_BATCH)) }
+      return { responses: await inTurns(unique.values(), clock, topic => failed(topic, KafkaError.POLICY_VIOLATION, EXCESSIVE_BATCH)) }
     }
     const quota = broker.quotas.mutations(context, isStrictQuota(DeleteTopics.key, context.apiVersion))
-    const responses = await inTurns(unique, broker.env.clock, ([key, topic]) => {
-      if (counts.get(key)! > 1) return failed(topic, KafkaError.INVALID_REQUEST, `Duplicate topic ${topic.name === null ? 'id' : 'name'}.`)
+    const responses = await inTurns(unique, clock, ([key, topic]) => {
+      if (repeated.has(key)) return failed(topic, KafkaError.INVALID_REQUEST, `Duplicate topic ${topic.name === null ? 'id' : 'name'}.`)
       const other = otherKeyOf(topic, broker)
-      if (other !== null && counts.has(other)) {
+      if (other !== null && unique.has(other)) {
         return failed(topic, KafkaError.INVALID_REQUEST, 'The provided topic name maps to an ID that was already supplied.')
       }
       return remove(topic, request.timeoutMs, quota, broker, context)

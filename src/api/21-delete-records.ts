@@ -8,8 +8,7 @@ import type { DeleteRecordsRequest, DeleteRecordsResponse } from '../../protocol
 import type { DeleteRecordsOutcome } from '../../storage/topic/delete-records.ts'
 import { obstacleTo } from '../../storage/journal/obstacles.ts'
 import { assertNever } from '../../storage/types.ts'
-import { inTurns } from './in-turns.ts'
-import { namedPartitions } from './named-partitions.ts'
+import { answerPartitions, namedPartitions } from './named-partitions.ts'
 import { missingLogError } from './partition-leaders.ts'
 import type { ApiHandler, Broker } from './services.ts'
 import { loggedRefusal } from './unexplained.ts'
@@ -26,21 +25,23 @@ export const deleteRecords: ApiHandler<DeleteRecordsRequest, DeleteRecordsRespon
   versions: [0, 2],
 
   async handle(request, broker) {
-    const named = namedPartitions(
+    const named = await namedPartitions(
       request.topics.map(({ name, partitions }) => [name, partitions]),
       ({ partitionIndex }) => partitionIndex,
       broker,
     )
     const { promise: late, resolve } = Promise.withResolvers<'late'>()
     const timer = broker.env.clock.schedule(Math.max(TIMEOUT_MIN_MS, request.timeoutMs), () => resolve('late'))
-    const topics = await inTurns(named, broker.env.clock, async ([name, partitions]) => ({
-      name,
-      partitions: await inTurns(partitions.values(), broker.env.clock, async ({ partitionIndex, offset }): Promise<PartitionResult> => {
+    const topics = await answerPartitions(
+      named,
+      broker,
+      async (name, { partitionIndex, offset }): Promise<PartitionResult> => {
         const outcome = await Promise.race([remove(broker, name, partitionIndex, offset), late])
         if (typeof outcome === 'object') return { partitionIndex, lowWatermark: outcome.logStartOffset }
         return { partitionIndex, lowWatermark: NO_LOW_WATERMARK, errorCode: outcome === 'late' ? KafkaError.REQUEST_TIMED_OUT : outcome }
-      }),
-    })).finally(() => timer.cancel())
+      },
+      (name, partitions) => ({ name, partitions }),
+    ).finally(() => timer.cancel())
     return { topics }
   },
 

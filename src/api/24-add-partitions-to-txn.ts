@@ -44,9 +44,9 @@ export const addPartitionsToTxn: ApiHandler<AddPartitionsToTxnRequest, AddPartit
 
 async function one(asked: Asked, broker: Broker, { apiVersion }: RequestContext): Promise<readonly TopicResult[]> {
   const fromClient = apiVersion < BATCHED_SINCE
-  const problem = (topic: string, partition: number): number => problemOf(broker, topic, partition, fromClient)
-  if (asked.topics.some(({ name, partitions }) => partitions.some(partition => problem(name, partition) !== KafkaError.NONE))) {
-    return results(asked, (topic, partition) => problem(topic, partition) || KafkaError.OPERATION_NOT_ATTEMPTED)
+  const problems = asked.topics.map(({ name }) => problemsOf(broker, name, fromClient))
+  if (asked.topics.some(({ partitions }, at) => partitions.some(partition => problems[at]!(partition) !== KafkaError.NONE))) {
+    return results(asked, (at, partition) => problems[at]!(partition) || KafkaError.OPERATION_NOT_ATTEMPTED)
   }
   if (asked.verifyOnly) {
     return Promise.all(
@@ -67,12 +67,17 @@ async function one(asked: Asked, broker: Broker, { apiVersion }: RequestContext)
   return results(asked, () => knownSince(FENCED_SINCE, apiVersion, errorCode))
 }
 
-function problemOf(broker: Broker, topic: string, partition: number, fromClient: boolean): number {
-  if (fromClient && isInternalTopic(topic)) return KafkaError.TOPIC_AUTHORIZATION_FAILED
+/** Gives the error code for each partition of a topic. */
+function problemsOf(broker: Broker, topic: string, fromClient: boolean): (partition: number) => number {
   const found = broker.topics.byName(topic)
-  const obstacle = found && obstacleTo('transact', found, broker.journal.state)
-  if (obstacle !== null) return loggedRefusal(broker, AddPartitionsToTxn.name, found!, obstacle)
-  return found !== null && partition >= 0 && partition < found.partitions ? KafkaError.NONE : KafkaError.UNKNOWN_TOPIC_OR_PARTITION
+  const isForbidden = fromClient && isInternalTopic(topic)
+  const obstacle = isForbidden ? null : found && obstacleTo('transact', found, broker.journal.state)
+  const refusal = obstacle === null ? null : loggedRefusal(broker, AddPartitionsToTxn.name, found!, obstacle)
+  const count = found?.partitions ?? 0
+  return partition => {
+    if (isForbidden) return KafkaError.TOPIC_AUTHORIZATION_FAILED
+    return refusal ?? (partition >= 0 && partition < count ? KafkaError.NONE : KafkaError.UNKNOWN_TOPIC_OR_PARTITION)
+  }
 }
 
 function onlyOf(request: AddPartitionsToTxnRequest): Asked {
@@ -95,9 +100,9 @@ function partitionsOf({ topics }: Asked): Partitions {
   return all
 }
 
-function results({ topics }: Asked, errorOf: (topic: string, partition: number) => number): readonly TopicResult[] {
-  return topics.map(({ name, partitions }) => ({
+function results({ topics }: Asked, errorOf: (topicAt: number, partition: number) => number): readonly TopicResult[] {
+  return topics.map(({ name, partitions }, at) => ({
     name,
-    resultsByPartition: partitions.map(partitionIndex => ({ partitionIndex, partitionErrorCode: errorOf(name, partitionIndex) })),
+    resultsByPartition: partitions.map(partitionIndex => ({ partitionIndex, partitionErrorCode: errorOf(at, partitionIndex) })),
   }))
 }

@@ -4,39 +4,32 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterReplicaLogDirs } from '../../protocol/messages/34-alter-replica-log-dirs.ts'
 import type { AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse } from '../../protocol/messages/34-alter-replica-log-dirs.ts'
-import { namedPartitions } from './named-partitions.ts'
+import { answerPartitions, namedPartitions } from './named-partitions.ts'
 import type { ApiHandler } from './services.ts'
 
 export const alterReplicaLogDirs: ApiHandler<AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse> = {
   api: AlterReplicaLogDirs,
   versions: [0, 2],
 
-  handle(request, broker) {
-    const named = namedPartitions(
+  async handle(request, broker) {
+    const named = await namedPartitions(
       request.dirs.flatMap(({ path, topics }) =>
         topics.map(({ name, partitions }) => [name, partitions.map(partitionIndex => ({ partitionIndex, path }))] as const),
       ),
       ({ partitionIndex }) => partitionIndex,
       broker,
     )
-    return {
-      results: Array.from(named, ([topicName, partitions]) => {
-        const known = broker.topics.byName(topicName)?.partitions ?? 0
-        return {
-          topicName,
-          partitions: Array.from(partitions.values(), ({ partitionIndex, path }) => {
-            const exists = partitionIndex >= 0 && partitionIndex < known
-            const errorCode =
-              path !== broker.storeLocation
-                ? KafkaError.LOG_DIR_NOT_FOUND
-                : exists
-                  ? KafkaError.NONE
-                  : KafkaError.UNKNOWN_TOPIC_OR_PARTITION
-            return { partitionIndex, errorCode }
-          }),
-        }
-      }),
-    }
+    const results = await answerPartitions(
+      named,
+      broker,
+      (topic, { partitionIndex, path }) => {
+        if (path !== broker.storeLocation) return { partitionIndex, errorCode: KafkaError.LOG_DIR_NOT_FOUND }
+        const exists = partitionIndex >= 0 && partitionIndex < (broker.topics.byName(topic)?.partitions ?? 0)
+        return { partitionIndex, errorCode: exists ? KafkaError.NONE : KafkaError.UNKNOWN_TOPIC_OR_PARTITION }
+      },
+      (topicName, partitions) => ({ topicName, partitions }),
+    )
+    return { results }
   },
 
   onError: ({ dirs }, errorCode) => ({

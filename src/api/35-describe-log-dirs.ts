@@ -23,7 +23,7 @@ export const describeLogDirs: ApiHandler<DescribeLogDirsRequest, DescribeLogDirs
     const asked =
       request.topics === null
         ? null
-        : namedPartitions(
+        : await namedPartitions(
             request.topics.map(({ topic, partitions }) => [topic, partitions]),
             partition => partition,
             broker,

@@ -10,11 +10,11 @@ import { bundleOf, bundlesOf } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { assignmentOf } from '../cluster/assignments.ts'
 import type { Assignment } from '../cluster/assignments.ts'
-import { Turns } from '../../storage/turns.ts'
-import { namedPartitions } from './named-partitions.ts'
+import { inTurns } from './in-turns.ts'
+import { answerPartitions, namedPartitions } from './named-partitions.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
-type TopicResult = ElectLeadersResponse['replicaElectionResults'][number]
+type PartitionResult = ElectLeadersResponse['replicaElectionResults'][number]['partitionResult'][number]
 
 interface Outcome {
   readonly errorCode: number
@@ -46,34 +46,30 @@ export const electLeaders: ApiHandler<ElectLeadersRequest, ElectLeadersResponse>
     const { electionType, topicPartitions } = request
     if (electionType < 0 || electionType > UNCLEAN)
       return refusedWhole(request, KafkaError.INVALID_REQUEST, `Unknown election type ${electionType}`)
-    const turns = new Turns(broker.env.clock)
     const asked = topicPartitions?.map(({ topic, partitions }) => [topic, partitions] as const)
-    const named = asked === undefined ? null : namedPartitions(asked, partition => partition, broker)
+    const named = asked === undefined ? null : await namedPartitions(asked, partition => partition, broker)
     const topics = [...broker.topics.all()].filter(({ name }) => named?.has(name) !== false)
-    const bundles = topics.flatMap(topic =>
-      named === null ? bundlesOf(topic) : Array.from(named.get(topic.name)!.keys(), partition => bundleOf(topic, partition)),
-    )
-    // A request can name very many partitions, so each pass over them has a turn of its own.
-    await turns.next()
-    const outcomes = await elect(new Set(electionType === UNCLEAN ? [] : bundles), request.timeoutMs, broker, signal)
-    const resultOf = (name: string, partitions: Iterable<number>): TopicResult => {
+    const bundles = new Set<BundleId>()
+    await inTurns(electionType === UNCLEAN ? [] : topics, broker.env.clock, topic => {
+      if (named === null) for (const bundle of bundlesOf(topic)) bundles.add(bundle)
+      else for (const partition of named.get(topic.name)!.keys()) bundles.add(bundleOf(topic, partition))
+    })
+    const outcomes = await elect(bundles, request.timeoutMs, broker, signal)
+    const resultOf = (name: string, partitionId: number): PartitionResult => {
       const topic = broker.topics.byName(name)
-      const partitionResult = Array.from(partitions, partitionId => {
-        const { errorCode, errorMessage } = unknown(name, topic, partitionId) ?? outcomes.get(bundleOf(topic!, partitionId)) ?? NOT_NEEDED
-        return { partitionId, errorCode, errorMessage }
-      })
-      return { topic: name, partitionResult }
-    }
-    if (named !== null) {
-      const replicaElectionResults = Array.from(named, ([name, partitions]) => resultOf(name, partitions.keys()))
-      await turns.next()
-      return { replicaElectionResults }
+      const { errorCode, errorMessage } = unknown(name, topic, partitionId) ?? outcomes.get(bundleOf(topic!, partitionId)) ?? NOT_NEEDED
+      return { partitionId, errorCode, errorMessage }
     }
     const elected = (topic: TopicRecord): number[] =>
       bundlesOf(topic).some(bundle => outcomes.has(bundle))
         ? Array.from({ length: topic.partitions }, (_, i) => i).filter(partition => outcomes.has(bundleOf(topic, partition)))
         : []
-    return { replicaElectionResults: topics.map(topic => resultOf(topic.name, elected(topic))) }
+    const answered = named ?? new Map(topics.map(topic => [topic.name, new Map(elected(topic).map(partition => [partition, partition]))]))
+    const replicaElectionResults = await answerPartitions(answered, broker, resultOf, (topic, partitionResult) => ({
+      topic,
+      partitionResult,
+    }))
+    return { replicaElectionResults }
   },
 
   onError: (request, errorCode) => refusedWhole(request, errorCode, null),

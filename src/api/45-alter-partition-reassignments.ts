@@ -33,7 +33,7 @@ export const alterPartitionReassignments: ApiHandler<AlterPartitionReassignments
 
   async handle(request, broker) {
     const { allowReplicationFactorChange } = request
-    const named = namedPartitions(
+    const named = await namedPartitions(
       request.topics.map(({ name, partitions }) => [name, partitions]),
       ({ partitionIndex }) => partitionIndex,
       broker,

@@ -20,9 +20,9 @@ export const listPartitionReassignments: ApiHandler<ListPartitionReassignmentsRe
   api: ListPartitionReassignments,
   versions: [0, 0],
 
-  handle(request, broker) {
+  async handle(request, broker) {
     const asked = request.topics?.map(({ name, partitionIndexes }) => [name, partitionIndexes] as const)
-    const named = asked === undefined ? null : namedPartitions(asked, partition => partition, broker)
+    const named = asked === undefined ? null : await namedPartitions(asked, partition => partition, broker)
     const topics = Array.from(broker.topics.all(), topic => ({
       name: topic.name,
       partitions: shardIdsOf(topic)

@@ -7,10 +7,13 @@ import { DescribeQuorum } from '../../protocol/messages/55-describe-quorum.ts'
 import type { DescribeQuorumRequest, DescribeQuorumResponse } from '../../protocol/messages/55-describe-quorum.ts'
 import { METADATA_TOPIC } from '../cluster/topic-names.ts'
 import { ZERO_UUID } from '../../protocol/schema/field.ts'
-import { namedPartitions } from './named-partitions.ts'
+import { answerPartitions, namedPartitions } from './named-partitions.ts'
 import type { ApiHandler } from './services.ts'
 
+type PartitionResult = DescribeQuorumResponse['topics'][number]['partitions'][number]
+
 const NO_LEADER = -1
+const NONE: readonly never[] = []
 const NO_QUORUM =
   'Bayou has no metadata quorum: its brokers agree by conditional writes to the object store, and any number of them may fail.'
 
@@ -18,10 +21,10 @@ export const describeQuorum: ApiHandler<DescribeQuorumRequest, DescribeQuorumRes
   api: DescribeQuorum,
   versions: [0, 2],
 
-  handle(request, broker) {
+  async handle(request, broker) {
     if (!broker.leaders.isAlone) return { errorCode: KafkaError.UNSUPPORTED_VERSION, errorMessage: NO_QUORUM, topics: [], nodes: [] }
     const { endpoints, node, engine, journal, env } = broker
-    const named = namedPartitions(
+    const named = await namedPartitions(
       request.topics.map(({ topicName, partitions }) => [topicName, partitions]),
       ({ partitionIndex }) => partitionIndex,
       broker,
@@ -35,38 +38,40 @@ export const describeQuorum: ApiHandler<DescribeQuorumRequest, DescribeQuorumRes
       lastFetchTimestamp: nowMs,
       lastCaughtUpTimestamp: nowMs,
     }
-    return {
-      errorMessage: null,
-      topics: Array.from(named, ([topicName, partitions]) => ({
-        topicName,
-        partitions: Array.from(partitions.keys(), partitionIndex => {
-          if (topicName !== METADATA_TOPIC || partitionIndex !== 0) {
-            const errorCode = KafkaError.UNKNOWN_TOPIC_OR_PARTITION
-            return {
+    const topics = await answerPartitions(
+      named,
+      broker,
+      (topic, { partitionIndex }): PartitionResult =>
+        topic === METADATA_TOPIC && partitionIndex === 0
+          ? {
               partitionIndex,
-              errorCode,
               errorMessage: null,
-              leaderId: NO_LEADER,
-              leaderEpoch: 0,
-              highWatermark: 0,
-              currentVoters: [],
-              observers: [],
+              leaderId: node.id,
+              leaderEpoch: engine.incarnation,
+              highWatermark: end,
+              currentVoters: [voter],
+              observers: NONE,
             }
-          }
-          return {
-            partitionIndex,
-            errorMessage: null,
-            leaderId: node.id,
-            leaderEpoch: engine.incarnation,
-            highWatermark: end,
-            currentVoters: [voter],
-            observers: [],
-          }
-        }),
-      })),
-      nodes: [{ nodeId: node.id, listeners: endpoints.map(({ name, advertised }) => ({ name, ...advertised })) }],
-    }
+          : unknown(partitionIndex),
+      (topicName, partitions) => ({ topicName, partitions }),
+    )
+    const listeners = endpoints.map(({ name, advertised }) => ({ name, ...advertised }))
+    return { errorMessage: null, topics, nodes: [{ nodeId: node.id, listeners }] }
   },
 
   onError: (_request, errorCode) => ({ errorCode, errorMessage: null, topics: [], nodes: [] }),
+}
+
+function unknown(partitionIndex: number): PartitionResult {
+  const errorCode = KafkaError.UNKNOWN_TOPIC_OR_PARTITION
+  return {
+    partitionIndex,
+    errorCode,
+    errorMessage: null,
+    leaderId: NO_LEADER,
+    leaderEpoch: 0,
+    highWatermark: 0,
+    currentVoters: NONE,
+    observers: NONE,
+  }
 }

@@ -6,8 +6,7 @@ import { DescribeProducers } from '../../protocol/messages/61-describe-producers
 import type { DescribeProducersRequest, DescribeProducersResponse } from '../../protocol/messages/61-describe-producers.ts'
 import { topicNameProblem } from '../cluster/topic-names.ts'
 import { errorText } from '../../protocol/error-text.ts'
-import { inTurns } from './in-turns.ts'
-import { namedPartitions } from './named-partitions.ts'
+import { answerPartitions, namedPartitions } from './named-partitions.ts'
 import { missingLogError } from './partition-leaders.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
@@ -22,20 +21,22 @@ export const describeProducers: ApiHandler<DescribeProducersRequest, DescribePro
   versions: [0, 0],
 
   async handle(request, broker) {
-    const named = namedPartitions(
+    const named = await namedPartitions(
       request.topics.map(({ name, partitionIndexes }) => [name, partitionIndexes]),
       partition => partition,
       broker,
     )
     let left = PRODUCERS_MAX
-    const topics = await inTurns(named, broker.env.clock, async ([name, partitions]) => ({
-      name,
-      partitions: await inTurns(partitions.keys(), broker.env.clock, partitionIndex => {
+    const topics = await answerPartitions(
+      named,
+      broker,
+      (name, partitionIndex) => {
         const result = describe(name, partitionIndex, broker)
         left -= result.activeProducers.length
         return left < 0 ? refused(partitionIndex, KafkaError.POLICY_VIOLATION, TOO_MANY) : result
-      }),
-    }))
+      },
+      (name, partitions) => ({ name, partitions }),
+    )
     return { topics }
   },
 

@@ -1,23 +1,53 @@
+import { Turns } from '../../storage/turns.ts'
 import { RequestLimitError } from '../server/handler.ts'
+import { groupsInTurns } from './in-turns.ts'
 import type { Broker } from './services.ts'
 
+/** The partitions of a request by topic and index. */
+export type NamedPartitions<Partition> = ReadonlyMap<string, ReadonlyMap<number, Partition>>
+
+/** The clock is read once for so many partitions. */
+const STEP_PARTITIONS = 256
+
 /**
- * Returns the partitions of a request by topic and index. If a partition is named twice, the last entry counts. Throws RequestLimitError if
- * the request names more partitions than the broker can have, because the response could be much larger than the request.
+ * Collects the partitions of a request, in turns of the event loop. If a partition is named twice, the last entry counts. Rejects with
+ * RequestLimitError if the request names more partitions than the broker can have, because the response could be much larger than the request.
  */
-export function namedPartitions<Partition>(
+export async function namedPartitions<Partition>(
   topics: Iterable<readonly [topic: string, partitions: readonly Partition[]]>,
   indexOf: (partition: Partition) => number,
-  { config }: Broker,
-): ReadonlyMap<string, ReadonlyMap<number, Partition>> {
+  { config, env }: Broker,
+): Promise<NamedPartitions<Partition>> {
   const named = new Map<string, Map<number, Partition>>()
+  const turns = new Turns(env.clock)
   let count = 0
   for (const [topic, partitions] of topics) {
-    count += partitions.length
-    if (count > config['broker.partitions.max']) throw new RequestLimitError('the request names more partitions than the broker may have')
+    if (count + partitions.length > config['broker.partitions.max']) {
+      throw new RequestLimitError('the request names more partitions than the broker may have')
+    }
+    if (turns.isOver) await turns.next()
     const known = named.get(topic) ?? new Map<number, Partition>()
     named.set(topic, known)
-    for (const partition of partitions) known.set(indexOf(partition), partition)
+    for (const partition of partitions) {
+      if (++count % STEP_PARTITIONS === 0 && turns.isOver) await turns.next()
+      known.set(indexOf(partition), partition)
+    }
   }
   return named
+}
+
+/** Answers each partition, in turns of the event loop. `topicResult` combines the answers of a topic. */
+export async function answerPartitions<Partition, Answer, Result>(
+  named: NamedPartitions<Partition>,
+  { env }: Broker,
+  answer: (topic: string, partition: Partition) => Answer | Promise<Answer>,
+  topicResult: (topic: string, answers: readonly Answer[]) => Result,
+): Promise<Result[]> {
+  const answers = await groupsInTurns(
+    named,
+    ([, partitions]) => partitions.values(),
+    env.clock,
+    (partition, [topic]) => answer(topic, partition),
+  )
+  return Array.from(named.keys(), (topic, i) => topicResult(topic, answers[i]!))
 }

@@ -3,7 +3,7 @@
  * exchange is settled exactly once and nothing is thrown (P9): an unexpected failure is logged and becomes an error code.
  */
 import { KafkaError } from '../../protocol/errors.ts'
-import { decodeRequestHeader, encodeResponseFrame } from '../../protocol/messages/header.ts'
+import { decodeRequestHeader, encodeResponseFrame, encodeResponseFrameInSteps } from '../../protocol/messages/header.ts'
 import type { RequestHeader } from '../../protocol/messages/header.ts'
 import { Produce } from '../../protocol/messages/00-produce.ts'
 import { Fetch } from '../../protocol/messages/01-fetch.ts'
@@ -13,7 +13,7 @@ import { BudgetError } from '../../protocol/wire/protocol-error.ts'
 import { defaultBudgetBytes } from '../../protocol/wire/reader.ts'
 import type { Clock } from '../../storage/env.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
-import { inOwnTurn } from '../../storage/turns.ts'
+import { Turns, inOwnTurn } from '../../storage/turns.ts'
 import { RequestLimitError } from './handler.ts'
 import type { RequestContext } from './handler.ts'
 import type { Logger, RateLimiter } from '../logging/logging.ts'
@@ -92,9 +92,11 @@ interface Entry {
 
 /**
  * Estimated heap bytes of an ordinary request, which is decoded and handled when it arrives. A larger one has thousands of elements: it waits
- * for `LargeRequests`, and is decoded, handled and encoded in separate turns of the event loop, so that other clients are served in between.
+ * for `LargeRequests`, and is decoded, handled and encoded in turns of its own, so that other clients are served in between.
  */
 const ordinary = { budgetBytes: 512 * 1024 }
+/** How long one turn encodes a large response. */
+const encodingTurnMs = 10
 /** How long a large request may wait for records. */
 const largeWaitMsMax = 500
 /** The limit for clients; docs/COMPATIBILITY.md gives it in partitions. A handler takes up to 10 ms of one turn for each MiB. */
@@ -159,7 +161,7 @@ export class Dispatcher {
     const { api } = handler
     exchange.apiName = api.name
     if ((apiKey === produceKey || handler.carriesBatches === true) && exchange.connection !== null) exchange.ownMemory(frame)
-    const call: Call = { exchange, entry, correlationId, startedMs, request: undefined, isLarge: false, busyMs: 0 }
+    const call: Call = { exchange, entry, correlationId, startedMs, request: undefined, isLarge: false, isCharged: false, busyMs: 0 }
     const [first, last] = handler.versions
     const supported = apiVersion >= first && apiVersion <= last
     if (!supported && apiKey === apiVersionsKey) return this.#downgrade(call)
@@ -285,7 +287,7 @@ export class Dispatcher {
   #answer(call: Call, response: unknown): void {
     const { handler, firstError } = call.entry
     const errorCode = firstError(response)
-    const { verdicts, clock } = this.#options
+    const { verdicts } = this.#options
     const isVerdict =
       verdicts !== undefined && (verdicts.apis.has(handler.api.key) || (errorCode !== 0 && firstError(response, verdicts.errorCodes) !== 0))
     if (isVerdict) {
@@ -296,8 +298,7 @@ export class Dispatcher {
         },
         error => this.#failed(call, error),
       )
-    } else if (call.isLarge) inOwnTurn(clock, () => this.#encode(call, response, errorCode))
-    else this.#encode(call, response, errorCode)
+    } else this.#encode(call, response, errorCode)
   }
 
   #encode(call: Call, response: unknown, errorCode: number): void {
@@ -307,19 +308,39 @@ export class Dispatcher {
       this.#throttle(call, 0)
       return exchange.finish(null)
     }
-    let chunks: Uint8Array[]
+    if (call.isLarge) return void this.#encodeLarge(call, response, errorCode).catch((error: unknown) => this.#failed(call, error))
     try {
-      const { api } = entry.handler
       const busySinceMs = this.#measuredMs()
-      chunks = encode(api, exchange.apiVersion, correlationId, response)
+      const chunks = encode(entry.handler.api, exchange.apiVersion, correlationId, response)
       call.busyMs += this.#measuredMs() - busySinceMs
-      const throttleTimeMs = this.#throttle(call, byteLength(chunks), response)
-      if (throttleTimeMs > 0) chunks = encode(api, exchange.apiVersion, correlationId, { ...response, throttleTimeMs })
+      this.#send(call, response, errorCode, chunks)
     } catch (error) {
-      return this.#failed(call, error)
+      this.#failed(call, error)
     }
-    this.#observe(call, errorCode, byteLength(chunks))
-    exchange.finish(chunks)
+  }
+
+  async #encodeLarge(call: Call, response: object, errorCode: number): Promise<void> {
+    const { exchange, entry, correlationId } = call
+    const steps = encodeResponseFrameInSteps(entry.handler.api, exchange.apiVersion, correlationId, response as never)
+    const turns = new Turns(this.#options.clock, encodingTurnMs)
+    await turns.next()
+    for (;;) {
+      const busySinceMs = this.#measuredMs()
+      const { done, value } = steps.next()
+      call.busyMs += this.#measuredMs() - busySinceMs
+      if (done === true) return this.#send(call, response, errorCode, value)
+      if (turns.isOver) await turns.next()
+    }
+  }
+
+  /** The pause for quotas depends on the size of the response, which is encoded again to tell the client. */
+  #send(call: Call, response: object, errorCode: number, chunks: readonly Uint8Array[]): void {
+    const bytes = byteLength(chunks)
+    const throttleTimeMs = call.isCharged ? 0 : this.#throttle(call, bytes, response)
+    call.isCharged = true
+    if (throttleTimeMs > 0) return this.#encode(call, { ...response, throttleTimeMs }, errorCode)
+    this.#observe(call, errorCode, bytes)
+    call.exchange.finish(chunks)
   }
 
   /** The time, if processor time is measured because there are quotas. */
@@ -425,6 +446,8 @@ interface Call {
   request: unknown
   /** See `ordinary`. */
   isLarge: boolean
+  /** Whether it was counted for the quotas. */
+  isCharged: boolean
   /** Processor time in milliseconds, if it is measured. */
   busyMs: number
 }

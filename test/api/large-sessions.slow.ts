@@ -116,6 +116,21 @@ async function transactionalProducer(topic: TestTopic) {
   }
 }
 
+test('a fetch of so many partitions that it takes several turns misses no record that comes meanwhile', limited, async () => {
+  const count = 9000
+  const topic = await createTopic(subject.client, { partitions: count })
+  const consumer = await Consumer.start(topic)
+  for (let partition = PARTITIONS; partition < count; partition++) consumer.offsets.set(partition, 0)
+  for (const partition of [count - 1, 0, 4500]) {
+    const written = write(topic, partition, `${partition}`)
+    const [news] = await Promise.all([consumer.fetch(waiting), written])
+    assert.deepEqual(valuesIn(news), [`${partition}`])
+    const full = await consumer.fetchInFull()
+    assert.deepEqual([full.length, valuesIn(full)], [count, [`${partition}`]])
+    consumer.consume(news)
+  }
+})
+
 test('a record wakes a fetch, whether it comes before or during the wait', limited, async () => {
   const topic = await newTopic()
   const consumer = await Consumer.start(topic)

@@ -5,8 +5,14 @@ import { readFileSync } from 'node:fs'
 import { suite, test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { errorName, isRetriable, KafkaError } from '../../protocol/errors.ts'
-import { decodeRequestHeader, requestHeaderVersion } from '../../protocol/messages/header.ts'
+import {
+  decodeRequestHeader,
+  encodeResponseFrame,
+  encodeResponseFrameInSteps,
+  requestHeaderVersion,
+} from '../../protocol/messages/header.ts'
 import { defaultOf, type FieldSpec } from '../../protocol/schema/field.ts'
+import { inOneTurn } from '../../storage/turns.ts'
 import { codecsOf, DECLARED_APIS, versionsOf } from './declared-apis.ts'
 
 interface Vector {
@@ -86,6 +92,12 @@ suite('golden vectors', () => {
           const short = Buffer.concat(encode(version, withoutDefaults(spec, expected)))
           equal(short.toString('hex'), hex, `${what} is encoded without its defaults`)
           equal(type === 'request' ? api.requestHeaderVersion(version) : api.responseHeaderVersion(version), header, `header of ${what}`)
+          if (type === 'request') continue
+          const frame = Buffer.concat(encodeResponseFrame(api, version, 7, expected))
+          for (const stepBytes of [1, 9, 40]) {
+            const inSteps = inOneTurn(encodeResponseFrameInSteps(api, version, 7, expected, stepBytes))
+            deepEqual(Buffer.concat(inSteps), frame, `${what} is encoded in steps of ${stepBytes} bytes`)
+          }
         }
       }
     })

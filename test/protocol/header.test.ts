@@ -1,10 +1,17 @@
 /** Whole frames, as they are sent over a connection. The golden vectors include headers that Java wrote. */
-import { deepEqual, equal, throws } from 'node:assert/strict'
+import { deepEqual, equal, ok, throws } from 'node:assert/strict'
 import { Buffer } from 'node:buffer'
 import { suite, test } from 'node:test'
+import { Fetch } from '../../protocol/messages/01-fetch.ts'
 import { Metadata } from '../../protocol/messages/03-metadata.ts'
 import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
-import { decodeRequestHeader, decodeResponseFrame, encodeRequestFrame, encodeResponseFrame } from '../../protocol/messages/header.ts'
+import {
+  decodeRequestHeader,
+  decodeResponseFrame,
+  encodeRequestFrame,
+  encodeResponseFrame,
+  encodeResponseFrameInSteps,
+} from '../../protocol/messages/header.ts'
 import { ProtocolError } from '../../protocol/wire/protocol-error.ts'
 import { hex } from './declared-apis.ts'
 
@@ -31,6 +38,32 @@ suite('frames', () => {
       throws(() => decodeResponseFrame(Metadata, version, 8, frame), ProtocolError)
     }
   })
+
+  for (const [topics, partitions] of [
+    [1, 5000],
+    [5000, 1],
+    [70, 70],
+  ]) {
+    test(`a response with ${topics} topics of ${partitions} partitions is encoded in steps, beside others and without a copy of its records`, () => {
+      const batch = Buffer.alloc(600, 1)
+      const responses = Array.from({ length: topics }, (_, topic) => ({
+        topic: `topic-${topic}`,
+        partitions: Array.from({ length: partitions }, (__, partitionIndex) => ({
+          partitionIndex,
+          highWatermark: topic,
+          records: [batch],
+        })),
+      }))
+      const steps = encodeResponseFrameInSteps(Fetch, 12, 9, { responses }, 4096)
+      let count = 0
+      let step = steps.next()
+      for (; !step.done; step = steps.next()) encodeResponseFrame(ApiVersions, 3, count++, { apiKeys: [] })
+      const frame = withoutLength(step.value)
+      ok(frame.equals(withoutLength(encodeResponseFrame(Fetch, 12, 9, { responses }))))
+      ok(count > frame.length / 5000, `${count} steps`)
+      equal(step.value.filter(chunk => chunk === batch).length, topics * partitions)
+    })
+  }
 
   test('ApiVersions answers with the header of version 0 in all versions', () => {
     for (let version = 0; version <= 4; version++) {
