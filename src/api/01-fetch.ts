@@ -41,8 +41,8 @@ const ERROR_SINCE = 7
 const TOPIC_IDS_SINCE = 13
 const FINAL_EPOCH = -1
 const INITIAL_EPOCH = 0
-/** A fetch of more partitions opens its session, reads, and makes its response in separate turns of the event loop. */
-const READS_IN_ONE_TURN = 8192
+/** A request that names more partitions opens its session, reads, and makes its response in separate turns of the event loop. */
+const PARTITIONS_IN_ONE_TURN = 8192
 
 export const fetch: ApiHandler<FetchRequest, FetchResponse> = {
   api: Fetch,
@@ -56,7 +56,7 @@ export const fetch: ApiHandler<FetchRequest, FetchResponse> = {
     const quotaBytesMax = broker.quotas.fetchBytesMax(context)
     const maxBytes = Math.max(0, Math.min(request.maxBytes, broker.config['fetch.max.bytes'], context.answerBytesMax, quotaBytesMax))
     const ends = CurrentEnds.of(context.signal, broker.env.clock)
-    const finish = inNextTurnIfMany(reads, broker, () => {
+    const finish = inNextTurnIfMany(request, broker, () => {
       ends.answered()
       return respond(reads, session, incremental, broker, context)
     })
@@ -72,7 +72,7 @@ export const fetch: ApiHandler<FetchRequest, FetchResponse> = {
     const watchOthers: CollectOptions['watchOthers'] = incremental
       ? added => session!.parked.watch(added === null ? null : read => added(admit(read)))
       : undefined
-    const give = inNextTurnIfMany(reads, broker, () => {
+    const give = inNextTurnIfMany(request, broker, () => {
       begin(reads, isolation, broker, context)
       preferReplicas(reads, request.rackId, broker, context)
       const startedMs = clock.monotonic()
@@ -109,8 +109,10 @@ export const fetch: ApiHandler<FetchRequest, FetchResponse> = {
 
 type Answer = () => FetchResponse | Promise<FetchResponse>
 
-function inNextTurnIfMany(reads: readonly PartitionFetch[], { env }: Broker, answer: Answer): Answer {
-  return reads.length <= READS_IN_ONE_TURN ? answer : () => new Turns(env.clock).next().then(answer)
+function inNextTurnIfMany({ topics }: FetchRequest, { env }: Broker, answer: Answer): Answer {
+  let count = 0
+  for (const { partitions } of topics) count += partitions.length
+  return count <= PARTITIONS_IN_ONE_TURN ? answer : () => new Turns(env.clock).next().then(answer)
 }
 
 function isolationOf({ isolationLevel }: FetchRequest): Isolation {

@@ -22,6 +22,8 @@ export class ParkedPartitions {
   #timer: Timer | null = null
   #isFetching = false
   #woken: ((read: PartitionFetch) => void) | null = null
+  /** Those that woke during this fetch while it was not watching. */
+  readonly #missed: PartitionFetch[] = []
 
   /** `all`: the partitions of the session. `wakeAll` must be called before one is removed. */
   constructor(clock: Clock, all: ReadonlyMap<string, PartitionFetch>) {
@@ -35,12 +37,14 @@ export class ParkedPartitions {
     this.#isolation = isolation
     this.#access = access
     this.#isFetching = true
+    this.#missed.length = 0
     return [...(this.#awake ?? this.#all.values())]
   }
 
-  /** Calls `woken` for each partition that wakes, until it is replaced by null. */
+  /** Calls `woken` for each partition that wakes or has woken since `begin`, until it is replaced by null. */
   watch(woken: ((read: PartitionFetch) => void) | null): void {
     this.#woken = woken
+    if (woken !== null) for (const read of this.#missed.splice(0)) woken(read)
   }
 
   /** Ends a fetch. `told`: the partitions whose present state the client has after the response. */
@@ -68,7 +72,8 @@ export class ParkedPartitions {
     if (this.#awake === null || this.#awake.has(read)) return
     read.unwatch()
     this.#awake.add(read)
-    this.#woken?.(read)
+    if (this.#woken !== null) this.#woken(read)
+    else if (this.#isFetching) this.#missed.push(read)
   }
 
   /** Not allowed while a fetch is waiting. */

@@ -50,7 +50,7 @@ async function parkedSession(env: SimEnv) {
   const logs = all.map(partition => node.storage.log(topicId, partition))
   const watched = (): number[] => all.filter(partition => logs[partition]!.hasListeners)
   assert.deepEqual(watched(), all)
-  return { env, cluster, node, topicId, logs, connection, next, watched, close: () => send({ sessionId, sessionEpoch: -1 }) }
+  return { env, cluster, node, topicId, logs, connection, context, next, watched, close: () => send({ sessionId, sessionEpoch: -1 }) }
 }
 
 function scenario(name: string, body: (session: Awaited<ReturnType<typeof parkedSession>>) => Promise<void>): void {
@@ -67,6 +67,20 @@ scenario('a fetch looks only at the partitions with news', async ({ node, topicI
   await node.storage.produce(topicId, ['x'], 9)
   await next()
   assert.deepEqual([...visited], [9])
+})
+
+scenario('a record ends the wait of a fetch that was still looking for the end of another partition', async session => {
+  const { node, topicId, logs, context, next } = session
+  const looked = Promise.withResolvers<boolean>()
+  logs[0]!.refresh = () => looked.promise
+  context.signal = new AbortController().signal
+  const news = next({ ...waiting, topics: [{ topicId, partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1000 }] }] })
+  await node.storage.produce(topicId, ['x'], 9)
+  looked.resolve(true)
+  assert.deepEqual(
+    (await news).map(({ partitionIndex }) => partitionIndex),
+    [9],
+  )
 })
 
 scenario('the move of a topic ends the wait', async ({ cluster, topicId, next, watched }) => {
