@@ -9,10 +9,13 @@ import type { DeleteRecordsOutcome } from '../../storage/topic/delete-records.ts
 import { obstacleTo } from '../../storage/journal/obstacles.ts'
 import { assertNever } from '../../storage/types.ts'
 import { answerPartitions, namedPartitions } from './named-partitions.ts'
+import type { NamedPartitions } from './named-partitions.ts'
 import { missingLogError } from './partition-leaders.ts'
+import { inOrder } from './routing.ts'
 import type { ApiHandler, Broker } from './services.ts'
 import { loggedRefusal } from './unexplained.ts'
 
+type AskedPartition = DeleteRecordsRequest['topics'][number]['partitions'][number]
 type PartitionResult = DeleteRecordsResponse['topics'][number]['partitions'][number]
 
 const HIGH_WATERMARK = -1
@@ -24,25 +27,13 @@ export const deleteRecords: ApiHandler<DeleteRecordsRequest, DeleteRecordsRespon
   api: DeleteRecords,
   versions: [0, 2],
 
-  async handle(request, broker) {
-    const named = await namedPartitions(
+  handle(request, broker, context) {
+    const naming = namedPartitions(
       request.topics.map(({ name, partitions }) => [name, partitions]),
       ({ partitionIndex }) => partitionIndex,
       broker,
     )
-    const { promise: late, resolve } = Promise.withResolvers<'late'>()
-    const timer = broker.env.clock.schedule(Math.max(TIMEOUT_MIN_MS, request.timeoutMs), () => resolve('late'))
-    const topics = await answerPartitions(
-      named,
-      broker,
-      async (name, { partitionIndex, offset }): Promise<PartitionResult> => {
-        const outcome = await Promise.race([remove(broker, name, partitionIndex, offset), late])
-        if (typeof outcome === 'object') return { partitionIndex, lowWatermark: outcome.logStartOffset }
-        return { partitionIndex, lowWatermark: NO_LOW_WATERMARK, errorCode: outcome === 'late' ? KafkaError.REQUEST_TIMED_OUT : outcome }
-      },
-      (name, partitions) => ({ name, partitions }),
-    ).finally(() => timer.cancel())
-    return { topics }
+    return inOrder(context, naming, named => removeAll(named, request, broker))
   },
 
   onError: (request, errorCode) => ({
@@ -51,6 +42,26 @@ export const deleteRecords: ApiHandler<DeleteRecordsRequest, DeleteRecordsRespon
       partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, lowWatermark: NO_LOW_WATERMARK, errorCode })),
     })),
   }),
+}
+
+async function removeAll(
+  named: NamedPartitions<AskedPartition>,
+  request: DeleteRecordsRequest,
+  broker: Broker,
+): Promise<DeleteRecordsResponse> {
+  const { promise: late, resolve } = Promise.withResolvers<'late'>()
+  const timer = broker.env.clock.schedule(Math.max(TIMEOUT_MIN_MS, request.timeoutMs), () => resolve('late'))
+  const topics = await answerPartitions(
+    named,
+    broker,
+    async (name, { partitionIndex, offset }): Promise<PartitionResult> => {
+      const outcome = await Promise.race([remove(broker, name, partitionIndex, offset), late])
+      if (typeof outcome === 'object') return { partitionIndex, lowWatermark: outcome.logStartOffset }
+      return { partitionIndex, lowWatermark: NO_LOW_WATERMARK, errorCode: outcome === 'late' ? KafkaError.REQUEST_TIMED_OUT : outcome }
+    },
+    (name, partitions) => ({ name, partitions }),
+  ).finally(() => timer.cancel())
+  return { topics }
 }
 
 /** Returns the new log start or an error code. */

@@ -22,6 +22,8 @@ import { topicError } from '../cluster/topic-outcome.ts'
 import type { TopicError } from '../cluster/topic-outcome.ts'
 import { inTurns } from './in-turns.ts'
 import { namedPartitions } from './named-partitions.ts'
+import type { NamedPartitions } from './named-partitions.ts'
+import { inOrder } from './routing.ts'
 import type { ApiHandler, Broker } from './services.ts'
 
 type AskedPartition = AlterPartitionReassignmentsRequest['topics'][number]['partitions'][number]
@@ -31,25 +33,13 @@ export const alterPartitionReassignments: ApiHandler<AlterPartitionReassignments
   api: AlterPartitionReassignments,
   versions: [0, 1],
 
-  async handle(request, broker) {
-    const { allowReplicationFactorChange } = request
-    const named = await namedPartitions(
+  handle(request, broker, context) {
+    const naming = namedPartitions(
       request.topics.map(({ name, partitions }) => [name, partitions]),
       ({ partitionIndex }) => partitionIndex,
       broker,
     )
-    let count = 0
-    for (const partitions of named.values()) count += partitions.size
-    if (count > CHANGES_PER_REQUEST_MAX) {
-      return { allowReplicationFactorChange, errorCode: KafkaError.POLICY_VIOLATION, errorMessage: EXCESSIVE_BATCH, responses: [] }
-    }
-    const brokerIds = assignableBrokers(broker.journal.state, broker.node.id)
-    const call: Call = { broker, brokerIds, mayChangeFactor: allowReplicationFactorChange, named, before: broker.journal.state }
-    const responses = await inTurns(named, broker.env.clock, async ([name, partitions]) => ({
-      name,
-      partitions: await reassign(name, [...partitions.values()], call),
-    }))
-    return { allowReplicationFactorChange, errorMessage: null, responses }
+    return inOrder(context, naming, named => reassignAll(named, request, broker))
   },
 
   onError: (_request, errorCode) => ({ errorCode, errorMessage: null, responses: [] }),
@@ -61,7 +51,27 @@ interface Call {
   readonly brokerIds: ReadonlySet<number>
   readonly mayChangeFactor: boolean
   readonly before: JournalState
-  readonly named: ReadonlyMap<string, ReadonlyMap<number, AskedPartition>>
+  readonly named: NamedPartitions<AskedPartition>
+}
+
+async function reassignAll(
+  named: NamedPartitions<AskedPartition>,
+  request: AlterPartitionReassignmentsRequest,
+  broker: Broker,
+): Promise<AlterPartitionReassignmentsResponse> {
+  const { allowReplicationFactorChange } = request
+  let count = 0
+  for (const partitions of named.values()) count += partitions.size
+  if (count > CHANGES_PER_REQUEST_MAX) {
+    return { allowReplicationFactorChange, errorCode: KafkaError.POLICY_VIOLATION, errorMessage: EXCESSIVE_BATCH, responses: [] }
+  }
+  const brokerIds = assignableBrokers(broker.journal.state, broker.node.id)
+  const call: Call = { broker, brokerIds, mayChangeFactor: allowReplicationFactorChange, named, before: broker.journal.state }
+  const responses = await inTurns(named, broker.env.clock, async ([name, partitions]) => ({
+    name,
+    partitions: await reassign(name, [...partitions.values()], call),
+  }))
+  return { allowReplicationFactorChange, errorMessage: null, responses }
 }
 
 async function reassign(name: string, asked: readonly AskedPartition[], call: Call): Promise<PartitionResult[]> {

@@ -94,14 +94,18 @@ async function announced(
 }
 
 /** Runs `handle` after `waiting`, but before the later requests of the connection. */
-export async function inOrder(context: RequestContext, waiting: Promise<unknown>, handle: () => unknown): Promise<unknown> {
+export async function inOrder<Value, Result>(
+  context: RequestContext,
+  waiting: Promise<Value>,
+  handle: (value: Value) => Result | Promise<Result>,
+): Promise<Result> {
   const release = context.holdLater()
-  const { promise, resolve, reject } = Promise.withResolvers<unknown>()
+  const { promise, resolve, reject } = Promise.withResolvers<Result>()
   try {
-    await waiting
+    const value = await waiting
     context.whenNotHeld(() => {
       try {
-        resolve(handle())
+        resolve(handle(value))
       } catch (error) {
         reject(error)
       }
