@@ -11,8 +11,8 @@ import type { TestBroker } from '../support/broker.ts'
 
 process.env['KAFKAJS_NO_PARTITIONER_WARNING'] = '1'
 
-/** So many that the log is worth a request for each, also on S3; smaller ones are left to the table. */
-const VALUE_BYTES = 160_000
+/** On S3 the log keeps a segment for each 64 KiB. A value must also pay for the small ones of its transaction and of the consumers' commits. */
+const VALUE_BYTES = 480_000
 const RETAINED_BYTES = 12 * VALUE_BYTES
 const args = [
   '--group-initial-rebalance-delay-ms',
@@ -24,7 +24,7 @@ const args = [
   '--cache-bytes',
   '0',
   '--cold-cache-bytes',
-  '1000000',
+  `${6 * VALUE_BYTES}`,
   '--lane-retention-bytes',
   `${RETAINED_BYTES}`,
 ]
