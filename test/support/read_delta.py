@@ -243,6 +243,18 @@ def vacuum(command, commit_properties):
             return paths
 
 
+def until_no_conflict(table, job):
+    """Runs a job again that has met a merge or a flush, as docs/OTHER-PROGRAMS.md tells users to."""
+    from deltalake.exceptions import CommitFailedError
+
+    for tries_left in reversed(range(30)):
+        try:
+            return job(delta_table(table))
+        except CommitFailedError as error:
+            if tries_left == 0 or "concurrent" not in str(error):
+                raise
+
+
 def change(command):
     from deltalake import CommitProperties
 
@@ -256,9 +268,11 @@ def change(command):
     if op == "vacuum":
         return vacuum(command, patient)
     if op == "delete":
-        return dt.delete(command["where"], commit_properties=patient)
+        return until_no_conflict(command["table"], lambda dt: dt.delete(command["where"], commit_properties=patient))
     if op == "update":
-        return dt.update(updates=command["set"], predicate=command["where"], commit_properties=patient)
+        return until_no_conflict(
+            command["table"], lambda dt: dt.update(updates=command["set"], predicate=command["where"], commit_properties=patient)
+        )
     if op == "checkpoint":
         return dt.create_checkpoint()
     if op == "properties":
