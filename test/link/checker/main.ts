@@ -140,6 +140,10 @@ before(async () => {
 })
 
 after(async () => {
+  // A broker that has ended by itself explains a failure better than its clients do.
+  for (const { process: child, log } of brokers) {
+    if (child.exitCode !== null) console.error(`a broker ended with ${child.exitCode}: ${JSON.stringify(log.slice(-5))}`)
+  }
   for (const child of children) child.kill('SIGKILL')
   await Promise.all([source?.close(), target?.close()])
   await Promise.all([...brokers.map(broker => broker.kill()), kafka?.stop()])
