@@ -67,7 +67,7 @@ async function one(asked: Asked, broker: Broker, { apiVersion }: RequestContext)
   return results(asked, () => knownSince(FENCED_SINCE, apiVersion, errorCode))
 }
 
-/** Gives the error code for each partition of a topic. */
+/** Looks up the topic once. Returns a function from a partition index to its error code. */
 function problemsOf(broker: Broker, topic: string, fromClient: boolean): (partition: number) => number {
   const found = broker.topics.byName(topic)
   const isForbidden = fromClient && isInternalTopic(topic)
