@@ -256,5 +256,11 @@ test('commits are there after the broker was killed', async () => {
   await eventually('all', () => member.seen.length === 7)
   await member.stop()
   await broker.crash()
-  assert.deepEqual(await committed(groupId, topic), [7])
+  // The admin client of kafkajs does not repeat the request while the coordinator loads.
+  const loaded = await eventually('the loaded group', () =>
+    committed(groupId, topic).catch(error => {
+      if (error.type !== 'GROUP_LOAD_IN_PROGRESS') throw error
+    }),
+  )
+  assert.deepEqual(loaded, [7])
 })
