@@ -140,9 +140,10 @@ before(async () => {
 })
 
 after(async () => {
-  // A broker that has ended by itself explains a failure better than its clients do.
-  for (const { process: child, log } of brokers) {
-    if (child.exitCode !== null) console.error(`a broker ended with ${child.exitCode}: ${JSON.stringify(log.slice(-5))}`)
+  // A broker that stops by itself explains a failure better than its clients do. It may not have ended yet.
+  for (const [id, { process: child, log }] of brokers.entries()) {
+    if (child.exitCode !== null || log.some(({ level }) => level === 'fatal'))
+      console.error(`broker ${id} has stopped by itself: ${JSON.stringify(log.slice(-20))}`)
   }
   for (const child of children) child.kill('SIGKILL')
   await Promise.all([source?.close(), target?.close()])
