@@ -66,17 +66,17 @@ export class Kafka {
   /** Producers give up on these topics, which are deleted. */
   readonly abandoned = new Set<string>()
   readonly #clock: Clock
-  readonly #anyBroker: Route
+  readonly anyBroker: Route
   readonly #idle = new Map<number, Connection[]>()
 
   constructor(clock: Clock, anyPort: () => number | undefined) {
     this.#clock = clock
-    this.#anyBroker = async () => anyPort()
+    this.anyBroker = async () => anyPort()
   }
 
   async producer(transactionalId: string | null): Promise<Producer> {
-    const route = transactionalId === null ? this.#anyBroker : this.#coordinatorOf(1, transactionalId)
-    const ids = await this.#call(route, InitProducerId, 4, { transactionalId, transactionTimeoutMs: 900_000 })
+    const route = transactionalId === null ? this.anyBroker : this.coordinatorOf(1, transactionalId)
+    const ids = await this.call(route, InitProducerId, 4, { transactionalId, transactionTimeoutMs: 900_000 })
     return { transactionalId, producerId: ids.producerId, producerEpoch: ids.producerEpoch }
   }
 
@@ -88,7 +88,7 @@ export class Kafka {
       () =>
         this.abandoned.has(name) ? Promise.reject(new Refused(`${name} is deleted`)) : route()
     if (transactionalId !== null)
-      await this.#call(unlessAbandoned(this.#coordinatorOf(1, transactionalId)), AddPartitionsToTxn, 3, {
+      await this.call(unlessAbandoned(this.coordinatorOf(1, transactionalId)), AddPartitionsToTxn, 3, {
         v3AndBelowTransactionalId: transactionalId,
         v3AndBelowProducerId: ids.producerId,
         v3AndBelowProducerEpoch: ids.producerEpoch,
@@ -96,7 +96,7 @@ export class Kafka {
       })
     const batch = encodeBatch({ ...ids, baseOffset: 0, baseSequence: 0, records, transactional: transactionalId !== null })
     const topicData = [{ name, partitionData: [{ index: partition, records: [batch] }] }]
-    const { responses } = await this.#call(unlessAbandoned(this.#leaderOf(place)), Produce, 11, {
+    const { responses } = await this.call(unlessAbandoned(this.leaderOf(place)), Produce, 11, {
       transactionalId,
       acks: -1,
       timeoutMs: 30_000,
@@ -109,22 +109,22 @@ export class Kafka {
   async end(producer: Producer, committed: boolean): Promise<void> {
     const transactionalId = producer.transactionalId!
     const request = { ...producer, transactionalId, committed }
-    await this.#call(this.#coordinatorOf(1, transactionalId), EndTxn, 3, request, committed ? 'NONE' : 'INVALID_TXN_STATE')
+    await this.call(this.coordinatorOf(1, transactionalId), EndTxn, 3, request, committed ? 'NONE' : 'INVALID_TXN_STATE')
   }
 
   /** Commits an offset of the group, in the transaction of the producer if it has one. */
   async commit(producer: Producer, { topic: name, partition }: Place, committedOffset: number): Promise<void> {
     const topics = [{ name, partitions: [{ partitionIndex: partition, committedOffset, committedMetadata: '' }] }]
     const { transactionalId } = producer
-    if (transactionalId === null) return void (await this.#call(this.#coordinatorOf(0, GROUP), OffsetCommit, 7, { groupId: GROUP, topics }))
+    if (transactionalId === null) return void (await this.call(this.coordinatorOf(0, GROUP), OffsetCommit, 7, { groupId: GROUP, topics }))
     const request = { ...producer, transactionalId, groupId: GROUP }
-    await this.#call(this.#coordinatorOf(1, transactionalId), AddOffsetsToTxn, 3, request)
-    await this.#call(this.#coordinatorOf(0, GROUP), TxnOffsetCommit, 3, { ...request, topics })
+    await this.call(this.coordinatorOf(1, transactionalId), AddOffsetsToTxn, 3, request)
+    await this.call(this.coordinatorOf(0, GROUP), TxnOffsetCommit, 3, { ...request, topics })
   }
 
   async committed(name: string, partitions: number): Promise<number[]> {
     const request = { groupId: GROUP, topics: [{ name, partitionIndexes: [...Array(partitions).keys()] }], requireStable: true }
-    const { topics } = await this.#call(this.#coordinatorOf(0, GROUP), OffsetFetch, 7, request)
+    const { topics } = await this.call(this.coordinatorOf(0, GROUP), OffsetFetch, 7, request)
     return topics[0]!.partitions.toSorted((a, b) => a.partitionIndex - b.partitionIndex).map(({ committedOffset }) => committedOffset)
   }
 
@@ -137,7 +137,7 @@ export class Kafka {
       if (this.#clock.monotonic() > untilMs) throw new Error(`a consumer of ${JSON.stringify(place)} stays at ${next} of ${end}`)
       const partitions = [{ partition: place.partition, fetchOffset: next, partitionMaxBytes: 1 << 20 }]
       const request = { maxWaitMs: 500, minBytes: 1, isolationLevel: 1, topics: [{ topic: place.topic, partitions }] }
-      const { responses } = await this.#call(this.#leaderOf(place), Fetch, 11, request, 'OFFSET_OUT_OF_RANGE')
+      const { responses } = await this.call(this.leaderOf(place), Fetch, 11, request, 'OFFSET_OUT_OF_RANGE')
       const fetched = responses[0]!.partitions[0]!
       if (fetched.errorCode !== 0) next = Math.max(next, await this.#offset(place, -2))
       const bytes = Buffer.concat([fetched.records ?? []].flat())
@@ -157,7 +157,7 @@ export class Kafka {
   /** Assigns all partitions of a topic to a broker. */
   async assign(name: string, partitions: number, nodeId: number): Promise<void> {
     const plan = Array.from({ length: partitions }, (_, partitionIndex) => ({ partitionIndex, replicas: [nodeId] }))
-    await this.#call(this.#anyBroker, AlterPartitionReassignments, 0, { topics: [{ name, partitions: plan }] })
+    await this.call(this.anyBroker, AlterPartitionReassignments, 0, { topics: [{ name, partitions: plan }] })
   }
 
   close(): void {
@@ -166,26 +166,26 @@ export class Kafka {
 
   async #offset(place: Place, timestamp: number): Promise<number> {
     const topics = [{ name: place.topic, partitions: [{ partitionIndex: place.partition, timestamp }] }]
-    const response = await this.#call(this.#leaderOf(place), ListOffsets, 5, { replicaId: -1, isolationLevel: 0, topics })
+    const response = await this.call(this.leaderOf(place), ListOffsets, 5, { replicaId: -1, isolationLevel: 0, topics })
     return response.topics[0]!.partitions[0]!.offset
   }
 
-  #leaderOf({ topic: name, partition }: Place): Route {
+  leaderOf({ topic: name, partition }: Place): Route {
     return async () => {
-      const metadata = await this.#send(await this.#anyBroker(), Metadata, 9, { topics: [{ name }], allowAutoTopicCreation: false })
+      const metadata = await this.#send(await this.anyBroker(), Metadata, 9, { topics: [{ name }], allowAutoTopicCreation: false })
       const leader = metadata?.topics[0]!.partitions.find(({ partitionIndex }) => partitionIndex === partition)?.leaderId
       return metadata?.brokers.find(({ nodeId }) => nodeId === leader)?.port
     }
   }
 
-  #coordinatorOf(keyType: number, key: string): Route {
+  coordinatorOf(keyType: number, key: string): Route {
     return async () => {
-      const found = await this.#send(await this.#anyBroker(), FindCoordinator, 3, { key, keyType })
+      const found = await this.#send(await this.anyBroker(), FindCoordinator, 3, { key, keyType })
       return found?.errorCode === 0 ? found.port : undefined
     }
   }
 
-  async #call<In, Out>(route: Route, api: Callable<In, Out>, version: number, request: NoInfer<In>, expected = 'NONE'): Promise<Out> {
+  async call<In, Out>(route: Route, api: Callable<In, Out>, version: number, request: NoInfer<In>, expected = 'NONE'): Promise<Out> {
     const untilMs = this.#clock.monotonic() + GIVE_UP_MS
     if (!firstErrors.has(api)) firstErrors.set(api, compileFirstError(api.response))
     for (let backOffMs = 50; ; backOffMs = Math.min(2 * backOffMs, 2000)) {

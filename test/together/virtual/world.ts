@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pino from 'pino'
 import { startBroker } from '../../../src/broker.ts'
+import type { BrokerParts, RunningBroker } from '../../../src/broker.ts'
 import { loadConfig } from '../../../src/config/load.ts'
 import type { Logger } from '../../../src/logging/logging.ts'
 import { Metrics } from '../../../src/metrics/metrics.ts'
@@ -54,12 +55,13 @@ export class VirtualWorld implements World, Network {
   readonly #folder = mkdtempSync(join(FAST_FOLDERS, 'bayou-together-'))
   readonly #stores = new Map<string, MemoryStore>()
   readonly #servers: ReturnType<typeof replaceSockets>
-  readonly #python: DeltaReader
+  readonly #python: DeltaReader | null
   readonly #trace: ((line: string) => void) | undefined
   /** Days pass on the wall clocks alone, so that they cost no heartbeats. */
   #skippedMs = 0
 
-  constructor(seed: number, python: DeltaReader, trace?: (line: string) => void) {
+  /** Without `python`, it runs no jobs. */
+  constructor(seed: number, python: DeltaReader | null, trace?: (line: string) => void) {
     this.env = new SimEnv(seed, usesFiles)
     this.#python = python
     this.#trace = trace
@@ -122,7 +124,7 @@ export class VirtualWorld implements World, Network {
   runJob(job: Job): Promise<Row[]> {
     const [url, store] = [...this.#stores].find(([path]) => job.table.startsWith(`${path}/`))!
     return runJob(
-      { env: this.env, python: this.#python, store, location: job.table.slice(url.length + 1), now: () => this.clock.now() },
+      { env: this.env, python: this.#python!, store, location: job.table.slice(url.length + 1), now: () => this.clock.now() },
       job,
     )
   }
@@ -131,15 +133,24 @@ export class VirtualWorld implements World, Network {
     return Promise.resolve(null)
   }
 
+  /** Returns the store as one broker reaches it. */
+  protected doorTo(store: ObjectStore, _nodeId: number): FaultyStore {
+    return new FaultyStore(store, this.env, USUAL)
+  }
+
+  protected startBroker(parts: BrokerParts): Promise<RunningBroker> {
+    return startBroker(parts)
+  }
+
   async #start(machine: Machine, ended: Promise<null>, url: string, nodeId: number, flags: Flags): Promise<Process> {
     const kafkaPort = 100 * (1 + [...this.#stores.keys()].indexOf(url)) + nodeId
     const httpPort = HTTP_PORTS_FROM + kafkaPort
     const own = { '--store': url, '--node-id': `${nodeId}`, '--listen': `127.0.0.1:${kafkaPort}`, '--http': `127.0.0.1:${httpPort}` }
     const { config, origins } = loadConfig({ flags: { ...flags, ...own, '--sql-scratch-dir': this.#folder }, environment: {} })
     const env = this.#envOf(machine)
-    const door = Object.assign(new FaultyStore(this.#stores.get(url)!, this.env, USUAL), { url })
+    const door = Object.assign(this.doorTo(this.#stores.get(url)!, nodeId), { url })
     const store = new RetryingStore(machine.store(door), env)
-    const running = await startBroker({ config, origins, env, store, log: this.#loggerOf(kafkaPort), metrics: new Metrics() })
+    const running = await this.startBroker({ config, origins, env, store, log: this.#loggerOf(kafkaPort), metrics: new Metrics() })
     const host: AnyHost = { broker: { process: machine }, running, connections: new Set() }
     this.hosts.push(host)
     void ended.then(() => host.connections.forEach(connection => connection.close()))

@@ -1,0 +1,53 @@
+/**
+ * What Bayou may ask of the store for each thing that a user waits for, at one size and at ten times that. The requests in a row decide the time
+ * on a bucket, and all requests decide the bill. The counts come from virtual time, so they are the same on every machine.
+ *
+ * Lower a budget when a change has earned it. `--test-name-pattern` chooses rows. With CHAINS=1, each test prints its requests in a row, and all its requests by kind.
+ */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { Bucket, longestChain } from './bucket.ts'
+import { scenes } from './scenes.ts'
+
+type Budget = readonly [size: number, inARow: number, requests: number, kilobytesRead: number]
+
+// oxfmt-ignore
+const budgets: Record<keyof typeof scenes, readonly [Budget, Budget]> = {
+  'start, by topics': [[50, 31, 93, 86], [500, 32, 91, 932]],
+  'start after a kill, by topics with unflushed records': [[50, 38, 350, 393], [500, 81, 2595, 3932]],
+  'stop, by topics with unflushed records': [[50, 26, 267, 0], [500, 284, 4454, 1619]],
+  'take-over until a record is acknowledged, by topics': [[50, 99, 9999, 9999], [500, 99, 9999, 9999]],
+  'first fetch after a kill, by unflushed segments': [[200, 28, 1248, 254], [2000, 253, 12048, 2445]],
+  'first record of a new topic, by other topics': [[50, 7, 7, 0], [500, 7, 7, 0]],
+  'join, by groups that join at once': [[5, 10, 13, 0], [50, 11, 15, 0]],
+  'commit, by partitions': [[5, 2, 2, 0], [50, 2, 2, 0]],
+  'commit of the same offsets, by partitions': [[5, 1, 1, 0], [50, 1, 1, 0]],
+  'transaction with offsets, by partitions': [[1, 5, 5, 0], [10, 9, 11, 0]],
+  'replay of 100,000 records, by partitions': [[5, 9, 60, 29000], [50, 20, 400, 290000]],
+  'sum of a column, by records': [[10000, 7, 34, 150], [100000, 9, 60, 2000]],
+  'an idle hour of three brokers, by topics, with a tenth as many groups': [[20, 20156, 31096, 848], [200, 99999, 99999, 99999]],
+}
+
+for (const [name, scene] of Object.entries(scenes))
+  for (const [size, ...budget] of budgets[name as keyof typeof scenes])
+    test(`${name}: ${size}`, async t => {
+      const bucket = new Bucket()
+      const requests = await bucket.run(() => scene(bucket, size).finally(() => bucket.cluster.end()))
+      const chain = longestChain(requests)
+      const counts = [chain.length, requests.length, Math.ceil(requests.reduce((sum, { readBytes }) => sum + readBytes, 0) / 1000)]
+      t.diagnostic(`${counts[0]} in a row, ${counts[1]} requests, ${counts[2]} kB read`)
+      if (process.env['CHAINS'] !== undefined) {
+        for (const { kind, key, startMs } of chain.slice(0, 300))
+          t.diagnostic(`${(startMs - chain[0]!.startMs).toFixed(0)} ms: ${kind} ${key}`)
+        const byKind = Map.groupBy(
+          requests,
+          ({ kind, key }) => `${kind} ${key.replace(/^(topics|lanes)\/[^/]+/, '$1/*').replace(/[^/]*$/, '')}`,
+        )
+        for (const [kind, some] of byKind) t.diagnostic(`${some.length} × ${kind}`)
+      }
+      assert.deepEqual(bucket.bugs, [])
+      assert.ok(
+        counts.every((count, n) => count <= budget[n]!),
+        `in a row, requests and kB read are ${counts.join(', ')}; the budget is ${budget.join(', ')}`,
+      )
+    })
