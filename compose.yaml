@@ -23,7 +23,7 @@ services:
 
   bayou:
     build: .
-    image: bayou:0.4.0
+    image: bayou:0.5.0
     pull_policy: build
     read_only: true
     # For SQL.

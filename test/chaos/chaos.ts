@@ -17,7 +17,7 @@ import { checkNoTableLeft, numberIn, retire } from './retire.ts'
 import { Round } from './round.ts'
 import type { Stage } from './round.ts'
 import { takeSample } from './sampler.ts'
-import { scriptOf, sequelOf } from './scripts.ts'
+import { SEQUEL, scriptOf } from './scripts.ts'
 import { MAIN } from './world.ts'
 import type { ChaosWorld } from './world.ts'
 
@@ -118,7 +118,7 @@ export class Chaos implements Stage {
     const spacing = this.#options.minutes / 2 / OLD_ROUNDS_MAX
     while (!this.#isOver || this.isOld || this.#parked.length > 0) {
       const parked = this.isOld ? undefined : this.#parked.pop()
-      if (parked !== undefined) await this.#play(parked, sequelOf(parked.erasures.length > 0))
+      if (parked !== undefined) await this.#play(parked, SEQUEL)
       else if (this.#isOver || (this.isOld && this.#begun >= Math.min(OLD_ROUNDS_MAX, PLAYERS + this.minute / spacing))) await sleep(1000)
       else {
         const number = ++this.#begun
@@ -141,7 +141,7 @@ export class Chaos implements Stage {
         await round.settle()
         return void this.#parked.push(round)
       }
-      if (round.played.at(-1) !== 'check' || !round.checksColumns) await this.#playLine(round, 'check')
+      if (round.played.at(-1) !== 'check') await this.#playLine(round, 'check')
     } catch (error) {
       await this.report.failRound(round, this.#seedOf(round.number), error, this.world)
       // The failure that it throws is reported above.
@@ -156,7 +156,7 @@ export class Chaos implements Stage {
     const { name, words } = parse(drawn)
     const hitsVeteran = ACCIDENTS.includes(name) && Number(words[0]) === this.world.veteran
     const line = hitsVeteran ? [name, this.#one(...NODE_IDS.filter(id => id !== this.world.veteran)), ...words.slice(1)].join(' ') : drawn
-    await round.prepare()
+    round.prepare()
     if (round.number > 0) round.played.push(line)
     this.report.event(`round ${round.number}: ${line}`)
     if ((await playLine(round, line)) !== SKIPPED) this.report.count(name, this.isOld)

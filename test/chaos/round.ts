@@ -1,7 +1,7 @@
 /** One script of the model on the long-lived clusters, with topics and a model of its own. */
 import { execFile } from 'node:child_process'
 import { objectsWith } from '../erase/search.ts'
-import { Run, Violation } from '../together/run.ts'
+import { Run } from '../together/run.ts'
 import type { Hosts, Printout } from '../together/run.ts'
 import { NUMBERS, numberIn } from './retire.ts'
 import type { ChaosWorld } from './world.ts'
@@ -39,17 +39,8 @@ export class Round extends Run {
   }
 
   /** To be called before each line. */
-  async prepare(): Promise<void> {
+  prepare(): void {
     this.backups = this.backups.filter(({ atMs }) => this.nowMs - atMs < RESTORABLE_MS)
-    this.checksColumns = !this.#stage.isOld
-    if (!this.#stage.isOld) return
-    // A broker of that release refuses a topic that another one has just made.
-    for (const { name } of this.main.topics.filter(({ deletion }) => deletion === null)) {
-      await this.eventually(60_000, async () => {
-        const answers = await Promise.all(Array.from({ length: this.main.size }, () => this.main.api('GET', `/topics/${name}`)))
-        if (answers.some(({ isDone }) => !isDone)) throw new Violation('a broker does not know a topic', name)
-      })
-    }
   }
 
   /** Notes what a check waits for. */

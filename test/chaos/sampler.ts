@@ -54,12 +54,12 @@ function folderOf({ key, bytes }: ObjectMeta): string {
   return `${third === '_delta_log' ? 'logs' : 'files'} of ${second.startsWith('__') ? 'internal topics' : 'the applications'}`
 }
 
-async function agesOf({ httpPort, isOld }: RealProcess): Promise<(readonly [string, number])[]> {
+async function agesOf({ httpPort }: RealProcess): Promise<(readonly [string, number])[]> {
   const read = (path: string): Promise<string | null> =>
     fetch(`http://127.0.0.1:${httpPort}${path}`, { signal: AbortSignal.timeout(ANSWER_MS) })
       .then(response => (response.ok ? response.text() : null))
       .catch(() => null)
-  const [metrics, listed] = await Promise.all([read('/metrics'), isOld ? null : read('/api/v1/duties')])
+  const [metrics, listed] = await Promise.all([read('/metrics'), read('/api/v1/duties')])
   const duties = listed === null ? [] : (JSON.parse(listed) as { duties: Duty[] }).duties
   const isOpen = ({ state, reason }: Duty): boolean => state !== 'idle' && reason !== 'the link is paused'
   return [

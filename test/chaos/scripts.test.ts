@@ -11,10 +11,6 @@ test('any ten rounds in a row draw every operation', () => {
   for (const first of seeds(1, 40)) assert.deepEqual(missingIn(seeds(first, 10).map(seed => scriptOf(seed, false))), [])
 })
 
-test('the earlier release gets all operations but two, and never compaction beside records without a key', () => {
-  const scripts = seeds(1, 200).map(seed => scriptOf(seed, true))
-  assert.deepEqual(missingIn(scripts), ['restoreCluster', 'derive'])
-  const texts = scripts.map(script => script.join('\n'))
-  assert.ok(texts.some(text => text.includes('policy=compact')))
-  assert.ok(!texts.some(text => /policy[= ]compact/.test(text) && text.includes('keyless')))
+test('the earlier release gets all operations but the restore of the cluster', () => {
+  assert.deepEqual(missingIn(seeds(1, 200).map(seed => scriptOf(seed, true))), ['restoreCluster'])
 })

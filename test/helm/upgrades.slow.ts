@@ -81,6 +81,13 @@ const upgrades: readonly Upgrade[] = [
     reusesValues: true,
     events: 'stop 1 96f43f0b, start 1 now, stop 0 96f43f0b, start 0 now',
   },
+  {
+    from: 'c1908370',
+    installed: { replicas: 2 },
+    changed: { replicas: 2 },
+    reusesValues: true,
+    events: 'stop 1 c1908370, start 1 now, stop 0 c1908370, start 0 now',
+  },
   { from: 'now', installed: {}, changed: { replicas: 2 }, reusesValues: true, events: 'start 1 now' },
 ]
 

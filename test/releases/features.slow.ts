@@ -1,5 +1,5 @@
 /**
- * What a release stored for `auto`, current-state tables, erasures, kept topics and links opens whole after a kill, and its backups can be
+ * What a release stored for `auto`, current-state tables, erasures, kept topics, links and derived topics opens whole after a kill, and its backups can be
  * restored. The commands are the release's own, also against the new broker. Most of the time passes while erasures wait for their tables.
  */
 import assert from 'node:assert/strict'
@@ -181,7 +181,7 @@ for (const release of testedReleases.filter(({ format }) => format >= 4)) {
       assert.deepEqual(await now.side.read('later'), await now.side.read('payments'))
     })
 
-    test('its current-state table of two tables is built again, or goes on with a warning', async t => {
+    test('its current-state table of two tables is built again, or goes on with a warning', { skip: release.format > 4 }, async t => {
       const { newStore, serve, slowly, expectTable } = worldOf(t, release)
       const store = await newStore()
       const change = (op: string, table: string, lsn: number, name: string) => ({
@@ -208,6 +208,47 @@ for (const release of testedReleases.filter(({ format }) => format >= 4)) {
       assert.equal(await flawsOf('rebuilt'), '')
       assert.match(await flawsOf('continued'), /merged without their table/)
       assert.deepEqual(now.errors(), [])
+    })
+
+    test('its derived topic goes on exactly once, through an upgrade and a rollback', { skip: release.format < 5 }, async t => {
+      const { newStore, serve, slowly, expectTable } = worldOf(t, release)
+      const store = await newStore()
+      const rows: [string, number][] = []
+      for (const [turn, age] of (['old', 'new', 'old', 'new'] as const).entries()) {
+        const { side, api, kill, errors } = await serve(store, age)
+        if (turn === 0) await side.create('payments', 1, auto)
+        await side.send('payments', payment(`large-${turn}`, 10 + turn, { note: secret }), payment(`small-${turn}`, 1, { note: secret }))
+        if (turn === 0)
+          await api.call('POST /derived-topics', { name: 'large', sql: 'SELECT * EXCLUDE (note) FROM payments WHERE amount > 5' })
+        rows.push([`large-${turn}`, 10 + turn])
+        await expectTable(`${store}/topics/large`, rows)
+        const values = await slowly('the records', () => side.values('large').then(all => all.length >= rows.length && all))
+        assert.deepEqual(
+          values,
+          rows.map(([name, amount]) => JSON.stringify({ name, amount })),
+        )
+        assert.deepEqual(errors(), [])
+        await kill()
+      }
+    })
+
+    test('its fingerprints keep an erased record out of a restore', { skip: release.format < 5 }, async t => {
+      const { newStore, serve, oldCommand } = worldOf(t, release)
+      const [store, target, copy] = [await newStore(), await newStore(), await newStore()]
+      const old = await serve(store, 'old')
+      await old.side.create('payments', 1, auto)
+      await old.side.send('payments', payment(secret, 2), payment('ann', 1))
+      await oldCommand(`backup create ${target} --store ${store}`)
+      // The erasure finds no record any more, so only the fingerprint of the key tells the restore what to erase.
+      await old.side.admin.deleteTopicRecords({ topic: 'payments', partitions: [{ partition: 0, offset: '1' }] })
+      await old.receipt('payments', (await old.api.call('POST /topics/:topic/erasures', { topic: 'payments', keys: [secret] })).id)
+      await old.kill()
+
+      const restore = await output({}, `backup restore ${target} --store ${copy} --erasures-from ${store} --json`)
+      const { side, receipt, errors } = await serve(copy, 'new')
+      await receipt('payments', (JSON.parse(restore) as { erasures: { id: string }[] }).erasures[0]!.id)
+      assert.equal((await side.read('payments')).map(({ key }) => key).join(), 'ann')
+      assert.deepEqual([await objectsWithSecret(copy), errors()], [[], []])
     })
 
     test('an erasure that it has begun is finished, also in a restore of a backup from before', async t => {

@@ -16,6 +16,7 @@ export const releases: readonly Release[] = [
   { commit: 'f4b097e', format: 2 },
   { commit: 'f8bfe548', format: 3 },
   { commit: '96f43f0b', format: 4 },
+  { commit: 'c1908370', format: 5 },
 ]
 
 export const lastRelease: Release = releases.at(-1)!

@@ -46,11 +46,9 @@ async function checkTopic(run: Run, held: Held): Promise<void> {
   const rows = await run.eventually(run.hasOptimized ? REPAIR_MS : 0, () => checkTable(run, held))
   learn(topic, consumed, rows)
   run.checkedRecords += consumed.length
-  if (run.checksColumns) {
-    await run.eventually(REPAIR_MS, () => checkTyped(run, held))
-    await checkCurrent(run, held)
-    markMerged(topic)
-  }
+  await run.eventually(REPAIR_MS, () => checkTyped(run, held))
+  await checkCurrent(run, held)
+  markMerged(topic)
   await searchErased(run, held)
   await checkDerived(run, held)
   for (const [partition, offset] of (await cluster.kafka.committed(topic.name, topic.partitions)).entries()) {
@@ -99,10 +97,10 @@ async function checkTable(run: Run, held: Held): Promise<Found[]> {
   const isTyped = named || topic.configs['bayou.value.format'] === 'auto'
   const lacksValues = answer.warnings.some(warning => /\brows?\b/.test(warning))
   checkRecords('SQL', topic, answer.rows.map(placeOf))
-  if (run.checksColumns) checkColumns('SQL', topic, answer.rows, () => !isTyped || lacksValues)
+  checkColumns('SQL', topic, answer.rows, () => !isTyped || lacksValues)
   for (const [reader, read] of Object.entries({ 'delta-rs': rows, ...(ofIceberg && { PyIceberg: ofIceberg }) })) {
     checkRecords(reader, topic, read.map(placeOf))
-    if (run.checksColumns) checkColumns(reader, topic, read, ({ value }) => value !== null)
+    checkColumns(reader, topic, read, ({ value }) => value !== null)
   }
   return rows.map(placeOf)
 }
@@ -111,7 +109,6 @@ async function checkTable(run: Run, held: Held): Promise<Found[]> {
 async function queryAll(run: Run, held: Held): Promise<{ named: boolean; answer: Awaited<ReturnType<typeof query>> }> {
   const { topic } = held
   const isNamed = (): boolean =>
-    run.checksColumns &&
     topic.kind !== 'debezium' &&
     topic.records.some(({ fields, gone, mayLeave, isDoubtful }) => fields && !gone && mayLeave.length === 0 && !isDoubtful)
   const named = isNamed()

@@ -101,8 +101,6 @@ export class Run {
   backingUp: Promise<unknown> = Promise.resolve()
   /** For `bayou backup create --keep`. */
   backupsKept = 'forever'
-  /** Whether a check compares typed columns and the current state, besides the records. */
-  checksColumns = true
   /** The records that consumers have got in all checks. */
   checkedRecords = 0
   readonly #flags: Flags
