@@ -5,6 +5,7 @@ import type { default as Pretty } from 'pino-pretty'
 import type { Clock } from '../../storage/env.ts'
 import { printable, printableLines } from '../config/printable.ts'
 import type { Config } from '../config/settings.ts'
+import { standardOutput } from './output.ts'
 
 export type Logger = pino.Logger
 
@@ -22,14 +23,22 @@ export function createLogger(config: Pick<Config, 'log.level' | 'log.format'>, d
     // Errors are logged under any of these names. Without a serializer, an Error is logged as {}.
     serializers: { err: pino.stdSerializers.err, cause: pino.stdSerializers.err, error: pino.stdSerializers.err },
   }
-  // Synchronous, so that the last lines before an exit are not lost; the broker logs little.
   if (format === 'pretty' || (format === 'auto' && process.stdout.isTTY)) {
     // Loaded only when needed, since its modules take memory.
-    const pretty = createRequire(import.meta.url)('pino-pretty') as typeof Pretty
-    const stream = pretty({ sync: true, colorize: process.stdout.isTTY, singleLine: true, translateTime: 'SYS:HH:MM:ss.l' })
-    return pino({ ...options, hooks: { streamWrite: withPrintableValues } }, stream)
+    const { prettyFactory } = createRequire(import.meta.url)('pino-pretty') as typeof Pretty
+    const pretty = prettyFactory({ colorize: process.stdout.isTTY, singleLine: true, translateTime: 'SYS:HH:MM:ss.l' })
+    return onStandardOutput({ ...options, hooks: { streamWrite: line => pretty(withPrintableValues(line)) } })
   }
-  return pino({ ...options, hooks: { streamWrite: printableLines } }, destination ?? pino.destination({ fd: 1, sync: true }))
+  const json = { ...options, hooks: { streamWrite: printableLines } }
+  return destination === undefined ? onStandardOutput(json) : pino(json, destination)
+}
+
+function onStandardOutput(options: pino.LoggerOptions): Logger {
+  const output = standardOutput()
+  const log = pino(options, output)
+  if (options.level !== 'silent')
+    output.onDropped = lines => log.error({ lines }, 'lines of the log were dropped, because it could not be written')
+  return log
 }
 
 /** The pretty format parses each line and prints messages and stacks as they are, so JSON's escapes do not protect the terminal. */

@@ -1,6 +1,7 @@
-/** The metrics of the process: those of prom-client, and the load of the main thread. */
+/** The metrics of the process: those of prom-client, the load of the main thread, and the losses of the log. */
 import { Counter, collectDefaultMetrics } from 'prom-client'
 import type { Registry } from 'prom-client'
+import { droppedLogLines } from '../logging/output.ts'
 
 export function collectProcessMetrics(registry: Registry): void {
   collectDefaultMetrics({ register: registry })
@@ -11,6 +12,15 @@ export function collectProcessMetrics(registry: Registry): void {
     collect(): void {
       busy.reset()
       busy.inc(performance.eventLoopUtilization().active / 1000)
+    },
+  })
+  const dropped: Counter = new Counter({
+    name: 'bayou_log_lines_dropped_total',
+    help: 'Lines of the log that were dropped, because the standard output failed or was not read',
+    registers: [registry],
+    collect(): void {
+      dropped.reset()
+      dropped.inc(droppedLogLines())
     },
   })
 }
