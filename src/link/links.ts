@@ -20,6 +20,7 @@ import type { LinkParts } from './parts.ts'
 import type { LinkReport, SyncReport } from './reports.ts'
 import type { LinkRuntime, RunningLink } from './running-link.ts'
 import type { CreationRefusal } from './topic-guard.ts'
+import { loadInSlices } from '../runtime/load-in-slices.ts'
 
 /** A little more than the first coordinator waits for a source. */
 const REFRESH_MS = 4000
@@ -160,6 +161,7 @@ export class Links {
   }
 
   async #load(): Promise<void> {
+    await loadInSlices(this.#parts.env.clock, import.meta.url, './running-link.ts')
     const { LinkRuntime: Runtime } = await import('./running-link.ts')
     this.#runtime = new Runtime(this.#parts, this.#running)
     this.#follow()

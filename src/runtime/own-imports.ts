@@ -22,6 +22,9 @@ const folders: readonly Folder[] = [
   { url: `${posix.dirname(import.meta.resolve('zod'))}/`, ...compiled },
 ]
 
+/** The URLs of modules that are known to be loaded, with all that they import. */
+export const loadedModules = new Set<string>()
+
 /** Runs `load`, during which imports within these folders are resolved without the file system, and read without further checks. */
 export async function withOwnImportsResolved<T>(load: () => Promise<T>): Promise<T> {
   const hooks = registerHooks({
@@ -33,6 +36,7 @@ export async function withOwnImportsResolved<T>(load: () => Promise<T>): Promise
     load(url, context, next) {
       const folder = folderOf(url)
       if (folder === undefined) return next(url, context)
+      loadedModules.add(url)
       return { source: readFileSync(new URL(url), 'utf8'), format: folder.format, shortCircuit: true }
     },
   })

@@ -6,6 +6,7 @@ import { apiDialect } from '../gate/dialects.ts'
 import type { Routes, Service } from '../gate/route.ts'
 import type { AdminParts, BrokerParts } from './broker/parts.ts'
 import { AskReport } from './broker/report-request.ts'
+import { loadInSlices } from '../../runtime/load-in-slices.ts'
 
 export class Admin implements Service {
   readonly dialect = apiDialect
@@ -16,7 +17,7 @@ export class Admin implements Service {
 
   routes(): Promise<Routes> | null {
     const parts = this.#openParts()
-    return parts && (this.#routes ??= import('./broker/serve.ts').then(async ({ apiRoutes }) => apiRoutes(await parts)))
+    return parts && (this.#routes ??= parts.then(loadRoutes))
   }
 
   /** Answers other brokers. */
@@ -26,6 +27,7 @@ export class Admin implements Service {
       versions: [0, 0],
       handle: async ({ name, argument }) => {
         const parts = await this.#openParts()
+        if (parts !== null) await loadInSlices(parts.broker.env.clock, import.meta.url, './broker/reports.ts')
         const report = parts === null ? null : await (await import('./broker/reports.ts')).ownReport(parts, name, argument)
         return { json: Buffer.from(JSON.stringify(report)) }
       },
@@ -35,6 +37,16 @@ export class Admin implements Service {
 
   #openParts(): Promise<AdminParts> | null {
     const { started } = this
-    return started && (this.#parts ??= import('./broker/parts.ts').then(({ openParts }) => openParts(started)))
+    return started && (this.#parts ??= loadParts(started))
   }
+}
+
+async function loadParts(started: BrokerParts): Promise<AdminParts> {
+  await loadInSlices(started.broker.env.clock, import.meta.url, './broker/parts.ts')
+  return (await import('./broker/parts.ts')).openParts(started)
+}
+
+async function loadRoutes(parts: AdminParts): Promise<Routes> {
+  await loadInSlices(parts.broker.env.clock, import.meta.url, './broker/serve.ts')
+  return (await import('./broker/serve.ts')).apiRoutes(parts)
 }

@@ -2,6 +2,7 @@
 import { Counter } from 'prom-client'
 import type { Routes } from '../gate/route.ts'
 import type { CatalogParts, CatalogRoutes } from './routes.ts'
+import { loadInSlices } from '../../runtime/load-in-slices.ts'
 
 export class Catalog {
   readonly #parts: CatalogParts
@@ -34,6 +35,7 @@ export class Catalog {
   }
 
   async #open(): Promise<CatalogRoutes> {
+    await loadInSlices(this.#parts.broker.env.clock, import.meta.url, './routes.ts')
     const { CatalogRoutes: Loaded } = await import('./routes.ts')
     return new Loaded(this.#parts, {
       answered: (route, status) => this.#requests.inc({ route, status }),

@@ -23,6 +23,7 @@ import type { Routes } from '../gate/route.ts'
 import type { ExternalLookup } from './external-lookup.ts'
 import type { RegistryCopy } from './registry-copy.ts'
 import { SchemaMetrics } from './schema-metrics.ts'
+import { loadInSlices } from '../../runtime/load-in-slices.ts'
 
 export interface SchemasParts {
   readonly config: Config
@@ -97,6 +98,7 @@ export class Schemas implements SchemaLookup, LinkedRegistries {
 
   async read(path: string): Promise<unknown> {
     if (this.#isExternal) return await (await (this.#external ??= this.#openExternal())).read(path)
+    await loadInSlices(this.#parts.env.clock, import.meta.url, './serve.ts')
     const [{ readOwn }, registry] = await Promise.all([import('./serve.ts'), this.#registry()])
     return await readOwn({ registry, clock: this.#parts.env.clock, clusterId: this.#parts.clusterId }, path)
   }
@@ -104,6 +106,7 @@ export class Schemas implements SchemaLookup, LinkedRegistries {
   async linked(settings: RegistrySettings): Promise<RegistryCopy> {
     const { config, env, clusterId } = this.#parts
     if (this.#isExternal) throw new SourceError('the brokers have no registry of their own, because schema.registry.url names another')
+    await loadInSlices(env.clock, import.meta.url, './registry-copy.ts')
     const [{ RegistryCopy: Copy }, registry] = await Promise.all([import('./registry-copy.ts'), this.#registry()])
     return new Copy(settings, { registry, env, folder: config['link.config.dir'], clusterId })
   }
@@ -136,6 +139,7 @@ export class Schemas implements SchemaLookup, LinkedRegistries {
         unmatched: () => new ApiError(403, '40301', 'The built-in registry is off, because schema.registry.url names another.'),
       }
     const { env, log, clusterId } = this.#parts
+    await loadInSlices(env.clock, import.meta.url, './serve.ts')
     const [{ registryRoutes }, registry] = await Promise.all([import('./serve.ts'), this.#registry()])
     return registryRoutes({ registry, clock: env.clock, clusterId, log, metrics: this.#metrics })
   }
@@ -152,6 +156,7 @@ export class Schemas implements SchemaLookup, LinkedRegistries {
 
   async #openBuiltIn(): Promise<SchemaRegistry> {
     const { store, env, log, isReadOnly } = this.#parts
+    await loadInSlices(env.clock, import.meta.url, '../../../storage/schemas/registry.ts')
     const { openRegistry } = await import('../../../storage/schemas/registry.ts')
     const upstream = { copy: (ref: SchemaRef) => this.#copyFromLink(ref), refusal: () => this.#refusalOfLink() }
     const registry = openRegistry(store, env, { isReadOnly, warn: (message, err) => log.warn({ err }, message) }, upstream)

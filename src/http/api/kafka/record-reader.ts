@@ -5,6 +5,7 @@ import type { TopicRecord } from '../contract/records.ts'
 import type { RecordDecoder } from '../display/record-decoder.ts'
 import type { Context } from './calls.ts'
 import { recordAt, weightOf } from './record-json.ts'
+import { loadInSlices } from '../../../runtime/load-in-slices.ts'
 
 interface Reading {
   readonly topic: string
@@ -33,6 +34,7 @@ export async function readerOf({ topic, truncate, decode }: Reading, context: Co
 
 async function decoderOf(topic: string, { decoding, clock }: Context): Promise<RecordDecoder> {
   if (decoding === null) throw new ApiError(501, 'NEEDS_HTTP', 'decoding needs the HTTP port of a broker')
+  await loadInSlices(clock, import.meta.url, '../display/record-decoder.ts')
   const { RecordDecoder: Decoder } = await import('../display/record-decoder.ts')
   return new Decoder(decoding, clock, topic, await decoding.sources.subjectOf(topic))
 }
