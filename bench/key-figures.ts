@@ -252,7 +252,7 @@ function bursts(rate: string): Target {
       checks(
         ...besideKafka(run, `bursts-${rate}`, 'p50Ms', { label: 'p50', unit: 'ms', most: 1.3 }),
         ...besideKafka(run, `bursts-${rate}`, 'p99Ms', { label: 'p99', unit: 'ms', most: 1.5 }),
-        { label: 'worst', value: run.worstRatio(`bursts-${rate}`, 'p99Ms', 'kafka'), unit: '×', most: 3 },
+        { label: 'worst', value: run.ratios(`bursts-${rate}`, 'p99Ms', 'kafka')?.max, unit: '×', most: 3 },
       ),
   }
 }

@@ -1,6 +1,6 @@
 /**
- * A store that is far away: a reverse proxy in front of MinIO that holds every request back by a time drawn from a log-normal
- * distribution under a seed. The bytes pass unchanged (the signature covers the Host header, which MinIO takes as it comes).
+ * A store that is far away: a reverse proxy in front of MinIO that holds every request back by a time that is drawn
+ * under a seed. The bytes pass unchanged (the signature covers the Host header, which MinIO takes as it comes).
  *
  * The delay is a minimum: MinIO's own time runs within it, so that what a client sees is the distribution and not the sum of both.
  */
@@ -9,16 +9,24 @@ import { Agent, createServer, request } from 'node:http'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
 import { seededRandom } from '../test/support/env.ts'
+import { S3Model } from '../test/support/s3-model.ts'
+import type { RequestKind } from '../test/support/s3-model.ts'
 import { logNormal } from './stats.ts'
+
+/** Median and 99th percentile of a request. */
+export interface Latency {
+  readonly p50Ms: number
+  readonly p99Ms: number
+}
+
+type Model = Pick<S3Model, 'waitMs' | 'transferMs' | 'drawFailure'>
 
 export interface ProxyOptions {
   /** `http://host:port`. */
   readonly upstream: string
-  /** Median and 99th percentile of a request, ms. */
-  readonly p50Ms: number
-  readonly p99Ms: number
+  /** Without it, the proxy has the waits, the bandwidth and the failures of `S3Model`. */
+  readonly latency?: Latency
   readonly seed: number
 }
 
@@ -31,8 +39,9 @@ export interface RunningProxy {
 export async function serveProxy(options: ProxyOptions): Promise<RunningProxy> {
   const upstream = new URL(options.upstream)
   const agent = new Agent({ keepAlive: true, maxSockets: Number.POSITIVE_INFINITY })
-  const delayMs = logNormal(seededRandom(options.seed), options.p50Ms, options.p99Ms)
-  const server = createServer((incoming, outgoing) => forward(incoming, outgoing, upstream, agent, delayMs()))
+  const random = seededRandom(options.seed)
+  const model = options.latency === undefined ? new S3Model({ random }) : uniformModel(options.latency, random)
+  const server = createServer((incoming, outgoing) => forward(incoming, outgoing, upstream, agent, model))
   server.keepAliveTimeout = 60_000
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject)
@@ -43,8 +52,7 @@ export async function serveProxy(options: ProxyOptions): Promise<RunningProxy> {
 
 /** Runs the proxy in a process of its own, so that it shares no event loop with the code that measures. */
 export async function startProxy(options: ProxyOptions): Promise<RunningProxy> {
-  const flags = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)])
-  const child = spawn(process.execPath, [fileURLToPath(import.meta.url), ...flags], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const child = spawn(process.execPath, [fileURLToPath(import.meta.url), JSON.stringify(options)], { stdio: ['ignore', 'pipe', 'inherit'] })
   const stopWithUs = (): void => void child.kill('SIGKILL')
   process.once('exit', stopWithUs)
   const exited = new Promise<void>(resolve => child.once('exit', () => resolve()))
@@ -62,8 +70,24 @@ export async function startProxy(options: ProxyOptions): Promise<RunningProxy> {
   }
 }
 
-function forward(incoming: IncomingMessage, outgoing: ServerResponse, upstream: URL, agent: Agent, delayMs: number): void {
-  const due = performance.now() + delayMs
+/** Log-normal delays for all requests alike, without failures and without a limit on bandwidth. */
+function uniformModel({ p50Ms, p99Ms }: Latency, random: () => number): Model {
+  return { waitMs: logNormal(random, p50Ms, p99Ms), transferMs: () => 0, drawFailure: () => null }
+}
+
+function forward(incoming: IncomingMessage, outgoing: ServerResponse, upstream: URL, agent: Agent, model: Model): void {
+  const sentBytes = Number(incoming.headers['content-length'] ?? 0)
+  const startMs = performance.now()
+  const firstByteMs = startMs + model.transferMs('up', sentBytes, startMs) + model.waitMs(kindOf(incoming), sentBytes)
+  const at = (dueMs: number, task: () => void): void =>
+    dueMs <= performance.now() ? task() : void setTimeout(task, dueMs - performance.now())
+  const failure = model.drawFailure()
+  const refuse = (): void => {
+    const [status, code] = failure === 'slow-down' ? [503, 'SlowDown'] : [500, 'InternalError']
+    at(firstByteMs, () => outgoing.writeHead(status).end(`<Error><Code>${code}</Code></Error>`))
+  }
+  if (failure === 'slow-down' || failure === 'error-before') return void incoming.resume().once('end', refuse)
+
   const fail = (error: Error): void => void outgoing.destroy(error)
   const inner = request(
     {
@@ -77,12 +101,13 @@ function forward(incoming: IncomingMessage, outgoing: ServerResponse, upstream: 
     },
     answer => {
       answer.once('error', fail)
-      setTimeout(
-        () => {
+      if (failure !== null) return void answer.resume().once('end', refuse)
+      const readBytes = incoming.method === 'HEAD' ? 0 : Number(answer.headers['content-length'] ?? 0)
+      at(firstByteMs, () =>
+        at(performance.now() + model.transferMs('down', readBytes, performance.now()), () => {
           outgoing.writeHead(answer.statusCode ?? 502, answer.rawHeaders)
           answer.pipe(outgoing)
-        },
-        Math.max(0, due - performance.now()),
+        }),
       )
     },
   )
@@ -90,6 +115,12 @@ function forward(incoming: IncomingMessage, outgoing: ServerResponse, upstream: 
   // A client that hung up is not answered; what it sent may be stored all the same, as at a real store.
   incoming.once('error', error => inner.destroy(error))
   incoming.pipe(inner)
+}
+
+function kindOf({ method, url = '' }: IncomingMessage): RequestKind {
+  if (/[?&]list-type=/.test(url)) return 'LIST'
+  if (method === 'DELETE' || /[?&]delete\b/.test(url)) return 'DELETE'
+  return method === 'GET' || method === 'HEAD' ? method : 'PUT'
 }
 
 function portOf(server: Server): number {
@@ -106,15 +137,7 @@ async function close(server: Server, agent: Agent): Promise<void> {
 }
 
 if (import.meta.main) {
-  const { values } = parseArgs({
-    options: { upstream: { type: 'string' }, p50Ms: { type: 'string' }, p99Ms: { type: 'string' }, seed: { type: 'string', default: '1' } },
-  })
-  const proxy = await serveProxy({
-    upstream: values.upstream ?? '',
-    p50Ms: Number(values.p50Ms),
-    p99Ms: Number(values.p99Ms),
-    seed: Number(values.seed),
-  })
+  const proxy = await serveProxy(JSON.parse(process.argv[2]!) as ProxyOptions)
   console.log(proxy.endpoint)
   process.once('SIGTERM', () => void proxy.stop())
 }

@@ -1,8 +1,10 @@
-/** The results tables of docs/PERFORMANCE.md and of README.md beside this file: one figure in each row, beside Apache Kafka. key-figures.ts has the targets for them. */
+/** The results tables of docs/PERFORMANCE.md and of README.md beside this file: one figure in each row, with its range. key-figures.ts has the targets for them. */
+import { recipes } from './cases/bucket.ts'
 import { documentSets } from './json-documents.ts'
 import type { Report } from './results.ts'
-import { round } from './stats.ts'
+import type { Spread } from './stats.ts'
 import type { StoreName } from './stores.ts'
+import { figure } from './tables.ts'
 import { Run } from './target-table.ts'
 
 /** Where several cases are named, the row has the highest of their figures. */
@@ -10,7 +12,49 @@ type Row = readonly [figure: string, cases: string | readonly string[], key: str
 
 type Groups = Readonly<Record<string, readonly Row[]>>
 
+/** A figure with fewer repeats is not published. */
+const REPEATS_MIN = 3
+
 const rate = 'megabytesPerSecond'
+const onS3 = (name: string, ...rows: readonly (readonly [figure: string, key: string])[]): Row[] =>
+  rows.map(([title, key]) => [title, name, key, 's3'])
+const bucket: Groups = {
+  'librdkafka sends 1,500 records a second to 24 partitions, ms': onS3(
+    'bucket-clients',
+    ['until acknowledged, p50', 'p50Ms'],
+    ['until acknowledged, p99', 'p99Ms'],
+    ['until kafkajs has consumed it, p50', 'consumedP50Ms'],
+  ),
+  'The most that one kafkajs producer sends, records of 1 kB a second': onS3(
+    'bucket-clients',
+    ['one `send` after the other', 'kafkajsSerial'],
+    ['1,000 calls of `send` at once', 'kafkajsParallel'],
+    ['with `idempotent`, which sends one call after the other', 'kafkajsIdempotent'],
+  ),
+  'The most that one other producer sends to one partition, MB/s': onS3(
+    'bucket-clients',
+    ['Java', 'javaMegabytesPerSecond'],
+    ['librdkafka', 'librdkafkaMegabytesPerSecond'],
+  ),
+  'Replay of JSON events from a typed table with kcat, MB/s': onS3(
+    'bucket-replay',
+    ['one partition', rate],
+    ['fifty partitions', 'fiftyMegabytesPerSecond'],
+  ),
+}
+
+const bills: Groups = Object.fromEntries(
+  recipes.map(({ name, title }) => [
+    title,
+    onS3(
+      name,
+      ['with that load, $ a month', 'dollars'],
+      ['without any record, $ a month', 'idleDollars'],
+      ['until acknowledged, p50 in ms', 'p50Ms'],
+    ),
+  ]),
+)
+
 const speeds: Groups = {
   'Producing, MB/s': [
     ['1 KiB', 'produce-1k', rate],
@@ -106,7 +150,7 @@ const costs: Groups = {
   ],
 }
 
-/** Leaves out the rows that the run has not measured. Returns null if none is left. */
+/** Leaves out the rows that the run has not measured three times. Returns null if none is left. */
 export function renderPublishedFigures(report: Report): string | null {
   return render(report, speeds)
 }
@@ -121,21 +165,36 @@ export function renderPublishedDetails(report: Report): string | null {
   return render(report, details)
 }
 
-function render(report: Report, groups: Groups): string | null {
-  const lines = Object.entries(groups).flatMap(([title, rows]) => {
-    const measured = rows.flatMap(row => lineOf(report, row) ?? [])
-    return measured.length === 0 ? [] : [`| **${title}** | | | |`, ...measured]
-  })
-  return lines.length === 0 ? null : ['| | Bayou | Kafka | Bayou / Kafka |', '|---|--:|--:|--:|', ...lines].join('\n')
+/** As `renderPublishedFigures`, for the clients on S3. */
+export function renderPublishedBucket(report: Report): string | null {
+  return render(report, bucket, ['Bayou'])
 }
 
-function lineOf(report: Report, [figure, cases, key, store = 'minio']: Row): string | null {
-  const run = new Run(report, store)
-  const ours = [cases].flat().flatMap(name => run.get(name, key) ?? [])
-  if (ours.length === 0) return null
-  const beside =
-    typeof cases === 'string' && !key.startsWith('ratio')
-      ? [run.get(cases, key, 'kafka'), run.ratio(cases, key, 'kafka')]
-      : [undefined, undefined]
-  return `| ${figure} | ${[Math.max(...ours), ...beside].map(value => (value === undefined ? '' : round(value))).join(' | ')} |`
+/** As `renderPublishedFigures`, for the bills of a small cluster. */
+export function renderPublishedBills(report: Report): string | null {
+  return render(report, bills, ['Bayou'])
+}
+
+function render(report: Report, groups: Groups, heads = ['Bayou', 'Kafka', 'Bayou / Kafka']): string | null {
+  const lines = Object.entries(groups).flatMap(([title, rows]) => {
+    const measured = rows.flatMap(row => {
+      const cells = cellsOf(report, row)
+      return cells === null ? [] : [`| ${row[0]} | ${heads.map((_, column) => figure(cells[column])).join(' | ')} |`]
+    })
+    return measured.length === 0 ? [] : [`| **${title}** |${' |'.repeat(heads.length)}`, ...measured]
+  })
+  return lines.length === 0 ? null : [`| | ${heads.join(' | ')} |`, `|---|${'--:|'.repeat(heads.length)}`, ...lines].join('\n')
+}
+
+/** Returns Bayou's figure, then Kafka's and the ratio if there are such. */
+function cellsOf(report: Report, [, cases, key, store = 'minio']: Row): readonly (Spread | undefined)[] | null {
+  const run = new Run({ ...report, results: report.results.filter(({ repeats }) => repeats.length >= REPEATS_MIN) }, store)
+  const [ours] = [cases]
+    .flat()
+    .flatMap(name => run.spread(name, key) ?? [])
+    .toSorted((a, b) => b.median - a.median)
+  if (ours === undefined) return null
+  return typeof cases === 'string' && !key.startsWith('ratio')
+    ? [ours, run.spread(cases, key, 'kafka'), run.ratios(cases, key, 'kafka')]
+    : [ours]
 }

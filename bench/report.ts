@@ -6,7 +6,13 @@ import { renderGrowth } from './growth-table.ts'
 import { renderKeyFigures } from './key-figures.ts'
 import { plotsOf } from './plots.ts'
 import type { Plot } from './plots.ts'
-import { renderPublishedCosts, renderPublishedDetails, renderPublishedFigures } from './published-figures.ts'
+import {
+  renderPublishedBills,
+  renderPublishedBucket,
+  renderPublishedCosts,
+  renderPublishedDetails,
+  renderPublishedFigures,
+} from './published-figures.ts'
 import type { Report } from './results.ts'
 import { round } from './stats.ts'
 import { renderTables } from './tables.ts'
@@ -27,9 +33,11 @@ export async function writeReport(files: readonly string[], folder = resultsFold
 /** Writes the generated tables of the checkout at `root`. Several files count as one run. A table of which it has no row stays as it is. */
 export async function writeKeyFigures(files: readonly string[], root = checkout): Promise<void> {
   const report = await readReports(files)
-  const withHead = (table: string | null): string | null => table && `${head(report, false)}\n\n${table}`
+  const withHead = (table: string | null): string | null => table && `${head(report)}\n\n${table}`
   const figures = withHead(renderPublishedFigures(report))
   await writeParts(join(root, 'docs', 'PERFORMANCE.md'), {
+    bucket: withHead(renderPublishedBucket(report)),
+    bills: renderPublishedBills(report),
     'key figures': figures && `${figures}\n\n${await writePlots(report, join(root, 'docs'))}`,
     costs: withHead(renderPublishedCosts(report)),
   })
@@ -80,14 +88,12 @@ export function replacePart(text: string, name: string, content: string): string
   return `${text.slice(0, from + begin.length)}\n${content}\n${text.slice(to)}`
 }
 
-function head({ startedAt, commit, seconds, quick, machine, node, results }: Report, showsSpread = true): string {
+function head({ startedAt, commit, seconds, quick, machine, node, results }: Report): string {
   const repeats = Math.max(...results.map(result => result.repeats.length))
   return (
     `Run of ${startedAt.slice(0, 10)}${commit === undefined ? '' : ` at commit ${commit}`}, ${Math.round(seconds / 60)} minutes: ${machine.cores} cores (${machine.cpu}), ${machine.memoryGb} GB, Linux ${machine.kernel}, Node ${node};\n` +
     `load average at the start ${machine.loadAverage.map(round).join(', ')}. ` +
-    (repeats === 1
-      ? 'No repeats.'
-      : `Medians of up to ${repeats} repeats${showsSpread ? ', in parentheses the least and the most' : ''}.`) +
+    (repeats === 1 ? 'No repeats.' : `Medians of ${repeats} repeats, in parentheses the least and the most.`) +
     (quick ? ' **A quick run: short, without repeats, no figures to quote.**' : '')
   )
 }

@@ -1,7 +1,7 @@
 /** The JSON file of a run: every repeat of every case, the machine, and the limits of the stores. */
 import type { Column, Theme } from './cases/case.ts'
 import type { Numbers, Spread } from './stats.ts'
-import { median } from './stats.ts'
+import { spreads } from './stats.ts'
 import type { StoreLimit, StoreName } from './stores.ts'
 import type { Subject } from './target.ts'
 
@@ -50,15 +50,14 @@ export const subjectNames: Readonly<Record<Subject, string>> = {
 }
 
 /**
- * Ratio of Bayou's figure to that of the peer: the median of the ratios of their turns, or the ratio of their medians if they have different
+ * Ratios of Bayou's figure to that of the peer: those of their turns, or the ratio of their medians if they have different
  * numbers of repeats. Undefined if one of them is missing or the peer's is 0.
  */
-export function ratioTo(peer: Result | undefined, bayou: Result | undefined, key: string, summarize = median): number | undefined {
+export function ratiosTo(peer: Result | undefined, bayou: Result | undefined, key: string): Spread | undefined {
   if (peer === undefined || bayou === undefined) return undefined
   const pairs =
     peer.repeats.length === bayou.repeats.length
       ? bayou.repeats.map((ours, turn) => [ours[key], peer.repeats[turn]![key]])
       : [[bayou.spreads[key]?.median, peer.spreads[key]?.median]]
-  const ratios = pairs.map(([ours = Number.NaN, theirs = Number.NaN]) => ours / theirs).filter(ratio => Number.isFinite(ratio))
-  return ratios.length === 0 ? undefined : summarize(ratios)
+  return spreads(pairs.map(([ours = Number.NaN, theirs = Number.NaN]) => ({ ratio: ours / theirs })))['ratio']
 }

@@ -60,8 +60,9 @@ export async function runStore(
 }
 
 function isThere(subject: Subject, one: Case, store: BenchStore, { starters, queue, classPath, python }: Equipment): boolean {
-  if (one.needs === 'kafka-tools' && classPath === null) return false
-  if (one.needs === 'python' && python === null) return false
+  const needs = [one.needs].flat()
+  if (needs.includes('kafka-tools') && classPath === null) return false
+  if (needs.includes('python') && python === null) return false
   // Not behind the latency proxy: the reader requests one version after the other, so its figures would only show the proxy's delays.
   if (subject === 'delta-queue') return queue && (store.name === 'dir' || store.name === 'minio' || store.name === 'minio-memory')
   return starters[subject] !== undefined && (subject !== 'nisshi' || store.name !== 'dir')

@@ -18,11 +18,11 @@ export const latencies = {
   's3-express': { p50Ms: 8, p99Ms: 25 },
 } as const
 const latencySeed = 1
-/** File system in memory, where minio-memory has its directory. */
+/** File system in memory, where minio-memory and s3 have their directories. */
 export const memoryFolder = '/dev/shm'
 
 /** In the order in which they are measured and shown. */
-export const storeNames = ['minio', 'minio-memory', 'dir', 's3-standard', 's3-standard-slow', 's3-quick', 's3-express'] as const
+export const storeNames = ['minio', 'minio-memory', 'dir', 's3', 's3-standard', 's3-standard-slow', 's3-quick', 's3-express'] as const
 export type StoreName = (typeof storeNames)[number]
 
 export interface BenchStore {
@@ -39,7 +39,7 @@ export interface BenchStore {
 }
 
 export async function openBenchStore(name: StoreName): Promise<BenchStore> {
-  const folder = await scratchFolder('store', name === 'minio-memory' ? memoryFolder : undefined)
+  const folder = await scratchFolder('store', name === 'minio-memory' || name === 's3' ? memoryFolder : undefined)
   let count = 0
   if (name === 'dir') {
     return {
@@ -54,7 +54,7 @@ export async function openBenchStore(name: StoreName): Promise<BenchStore> {
   const proxy =
     name === 'minio' || name === 'minio-memory'
       ? null
-      : await startProxy({ upstream: minio.endpoint, ...latencies[name], seed: latencySeed })
+      : await startProxy({ upstream: minio.endpoint, seed: latencySeed, ...(name !== 's3' && { latency: latencies[name] }) })
   const env = proxy === null ? minio.env : { ...minio.env, AWS_ENDPOINT_URL: proxy.endpoint }
   const { AWS_ENDPOINT_URL: endpoint, AWS_REGION: region, AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = env
   return {

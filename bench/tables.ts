@@ -1,7 +1,7 @@
 /** Results as Markdown tables: the subjects side by side, Bayou over each peer, and what each cost. */
 import type { Column } from './cases/case.ts'
 import type { Report, Result } from './results.ts'
-import { ratioTo, subjectNames } from './results.ts'
+import { ratiosTo, subjectNames } from './results.ts'
 import type { Spread } from './stats.ts'
 import { round } from './stats.ts'
 import { storeNames } from './stores.ts'
@@ -61,7 +61,7 @@ function subjectsTable(results: readonly Result[]): string {
       .filter(({ key }) => results.some(result => result.name === name && result.spreads[key] !== undefined))
       .map((column, index) => {
         const figures = peers.flatMap(peer => {
-          const ratio = ratioTo(of(peer), of('bayou'), column.key)
+          const ratio = ratiosTo(of(peer), of('bayou'), column.key)?.median
           return [figure(of(peer)?.spreads[column.key]), ratio === undefined ? '' : `${round(ratio)} ×`]
         })
         return [index === 0 ? `\`${name}\`` : '', `${column.title}, ${column.unit}`, figure(of('bayou')?.spreads[column.key]), ...figures]

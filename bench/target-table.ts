@@ -1,7 +1,8 @@
 /** A table of performance targets, and whether a run met them. A ratio compares the turns of one run. */
 import type { Report, Result } from './results.ts'
-import { ratioTo } from './results.ts'
+import { ratiosTo } from './results.ts'
 import { round } from './stats.ts'
+import type { Spread } from './stats.ts'
 import type { StoreName } from './stores.ts'
 import type { Subject } from './target.ts'
 
@@ -30,16 +31,20 @@ export class Run {
   }
 
   get(name: string, key: string, subject: Subject = 'bayou'): number | undefined {
-    return this.#find(name, subject)?.spreads[key]?.median
+    return this.spread(name, key, subject)?.median
+  }
+
+  spread(name: string, key: string, subject: Subject = 'bayou'): Spread | undefined {
+    return this.#find(name, subject)?.spreads[key]
   }
 
   ratio(name: string, key: string, peer: Subject): number | undefined {
-    return ratioTo(this.#find(name, peer), this.#find(name, 'bayou'), key)
+    return this.ratios(name, key, peer)?.median
   }
 
-  /** The highest ratio of a turn. */
-  worstRatio(name: string, key: string, peer: Subject): number | undefined {
-    return ratioTo(this.#find(name, peer), this.#find(name, 'bayou'), key, ratios => Math.max(...ratios))
+  /** The ratios of the turns. */
+  ratios(name: string, key: string, peer: Subject): Spread | undefined {
+    return ratiosTo(this.#find(name, peer), this.#find(name, 'bayou'), key)
   }
 
   #find(name: string, subject: Subject): Result | undefined {

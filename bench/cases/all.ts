@@ -3,6 +3,7 @@ import { adminCases } from './admin.ts'
 import { apacheCases } from './apache.ts'
 import { backupCases } from './backup.ts'
 import { linkCases } from './link.ts'
+import { bucketCases } from './bucket.ts'
 import { burstCases } from './bursts.ts'
 import type { Case } from './case.ts'
 import { clusterCases } from './cluster.ts'
@@ -32,6 +33,7 @@ import { zoneCases } from './zones.ts'
 
 export const cases: readonly Case[] = [
   ...latencyCases,
+  ...bucketCases,
   ...produceCases,
   ...consumeCases,
   ...burstCases,

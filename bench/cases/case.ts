@@ -7,6 +7,7 @@ import type { BenchStore, StoreLimit, StoreName } from '../stores.ts'
 import type { Subject, Target, TargetOptions } from '../target.ts'
 
 export type Theme =
+  | 'Default clients on S3'
   | 'Latency'
   | 'Produce'
   | 'Consume'
@@ -50,6 +51,8 @@ export interface CaseContext {
   python(): string
 }
 
+type Software = 'kafka-tools' | 'python'
+
 export interface Case {
   readonly name: string
   readonly theme: Theme
@@ -61,7 +64,7 @@ export interface Case {
   /** Stores on which the published run includes this case. */
   readonly stores: readonly StoreName[]
   /** Software that the case needs besides the load program. */
-  readonly needs?: 'kafka-tools' | 'python'
+  readonly needs?: Software | readonly Software[]
   /** The first column is the main figure of the case; its spread over repeats is printed while the case runs. */
   readonly columns: readonly [Column, ...Column[]]
   run(context: CaseContext): Promise<Numbers>

@@ -17,7 +17,7 @@ it('forwards requests with their headers and bodies, held back by the delay', as
   await new Promise<void>(resolve => upstream.listen(0, '127.0.0.1', resolve))
   const address = upstream.address()
   assert.ok(address !== null && typeof address !== 'string')
-  const proxy = await serveProxy({ upstream: `http://127.0.0.1:${address.port}`, p50Ms: 50, p99Ms: 50, seed: 1 })
+  const proxy = await serveProxy({ upstream: `http://127.0.0.1:${address.port}`, latency: { p50Ms: 50, p99Ms: 50 }, seed: 1 })
   try {
     const body = randomBytes(300_000)
     const started = performance.now()

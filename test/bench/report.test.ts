@@ -83,12 +83,18 @@ describe('report of the bench', () => {
     assert.deepEqual(rows, [row(text, '1,000 partitions')])
   })
 
-  it("the published table has Kafka's figure and the ratio, and only what was measured", () => {
-    const rates = (subject: Subject, transactionsPerSecond: number) => result('transactions-1', subject, [{ transactionsPerSecond }])
-    const text = renderPublishedFigures(report([rates('bayou', 60), rates('kafka', 40), result('latency', 'bayou', [{ p50Ms: 2 }])]))
+  it("the published table has Kafka's figure and the ratio, each with its range, and only what was measured three times", () => {
+    const rates = (subject: Subject, ...all: number[]) =>
+      result(
+        'transactions-1',
+        subject,
+        all.map(transactionsPerSecond => ({ transactionsPerSecond })),
+      )
+    const others = [result('latency', 'bayou', thrice({ p50Ms: 2 })), result('latency-kafkajs', 'bayou', [{ p50Ms: 2 }, { p50Ms: 3 }])]
+    const text = renderPublishedFigures(report([rates('bayou', 60, 50, 80), rates('kafka', 40, 50, 40), ...others]))
     assert.deepEqual(text.split('\n').slice(2), [
       '| **Transactions a second** | | | |',
-      '| of one record, one after the other | 60 | 40 | 1.5 |',
+      '| of one record, one after the other | 60 (50 … 80) | 40 (40 … 50) | 1.5 (1 … 2) |',
       '| **Until acknowledged, p50 in ms** | | | |',
       '| one record after the other | 2 |  |  |',
     ])
@@ -110,7 +116,7 @@ describe('report of the bench', () => {
   it('writes the documents and the plots, and keeps what people wrote', async t => {
     const { root, docs, json, page, details } = await checkout(t)
     const rates = ['bursts-10k', 'bursts-70k'].map(name => result(name, 'bayou', [{ p50Ms: 10, p99Ms: 20 }]))
-    await writeFile(json, JSON.stringify(report([...rates, result('latency', 'bayou', [{ p50Ms: 2, ratioP50: 1.5 }])])))
+    await writeFile(json, JSON.stringify(report([...rates, result('latency', 'bayou', thrice({ p50Ms: 2, ratioP50: 1.5 }))])))
     await writeReport([json], root)
     assert.match(await readFile(join(root, 'report.md'), 'utf8'), /^\| end to end[^]*performance\/bursts\.svg[^]*^\| `latency` \|/m)
     await writeKeyFigures([json], root)
@@ -130,7 +136,7 @@ describe('report of the bench', () => {
 
   it('a run without a row of the first table leaves that and its plots as they are', async t => {
     const { root, docs, json, page } = await checkout(t)
-    await writeFile(json, JSON.stringify(report([result('events-zstd', 'bayou', [{ ratioCpu: 1.2 }])])))
+    await writeFile(json, JSON.stringify(report([result('events-zstd', 'bayou', thrice({ ratioCpu: 1.2 }))])))
     await writeKeyFigures([json], root)
     assert.match(await readFile(page, 'utf8'), /^old key figures[^]*^Run of 2026-01-02[^]*^\| with zstd, over that without \| 1.2 \|/m)
     assert.deepEqual(await readdir(docs), ['PERFORMANCE.md'])
@@ -186,6 +192,10 @@ describe('choice of cases', () => {
 
 function row(text: string, start: string): string {
   return text.split('\n').find(line => line.startsWith(`| ${start}`)) ?? ''
+}
+
+function thrice(numbers: Numbers): Numbers[] {
+  return [numbers, numbers, numbers]
 }
 
 function names(pattern: string | null): readonly string[] {

@@ -1,4 +1,4 @@
-/** Whole brokers with the profile `balanced` on a simulated S3 without chance, and a count of what they ask it. */
+/** Whole brokers in virtual time on a simulated S3, and a count of what they ask it. */
 import type { BrokerParts, RunningBroker } from '../../src/broker.ts'
 import { FaultyStore } from '../../storage/objects/faulty-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
@@ -8,22 +8,29 @@ import type { StoreRequest } from '../simulation/simulated-s3.ts'
 import { S3Model } from '../support/s3-model.ts'
 import { Cluster } from '../together/cluster.ts'
 import { VirtualWorld } from '../together/virtual/world.ts'
-import type { Process } from '../together/world.ts'
+import type { Flags, Process } from '../together/world.ts'
 
-const FLAGS = { '--profile': 'balanced', '--table-value-format': 'auto' }
+export interface BucketOptions {
+  readonly profile?: string
+  /** Without it, S3 has no chance. */
+  readonly seed?: number
+}
 
 export class Bucket extends VirtualWorld {
   /** The clients. Its brokers are those of `startNode`, and none starts again by itself. */
-  readonly cluster = new Cluster(this, 'bucket', FLAGS)
-  readonly #model = new S3Model()
+  readonly cluster = new Cluster(this, 'bucket', {})
+  readonly #flags: Flags
+  readonly #model: S3Model
   readonly #requests: StoreRequest[] = []
 
-  constructor() {
-    super(1, null)
+  constructor({ profile = 'balanced', seed }: BucketOptions = {}) {
+    super(seed ?? 1, null)
+    this.#flags = { '--profile': profile, '--table-value-format': 'auto' }
+    this.#model = new S3Model(seed === undefined ? {} : { random: () => this.env.random() })
   }
 
   async startNode(nodeId = 1): Promise<Process> {
-    const broker = await this.start(this.cluster.store, nodeId, FLAGS)
+    const broker = await this.start(this.cluster.store, nodeId, this.#flags)
     this.cluster.brokers.set(nodeId, broker)
     void broker.ended.then(() => this.cluster.brokers.delete(nodeId))
     return broker
