@@ -1,6 +1,11 @@
-/** Collects the records of one fetch: from memory at once, from the store within a time limit, and waits until the answer is worth sending. */
+/**
+ * Collects the records of one fetch: from memory at once, from the store within a time limit, and waits until the answer is worth sending.
+ * As in Kafka, partitions get the space of the response in their order, wherever their records are. Clients and sessions change that order.
+ */
 import type { Clock } from '../../storage/env.ts'
 import { releaseAll } from '../../storage/partition/batch-memory.ts'
+import { ReadRound } from '../../storage/partition/read-round.ts'
+import type { ReadOutcome } from '../../storage/partition/types.ts'
 import type { Slots } from '../../storage/tasks/slots.ts'
 import type { PartitionFetch } from './partition-fetch.ts'
 
@@ -24,9 +29,20 @@ export interface CollectOptions {
 const READ_WAIT_MIN_MS = 10_000
 /** The limit if other partitions already have as many bytes as the client waits for: a slow store must not delay records from memory. */
 const READ_WAIT_WITH_DATA_MS = 500
-/** Partitions that one fetch reads from the store at once, and bytes from the store that make its answer large enough (P8). */
+/** Partitions of one `ReadRound`, which limits their memory. */
+const ROUND_PARTITIONS_MAX = 1024
+/** Other partitions that one fetch reads from the store at once, and bytes of them that make its answer large enough (P8). */
 const STORE_READS_AT_ONCE = 4
 const STORE_BYTES_ENOUGH = 4 * 1024 * 1024
+
+/** A partition that must be read from the store. */
+interface ColdRead {
+  readonly read: PartitionFetch
+  /** Bytes that the partitions before it have from memory. */
+  readonly before: number
+  /** Null until it is read. */
+  outcome: ReadOutcome | null
+}
 
 /** Fills `reads`. Returns null if that is done already, which is the usual case for consumers that keep up. */
 export function collect(reads: readonly PartitionFetch[], options: CollectOptions): Promise<void> | null {
@@ -39,61 +55,56 @@ export function collect(reads: readonly PartitionFetch[], options: CollectOption
  * since they were read are read again from the same offset, so that the response has all records that are there when it is sent. Returns
  * the partitions that must be read from the store, or null if there are none.
  */
-function readMemory(reads: readonly PartitionFetch[], maxBytes: number): PartitionFetch[] | null {
+function readMemory(reads: readonly PartitionFetch[], maxBytes: number): ColdRead[] | null {
   let total = 0
   for (const read of reads) {
     read.forgetStale()
     total += read.bytes
   }
-  const cold: PartitionFetch[] = []
+  const cold: ColdRead[] = []
+  let before = 0
   for (const read of reads) {
-    if (read.bytes > 0 || read.finished || read.isAtEnd) continue
-    if (total >= maxBytes && total > 0) break
-    if (read.isCold) {
-      cold.push(read)
-      continue
+    if (before >= maxBytes && before > 0) break
+    if (read.bytes === 0 && !read.finished && !read.isAtEnd) {
+      if (read.isCold) cold.push({ read, before, outcome: null })
+      else if (total < maxBytes || total === 0) total += readAtOnce(read, maxBytes - total, total === 0)
     }
-    const outcome = read.read(maxBytes - total, total === 0)
-    if (outcome === null || outcome instanceof Promise) continue
-    read.accept(outcome)
-    total += read.bytes
+    before += read.bytes
   }
   return cold.length === 0 ? null : cold
 }
 
-/** Reads the partitions that `readMemory` returned, a few at a time, until the response is large enough or `over` is aborted. */
-async function readStore(
-  cold: readonly PartitionFetch[],
-  reads: readonly PartitionFetch[],
-  maxBytes: number,
-  storeReads: Slots,
-  over: AbortSignal,
-): Promise<void> {
+/** For a partition that is not cold. Returns the bytes that it has got. */
+function readAtOnce(read: PartitionFetch, maxBytes: number, atLeastOne: boolean): number {
+  const outcome = read.read(maxBytes, atLeastOne)
+  if (outcome !== null && !(outcome instanceof Promise)) read.accept(outcome)
+  return read.bytes
+}
+
+/** Sets the outcomes of the partitions that `readMemory` returned, until the response is large enough or `over` is aborted. */
+async function readStore(cold: readonly ColdRead[], maxBytes: number, storeReads: Slots, over: AbortSignal): Promise<void> {
   if (!(await storeReads.enter(over))) return
-  try {
+  const readOne = async (one: ColdRead, limit: number, round?: ReadRound): Promise<number> => {
+    const outcome = await one.read.read(Math.min(limit, maxBytes - one.before), one.before === 0, round)
+    if (over.aborted) discard(outcome)
+    else one.outcome = outcome
+    return outcome?.kind === 'records' ? outcome.bytes : 0
+  }
+  const readInGroups = async (all: readonly ColdRead[]): Promise<void> => {
     let total = 0
-    for (const read of reads) total += read.bytes
-    let fromStore = 0
-    for (let next = 0; next < cold.length; next += STORE_READS_AT_ONCE) {
-      if (total > 0 && (total >= maxBytes || fromStore >= STORE_BYTES_ENOUGH)) return
-      const group = cold.slice(next, next + STORE_READS_AT_ONCE)
+    for (let next = 0; next < all.length && !over.aborted; next += STORE_READS_AT_ONCE) {
+      if (total > 0 && (total + all[next]!.before >= maxBytes || total >= STORE_BYTES_ENOUGH)) return
+      const group = all.slice(next, next + STORE_READS_AT_ONCE)
       // They share what is enough, so that an answer to a client that may never take it stays small.
       const share = Math.min(maxBytes - total, Math.ceil(STORE_BYTES_ENOUGH / group.length))
-      const outcomes = await Promise.all(group.map(async read => read.read(share, total === 0)))
-      for (const [index, outcome] of outcomes.entries()) {
-        if (over.aborted) return
-        // The limit holds for the whole; what does not fit is read again, from the cache, by the next fetch.
-        if (outcome === null) continue
-        if (outcome.kind === 'records' && total > 0 && total + outcome.bytes > maxBytes) {
-          releaseAll(outcome.held ?? [])
-          continue
-        }
-        const read = group[index]!
-        read.accept(outcome)
-        total += read.bytes
-        fromStore += read.bytes
-      }
+      for (const bytes of await Promise.all(group.map(one => readOne(one, share)))) total += bytes
     }
+  }
+  try {
+    const { turns = [], others = [] } = Object.groupBy(cold, ({ read }) => (read.takesTurns ? 'turns' : 'others'))
+    // All at once, so that partitions which share files share their decoding.
+    const round = new ReadRound()
+    await Promise.all([...turns.slice(0, ROUND_PARTITIONS_MAX).map(one => readOne(one, Infinity, round)), readInGroups(others)])
   } finally {
     storeReads.leave()
   }
@@ -102,7 +113,7 @@ async function readStore(
 /** Calls `readStore` with a time limit. Reads that take longer finish in the background and fill the cache for the next fetch. */
 async function readStoreFor(
   ms: number,
-  cold: readonly PartitionFetch[],
+  cold: readonly ColdRead[],
   reads: readonly PartitionFetch[],
   { maxBytes, storeReads, clock, signal }: CollectOptions,
 ): Promise<void> {
@@ -112,11 +123,36 @@ async function readStoreFor(
   signal.addEventListener('abort', end, { once: true })
   const ended = new Promise<void>(resolve => over.signal.addEventListener('abort', () => resolve(), { once: true }))
   try {
-    await Promise.race([readStore(cold, reads, maxBytes, storeReads, over.signal), ended])
+    await Promise.race([readStore(cold, maxBytes, storeReads, over.signal), ended])
+  } catch (error) {
+    end()
+    for (const { outcome } of cold) discard(outcome)
+    throw error
   } finally {
     timer.cancel()
     signal.removeEventListener('abort', end)
   }
+  fillInOrder(reads, cold, maxBytes)
+}
+
+/** Adds the outcomes to the response. Records that do not fit behind them make way, also those from memory; the next fetch reads them again. */
+function fillInOrder(reads: readonly PartitionFetch[], cold: readonly ColdRead[], maxBytes: number): void {
+  let total = 0
+  let next = 0
+  for (const read of reads) {
+    const outcome = cold[next]?.read === read ? cold[next++]!.outcome : null
+    if (outcome !== null) read.accept(outcome)
+    if (total > 0 && read.bytes > Math.max(0, Math.min(maxBytes - total, read.bytesMax))) {
+      const isInMemory = read.source === 'memory'
+      read.forget()
+      if (isInMemory && total < maxBytes && !read.isCold) readAtOnce(read, maxBytes - total, false)
+    }
+    total += read.bytes
+  }
+}
+
+function discard(outcome: ReadOutcome | null): void {
+  if (outcome?.kind === 'records') releaseAll(outcome.held ?? [])
 }
 
 function isSatisfied(reads: readonly PartitionFetch[], { maxWaitMs, minBytes, maxBytes, watchOthers }: CollectOptions): boolean {
@@ -130,11 +166,7 @@ function isSatisfied(reads: readonly PartitionFetch[], { maxWaitMs, minBytes, ma
 }
 
 /** Waits until the response satisfies the request, its time is over, or the connection closes. Partitions that change wake it. */
-async function waitFor(
-  reads: readonly PartitionFetch[],
-  firstCold: readonly PartitionFetch[] | null,
-  options: CollectOptions,
-): Promise<void> {
+async function waitFor(reads: readonly PartitionFetch[], firstCold: readonly ColdRead[] | null, options: CollectOptions): Promise<void> {
   const { maxBytes, maxWaitMs, clock, signal } = options
   const startedMs = clock.monotonic()
   let wake: (() => void) | null = null

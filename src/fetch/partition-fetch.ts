@@ -7,6 +7,7 @@ import type { FetchResponse } from '../../protocol/messages/01-fetch.ts'
 import { releaseAll } from '../../storage/partition/batch-memory.ts'
 import type { BatchMemory } from '../../storage/partition/batch-memory.ts'
 import type { Places } from '../../storage/partition/places.ts'
+import type { ReadRound } from '../../storage/partition/read-round.ts'
 import type { AbortedTransaction, PartitionLog, ReadOutcome, ReadRequest, ReadSource } from '../../storage/partition/types.ts'
 import { withAbortedAsGaps } from './aborted-as-gaps.ts'
 import { toldEnds } from './told-ends.ts'
@@ -131,6 +132,11 @@ export class PartitionFetch {
     return this.#maxBytes
   }
 
+  /** The most that a read returns, unless its first batch is larger. */
+  get bytesMax(): number {
+    return Math.max(this.#maxBytes, this.#readBytesMin)
+  }
+
   /** The records in the response so far. */
   get chunks(): readonly Uint8Array[] {
     return this.#chunks
@@ -170,6 +176,12 @@ export class PartitionFetch {
     return place === 'lane' || place === 'table' || place === 'unchecked' || place === 'beyondEnd'
   }
 
+  /** Whether `read` would decode rows of a table within the memory of a round. */
+  get takesTurns(): boolean {
+    if (this.#log?.takesTurns !== true || this.wantsPlaces) return false
+    return this.#log.placeOf(this.#fetchOffset, this.#isolation, this.isPassive) === 'table'
+  }
+
   /** Calls `moved` whenever the log changes. Records that were read before the change are read again. */
   watch(moved: (read: PartitionFetch) => void): void {
     this.#moved = moved
@@ -181,7 +193,7 @@ export class PartitionFetch {
     this.#moved = null
   }
 
-  read(maxBytes: number, atLeastOne: boolean): ReadOutcome | Promise<ReadOutcome> | null {
+  read(maxBytes: number, atLeastOne: boolean, round?: ReadRound): ReadOutcome | Promise<ReadOutcome> | null {
     if (this.#log === null || this.finished) return null
     return this.#log.read({
       fromOffset: this.#fetchOffset,
@@ -189,6 +201,7 @@ export class PartitionFetch {
       atLeastOne,
       isolation: this.#isolation,
       wantsPlaces: this.wantsPlaces && !this.#hidesAborted,
+      round,
     })
   }
 

@@ -76,6 +76,7 @@ export interface EngineDependencies {
     ParquetCodec,
     | 'encode'
     | 'decode'
+    | 'decodeSlices'
     | 'findRows'
     | 'offsetRange'
     | 'lacksLeaves'

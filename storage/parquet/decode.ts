@@ -8,6 +8,7 @@ import type { CodecName } from '../../protocol/records/compression.ts'
 import { BatchBuilder } from '../../protocol/records/encoder.ts'
 import { isValid } from './arrow-views.ts'
 import { isAscending } from './ascending.ts'
+import { batchBytesTargetDefault } from './batch-sizes.ts'
 import type { RangeReader } from './byte-source.ts'
 import { unescapeKey } from './header-keys.ts'
 import { forEachOrdered, openFile } from './ordered-rows.ts'
@@ -15,6 +16,7 @@ import type { OpenFile } from './ordered-rows.ts'
 import { fitsTimestamp, plainRun } from './plain-run.ts'
 import type { PlainRun } from './plain-run.ts'
 import { ProducerCodecs } from './producer-codec.ts'
+import { RowGroupReader } from './row-group-reader.ts'
 import { lengthAt, offsetAt, timestampMsAt, timestampTypeAt } from './row-view.ts'
 import type { RowView } from './row-view.ts'
 
@@ -27,8 +29,8 @@ export interface DecodeFileOptions {
   /** Stops once the batches hold this many bytes before compression; at least one batch is returned if there is a row. */
   readonly maxBytes: number
   /**
-   * Stops at the end of a row group, or of a section of its typed columns, once the batches hold this many bytes; default `maxBytes`. This
-   * avoids stops inside one, which would have to be decompressed again for its rest.
+   * Stops at the end of a row group once the batches hold this many bytes; default `maxBytes`. This avoids stops inside one, which would
+   * have to be fetched and decompressed again for its rest.
    */
   readonly enoughBytes?: number
   /** Codec of the batches; `producer` for the codec in which producers sent all records, if there is one. Default `none`. */
@@ -44,7 +46,6 @@ export interface DecodedFile {
   readonly done: boolean
 }
 
-export const batchBytesTargetDefault = 256 * 1024
 /** A batch ends before its payload exceeds the target. This is space for its header and the fields around the payload. */
 const batchBytesSlack = 1024
 
@@ -53,8 +54,36 @@ const batchBytesSlack = 1024
  * returned. Throws ParquetFormatError, UnsupportedColumnError, and whatever a reader rejects with.
  */
 export async function decodeFiles(readers: readonly RangeReader[], options: DecodeFileOptions): Promise<DecodedFile> {
+  return await decodeOpen(await Promise.all(readers.map(openFile)), options)
+}
+
+/** As `decodeFiles` for several partitions of a shared file, with a result for each. A row group is decoded once for all of them. */
+export async function decodeSlices(reader: RangeReader, slices: readonly DecodeFileOptions[]): Promise<DecodedFile[]> {
+  const kept = new Map<number, RowGroupReader>()
+  const file = { ...(await openFile(reader)), kept }
+  const decoded: DecodedFile[] = []
+  const inOrder = [...slices.entries()].sort(([, a], [, b]) => (a.partitionColumn ?? 0) - (b.partitionColumn ?? 0))
+  for (const [index, options] of inOrder) {
+    const { start, count } = file.spans.get(options.partitionColumn ?? -1) ?? { start: 0, count: 0 }
+    let end = 0
+    for (const group of file.footer.rowGroups) {
+      const isBeforeEnd = end < start + count
+      end += group.rows
+      if (end <= start) {
+        kept.get(group.index)?.drop()
+        kept.delete(group.index)
+      } else if (isBeforeEnd && end > start + count && !kept.has(group.index)) {
+        kept.set(group.index, new RowGroupReader(reader, file.footer, group, { isNarrow: false, asStored: false }))
+      }
+    }
+    decoded[index] = await decodeOpen([file], options)
+  }
+  for (const group of kept.values()) group.drop()
+  return decoded
+}
+
+async function decodeOpen(files: readonly OpenFile[], options: DecodeFileOptions): Promise<DecodedFile> {
   const { fromOffset, endOffset = Number.MAX_SAFE_INTEGER, maxBytes, enoughBytes = maxBytes } = options
-  const files = await Promise.all(readers.map(openFile))
   const assembler = new BatchAssembler(options, files)
   const wantsMore = (): boolean => assembler.bytes < maxBytes
   const isNearlyFull = (): boolean => assembler.bytes > 0 && assembler.bytes >= maxBytes * nearlyFull
@@ -65,6 +94,7 @@ export async function decodeFiles(readers: readonly RangeReader[], options: Deco
     partitionColumn: options.partitionColumn,
     chunkBytes: Math.max(maxBytes, chunkBytesMin),
     betweenChunks,
+    betweenSections: () => !isNearlyFull(),
   }
   const done = await forEachOrdered(files, rows, (view, order) => {
     if (isNearlyFull()) return false

@@ -36,6 +36,8 @@ export interface OrderedRowsOptions {
   readonly chunkRows?: number
   /** Called after every chunk, and between its sections. Unlike `visit`, it may use the Parquet library. Returning false stops the iteration. */
   readonly betweenChunks?: () => boolean | Promise<boolean>
+  /** Called between the sections of a chunk in place of `betweenChunks`. */
+  readonly betweenSections?: () => boolean
   /** Only rows with this value in the column `partition`. Absent for tables that are partitioned by it. */
   readonly partitionColumn?: number | undefined
   /** Columns to read, which must include `offset`. Default: all columns of the topic schema. */
@@ -50,6 +52,11 @@ export interface OrderedRowsOptions {
  */
 export type ChunkVisitor = (view: RowView, order: Int32Array) => boolean
 
+interface SliceSpan extends RowSpan {
+  readonly firstOffset: number
+  readonly lastOffset: number
+}
+
 export interface OpenFile {
   readonly reader: RangeReader
   readonly footer: ParquetFooter
@@ -58,7 +65,7 @@ export interface OpenFile {
   /** Where the rows of each partition are; null if the footer does not say it. */
   readonly slices: readonly FileSlice[] | null
   /** The rows of each slice in the file, by partition. */
-  readonly spans: ReadonlyMap<number, RowSpan>
+  readonly spans: ReadonlyMap<number, SliceSpan>
   /** Readers of the row groups that stay decoded for the next partition, by their index. The caller drops them. */
   readonly kept?: ReadonlyMap<number, RowGroupReader>
 }
@@ -151,7 +158,7 @@ const stagedBytesMax = 64 * 1024 * 1024
 
 /** As `forEachOrdered`, for row groups by their least offset. */
 async function visitGroups(groups: readonly Group[], options: OrderedRowsOptions, visit: ChunkVisitor): Promise<boolean> {
-  const { fromOffset, endOffset, columns: wanted = topicColumns } = options
+  const { fromOffset, endOffset, columns: wanted = topicColumns, betweenSections = options.betweenChunks } = options
   let active: Group[] = []
   let next = fromOffset
   let chunkRows = options.chunkRows ?? Infinity
@@ -162,7 +169,7 @@ async function visitGroups(groups: readonly Group[], options: OrderedRowsOptions
     while (next < frontier) {
       const plan = planChunk(active, next, frontier, { chunkBytes: options.chunkBytes, chunkRows })
       const outcome =
-        plan.picks.length === 0 || (await visitChunk(plan.picks, wanted, active.length > decodedGroupsMax, visit, options.betweenChunks))
+        plan.picks.length === 0 || (await visitChunk(plan.picks, wanted, active.length > decodedGroupsMax, visit, betweenSections))
       if (outcome === false) return false
       if (outcome !== true) {
         chunkRows = outcome.rowsMax
@@ -199,11 +206,23 @@ function rowsOf(file: OpenFile, meta: RowGroup, partition: number | undefined): 
   return start < end ? { start, count: end - start } : null
 }
 
-function spansOf(slices: readonly FileSlice[]): Map<number, RowSpan> {
-  const spans = new Map<number, RowSpan>()
+/**
+ * Bounds of the offsets that a partition has in a row group, without a read: they ascend within its slice, so the rows before and after the
+ * row group narrow the bounds of the slice. Null if the footer has no slices.
+ */
+function boundsInSlice({ spans, footer }: OpenFile, meta: RowGroup, partition: number | undefined): { min: number; max: number } | null {
+  const span = spans.get(partition ?? -1)
+  if (span === undefined) return null
+  const firstRow = firstRowOf(footer, meta)
+  const [before, after] = [Math.max(0, firstRow - span.start), Math.max(0, span.start + span.count - firstRow - meta.rows)]
+  return { min: span.firstOffset + before, max: span.lastOffset - after }
+}
+
+function spansOf(slices: readonly FileSlice[]): Map<number, SliceSpan> {
+  const spans = new Map<number, SliceSpan>()
   let start = 0
-  for (const { partition, rows } of slices) {
-    spans.set(partition, { start, count: rows })
+  for (const { partition, rows, firstOffset, lastOffset } of slices) {
+    spans.set(partition, { start, count: rows, firstOffset, lastOffset })
     start += rows
   }
   return spans
@@ -242,14 +261,15 @@ class Group {
     this.reader = file.kept?.get(meta.index) ?? new RowGroupReader(file.reader, file.footer, meta, wanted)
   }
 
-  /** `max` is below `min` afterwards when no row has an offset. */
+  /** The bounds may be wider than the offsets until these are loaded. `max` is below `min` afterwards when no row has an offset. */
   async loadBounds(): Promise<void> {
     const { offsets: statistics, rows } = this.meta
     const isWhole = this.#rows !== 'by column' && this.#rows.count === rows
-    if (statistics === null || !isWhole) await this.loadOffsets()
+    const bounds = isWhole ? statistics : boundsInSlice(this.file, this.meta, this.#partition)
+    if (bounds === null) await this.loadOffsets()
     else {
-      this.min = statistics.min
-      this.max = statistics.max
+      this.min = bounds.min
+      this.max = bounds.max
     }
   }
 

@@ -104,6 +104,16 @@ const jobs = {
     transfers: ({ batches }) => batches,
     releasesFiles: true,
   }),
+  /** As `decode`, for several partitions of one shared file. */
+  decodeSlices: job({
+    pool: 'own',
+    priority: 'urgent',
+    code: () => import('./decode.ts'),
+    run: ({ decodeSlices }, request: OneFile & OwnedBytes & { readonly slices: readonly DecodeFileOptions[] }, { files }) =>
+      decodeSlices(files[0]!, request.slices),
+    transfers: slices => slices.flatMap(({ batches }) => batches),
+    releasesFiles: true,
+  }),
   /**
    * Returns the bounds of offsets and timestamps, and the number of rows, of a file whose Delta statistics are missing. `withSlices`: also
    * the partitions in the file, for tables that have them in an ordinary column.

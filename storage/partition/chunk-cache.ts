@@ -1,5 +1,6 @@
 /** Decoded rows of tables in memory, within a byte budget over all partitions. */
 import { lastOffset as lastOffsetOf } from '../../protocol/records/batch.ts'
+import { fitBatch } from '../../protocol/records/fit-batch.ts'
 import type { Offset } from '../types.ts'
 import { BatchMemory, releaseAll } from './batch-memory.ts'
 
@@ -43,13 +44,17 @@ export class Chunk {
     return last === undefined || lastOffsetOf(last, 0) < next
   }
 
-  /** Batches from `from` on, up to the limit, at least one; their memory is added to `held`. */
+  /** Batches from `from` on, up to the limit; their memory is added to `held`. A first one that is too large is cut, down to one record. */
   select(from: Offset, maxBytes: number, held: BatchMemory[]): Uint8Array[] {
     const selected: Uint8Array[] = []
     let bytes = 0
     for (const [i, batch] of this.range.batches.entries()) {
       if (lastOffsetOf(batch, 0) < from) continue
-      if (selected.length > 0 && bytes + batch.length > maxBytes) break
+      if (bytes + batch.length > maxBytes) {
+        if (selected.length > 0) break
+        const fitted = fitBatch(batch, from, maxBytes)
+        if (fitted !== batch) return [fitted]
+      }
       selected.push(batch)
       bytes += batch.length
       const memory = this.#memories[i]!

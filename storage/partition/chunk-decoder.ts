@@ -1,33 +1,44 @@
 /** Finds the files of a chunk of rows, and turns them into record batches. */
 import { baseOffset as baseOffsetOf, lastOffset as lastOffsetOf, patchBatch } from '../../protocol/records/batch.ts'
 import type { SnapshotView } from '../delta/snapshot.ts'
-import type { ParquetCodec } from '../parquet/parquet-codec.ts'
+import { batchBytesTargetDefault } from '../parquet/batch-sizes.ts'
+import type { DecodedFile } from '../parquet/decode.ts'
 import { release } from '../parquet/release.ts'
 import type { Offset } from '../types.ts'
+import type { DecodeJobs } from './decode-jobs.ts'
 import type { ChunkPart, RowSource } from './places.ts'
 import type { ChunkSize } from './read-budget.ts'
-import type { TableFiles } from './table-files.ts'
+import { bytesFrom } from './table-files.ts'
 
 /** Small files that make up one chunk, and how many of them are fetched at once. */
 const FILES_PER_CHUNK_MAX = 64
 const READS_AT_ONCE = 8
+/** Smaller batches would compress badly. A fetch with a lower limit gets a part of one. */
+const BATCH_BYTES_MIN = 16 * 1024
+/** How many times larger than its file a chunk is taken to be, before one of its partition was decoded. */
+const EXPANSION_GUESS = 4
+
+export interface PlannedPart extends ChunkPart {
+  /** See `Ahead`. */
+  readonly leftBytes?: number
+}
 
 export interface ChunkOrder {
   readonly source: RowSource
-  readonly parts: readonly ChunkPart[]
+  readonly parts: readonly PlannedPart[]
   readonly size: ChunkSize
-  /** See `planChunk`. */
-  readonly offsetBytes?: number
+  /** The limit of the fetch that asks for it. */
+  readonly readBytes: number
+  /** Bytes of large files to fetch ahead. */
+  readonly aheadBytes: number
   readonly epochOf: (offset: Offset) => number
 }
 
 export class ChunkDecoder {
-  readonly #files: TableFiles
-  readonly #parquet: Pick<ParquetCodec, 'decode'>
+  readonly #jobs: DecodeJobs
 
-  constructor(files: TableFiles, parquet: Pick<ParquetCodec, 'decode'>) {
-    this.#files = files
-    this.#parquet = parquet
+  constructor(jobs: DecodeJobs) {
+    this.#jobs = jobs
   }
 
   /** `next` is the offset after the chunk, and `endOffset` if there are no parts. */
@@ -68,20 +79,17 @@ export class ChunkDecoder {
     return { next: parts.at(-1)?.endOffset ?? endOffset, batches, bytes }
   }
 
-  async #decodePart({ source, size, offsetBytes = 0, epochOf }: ChunkOrder, part: ChunkPart): ReturnType<ParquetCodec['decode']> {
-    const comesBack = (part.endOffset - part.fromOffset) * offsetBytes > size.enough
-    const inputs = await Promise.all(part.files.map(file => this.#files.openInOrder(source, file, part.following, comesBack)))
-    const decoded = await this.#parquet.decode({
-      file: inputs,
+  async #decodePart({ source, size, readBytes, aheadBytes, epochOf }: ChunkOrder, part: PlannedPart): Promise<DecodedFile> {
+    const options = {
       partitionColumn: source.partitionColumn,
-      ownsBytes: true,
       fromOffset: part.fromOffset,
       endOffset: part.endOffset,
       maxBytes: size.max,
       enoughBytes: size.enough,
       compression: source.compression,
-    })
-    if (decoded.done) for (const file of part.files) this.#files.passed(source, file)
+      batchBytesTarget: Math.min(batchBytesTargetDefault, Math.max(BATCH_BYTES_MIN, readBytes)),
+    }
+    const decoded = await this.#jobs.decode(source, part.files, options, { bytes: aheadBytes, leftBytes: part.leftBytes ?? 0 })
     for (const batch of decoded.batches) {
       // The epoch of the last record: a batch may cross the end of an epoch, and a consumer that has read it must not seem to be beyond
       // that end (KIP-320).
@@ -93,7 +101,8 @@ export class ChunkDecoder {
 
 /**
  * Plans a chunk that begins at `from`: as many files, in order, as it takes to fill it. The size of a file says little about that of its
- * records, above all with typed columns. So `offsetBytes` is what an offset took in the chunk before, or 0.
+ * records, above all with typed columns. So `offsetBytes` is what an offset took in the chunk before, or 0. `bytes` is what the
+ * rows of these files are expected to take.
  */
 export function planChunk(
   snapshot: SnapshotView,
@@ -102,28 +111,30 @@ export function planChunk(
   endOffset: Offset,
   size: ChunkSize,
   offsetBytes = 0,
-): ChunkPart[] {
-  const parts: ChunkPart[] = []
+): { parts: PlannedPart[]; bytes: number } {
+  const parts: PlannedPart[] = []
   let bytes = 0
+  let together = 0
   let at = from
-  while (at < endOffset && parts.length < FILES_PER_CHUNK_MAX && bytes < size.enough) {
+  while (at < endOffset && parts.length < FILES_PER_CHUNK_MAX && bytes < size.enough && together < (size.together ?? Infinity)) {
     const { covering, next } = snapshot.filesForOffset(partition, at)
     if (covering.length === 0) {
-      if (next === undefined || next.first >= endOffset) {
-        parts.push({ files: [], fromOffset: at, endOffset })
-        break
-      }
+      if (next === undefined || next.first >= endOffset) break
       at = next.first
       continue
     }
     let end = Math.min(endOffset, ...covering.map(file => file.last + 1))
     if (next !== undefined && next.first > at) end = Math.min(end, next.first)
-    parts.push({ files: covering, fromOffset: at, endOffset: end, following: next })
-    bytes += Math.max(
-      (end - at) * offsetBytes,
-      covering.reduce((sum, file) => sum + file.bytes * (file.expansion ?? 1), 0),
-    )
+    parts.push({ files: covering, fromOffset: at, endOffset: end, leftBytes: Math.min(...covering.map(file => bytesFrom(file, at))) })
+    let stored = 0
+    for (const file of covering) {
+      const { isShared, payloadBytes, objectBytes, expansion } = file
+      const known = isShared && payloadBytes !== undefined ? payloadBytes / objectBytes : expansion
+      stored += bytesFrom(file, at) * (known ?? (offsetBytes === 0 ? EXPANSION_GUESS : 1))
+      if (isShared) together += payloadBytes ?? objectBytes
+    }
+    bytes += Math.max((end - at) * offsetBytes, stored)
     at = end
   }
-  return parts.filter(part => part.files.length > 0)
+  return { parts, bytes }
 }

@@ -38,7 +38,7 @@ export class PlacedRows {
     await partition.loading.get(from)
     const cached = this.#cache.find(partition.chunks, from, 0)
     cached?.hold()
-    const chunk = cached ?? (await this.#load(places, partition, from))
+    const chunk = cached ?? (await this.#load(places, partition, from, maxBytes))
     const batches = chunk.select(from, maxBytes, held)
     const last = batches.at(-1)
     if (last === undefined || chunk.isPassedAt(lastOffsetOf(last, 0) + 1)) this.#cache.passed(chunk)
@@ -46,8 +46,9 @@ export class PlacedRows {
     return batches
   }
 
-  #load(places: TablePlaces, { chunks, loading }: Partition, from: Offset): Promise<Chunk> {
-    const order = { source: places, parts: places.parts, size: this.#budget.chunk, epochOf: () => places.epoch }
+  #load(places: TablePlaces, { chunks, loading }: Partition, from: Offset, readBytes: number): Promise<Chunk> {
+    const { chunk: size, ownAheadBytes: aheadBytes } = this.#budget.shareOf(1)
+    const order = { source: places, parts: places.parts, size, readBytes, aheadBytes, epochOf: () => places.epoch }
     const loaded = this.#decoder.decode(order, from).then(range => {
       const chunk = new Chunk({ ...range, from, rowsAsOf: 0 }, 1)
       if (range.batches.length > 0) this.#cache.add(chunk, chunks)

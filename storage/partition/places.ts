@@ -23,8 +23,6 @@ export interface ChunkPart {
   readonly files: readonly FilePlace[]
   readonly fromOffset: Offset
   readonly endOffset: Offset
-  /** The next file by offset, if there is one. */
-  readonly following?: FilePlace | undefined
 }
 
 /** The table of a partition, and how its rows become batches. */

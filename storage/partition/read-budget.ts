@@ -1,6 +1,6 @@
 /**
- * Divides the memory for decoded chunks among the partitions that are being read. With chunks of a fixed size, the chunks of sixteen
- * partitions would evict each other before they are read, and each row group would be decoded many times.
+ * Divides the memory for reads of tables among the partitions that are being read. With chunks of a fixed size, the chunks of sixteen
+ * consumers would evict each other before they are read, and each row group would be decoded many times.
  */
 
 /** Sizes of a chunk, in decoded bytes. */
@@ -9,60 +9,85 @@ export interface ChunkSize {
   readonly enough: number
   /** It ends at about this size in any case, with a page if possible. */
   readonly max: number
+  /**
+   * It ends with the first shared file that reaches this size for all its partitions together. So their chunks end with the same file, and
+   * small partitions do not run ahead of large ones.
+   */
+  readonly together?: number
 }
 
+/** What the partitions of one fetch may use. */
+export interface ReadShare {
+  /** For their decoded chunks. */
+  readonly bytes: number
+  readonly chunk: ChunkSize
+  /** Bytes of files to fetch ahead: of small shared ones for all of them, and of others for each. */
+  readonly sharedAheadBytes: number
+  readonly ownAheadBytes: number
+}
+
+const MiB = 1024 * 1024
 /** Whole row groups: those of our files have 8 to 10 MiB. */
-export const wholeRowGroups: ChunkSize = { enough: 4 * 1024 * 1024, max: 16 * 1024 * 1024 }
-const rowGroupBytes = 10 * 1024 * 1024
+export const wholeRowGroups: ChunkSize = { enough: 4 * MiB, max: 16 * MiB }
+export const rowGroupBytes = 10 * MiB
 /** A page of values with the fields around them has a bit more than 1 MiB. */
-const pageBytes = 1.1 * 1024 * 1024
+const pageBytes = 1.1 * MiB
 /** Limit for a page, so that it ends the chunk and not the limit. */
-const pageBytesMax = 1.3 * 1024 * 1024
-/** Most chunks that are decoded ahead of a reader. */
-const aheadMax = 2
-/** Number of reads that are looked at. More partitions than this are not told apart. */
-const recentReads = 64
+const pageBytesMax = 1.3 * MiB
+/** A fetch may decode so much, however small the cache is. */
+const shareBytesMin = 4 * MiB
+/** Partitions that take turns keep theirs for about so many fetches, or for a chunk of the least size. */
+const fetchesPerTurn = 16
+const turnBytesMin = 256 * 1024
+const fileBytesMin = 16 * MiB
+/** With more, the decoder is the limit. */
+const aheadBytesMax = 16 * MiB
+/** A partition counts until so many fetches have not named it. */
+const recentFetches = 64
 
 export class ReadBudget {
+  /** For the bytes of files. */
+  readonly fileBytes: number
   readonly #bytesMax: number
-  /** Partitions of the last reads, and how many of these reads each of them has. */
-  readonly #recent: object[] = []
-  readonly #readsOf = new Map<object, number>()
-  #next = 0
+  /** The number of the last fetch of each partition, ascending. */
+  readonly #recent = new Map<object, number>()
+  #fetches = 0
 
-  /** `bytesMax`: size of the cache. */
+  /** `bytesMax`: size of the cache of decoded chunks. */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
+    this.fileBytes = Math.max(fileBytesMin, 2 * bytesMax)
   }
 
   /** Notes a read. `partition` is any object that stands for the partition. */
-  add(partition: object): void {
-    const oldest = this.#recent[this.#next]
-    if (oldest !== undefined) {
-      const reads = this.#readsOf.get(oldest)! - 1
-      if (reads === 0) this.#readsOf.delete(oldest)
-      else this.#readsOf.set(oldest, reads)
+  add(partition: object, isFirstOfFetch = true): void {
+    if (isFirstOfFetch) this.#fetches++
+    this.#recent.delete(partition)
+    this.#recent.set(partition, this.#fetches)
+    for (const [oldest, fetch] of this.#recent) {
+      if (fetch > this.#fetches - recentFetches) return
+      this.#recent.delete(oldest)
     }
-    this.#recent[this.#next] = partition
-    this.#readsOf.set(partition, (this.#readsOf.get(partition) ?? 0) + 1)
-    this.#next = (this.#next + 1) % recentReads
   }
 
-  /** Size of the next chunk. A reader needs space for two: the one that it reads, and the next one. */
-  get chunk(): ChunkSize {
-    if (this.#share >= 2 * rowGroupBytes) return wholeRowGroups
-    const pages = Math.max(1, Math.floor(this.#share / 2 / pageBytes))
-    return { enough: pages * pageBytes, max: pages * pageBytesMax }
+  /** `readBytes`: the limit of the fetch for each of its partitions. */
+  shareOf(partitions: number, readBytes = Infinity): ReadShare {
+    const all = Math.max(partitions, this.#recent.size)
+    const bytes = (this.#bytesMax * partitions) / all
+    const turnBytes = partitions === 1 ? Infinity : Math.max(turnBytesMin, fetchesPerTurn * readBytes)
+    const { enough, max } = chunkWithin(bytes)
+    return {
+      bytes: Math.max(bytes, shareBytesMin),
+      chunk: { enough: Math.min(enough, turnBytes), max: Math.min(max, turnBytes), together: Math.max(this.#bytesMax / 8, shareBytesMin) },
+      sharedAheadBytes: Math.min(aheadBytesMax, (this.fileBytes * partitions) / all / 2),
+      ownAheadBytes: Math.min(aheadBytesMax, this.fileBytes / all / 2),
+    }
   }
+}
 
-  /** How many chunks to decode ahead of a reader. */
-  get ahead(): number {
-    const { chunk } = this
-    const chunkBytes = chunk === wholeRowGroups ? rowGroupBytes : chunk.enough
-    return Math.min(aheadMax, Math.max(0, Math.floor(this.#share / chunkBytes) - 1))
-  }
-
-  get #share(): number {
-    return this.#bytesMax / Math.max(1, this.#readsOf.size)
-  }
+/** A reader needs space for two chunks: the one that it reads, and the next one. */
+function chunkWithin(bytes: number): ChunkSize {
+  if (bytes >= 2 * rowGroupBytes) return wholeRowGroups
+  const pages = Math.max(1, Math.floor(bytes / 2 / pageBytes))
+  return { enough: pages * pageBytes, max: pages * pageBytesMax }
 }

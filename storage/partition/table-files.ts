@@ -8,22 +8,23 @@ import type { SnapshotView, TableFile } from '../delta/snapshot.ts'
 import { dataFileKey } from '../delta/snapshot.ts'
 import type { DeltaTable } from '../delta/table.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
-import { rangeReaderOf } from '../parquet/byte-source.ts'
+import { tailBytes } from '../parquet/byte-source.ts'
 import type { ParquetInput } from '../parquet/byte-source.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
-import type { Uuid } from '../types.ts'
-import { FetchAhead, FileGoneError } from './fetch-ahead.ts'
+import type { Offset, Uuid } from '../types.ts'
+import { FileGoneError } from './fetch-ahead.ts'
 import type { DataFile } from './fetch-ahead.ts'
+import { FileCache, PIECE_BYTES } from './file-cache.ts'
 import type { FilePlace } from './places.ts'
+import type { ReadShare } from './read-budget.ts'
 import type { PartitionLog } from './types.ts'
-import { UnfinishedFiles } from './unfinished-files.ts'
 
-/** Smaller files are read whole; larger ones in ranges. */
-const WHOLE_FILE_BYTES_MAX = 8 * 1024 * 1024
-/** From this size on, a shared file is kept for the readers of its other partitions. */
-const SHARED_FILE_BYTES_MIN = 512 * 1024
-/** Bytes of files that are fetched ahead of decoding, for all readers. */
-const FETCH_AHEAD_BYTES = 32 * 1024 * 1024
+/** Smaller shared files are read whole, because a row group has the rows of many partitions. */
+const WHOLE_SHARED_BYTES_MAX = 8 * 1024 * 1024
+/** Files that are fetched ahead for one partition. */
+const FILES_AHEAD_MAX = 32
+/** With less memory for a partition, ranges that are fetched ahead of it would be evicted before it gets to them. */
+const AHEAD_BYTES_MIN = 2 * PIECE_BYTES
 /** Readers see changes of other writers after at most this time. */
 export const TABLE_AGE_MAX_MS = 1000
 /** Most attempts of a search, which starts again if files vanish during it. */
@@ -37,14 +38,22 @@ export interface TableFilesDependencies {
 
 type Located = Pick<DeltaTable, 'location'>
 
+/** What is fetched ahead of the ranges that a reader of a large file asks for. */
+export interface Ahead {
+  readonly bytes: number
+  /** Bytes that the partition still has in the file, roughly. Those behind them belong to another one. */
+  readonly leftBytes: number
+}
+
+export const NOTHING_AHEAD: Ahead = { bytes: 0, leftBytes: 0 }
+
 export class TableFiles {
   readonly #deps: TableFilesDependencies
-  readonly #fetchAhead: FetchAhead
-  readonly #unfinished = new UnfinishedFiles(key => this.#whole(key))
+  readonly #cache: FileCache
 
-  constructor(deps: TableFilesDependencies) {
+  constructor(deps: TableFilesDependencies, cacheBytes: number) {
     this.#deps = deps
-    this.#fetchAhead = new FetchAhead(deps.store, FETCH_AHEAD_BYTES)
+    this.#cache = new FileCache(deps.store, cacheBytes)
   }
 
   /** Returns the table of a partition, with the commits of other writers up to about a second ago; null if there is no table. */
@@ -68,38 +77,47 @@ export class TableFiles {
     }
   }
 
-  async #open(table: Located, file: FilePlace): Promise<ParquetInput> {
-    const input = isLarge(file) ? this.#fetchAhead.reader(this.#dataFile(table, file)) : await this.#whole(this.#dataFile(table, file).key)
-    return await this.#withoutDeleted(table, file, input)
-  }
-
-  /** As `#open`, for a reader that continues with `following`, or if it `comesBack` with the same file. */
-  async openInOrder(table: Located, file: FilePlace, following: FilePlace | undefined, comesBack = false): Promise<ParquetInput> {
-    if (!isLarge(file)) {
-      const next = comesBack && following !== undefined && !isLarge(following) ? dataFileKey(table.location, following) : null
-      return await this.#withoutDeleted(
-        table,
-        file,
-        await this.#unfinished.read(this.#dataFile(table, file).key, next, comesBack || isForOthers(file)),
-      )
+  /** Opens a file with its deletion vector, so that readers skip the rows that another program has deleted. */
+  async open(table: Located, file: FilePlace, ahead = NOTHING_AHEAD): Promise<ParquetInput> {
+    const data = this.#dataFile(table, file)
+    if (isReadWhole(file)) {
+      if (file.deletionVector === null) return await this.#cache.whole(data)
+      this.#cache.prefetch(data, 0, data.size)
     }
-    // Of a shared file only some ranges are read.
-    if (file.isShared) return await this.#open(table, file)
-    const next = following === undefined || following.isShared || !isLarge(following) ? null : this.#dataFile(table, following)
-    return await this.#withoutDeleted(table, file, this.#fetchAhead.readerInOrder(this.#dataFile(table, file), next))
-  }
-
-  /** A reader of `openInOrder` has got the last rows of the file. */
-  passed(table: Located, file: FilePlace): void {
-    if (!isForOthers(file)) this.#unfinished.passed(this.#dataFile(table, file).key)
-  }
-
-  /** Adds the deletion vector of the file, so that readers skip the rows that another program has deleted. */
-  async #withoutDeleted(table: Located, file: FilePlace, input: ParquetInput): Promise<ParquetInput> {
-    if (file.deletionVector === null) return input
+    const reader = this.#cache.reader(data, ahead.bytes < AHEAD_BYTES_MIN ? 0 : ahead.bytes, file.isShared ? ahead.leftBytes : Infinity)
+    if (file.deletionVector === null) return reader
     const deletionVector = await readDeletionVector(this.#deps.store, table.location, file.deletionVector)
     if (deletionVector === null) throw new FileGoneError(`the deletion vector of ${file.path} is gone`)
-    return { ...rangeReaderOf(input), deletionVector }
+    return { ...reader, deletionVector }
+  }
+
+  /** Starts to fetch the files with the offsets [from, end) of a partition, as far as its share allows. */
+  prefetch(table: DeltaTable, partition: number, from: Offset, end: Offset, share: ReadShare): void {
+    /** The part of its share that is left. */
+    let left = 1
+    let count = 0
+    for (const file of table.snapshot.filesFrom(partition, from)) {
+      const key = dataFileKey(table.location, file)
+      if (key === null || file.first >= end || left <= 0 || ++count > FILES_AHEAD_MAX) return
+      const data = { key, size: file.objectBytes }
+      if (isReadWhole(file)) {
+        left -= data.size / (file.isShared ? share.sharedAheadBytes : share.ownAheadBytes)
+        if (left >= 0) this.#cache.prefetch(data, 0, data.size)
+        continue
+      }
+      if (share.ownAheadBytes < AHEAD_BYTES_MIN) return
+      // A reader that is in the file fetches ahead by itself. Where a partition begins in a shared file, only the footer tells.
+      if (file.first >= from) {
+        this.#cache.prefetch(data, data.size - tailBytes, data.size)
+        if (!file.isShared) this.#cache.prefetch(data, 0, Math.ceil((left * share.ownAheadBytes) / PIECE_BYTES) * PIECE_BYTES)
+      }
+      left -= bytesFrom(file, from) / share.ownAheadBytes
+    }
+  }
+
+  /** Drops the bytes of a file, or of all files of the table. */
+  forget(table: Located, file?: FilePlace): void {
+    this.#cache.forget(file === undefined ? `${table.location}/` : this.#dataFile(table, file).key)
   }
 
   #dataFile(table: Located, file: FilePlace): DataFile {
@@ -108,17 +126,11 @@ export class TableFiles {
     return { key, size: file.objectBytes }
   }
 
-  async #whole(key: string): Promise<Uint8Array> {
-    const bytes = await this.#deps.store.get(key, WHOLE_FILE_BYTES_MAX)
-    if (bytes === null) throw new FileGoneError(`${key} is gone`)
-    return bytes
-  }
-
   /** Returns the snapshot with the offsets of all files of the partition. Files without statistics are read to find them. */
   async snapshot(log: PartitionLog, table: DeltaTable): Promise<SnapshotView> {
     for (let attempt = 1; ; attempt++) {
       if (table.snapshot.misleadsReaders) await table.repaired()
-      const [unreadable] = await locateFiles(table, log.partition, this.#deps.parquet, file => this.#open(table, file))
+      const [unreadable] = await locateFiles(table, log.partition, this.#deps.parquet, file => this.open(table, file))
       // The unreadable file may hold the requested rows.
       if (unreadable !== undefined) throw unreadable.cause
       // Commits may have come meanwhile.
@@ -132,10 +144,11 @@ export class TableFiles {
   }
 }
 
-function isForOthers(file: FilePlace): boolean {
-  return file.isShared && file.objectBytes >= SHARED_FILE_BYTES_MIN
+export function isReadWhole({ objectBytes, isShared }: FilePlace): boolean {
+  return objectBytes <= (isShared ? WHOLE_SHARED_BYTES_MAX : PIECE_BYTES)
 }
 
-function isLarge(file: FilePlace): boolean {
-  return file.objectBytes > WHOLE_FILE_BYTES_MAX
+/** Bytes that the rows of its partition from this offset on take in a file, roughly. */
+export function bytesFrom({ bytes, first, last }: TableFile, from: Offset): number {
+  return (bytes * (last + 1 - Math.max(first, from))) / (last + 1 - first)
 }

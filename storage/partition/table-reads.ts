@@ -13,12 +13,17 @@ import type { BatchMemory } from './batch-memory.ts'
 import { Chunk, ChunkCache } from './chunk-cache.ts'
 import type { DecodedRange, PartitionChunks } from './chunk-cache.ts'
 import { ChunkDecoder, planChunk } from './chunk-decoder.ts'
+import { DecodeJobs } from './decode-jobs.ts'
+import type { Decoder } from './decode-jobs.ts'
 import type { ColdReads } from './log-reads.ts'
 import { PlacedRows } from './placed-rows.ts'
 import type { FilePlace, RowSource, TablePlaces } from './places.ts'
 import { RECORD_BYTES_PER_TURN, inlineRecordJobs } from './record-jobs.ts'
 import type { RecordJobs } from './record-jobs.ts'
-import { ReadBudget, wholeRowGroups } from './read-budget.ts'
+import { ReadBudget, rowGroupBytes, wholeRowGroups } from './read-budget.ts'
+import type { ReadShare } from './read-budget.ts'
+import { ReadRound } from './read-round.ts'
+import type { Turn } from './read-round.ts'
 import { TableFiles } from './table-files.ts'
 import type { OffsetAndTimestamp, PartitionLog } from './types.ts'
 
@@ -31,7 +36,7 @@ export interface TableReadsOptions {
 
 export interface TableReadsDependencies {
   readonly store: ObjectStore
-  readonly parquet: Pick<ParquetCodec, 'decode' | 'offsetRange'>
+  readonly parquet: Decoder & Pick<ParquetCodec, 'offsetRange'>
   readonly tableOf: (topicId: Uuid) => Promise<DeltaTable | null>
   /** Searches large batches. If absent, that is done on the event loop. */
   readonly recordJobs?: RecordJobs
@@ -40,6 +45,8 @@ export interface TableReadsDependencies {
 
 /** Files that are named for one read in another zone. Each fetch names them anew. */
 const PLACED_PARTS_MAX = 8
+/** Most chunks that are decoded ahead of a reader. */
+const CHUNKS_AHEAD = 2
 
 /** A chunk that is being decoded. */
 interface Loading {
@@ -47,16 +54,28 @@ interface Loading {
   readers: number
   /** `SnapshotView.rowsEpoch` when it began. */
   readonly rowsAsOf: number
+  /** What it is expected to take. */
+  readonly bytes: number
   readonly chunk: Promise<Chunk>
+}
+
+/** A read of a partition. */
+interface Reading {
+  readonly log: PartitionLog
+  readonly round: ReadRound
+  readonly turn: Turn
+  readonly share: ReadShare
+  readonly readBytes: number
+  /** The end of what can be read. */
+  readonly endOffset: Offset
 }
 
 /** Chunks of a partition, and the reader for which the next ones are decoded. */
 interface PartitionReads {
   readonly chunks: PartitionChunks
   readonly loading: Map<Offset, Loading>
-  /** Offset at which the newest read will continue, and the end of what can be read. */
-  readerNext: Offset
-  readerEnd: Offset
+  /** The newest read, and the offset after its chunk. */
+  reader: { readonly reading: Reading; readonly next: Offset } | null
   isReadingAhead: boolean
   /** Of the last chunk: its bytes for each offset. */
   offsetBytes: number
@@ -68,6 +87,9 @@ export class TableReads implements ColdReads {
   readonly #deps: TableReadsDependencies
   /** By table, because a topic that returns to this broker has a new one, whose `rowsEpoch` says nothing about earlier chunks. */
   readonly #partitions = new WeakMap<DeltaTable, Map<number, PartitionReads>>()
+  /** With the chunks that the last read of the log used, since a read joins its round before it has the table. */
+  readonly #turns = new WeakMap<PartitionLog, Turn & { reads: PartitionReads | null }>()
+  #lastTurn = 0
   /** Attached topics share it. */
   readonly cache: ChunkCache
   readonly #budget: ReadBudget
@@ -78,8 +100,8 @@ export class TableReads implements ColdReads {
     this.#deps = deps
     this.cache = new ChunkCache(deps.options.cacheBytes)
     this.#budget = new ReadBudget(deps.options.cacheBytes)
-    this.#files = new TableFiles(deps)
-    this.#decoder = new ChunkDecoder(this.#files, deps.parquet)
+    this.#files = new TableFiles(deps, this.#budget.fileBytes)
+    this.#decoder = new ChunkDecoder(new DecodeJobs(this.#files, deps.parquet))
     this.placed = new PlacedRows(this.#decoder, this.cache, this.#budget)
   }
 
@@ -87,33 +109,42 @@ export class TableReads implements ColdReads {
     return this.cache.bytes
   }
 
-  /** Frees the chunks of a table that is no longer read. */
+  /** Frees the chunks and files of a table that is no longer read. */
   release(table: DeltaTable): void {
     for (const { chunks } of this.#partitions.get(table)?.values() ?? [])
       for (const chunk of chunks.values()) this.cache.drop(chunk, chunks)
-    this.#partitions.delete(table)
+    if (this.#partitions.delete(table)) this.#files.forget(table)
   }
 
+  read(log: PartitionLog, fromOffset: Offset, endOffset: Offset, maxBytes: number, held: BatchMemory[]): Promise<readonly Uint8Array[]>
+  read(...read: Parameters<ColdReads['read']>): Promise<readonly Uint8Array[] | null>
   async read(
     log: PartitionLog,
     fromOffset: Offset,
     endOffset: Offset,
     maxBytes: number,
     held: BatchMemory[],
-  ): Promise<readonly Uint8Array[]> {
+    round = new ReadRound(),
+  ): Promise<readonly Uint8Array[] | null> {
+    const turn = this.#turns.get(log) ?? { lastTurn: 0, wantedBytes: 0, reads: null }
+    this.#turns.set(log, turn)
+    this.#budget.add(turn, round.partitions === 0)
+    round.join(turn, turn.reads === null ? 0 : heldBytes(turn.reads, fromOffset))
     const table = await this.#files.table(log)
     if (table === null) return []
-    const partition = this.#partition(log, table)
-    this.#budget.add(partition)
+    const partition = (turn.reads = this.#partition(log, table))
+    const reading = { log, round, turn, share: this.#budget.shareOf(round.partitions, maxBytes), readBytes: maxBytes, endOffset }
     let from = fromOffset
     while (from < endOffset) {
       const cached = this.#cached(partition, from, table)
       cached?.hold()
-      const chunk = cached ?? (await this.#load(log, table, partition, from, endOffset))
+      const isNew = cached === null && !partition.loading.has(from)
+      const bytes = isNew ? expectedBytes(reading, table, partition, from) : 0
+      if (isNew && !round.admits(turn, bytes, reading.share.bytes)) return null
+      const chunk = cached ?? (await this.#load(reading, table, partition, from, bytes))
       const { next } = chunk.range
-      partition.readerNext = next
-      partition.readerEnd = endOffset
-      void this.#readAhead(log, partition, table)
+      partition.reader = { reading, next }
+      void this.#readAhead(partition, table)
       const batches = chunk.select(from, maxBytes, held)
       const last = batches.at(-1)
       if (last === undefined || chunk.isPassedAt(lastOffsetOf(last, 0) + 1)) this.cache.passed(chunk)
@@ -131,8 +162,8 @@ export class TableReads implements ColdReads {
     return await this.#files.searching(log, async table => {
       const snapshot = await this.#files.snapshot(log, table)
       const parts = planChunk(snapshot, partition, fromOffset, end, wholeRowGroups)
-        .slice(0, PLACED_PARTS_MAX)
-        .map(part => ({ ...part, files: part.files.map(filePlace), following: part.following && filePlace(part.following) }))
+        .parts.slice(0, PLACED_PARTS_MAX)
+        .map(part => ({ ...part, files: part.files.map(filePlace) }))
       const version = `${log.leaderEpoch}/${snapshot.rowsEpoch}`
       return parts.length === 0 ? null : { kind: 'table', ...this.#sourceOf(log, table), topicId, partition, version, epoch, parts }
     })
@@ -188,7 +219,7 @@ export class TableReads implements ColdReads {
     if (partitions === undefined) this.#partitions.set(table, (partitions = new Map()))
     let partition = partitions.get(log.partition)
     if (partition === undefined) {
-      partition = { chunks: new Map(), loading: new Map(), readerNext: 0, readerEnd: 0, isReadingAhead: false, offsetBytes: 0 }
+      partition = { chunks: new Map(), loading: new Map(), reader: null, isReadingAhead: false, offsetBytes: 0 }
       partitions.set(log.partition, partition)
     }
     return partition
@@ -199,15 +230,17 @@ export class TableReads implements ColdReads {
   }
 
   /** Callers that need the same rows share a load, unless rows have changed since it began. The chunk is held for each of them. */
-  #load(log: PartitionLog, { snapshot }: DeltaTable, partition: PartitionReads, from: Offset, endOffset: Offset): Promise<Chunk> {
+  #load(reading: Reading, { snapshot }: DeltaTable, partition: PartitionReads, from: Offset, bytes: number): Promise<Chunk> {
+    const { log, turn, endOffset } = reading
     const known = partition.loading.get(from)
     if (known?.rowsAsOf === snapshot.rowsEpoch) {
       known.readers++
       return known.chunk
     }
+    turn.lastTurn = ++this.#lastTurn
     const load = async (): Promise<Chunk> => {
       try {
-        const range = await this.#files.searching(log, table => this.#decodeChunk(log, table, from, endOffset, partition.offsetBytes))
+        const range = await this.#files.searching(log, table => this.#decodeChunk(reading, table, from, partition.offsetBytes))
         if (range !== null && range.next > from) partition.offsetBytes = range.bytes / (range.next - from)
         const chunk = new Chunk(range ?? { from, next: endOffset, batches: [], bytes: 0, rowsAsOf: -1 }, loading.readers)
         if (chunk.range.batches.length > 0) this.cache.add(chunk, partition.chunks)
@@ -217,20 +250,23 @@ export class TableReads implements ColdReads {
         if (partition.loading.get(from) === loading) partition.loading.delete(from)
       }
     }
-    const loading: Loading = { readers: 1, rowsAsOf: snapshot.rowsEpoch, chunk: load() }
+    const loading: Loading = { readers: 1, rowsAsOf: snapshot.rowsEpoch, bytes, chunk: load() }
     partition.loading.set(from, loading)
     return loading.chunk
   }
 
-  /** Loads what a sequential reader will ask for, one chunk after the other, as many as `ReadBudget` allows. Never rejects. */
-  async #readAhead(log: PartitionLog, partition: PartitionReads, table: DeltaTable): Promise<void> {
+  /** Loads what a sequential reader will ask for, one chunk after the other, as far as its round has memory. Never rejects. */
+  async #readAhead(partition: PartitionReads, table: DeltaTable): Promise<void> {
     if (partition.isReadingAhead) return
     partition.isReadingAhead = true
     try {
       for (;;) {
         const from = this.#firstMissing(partition, table)
         if (from === null) return
-        const chunk = await this.#load(log, table, partition, from, partition.readerEnd)
+        const { reading } = partition.reader!
+        const bytes = expectedBytes(reading, table, partition, from)
+        if (!reading.round.admitsAhead(bytes, Math.min(reading.share.bytes, this.cache.bytesMax))) return
+        const chunk = await this.#load(reading, table, partition, from, bytes)
         chunk.release()
         // The range is empty, or the cache could not keep it.
         if (this.#cached(partition, from, table) === null) return
@@ -243,9 +279,9 @@ export class TableReads implements ColdReads {
   }
 
   #firstMissing(partition: PartitionReads, table: DeltaTable): Offset | null {
-    let next = partition.readerNext
-    const chunksAhead = this.#budget.ahead
-    for (let ahead = 0; ahead < chunksAhead && next < partition.readerEnd; ahead++) {
+    const { reading } = partition.reader!
+    let { next } = partition.reader!
+    for (let ahead = 0; ahead < CHUNKS_AHEAD && next < reading.endOffset; ahead++) {
       const known = this.#cached(partition, next, table)
       if (known === null) return next
       next = known.range.next
@@ -253,12 +289,22 @@ export class TableReads implements ColdReads {
     return null
   }
 
-  async #decodeChunk(log: PartitionLog, table: DeltaTable, from: Offset, endOffset: Offset, offsetBytes: number): Promise<DecodedRange> {
+  async #decodeChunk(reading: Reading, table: DeltaTable, from: Offset, offsetBytes: number): Promise<DecodedRange> {
+    const { log, share, readBytes, endOffset } = reading
     const snapshot = await this.#files.snapshot(log, table)
-    const size = this.#budget.chunk
-    const parts = planChunk(snapshot, log.partition, from, endOffset, size, offsetBytes)
+    const { parts } = planChunk(snapshot, log.partition, from, endOffset, share.chunk, offsetBytes)
     const rowsAsOf = snapshot.rowsEpoch
-    const order = { source: this.#sourceOf(log, table), parts, size, offsetBytes, epochOf: (offset: Offset) => log.epochOf(offset) }
+    // The first chunk may be all that is wanted.
+    const isReplay = offsetBytes > 0
+    if (isReplay) this.#files.prefetch(table, log.partition, from, endOffset, share)
+    const order = {
+      source: this.#sourceOf(log, table),
+      parts,
+      size: share.chunk,
+      readBytes,
+      aheadBytes: isReplay ? share.ownAheadBytes : 0,
+      epochOf: (offset: Offset) => log.epochOf(offset),
+    }
     return { ...(await this.#decoder.decode(order, endOffset)), from, rowsAsOf }
   }
 
@@ -267,7 +313,7 @@ export class TableReads implements ColdReads {
   }
 
   async *#batchesOf(log: PartitionLog, table: DeltaTable, file: TableFile): AsyncGenerator<Uint8Array> {
-    const input = await this.#files.openInOrder(table, file, undefined)
+    const input = await this.#files.open(table, file)
     let fromOffset = log.logStartOffset
     for (;;) {
       const { batches, done } = await this.#deps.parquet.decode({
@@ -284,6 +330,24 @@ export class TableReads implements ColdReads {
       fromOffset = lastOffsetOf(last, 0) + 1
     }
   }
+}
+
+/** Bytes of the chunks that a reader at this offset will get next, whether they are decoded or under way. */
+function heldBytes({ chunks, loading }: PartitionReads, offset: Offset): number {
+  let bytes = 0
+  let next = offset
+  for (let count = 0; count <= CHUNKS_AHEAD; count++) {
+    const chunk = chunks.values().find(({ range }) => range.from <= next && next < range.next)
+    if (chunk === undefined) break
+    bytes += chunk.range.bytes
+    next = chunk.range.next
+  }
+  return bytes + (loading.get(next)?.bytes ?? 0)
+}
+
+function expectedBytes({ log, share, endOffset }: Reading, table: DeltaTable, { offsetBytes }: PartitionReads, from: Offset): number {
+  const { bytes } = planChunk(table.snapshot, log.partition, from, endOffset, share.chunk, offsetBytes)
+  return Math.max(1, Math.min(bytes, share.chunk.max, rowGroupBytes))
 }
 
 /** Without the other fields of a table's file. */

@@ -6,6 +6,7 @@ import type { Offset } from '../types.ts'
 import type { RecordFormats } from '../values/value-formats.ts'
 import type { BatchMemory } from './batch-memory.ts'
 import type { Places } from './places.ts'
+import type { ReadRound } from './read-round.ts'
 import type { EndRequest } from './end-looks.ts'
 
 export type { CompactionConfig, RetentionConfig } from '../keeping.ts'
@@ -161,6 +162,8 @@ export interface ReadRequest {
   readonly isolation: 'readUncommitted' | 'readCommitted'
   /** Set if another broker can read the records from the store. */
   readonly wantsPlaces?: boolean
+  /** Shared by reads from tables that begin in one turn of the event loop. Those that have to wait for their turn return no records. */
+  readonly round?: ReadRound | undefined
 }
 
 export type ReadSource = 'memory' | 'lane' | 'table'
@@ -215,6 +218,8 @@ export interface EpochEnd {
 export interface PartitionLog {
   /** Absent if the log takes no records. */
   readonly config?: Pick<TopicLogConfig, 'validation' | 'isMirror' | 'isDerived'>
+  /** Whether its reads from the table keep to the memory of their `ReadRequest.round`. */
+  readonly takesTurns?: boolean
   readonly topicId: string
   readonly partition: number
   readonly logStartOffset: Offset

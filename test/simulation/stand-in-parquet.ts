@@ -70,6 +70,10 @@ export class StandInParquet implements Codec {
     return { batches, done: true }
   }
 
+  decodeSlices({ file, slices }: RequestOf<'decodeSlices'>): Promise<DecodedFile[]> {
+    return Promise.all(slices.map(slice => this.decode({ ...slice, file })))
+  }
+
   async offsetRange(request: RequestOf<'offsetRange'>): Promise<OffsetRange> {
     const rows = rowsOf(await bytesOf(request.file))
     const offsets = rows.map(({ offset }) => offset)

@@ -1,0 +1,87 @@
+/**
+ * Runs the jobs that decode parts of chunks, a limited number at once. Partitions that wait for the same small shared file get one job, so
+ * that its row groups are decoded once and not once for each of them.
+ */
+import { isLasting } from '../delta/locate-files.ts'
+import type { DecodeFileOptions, DecodedFile } from '../parquet/decode.ts'
+import type { ParquetCodec } from '../parquet/parquet-codec.ts'
+import { Slots } from '../tasks/slots.ts'
+import type { FilePlace, RowSource } from './places.ts'
+import { isReadWhole } from './table-files.ts'
+import type { Ahead, TableFiles } from './table-files.ts'
+
+/** Jobs that wait for their files or for the workers, whose queue must keep space for flushes. */
+const JOBS_AT_ONCE = 32
+/** Jobs for shared files that are with the workers. Other partitions can join those that wait. */
+const JOINT_JOBS_AT_ONCE = 4
+
+export type Decoder = Pick<ParquetCodec, 'decode' | 'decodeSlices'>
+
+interface JointJob {
+  readonly slices: DecodeFileOptions[]
+  readonly decoded: Promise<readonly DecodedFile[]>
+}
+
+export class DecodeJobs {
+  readonly #files: TableFiles
+  readonly #parquet: Decoder
+  readonly #slots = new Slots(JOBS_AT_ONCE)
+  readonly #jointSlots = new Slots(JOINT_JOBS_AT_ONCE)
+  /** Those that have not begun to decode, by file and deletion vector. */
+  readonly #open = new Map<string, JointJob>()
+
+  constructor(files: TableFiles, parquet: Decoder) {
+    this.#files = files
+    this.#parquet = parquet
+  }
+
+  /** Rejects as `ParquetCodec.decode`, and with FileGoneError, StoreError. */
+  async decode(source: RowSource, files: readonly FilePlace[], options: DecodeFileOptions, ahead: Ahead): Promise<DecodedFile> {
+    const [file] = files
+    if (files.length === 1 && file!.isShared && isReadWhole(file!)) {
+      const { slices, decoded } = this.#jointJob(source, file!)
+      const index = slices.push(options) - 1
+      try {
+        return (await decoded)[index]!
+      } catch (error) {
+        // The damage may be in the rows of another partition.
+        if (slices.length === 1 || !isLasting(error)) throw error
+      }
+    }
+    return await this.#reading(source, files, async () => {
+      const inputs = await Promise.all(files.map(one => this.#files.open(source, one, ahead)))
+      return await this.#parquet.decode({ ...options, file: inputs, ownsBytes: true })
+    })
+  }
+
+  #jointJob(source: RowSource, file: FilePlace): JointJob {
+    const name = `${source.location}/${file.path}/${JSON.stringify(file.deletionVector)}`
+    const known = this.#open.get(name)
+    if (known !== undefined) return known
+    const slices: DecodeFileOptions[] = []
+    const decoded = this.#reading(source, [file], async () => {
+      const input = await this.#files
+        .open(source, file)
+        .then(async opened => (await this.#jointSlots.enter(), opened))
+        .finally(() => this.#open.delete(name))
+      try {
+        if (slices.length === 1) return [await this.#parquet.decode({ ...slices[0]!, file: input, ownsBytes: true })]
+        return await this.#parquet.decodeSlices({ file: input, slices, ownsBytes: true })
+      } finally {
+        this.#jointSlots.leave()
+      }
+    })
+    this.#open.set(name, { slices, decoded })
+    return { slices, decoded }
+  }
+
+  async #reading<T>(source: RowSource, files: readonly FilePlace[], job: () => Promise<T>): Promise<T> {
+    try {
+      return await this.#slots.run(job)
+    } catch (error) {
+      // The bytes may have been damaged on their way, or the file may be repaired.
+      if (isLasting(error)) for (const file of files) this.#files.forget(source, file)
+      throw error
+    }
+  }
+}
