@@ -23,7 +23,7 @@ const budgets: Record<keyof typeof scenes, readonly [Budget, Budget]> = {
   'commit, by partitions': [[5, 2, 2, 0], [50, 2, 2, 0]],
   'commit of the same offsets, by partitions': [[5, 1, 1, 0], [50, 1, 1, 0]],
   'transaction with offsets, by partitions': [[1, 5, 5, 0], [10, 9, 11, 0]],
-  'replay of 100,000 records, by partitions': [[5, 9, 60, 29000], [50, 20, 400, 290000]],
+  'replay of 100,000 records, by partitions': [[5, 7, 27, 5900], [50, 7, 27, 5900]],
   'sum of a column, by records': [[10000, 7, 34, 150], [100000, 9, 60, 2000]],
   'an idle hour of three brokers, by topics, with a tenth as many groups': [[20, 20156, 31096, 848], [200, 99999, 99999, 99999]],
 }
