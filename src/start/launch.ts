@@ -9,7 +9,7 @@ import { isRefusal } from '../../storage/objects/watched-store.ts'
 import { journalPrefix } from '../../storage/paths.ts'
 import { withTimeout } from '../../storage/timeout.ts'
 import { startBroker } from '../broker.ts'
-import type { RunningBroker } from '../broker.ts'
+import type { BrokerParts, RunningBroker } from '../broker.ts'
 import type { LoadedConfig } from '../config/load.ts'
 import { formatAddress } from '../config/setting.ts'
 import type { Config, SettingName } from '../config/settings.ts'
@@ -143,19 +143,19 @@ export class LaunchedBroker {
 
 /** Opens the store and starts a broker on it, which only serves reads if the store refuses writes. */
 async function open({ config, origins, providers }: Settings, { log, hasProcessMetrics, nameOf, beforeJoin }: Host): Promise<Started> {
-  const metrics = new Metrics({ process: hasProcessMetrics })
   let store: ObjectStore | null = null
   try {
     const onWait = (err: unknown): void => log.warn({ err }, 'the start waits for credentials for the store')
     store = await openStoreAtStart(config.store, realEnv, storeOptions(config), onWait)
-    const parts = { config, origins, providers, env: realEnv, log, store, metrics }
+    const parts = { config, origins, providers, env: realEnv, log, store }
+    const start = (how: Pick<BrokerParts, 'probe' | 'refusal'>): Promise<RunningBroker> =>
+      startBroker({ ...parts, ...how, metrics: new Metrics({ process: hasProcessMetrics }) })
+    const probe = (): Promise<void> => probeStore(parts.store, realEnv).then(beforeJoin)
     try {
-      await probeStore(store, realEnv)
-      beforeJoin?.()
-      return { broker: await startBroker(parts), store, refusal: null }
+      return { broker: await start({ probe }), store, refusal: null }
     } catch (error) {
       if (!isRefusal(error) || !(await hasJournal(store))) throw error
-      return { broker: await startBroker({ ...parts, refusal: error }), store, refusal: error }
+      return { broker: await start({ refusal: error }), store, refusal: error }
     }
   } catch (error) {
     const known = explain(error, config, nameOf)

@@ -50,6 +50,8 @@ export interface BrokerParts {
   readonly providers?: Providers
   /** Set if the store refuses writes. The broker then only serves reads, and does not take over from another broker. */
   readonly refusal?: StoreError
+  /** Tests the store, while the journal is read. Nothing else is written before it has resolved, and its error ends the start. */
+  readonly probe?: () => Promise<void>
 }
 
 /** A start is given up after the store has refused all writes for this long. Otherwise it would wait, and clients could not even read. */
@@ -76,7 +78,7 @@ export interface Storage {
 
 /** Joins the cluster and recovers the topics that this broker leads. `onFenced` is called when this process is replaced. */
 export async function openStorage(
-  { config, origins, env, log, metrics, refusal, providers = noProviders }: BrokerParts,
+  { config, origins, env, log, metrics, refusal, probe, providers = noProviders }: BrokerParts,
   { watched, lanes }: { readonly watched: WatchedStore; readonly lanes: LaneStores },
   registration: Registration,
   observer: EngineObserver,
@@ -100,7 +102,7 @@ export async function openStorage(
     clusterId: () => journal.state.clusterId,
     journalState: () => journal.state,
   })
-  const journal: Journal = await Journal.open(store, env, { isReadOnly })
+  const journal: Journal = await besideProbe(probe, signal => Journal.open(store, env, { isReadOnly }, signal))
   const workers = new ParquetWorkers({ threads: config['table.worker.threads'], separatesForeignFiles: true, clock: env.clock })
   const checkpoints = new ThreadedCheckpointEngine(env.clock)
   const recordJobs = new ThreadedRecordJobs(env.clock)
@@ -197,6 +199,20 @@ export async function openStorage(
     member?.close()
     await close()
     throw error instanceof SupersededError && (await member?.wasFoundSilent()) === true ? new FoundSilentError() : error
+  }
+}
+
+/** The error of the probe comes first, because it explains the other one. */
+async function besideProbe<T>(probe: BrokerParts['probe'], read: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const over = new AbortController()
+  const reading = read(over.signal)
+  // It is awaited below, unless the probe fails.
+  reading.catch(() => undefined)
+  try {
+    await probe?.()
+    return await reading
+  } finally {
+    over.abort()
   }
 }
 

@@ -105,11 +105,11 @@ export class Journal {
   }
 
   /**
-   * Reads the newest usable snapshot and every entry after it. An empty store has an empty journal. Repeats this until the store answers;
-   * throws StoreErrors that are not retriable.
+   * Reads the newest usable snapshot and every entry after it. An empty store has an empty journal. Repeats this until the store answers
+   * or the signal aborts; throws StoreErrors.
    */
-  static async open(store: ObjectStore, env: Env, options: JournalOptions = {}): Promise<Journal> {
-    return await retry(env, () => Journal.#read(store, env, options))
+  static async open(store: ObjectStore, env: Env, options: JournalOptions = {}, signal?: AbortSignal): Promise<Journal> {
+    return await retry(env, () => Journal.#read(store, env, options), { signal })
   }
 
   static async #read(store: ObjectStore, env: Env, options: JournalOptions): Promise<Journal> {

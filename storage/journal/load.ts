@@ -11,6 +11,9 @@ import { newestUsable } from './snapshots.ts'
 import type { JournalState } from './state.ts'
 import { JournalFold } from './state.ts'
 
+/** Entries that are asked for at once after the snapshot. A read that finds nothing costs less than another round trip. */
+const ENTRIES_EXPECTED = 16
+
 export interface LoadedJournal {
   readonly state: JournalState
   readonly changesSinceSnapshot: number
@@ -22,7 +25,7 @@ export async function loadJournal(store: ObjectStore, log: PutIfAbsentLog<Journa
   for (let knownFloor = 0; ;) {
     const fold = new JournalFold(start)
     let changesSinceSnapshot = 0
-    for await (const { version, entry } of log.entriesAfter(start.version)) {
+    for await (const { version, entry } of log.entriesAfter(start.version, ENTRIES_EXPECTED)) {
       fold.entry(version, entry)
       changesSinceSnapshot += entry.changes.length
     }

@@ -29,7 +29,7 @@ export interface PutIfAbsentLogOptions<E extends LogEntry> {
 }
 
 /** Entries read at once. */
-const readsInFlight = 16
+const readsInFlight = 64
 
 export class PutIfAbsentLog<E extends LogEntry> {
   readonly #store: ObjectStore
@@ -68,10 +68,13 @@ export class PutIfAbsentLog<E extends LogEntry> {
     return bytes === null ? null : this.#decode(bytes, version)
   }
 
-  /** Entries after `version` one by one, read as they come: cheap when there are few, one request when there are none. */
-  async *entriesAfter(version: LogVersion): AsyncGenerator<{ readonly version: LogVersion; readonly entry: E }> {
+  /**
+   * Entries after `version` one by one, read as they come: cheap when there are few, one request when there are none. A caller that expects
+   * many says how many to ask for at first.
+   */
+  async *entriesAfter(version: LogVersion, expected = 1): AsyncGenerator<{ readonly version: LogVersion; readonly entry: E }> {
     let at = version
-    let ahead = 1
+    let ahead = expected
     for (;;) {
       const versions = Array.from({ length: ahead }, (_, i) => at + 1 + i)
       const entries = await Promise.all(versions.map(v => this.read(v)))

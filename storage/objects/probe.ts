@@ -21,6 +21,8 @@ const secondWave = ['_a', '100', 'a', '10']
 const writersPerRace = 6
 /** The name of the object that is overwritten. */
 const plainName = 'put'
+const notListed = 'does not list objects right after they were written'
+const readOfWinner = 'a read of the object that a concurrent create has won'
 /** Rounds without a proof either way, at most. */
 const roundsMax = 3
 /** Writes to one key conflict (409) or are throttled (429), so they need more tries than other requests, and pauses of over a second. */
@@ -30,7 +32,7 @@ const writeRetries = { ...startRetries, attempts: 11, delayMs: 20 }
 class Inconclusive extends StoreError {}
 
 /**
- * Throws StoreError 'unsupported' with the guarantee that the store breaks, and the StoreErrors of the store itself. Takes about a dozen
+ * Throws StoreError 'unsupported' with the guarantee that the store breaks, and the StoreErrors of the store itself. Takes six
  * round trips in a row. Leaves nothing behind, except for keys below `probe/` after a crash or a late write.
  */
 export async function probeStore(store: ObjectStore, env: Env): Promise<void> {
@@ -60,12 +62,9 @@ class Round {
   }
 
   async run(): Promise<void> {
-    const names = [...firstWave, ...secondWave, plainName].sort(compareKeys)
-    const keys = names.map(name => this.#prefix + name)
+    const keys = [...firstWave, ...secondWave, plainName].map(name => this.#prefix + name)
     try {
-      await all(firstWave.map(name => this.#race(name)))
-      await all([...secondWave.map(name => this.#race(name)), this.#overwrite(plainName)])
-      await this.#listings(names)
+      await this.#checks()
     } catch (error) {
       await this.#once.delete(keys).catch(() => undefined)
       throw error
@@ -77,7 +76,20 @@ class Round {
     if (left.length > 0) throw this.#violation('still shows objects after they were deleted', isProven)
   }
 
-  async #race(name: string): Promise<void> {
+  /** Each check begins as soon as the objects that it needs are written. */
+  async #checks(): Promise<void> {
+    const first = firstWave.map(name => this.#race(name))
+    const second = secondWave.map(name => all(first).then(() => this.#race(name)))
+    await all([
+      ...first.map(async (won, i) => this.#staysWon(firstWave[i]!, await won)),
+      ...second.map(async (won, i) => this.#expect(secondWave[i]!, await won, readOfWinner)),
+      all(second).then(() => this.#listings()),
+      this.#overwrite(plainName),
+    ])
+  }
+
+  /** Returns the body of the winner. */
+  async #race(name: string): Promise<string> {
     const bodies = Array.from({ length: writersPerRace }, (_, i) => `writer ${i}`)
     const winners: string[] = []
     const write = async (body: string): Promise<void> => {
@@ -87,7 +99,15 @@ class Round {
     await all(bodies.map(write))
     // A proxy may have repeated the write of the winner.
     if (winners.length === 0) throw this.#violation(`let none of ${writersPerRace} concurrent writers create a fresh key`, false)
-    await this.#expect(name, winners[0]!, 'a read of the object that a concurrent create has won')
+    return winners[0]!
+  }
+
+  async #staysWon(name: string, body: string): Promise<void> {
+    await this.#expect(name, body, readOfWinner)
+    if (name !== firstWave[0]) return
+    if (await this.#create(name, 'late'))
+      throw this.#violation('creates a key with If-None-Match although an object is there (conditional writes are ignored)')
+    await this.#expect(name, body, 'a read after a refused create')
   }
 
   async #overwrite(name: string): Promise<void> {
@@ -95,23 +115,27 @@ class Round {
     await this.#expect(name, 'first', 'a read after a put')
     const late = this.#unsettled.has(name) ? 'first' : undefined
     await this.#put(name, 'second')
-    await this.#expect(name, 'second', 'a read after an overwrite', late)
-    if (await this.#create(name, 'third'))
-      throw this.#violation('creates a key with If-None-Match although an object is there (conditional writes are ignored)')
-    const range = text(await this.#store.getRange(this.#prefix + name, 1, 4))
-    if (range === 'eco') return
-    await this.#expect(name, 'second', 'a read after a refused create', late)
-    throw this.#violation('does not answer byte ranges correctly', late === undefined)
+    const readRange = async (): Promise<void> => {
+      if (text(await this.#store.getRange(this.#prefix + name, 1, 4)) !== 'eco')
+        throw this.#violation('does not answer byte ranges correctly', late === undefined)
+    }
+    const list = async (): Promise<void> => {
+      if (!(await this.#list(name)).includes(name)) throw this.#violation(notListed, late === undefined)
+    }
+    await all([this.#expect(name, 'second', 'a read after an overwrite', late), readRange(), list()])
   }
 
   /**
-   * `names`: all objects, in order. The place of a folder among names that begin like it (`a/x`, `a-b/x`) is not tested: stores that keep
+   * Of the objects of the races. The place of a folder among names that begin like it (`a/x`, `a-b/x`) is not tested: stores that keep
    * folders differ in it, and nothing relies on it.
    */
-  async #listings(names: readonly string[]): Promise<void> {
-    const listed = await this.#list('')
-    if (listed.toSorted(compareKeys).join() !== names.join()) throw this.#violation('does not list objects right after they were written')
-    if (listed.join() !== names.join()) throw this.#violation(`does not list keys in the order of their bytes: ${listed.join(', ')}`)
+  async #listings(): Promise<void> {
+    const names = [...firstWave, ...secondWave].sort(compareKeys)
+    const whole = async (): Promise<void> => {
+      const listed = (await this.#list('')).filter(name => name !== plainName)
+      if (listed.toSorted(compareKeys).join() !== names.join()) throw this.#violation(notListed)
+      if (listed.join() !== names.join()) throw this.#violation(`does not list keys in the order of their bytes: ${listed.join(', ')}`)
+    }
     const limit = 3
     const startAfter = async (after: string): Promise<void> => {
       const page = await this.#list('', { after: this.#prefix + after, limit })
@@ -124,7 +148,7 @@ class Round {
         throw this.#violation('does not list by a prefix that ends inside a name')
     }
     // After a key that exists, and after one that does not.
-    await all([startAfter('10'), startAfter('5'), partOfName('1')])
+    await all([whole(), startAfter('10'), startAfter('5'), partOfName('1')])
   }
 
   /**
@@ -191,7 +215,7 @@ class Round {
 }
 
 /** Waits for all checks, so that no write follows the clean-up, and no other error hides a violation. */
-async function all(checks: readonly Promise<void>[]): Promise<void> {
+async function all(checks: readonly Promise<unknown>[]): Promise<void> {
   const errors = (await Promise.allSettled(checks)).flatMap((result): unknown[] => (result.status === 'rejected' ? [result.reason] : []))
   if (errors.length > 0) throw errors.find(error => error instanceof StoreError && error.kind === 'unsupported') ?? errors[0]
 }

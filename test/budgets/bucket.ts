@@ -50,8 +50,7 @@ export class Bucket extends VirtualWorld {
 
   /** As `launch` does. */
   protected override async startBroker(parts: BrokerParts): Promise<RunningBroker> {
-    await probeStore(parts.store, parts.env)
-    return await super.startBroker(parts)
+    return await super.startBroker({ ...parts, probe: () => probeStore(parts.store, parts.env) })
   }
 }
 

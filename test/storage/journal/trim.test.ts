@@ -215,7 +215,7 @@ test('a trim leaves a usable snapshot, so a start needs neither the bases nor th
   let gets = 0
   const door = new MeteredStore(store, realClock, ({ operation }) => void (gets += Number(operation === 'get')))
   assert.deepEqual((await open(door)).state, journal.state)
-  assert.equal(gets, 3, 'the snapshot, its entry and the next one')
+  assert.equal(gets, 2 + 16, 'the snapshot, its entry, and one round of those after it')
   await store.delete(await keys(journalBasePrefix))
   assert.deepEqual((await open()).state, journal.state)
 })
