@@ -11,6 +11,7 @@ import type { Journal } from '../../storage/journal/journal.ts'
 import { storedTopicOfShard } from '../../storage/journal/kept-topics.ts'
 import { shardIdOf, shardIdsOf } from '../../storage/journal/shards.ts'
 import { findLaneEnd } from '../../storage/lane/fence.ts'
+import type { LaneEnd } from '../../storage/lane/fence.ts'
 import { readDamagedBatches } from '../../storage/lane/read-batches.ts'
 import type { LaneId } from '../../storage/lane/types.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
@@ -58,7 +59,8 @@ interface Loss {
 export async function checkLanes(check: LaneCheck, topics: readonly TopicRecord[]): Promise<Finding[]> {
   const { store, env, journal } = check
   const endOf = (lane: LaneId): Promise<number> => findLaneEnd(store, lane)
-  const reader = { store, env, journal, incarnation: 0, offers: new MoveOffers(journal, 0), isReadOnly: true, fence: endOf, endOf }
+  const fence = async (lane: LaneId): Promise<LaneEnd> => ({ fenceSeq: await endOf(lane) })
+  const reader = { store, env, journal, incarnation: 0, offers: new MoveOffers(journal, 0), isReadOnly: true, fence, endOf }
   const findings: Finding[] = []
   await journal.poll()
   for (const state of await recover(reader, topics.flatMap(shardIdsOf))) {

@@ -79,6 +79,7 @@ export class CheckpointsDamagedError extends Error {}
 /**
  * Returns the newest intact checkpoint, or null if the lane has none. Damaged ones are reported to `onCorrupt` and skipped. Recovery must
  * call it after `fenceLane`, never before: the owner could still write a newer checkpoint and delete segments that the older one needs.
+ * `listed` is the listing of `fenceLane`, which saves one here.
  *
  * Throws CheckpointsDamagedError, and StoreError `unsupported` if a newer release wrote the checkpoint.
  */
@@ -86,9 +87,10 @@ export async function newestCheckpoint(
   store: ObjectStore,
   lane: LaneId,
   onCorrupt?: (seq: LogVersion, reason: string) => void,
+  listed?: readonly LogVersion[],
 ): Promise<LaneCheckpoint | null> {
   let damaged: string | null = null
-  for (const seq of (await checkpointSeqs(store, lane)).toReversed()) {
+  for (const seq of (listed ?? (await checkpointSeqs(store, lane))).toReversed()) {
     const key = laneCheckpointKey(lane.brokerId, lane.incarnation, seq)
     const bytes = await store.get(key)
     if (bytes === null) continue

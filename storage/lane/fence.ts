@@ -7,6 +7,7 @@
  * - the owner collects only below a durable checkpoint, so a checkpoint above the new fence means that the fence took the place of a
  *   collected segment;
  * - an earlier successor collects only after its fence is in place, so a fence above the new one means the same.
+ * Both were written before the new fence, so the two listings need no order between them.
  * In both cases the search for the end goes on from there. It follows that **of several fences the highest one counts**: to place one
  * above the right one, a search would have to pass it, and it is never deleted. A wrong fence stays where it is and has no effect.
  *
@@ -24,6 +25,7 @@ import { createOnce } from '../log/create-once.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { laneSegmentKey } from '../paths.ts'
+import { allEnded } from '../tasks/all-ended.ts'
 import { assertNever } from '../types.ts'
 import type { Incarnation, LogVersion } from '../types.ts'
 import { checkpointSeqs } from './checkpoint-store.ts'
@@ -36,6 +38,12 @@ import type { LaneId } from './types.ts'
 /** After this many lost races, a wall is placed `wallDistance` numbers ahead: more than an owner ever has in flight. */
 const lostRacesMax = 4
 const wallDistance = 128
+
+export interface LaneEnd {
+  readonly fenceSeq: LogVersion
+  /** Seqs of the checkpoints, ascending, if they were listed just now, after the fence was in place. */
+  readonly checkpoints?: readonly LogVersion[]
+}
 
 /**
  * Fences the lane and returns its end: the lane consists of the segments below `fenceSeq`, which no process can change any more. (At
@@ -55,7 +63,7 @@ export async function fenceLane(
   fromSeq: LogVersion,
   by: Incarnation,
   signal?: AbortSignal,
-): Promise<{ readonly fenceSeq: LogVersion }> {
+): Promise<LaneEnd> {
   const fencer: Fencer = { store, env, lane, by, signal }
   for (let from = fromSeq; ;) {
     from = Math.max(from, await newestCheckpointSeq(store, lane))
@@ -65,10 +73,15 @@ export async function fenceLane(
       from = durableSeq
       continue
     }
-    const fence = tail.fenceSeq === null ? await placeFence(fencer, tail) : await readFence(store, lane, tail.fenceSeq, tail)
-    const highest = tail.fenceSeq ?? (await readTail(store, lane, fence.seq)).fenceSeq
-    const checkpointSeq = await newestCheckpointSeq(store, lane)
-    if (highest === fence.seq && checkpointSeq <= fence.seq) return { fenceSeq: await endOf(store, lane, fence, checkpointSeq) }
+    const placed = tail.fenceSeq === null ? await placeFence(fencer, tail) : null
+    const [fence, highest, checkpoints] = await allEnded([
+      placed ?? readFence(store, lane, tail.fenceSeq!, tail),
+      placed === null ? tail.fenceSeq : readTail(store, lane, placed.seq).then(({ fenceSeq }) => fenceSeq),
+      checkpointSeqs(store, lane),
+    ])
+    const checkpointSeq = checkpoints.at(-1) ?? 0
+    if (highest === fence.seq && checkpointSeq <= fence.seq)
+      return { fenceSeq: await endOf(store, lane, fence, checkpointSeq), checkpoints }
     from = highest ?? fence.seq
   }
 }

@@ -5,6 +5,7 @@ import { isLive, openHops } from '../journal/cluster-state.ts'
 import type { Journal } from '../journal/journal.ts'
 import { LaneCollector } from '../lane/collector.ts'
 import { fenceLane } from '../lane/fence.ts'
+import type { LaneEnd } from '../lane/fence.ts'
 import type { SearchedLane } from '../lane/find-batches.ts'
 import type { LaneId } from '../lane/types.ts'
 import { listPages } from '../objects/list-pages.ts'
@@ -38,11 +39,13 @@ export class DeadLanes {
   }
 
   /** Fences a lane unless that is done, and returns its end. The journal must say that its owner is fenced. Throws StoreErrors. */
-  async fence(lane: LaneId): Promise<LogVersion> {
+  async fence(lane: LaneId): Promise<LaneEnd> {
     const { store, env, journal, incarnation, signal } = this.#deps
     for (const known of this.#ends.keys()) if (!journal.state.incarnations.has(known)) this.#ends.delete(known)
-    const end = this.#ends.get(lane.incarnation) ?? (await fenceLane(store, env, lane, 0, incarnation, signal)).fenceSeq
-    this.#ends.set(lane.incarnation, end)
+    const fenceSeq = this.#ends.get(lane.incarnation)
+    if (fenceSeq !== undefined) return { fenceSeq }
+    const end = await fenceLane(store, env, lane, 0, incarnation, signal)
+    this.#ends.set(lane.incarnation, end.fenceSeq)
     return end
   }
 
@@ -54,7 +57,7 @@ export class DeadLanes {
     const lanes = new Map<Incarnation, SearchedLane>()
     for (const { incarnation, transfer } of hops.filter(hop => hop.incarnation !== own)) {
       const lane = { brokerId: incarnations.get(incarnation)!.brokerId, incarnation }
-      const endSeq = Math.max(lanes.get(incarnation)?.endSeq ?? 0, transfer?.endSeq ?? (await this.fence(lane)))
+      const endSeq = Math.max(lanes.get(incarnation)?.endSeq ?? 0, transfer?.endSeq ?? (await this.fence(lane)).fenceSeq)
       lanes.set(incarnation, { lane, endSeq })
     }
     return [...lanes.values()]
@@ -79,7 +82,7 @@ export class DeadLanes {
 
   async #empty(lane: LaneId): Promise<void> {
     const { store, signal } = this.#deps
-    const fenceSeq = await this.fence(lane)
+    const { fenceSeq } = await this.fence(lane)
     await new LaneCollector({ store, lane, of: { kind: 'dead', fenceSeq } }).collect({ belowSeq: fenceSeq, isNeeded: () => false }, signal)
     if (signal.aborted) return
     const keys = [heartbeatKey(lane.incarnation)]

@@ -30,12 +30,16 @@ export async function readTransferSource(store: ObjectStore, lane: LaneId, numbe
 }
 
 /** `hasServed`: the lane is known to have had a checkpoint. Throws StoreErrors. */
-export async function readLaneSource(store: ObjectStore, { lane, fenceSeq }: EndedLane, hasServed: boolean): Promise<HopSource> {
+export async function readLaneSource(
+  store: ObjectStore,
+  { lane, fenceSeq, checkpoints }: EndedLane,
+  hasServed: boolean,
+): Promise<HopSource> {
   const lost: LostObject[] = []
   const note = (seq: LogVersion | null, reason: string): void => void lost.push({ lane, seq, reason, quarantine: null })
   let found: LaneCheckpoint | null = null
   try {
-    found = await newestCheckpoint(store, lane)
+    found = await newestCheckpoint(store, lane, undefined, checkpoints)
     // The first checkpoint is there before the first segment.
     if (found === null && (hasServed || (fenceSeq > 0 && fenceSeq !== Infinity))) note(null, 'the checkpoints are missing')
   } catch (error) {

@@ -1,13 +1,13 @@
 /** The state that a new leader reads from the lanes. */
+import type { LaneEnd } from '../lane/fence.ts'
 import type { LaneId, LaneRef, LaneRow } from '../lane/types.ts'
 import type { PartitionCheckpoint } from '../partition/partition-checkpoint.ts'
 import type { LogVersion, Uuid } from '../types.ts'
 import type { LogStart, TopicCommit } from '../topic/control-rows.ts'
 
 /** A lane and its end. `fenceSeq` is Infinity for a lane that was not fenced: it ends where no segment follows. */
-export interface EndedLane {
+export interface EndedLane extends LaneEnd {
   readonly lane: LaneId
-  readonly fenceSeq: LogVersion
 }
 
 export interface RecoveredBatch {

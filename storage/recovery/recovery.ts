@@ -16,6 +16,7 @@ import type { Journal } from '../journal/journal.ts'
 import { storedTopicOfShard } from '../journal/kept-topics.ts'
 import { withLeaders } from '../journal/state.ts'
 import type { JournalState } from '../journal/state.ts'
+import type { LaneEnd } from '../lane/fence.ts'
 import type { LaneId } from '../lane/types.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { backoffMs } from '../tasks/retry.ts'
@@ -36,7 +37,7 @@ export interface RecoveryDependencies {
   /** Nothing is fenced or written, and the lanes of the present leaders are read, too. */
   readonly isReadOnly: boolean
   /** Fences a lane and returns its end. */
-  readonly fence: (lane: LaneId) => Promise<LogVersion>
+  readonly fence: (lane: LaneId) => Promise<LaneEnd>
   /** For a reader that wants to know of missing segments. By default it ends a lane before the first. */
   readonly endOf?: (lane: LaneId) => Promise<LogVersion>
 }
@@ -130,8 +131,9 @@ class Attempt {
     const { brokerId, level } = this.#state.incarnations.get(incarnation)!
     const lane = { brokerId, incarnation }
     if (transfer !== undefined) return await readTransferSource(store, lane, transfer.number, offers.take(incarnation, transfer.number))
+    const end = isReadOnly ? { fenceSeq: (await endOf?.(lane)) ?? Infinity } : await fence(lane)
     // At level 1 the journal did not say whether an incarnation had served.
-    return await readLaneSource(store, { lane, fenceSeq: (await (isReadOnly ? endOf?.(lane) : fence(lane))) ?? Infinity }, level > 1)
+    return await readLaneSource(store, { lane, ...end }, level > 1)
   }
 }
 

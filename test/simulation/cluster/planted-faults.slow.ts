@@ -29,7 +29,7 @@ const plants: Record<PlantedFault, (world: ClusterWorld) => unknown> = {
     mock.method(DeadLanes.prototype, 'fence', async ({ brokerId, incarnation }: { brokerId: number; incarnation: number }) => {
       let end = 0
       while (disk.lanes.get(`${brokerId}/${incarnation}`)?.rows.has(end) === true) end++
-      return end
+      return { fenceSeq: end }
     }),
   'a transfer lacks the state of its bundles': () => around(LaneCheckpoints.prototype, 'encodeTransfer', real => real([])),
   'a transfer does not wait for accepted batches': () => mock.getter(LedTopic.prototype, 'hasPending', () => false),

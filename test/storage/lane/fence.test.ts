@@ -31,7 +31,7 @@ test('the fence goes behind the last segment and stops the owner', async () => {
   const env = new SimEnv(1)
   const store = new MemoryStore()
   const writer = await fill(env, store, 3)
-  assert.deepEqual(await env.run(fenceLane(store, env, lane, 0, 43)), { fenceSeq: 3 })
+  assert.equal((await env.run(fenceLane(store, env, lane, 0, 43))).fenceSeq, 3)
   const entry = new TestEntry(3)
   writer.append(entry)
   await env.run(writer.flush())
@@ -43,7 +43,7 @@ test('the fence goes behind the last segment and stops the owner', async () => {
 test('a lane without a segment is fenced at 0; fencing again changes nothing', async () => {
   const env = new SimEnv(1)
   const store = new MemoryStore()
-  for (const by of [43, 44, 45]) assert.deepEqual(await env.run(fenceLane(store, env, lane, 0, by)), { fenceSeq: 0 })
+  for (const by of [43, 44, 45]) assert.equal((await env.run(fenceLane(store, env, lane, 0, by))).fenceSeq, 0)
   const head = await readSegmentHead(store, lane, 0)
   assert(head?.kind === 'fence')
   assert.deepEqual([head.fencedBy, head.endSeq, store.size], [43, 0, 1])
@@ -58,8 +58,8 @@ test('a segment that was durable and is missing does not end the lane', async ()
     await env.run(writer.flush())
   }
   await store.delete([key(1), key(3)])
-  assert.deepEqual(await env.run(fenceLane(store, env, lane, 0, 43)), { fenceSeq: 6 })
-  assert.deepEqual(await env.run(fenceLane(store, env, lane, 0, 44)), { fenceSeq: 6 })
+  assert.equal((await env.run(fenceLane(store, env, lane, 0, 43))).fenceSeq, 6)
+  assert.equal((await env.run(fenceLane(store, env, lane, 0, 44))).fenceSeq, 6)
 })
 
 test('segments that were in flight behind a hole are beyond the fence', async () => {
@@ -67,7 +67,7 @@ test('segments that were in flight behind a hole are beyond the fence', async ()
   const store = new MemoryStore()
   await fill(env, store, 5)
   await store.delete([key(2)])
-  assert.deepEqual(await env.run(fenceLane(store, env, lane, 0, 43)), { fenceSeq: 2 })
+  assert.equal((await env.run(fenceLane(store, env, lane, 0, 43))).fenceSeq, 2)
 })
 
 test('a number that was collected is not taken for the end of the lane', async () => {
@@ -86,9 +86,9 @@ test('a number that was collected is not taken for the end of the lane', async (
   })
   for (const { key: at } of await store.list('')) await busy.put(at, [(await store.get(at))!])
   await busy.delete([key(0)])
-  assert.deepEqual(await env.run(fenceLane(busy, env, lane, 0, 43)), { fenceSeq: 6 })
+  assert.equal((await env.run(fenceLane(busy, env, lane, 0, 43))).fenceSeq, 6)
   assert.equal((await readSegmentHead(busy, lane, 0))?.kind, 'fence', 'the one that stops nobody')
-  assert.deepEqual(await env.run(fenceLane(busy, env, lane, 0, 44)), { fenceSeq: 6 })
+  assert.equal((await env.run(fenceLane(busy, env, lane, 0, 44))).fenceSeq, 6)
 })
 
 test('a lane that another successor has emptied keeps its end', async () => {
@@ -97,7 +97,7 @@ test('a lane that another successor has emptied keeps its end', async () => {
   await fill(env, store, 6)
   await env.run(fenceLane(store, env, lane, 0, 43))
   await store.delete([0, 1, 2, 3, 5].map(key))
-  assert.deepEqual(await env.run(fenceLane(store, env, lane, 0, 44)), { fenceSeq: 6 })
+  assert.equal((await env.run(fenceLane(store, env, lane, 0, 44))).fenceSeq, 6)
   assert.equal(store.size, 2)
   await assert.rejects(scanned(store, 0, 6), /segment 0 of lane 7\/42 is missing; the lane ends at 6/)
 })
@@ -141,7 +141,7 @@ test('an owner that is always faster runs into a wall', async () => {
     if (segment.kind === 'segment') rows.push(...segment.rows.map(({ baseOffset }) => baseOffset))
   }
   assert.deepEqual(rows, [0, ...acknowledged])
-  assert.deepEqual(await env.run(fenceLane(store, env, lane, 0, 44)), { fenceSeq })
+  assert.equal((await env.run(fenceLane(store, env, lane, 0, 44))).fenceSeq, fenceSeq)
 })
 
 test('a wall that landed where a segment had been collected is no end', async () => {
@@ -152,9 +152,9 @@ test('a wall that landed where a segment had been collected is no end', async ()
   await store.delete([key(2)])
   await store.putIfAbsent(key(2), [encodeGuard({ ...guard, kind: 'wall', seq: 2, endSeq: 2 })])
   await store.putIfAbsent(key(6), [encodeGuard({ ...guard, kind: 'fence', seq: 6, endSeq: 2 })])
-  assert.deepEqual(await env.run(fenceLane(store, env, lane, 0, 44)), { fenceSeq: 2 })
+  assert.equal((await env.run(fenceLane(store, env, lane, 0, 44))).fenceSeq, 2)
   await env.run(writeCheckpoint(store, env, lane, 3, []))
-  assert.deepEqual(await env.run(fenceLane(store, env, lane, 0, 44)), { fenceSeq: 6 })
+  assert.equal((await env.run(fenceLane(store, env, lane, 0, 44))).fenceSeq, 6)
 })
 
 test('the signal ends a fencing that a broken store holds up', async () => {
