@@ -7,6 +7,7 @@
 import type { Clock } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey } from '../paths.ts'
+import { allEnded } from '../tasks/all-ended.ts'
 import { STEP_ITEMS, inTurns } from '../turns.ts'
 import type { PartitionRange } from '../types.ts'
 import type { Commit, CommitInfo } from './actions.ts'
@@ -41,7 +42,7 @@ export interface VersionedCommit {
   readonly commit: Commit
 }
 
-const parallelGets = 32
+export const parallelGets = 32
 /** Larger commits are read one at a time. */
 const parallelBytesLimit = 2 * 1024 * 1024
 /** Most files that are listed from the hinted checkpoint on. Between two checkpoints of ours there are far fewer. */
@@ -174,7 +175,7 @@ function missing(location: string): DeltaError {
 export async function* readInOrder(store: ObjectStore, keys: readonly string[]) {
   for (let at = 0; at < keys.length; at += parallelGets) {
     const window = keys.slice(at, at + parallelGets)
-    const starts = await Promise.all(window.map(key => store.get(key, parallelBytesLimit)))
+    const starts = await allEnded(window.map(key => store.get(key, parallelBytesLimit)))
     for (const [i, key] of window.entries()) {
       const start = starts[i] ?? null
       yield { index: at + i, key, bytes: start?.length === parallelBytesLimit ? await store.get(key, logFileBytesLimit) : start }

@@ -13,6 +13,7 @@ import { allEnded } from '../tasks/all-ended.ts'
 import { Serial } from '../tasks/serial.ts'
 import { SingleFlight } from '../tasks/single-flight.ts'
 import { assertNever } from '../types.ts'
+import { parseCommitInTurns } from './actions.ts'
 import type { Commit, Metadata } from './actions.ts'
 import { appendedSuffix } from './app-ids.ts'
 import { assertChange, commitOf, judge, suspensionOf } from './change.ts'
@@ -20,7 +21,7 @@ import type { CommitOutcome, TableChange } from './change.ts'
 import { readHint } from './checkpoint-hint.ts'
 import { DeltaError, isLogLost } from './errors.ts'
 import { isOwnCommit } from './foreign-files.ts'
-import { readCommit } from './load.ts'
+import { parallelGets, readInOrder } from './load.ts'
 import type { LoadedTable } from './load.ts'
 import { LogWriter, validityMsDefault } from './log-writer.ts'
 import { missingFiles } from './missing-files.ts'
@@ -263,7 +264,8 @@ export class DeltaTable {
   poll(): Promise<void> {
     return this.#exclusive(async () => {
       await this.#current()
-      for (let n = 0; n < pollCommitsMax; n++) if ((await this.#advance()) === null) return
+      let left = pollCommitsMax
+      await this.#advance(() => --left > 0)
     })
   }
 
@@ -327,7 +329,7 @@ export class DeltaTable {
       let verdict = judge(this.#loaded(), change, winner)
       if (verdict.kind === 'suspended') {
         // The other writer may have taken back what suspended the table.
-        while ((await this.#advance()) !== null);
+        await this.#advance(() => true)
         verdict = judge(this.#loaded(), change, winner)
       }
       if (verdict.kind !== 'ready') return verdict
@@ -345,17 +347,13 @@ export class DeltaTable {
           return this.#commitAfterHole(change)
         case 'taken':
           await this.#acceptRead(version, written.commit)
-          winner = version
           break
         default:
           return assertNever(written)
       }
       // Apply one commit at a time, so that `winner` is the one that made the change impossible.
-      while (judge(this.#loaded(), change, winner).kind === 'ready') {
-        const next = await this.#advance()
-        if (next === null) break
-        winner = next
-      }
+      const isReadyAfter = (applied: number): boolean => judge(this.#loaded(), change, (winner = applied)).kind === 'ready'
+      if (isReadyAfter(version)) await this.#advance(isReadyAfter)
       if (tries >= 3) await this.#env.clock.sleep(this.#env.random() * Math.min(200, 5 * 2 ** (tries - 3)))
     }
     return { kind: 'conflict', winner, reason: 'contention', detail: `lost ${triesMax} versions in a row to other writers` }
@@ -369,17 +367,31 @@ export class DeltaTable {
     return { kind: 'conflict', winner: snapshot.version, reason: 'contention', detail: 'the log moved on while the commit was on its way' }
   }
 
-  /** Applies the next version and returns its number, or null if there is none. */
-  async #advance(): Promise<number | null> {
-    const version = this.#loaded().version + 1
-    const askedAt = this.#env.clock.monotonic()
-    const commit = await readCommit(this.#store, this.location, version, this.#env.clock)
-    if (commit === null) {
-      this.#endSeenAt = askedAt
-      return null
+  /**
+   * Applies the next versions one by one, until there is none or `goesOn` says no after one. Asks for as many at once as it has found, so
+   * that a table that is far behind takes few round trips, and one that is not wastes no request.
+   */
+  async #advance(goesOn: (applied: number) => boolean): Promise<void> {
+    const { clock } = this.#env
+    for (let found = 0; ;) {
+      const first = this.#loaded().version + 1
+      const askedAt = clock.monotonic()
+      const keys = Array.from({ length: Math.min(Math.max(1, found), parallelGets) }, (_, i) => deltaCommitKey(this.location, first + i))
+      for await (const { index, key, bytes } of readInOrder(this.#store, keys)) {
+        const version = first + index
+        // After a huge commit the table was loaded anew.
+        if (version !== this.#loaded().version + 1) break
+        if (bytes === null) {
+          this.#endSeenAt = askedAt
+          return
+        }
+        await this.#acceptRead(version, await parseCommitInTurns(bytes, key, clock))
+        found++
+        if (!goesOn(version)) return
+        // Commits that were fetched together would otherwise share a turn.
+        if (index + 1 < keys.length) await clock.sleep(0)
+      }
     }
-    await this.#acceptRead(version, commit)
-    return version
   }
 
   /** A huge commit takes many turns, and readers must not see a part of it: they keep the old snapshot while a new one is loaded. */
