@@ -25,7 +25,7 @@ import { checkContract } from './store-contract.ts'
 import { checkStore, checkVersions, storeFailure } from './store.ts'
 import { verifyStore } from './verify.ts'
 
-const TABLES_AT_ONCE = 8
+const TABLES_AT_ONCE = 32
 
 export interface StoreExamination extends OpenStoreOptions {
   readonly withContract?: boolean

@@ -14,8 +14,13 @@ import { problemsOf, visibleDerived } from '../derived/status.ts'
 
 export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
   const { parts } = context
-  const [{ health }, answers, formats] = await Promise.all([overviewOf(parts), askAll(parts, 'doctor'), formatFindings(context)])
-  const store = await parts.storeCheck.findings(health.status === 'ok')
+  const overview = overviewOf(parts)
+  const [{ health }, store, answers, formats] = await Promise.all([
+    overview,
+    overview.then(known => parts.storeCheck.findings(known.health.status === 'ok')),
+    askAll(parts, 'doctor'),
+    formatFindings(context),
+  ])
   const reports = answers.flatMap(({ report }) => report ?? [])
   const ofBrokers = reports.flatMap(({ findings }) => findings)
   const about = (kind: string): Finding[] => ofBrokers.filter(({ id }) => id.startsWith(`${kind}.`))

@@ -7,7 +7,9 @@ import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { templateColumn } from '../../../../storage/parquet/format/typed-chunks.ts'
 import { Serial } from '../../../../storage/tasks/serial.ts'
+import { Slots } from '../../../../storage/tasks/slots.ts'
 import { keyColumn, schemaColumn } from '../../../../storage/values/value-fields.ts'
+import { LocalConnection } from '../../../calls/local-connection.ts'
 import { formatsOf } from '../../../cluster/topic-log-config.ts'
 import { checkChanges, checkCurrentTable } from '../../../doctor/debezium.ts'
 import type { Finding } from '../../../doctor/finding.ts'
@@ -24,6 +26,7 @@ const DOCTOR_RECORDS = 20
 /** Each run of the doctor looks at so many topics, and waits so long for them. Later runs go on with the others. */
 const DOCTOR_TOPICS = 32
 const DOCTOR_WAIT_MS = 3000
+const DOCTOR_TOPICS_AT_ONCE = 8
 /** Reading a quiet topic costs requests to the store, and an open console asks again and again. */
 const KNOWN_MS = 3_600_000
 /** The same for what a current-state table lacks, which takes only a poll of its log. */
@@ -53,6 +56,17 @@ function rankOf(column: string): number {
   return [keyColumn, schemaColumn].indexOf(column)
 }
 
+/** A connection takes one request at a time, so each of the tasks that run at once needs its own. It ends with the operation at the latest. */
+async function withConnection({ parts, caller, signal }: BrokerContext, task: (kafka: LocalConnection) => Promise<void>): Promise<void> {
+  const kafka = new LocalConnection(parts, caller)
+  signal.addEventListener('abort', () => kafka.end(), { signal: kafka.signal })
+  try {
+    await task(kafka)
+  } finally {
+    kafka.end()
+  }
+}
+
 /** Of the topics that the caller may read, as far as the doctor has looked at them. */
 export async function formatFindings(context: BrokerContext): Promise<Finding[]> {
   const { clock, parts, caller } = context
@@ -65,7 +79,7 @@ export async function formatFindings(context: BrokerContext): Promise<Finding[]>
     currentTableOf(topic) !== null &&
     (clock.monotonic() - lookedMs(topic) > TABLE_KNOWN_MS || (parts.seenFormats.get(topic)!.flaws ?? []).length > 0)
   const due = topics.filter(topic => !isSampled(topic) || hasDueTable(topic))
-  const look = async (topic: TopicRecord): Promise<void> => {
+  const look = async (topic: TopicRecord, own: BrokerContext): Promise<void> => {
     context.signal.throwIfAborted()
     const note = (found: object): void =>
       void parts.seenFormats.set(topic, { ...parts.seenFormats.get(topic), ...found, atMs: clock.monotonic() })
@@ -74,15 +88,19 @@ export async function formatFindings(context: BrokerContext): Promise<Finding[]>
     note({ flaws: current === null ? [] : storedFlawsOf(current) })
     if (isSampled(topic)) return
     const { auto } = formatsOf(topic.configs, config)
-    const { messages, formats } = await sampleOf(topic.name, { recordsMax: DOCTOR_RECORDS, subject: auto.subject }, schemas, context)
+    const { messages, formats } = await sampleOf(topic.name, { recordsMax: DOCTOR_RECORDS, subject: auto.subject }, schemas, own)
     if (messages.length > 0) note({ formats, changes: await changeSignsOf(messages, schemas), sampledMs: clock.monotonic() })
   }
-  // The connection of an operation takes one request at a time: fetches that it forwards to a leader would wait for each other.
-  const turns = new Serial()
+  const slots = new Slots(DOCTOR_TOPICS_AT_ONCE)
+  const takes = new Serial()
+  const hold: BrokerContext['hold'] = {
+    take: bytes => takes.run(() => context.hold.take(bytes)),
+    count: bytes => context.hold.count(bytes),
+  }
   const looks = due
     .toSorted((a, b) => lookedMs(a) - lookedMs(b) || 0)
     .slice(0, DOCTOR_TOPICS)
-    .map(topic => turns.run(() => look(topic)))
+    .map(topic => slots.run(() => withConnection(context, kafka => look(topic, { ...context, kafka, hold })), context.signal))
   // A topic that is gone or has no leader is left for the next run.
   await within(clock, DOCTOR_WAIT_MS, Promise.allSettled(looks))
   return topics.flatMap(topic => {
