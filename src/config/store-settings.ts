@@ -6,7 +6,7 @@ import { integer, oneOf, text } from './setting.ts'
 export const bucketSettings = {
   'store.request.timeout.ms': integer(10_000, 100, 600_000, 'Milliseconds that one request to the object store may take.'),
   'store.connections.max': integer(
-    64,
+    128,
     1,
     10_000,
     'Most connections to the object store. Heartbeats, the journal and writes to the write-ahead log can have as many of their own, and so can listings and deletions.',

@@ -13,8 +13,8 @@ import { storedTopic, storedTopicOfShard } from '../journal/kept-topics.ts'
 import { obstacleTo } from '../journal/obstacles.ts'
 import { shardIdOf } from '../journal/shards.ts'
 import { LaneWriter } from '../lane/lane-writer.ts'
-import { readBatches } from '../lane/read-batches.ts'
-import type { LaneId, LaneRef } from '../lane/types.ts'
+import type { BatchRef } from '../lane/read-batches.ts'
+import type { LaneId } from '../lane/types.ts'
 import { Retention } from '../maintenance/retention.ts'
 import type { MaintenanceBacklog } from '../maintenance/scheduler.ts'
 import { StoreError } from '../objects/object-store.ts'
@@ -27,6 +27,7 @@ import { RefusedBatches } from '../partition/refused-batches.ts'
 import type { TableReads } from '../partition/table-reads.ts'
 import { DeadLanes } from '../recovery/dead-lanes.ts'
 import { ErasedLanes } from '../recovery/erased-lanes.ts'
+import { InheritedBatches } from '../recovery/inherited-batches.ts'
 import { LaneCheckpoints } from '../recovery/lane-checkpoints.ts'
 import { LaneRetention } from '../recovery/lane-retention.ts'
 import { MoveOffers } from '../recovery/move-offers.ts'
@@ -61,6 +62,9 @@ import { createServices } from './services.ts'
 /** After a checkpoint that took t ms, the next one waits for this many times t, so that checkpoints take at most 5 % of the time. */
 const CHECKPOINT_RESTS = 20
 const CHECKPOINT_REST_MAX_MS = 30_000
+/** A stop runs one more flush at once for each topic with at most so much to flush, up to this number. */
+const SMALL_FLUSH_BYTES = 256 * 1024
+const SMALL_FLUSHES_AT_STOP = 256
 
 export class StorageEngine implements PartitionHost {
   readonly env: Env
@@ -95,6 +99,7 @@ export class StorageEngine implements PartitionHost {
   /** Set by the keeper of current-state tables. */
   currentKeeperOf: (topic: LedTopic) => CurrentKeeper | null = () => null
   readonly #deadLanes: DeadLanes
+  readonly #inherited: InheritedBatches
   readonly #retirement: DutyHandle
   readonly #transfers: Transfers
   readonly #settlement: Settlement
@@ -181,6 +186,7 @@ export class StorageEngine implements PartitionHost {
       },
     })
     this.cache = new HotCache(deps.options.cacheBytes)
+    this.#inherited = new InheritedBatches({ ...deps, scope, cache: this.cache, cacheBytes: deps.options.cacheBytes })
     this.refusedBatches = new RefusedBatches(deps.env.clock)
     this.#backlog = services.backlog
     this.appends = new AppendGate(deps.env.clock, this)
@@ -208,6 +214,7 @@ export class StorageEngine implements PartitionHost {
       transfers: this.#transfers,
       settlement: this.#settlement,
       services,
+      inherited: this.#inherited,
       fence: dead => this.#deadLanes.fence(dead),
       checkpoint: () => this.#upkeep.run(() => this.#checkpoints.force()),
     })
@@ -401,6 +408,7 @@ export class StorageEngine implements PartitionHost {
 
   batchReleased(log: StoredPartitionLog, bytes: number, lane: LaneId, seq: LogVersion): void {
     this.#checkpoints.release(lane, seq)
+    this.#inherited.release(lane, seq)
     this.#checkpoints.changed(log)
     this.#backlog.remove(log.topicId, bytes)
   }
@@ -417,8 +425,8 @@ export class StorageEngine implements PartitionHost {
     this.#deps.observer.warn('a bug: a callback of a partition failed; the broker goes on', { err: error })
   }
 
-  async readLane(refs: readonly LaneRef[]): Promise<readonly Uint8Array[]> {
-    return await readBatches(this.#deps.store, refs)
+  async readLane(refs: readonly BatchRef[]): Promise<readonly Uint8Array[]> {
+    return await this.#inherited.read(refs)
   }
 
   readFailed(topicId: Uuid, partition: number, fromOffset: Offset, error: unknown): void {
@@ -545,6 +553,9 @@ export class StorageEngine implements PartitionHost {
       if (!this.#fenced && !this.isReadOnly) {
         await Promise.race([this.#writer.flush(), over])
         const unflushed = bound.signal.aborted ? [] : this.#flushing().filter(topic => unflushedBytes(topic) > 0)
+        // A flush of little takes hardly any memory, and its time is that of its requests.
+        const small = unflushed.filter(topic => unflushedBytes(topic) <= SMALL_FLUSH_BYTES).length
+        for (let more = Math.min(small, SMALL_FLUSHES_AT_STOP); more > 0; more--) this.#services.flush.slots.leave()
         await Promise.race([Promise.all(unflushed.map(topic => topic.flushes.drain())), over])
         if (!bound.signal.aborted) await Promise.race([this.checkpoint().catch(() => undefined), over])
         await Promise.race([this.#writer.close(), over])

@@ -10,6 +10,7 @@ import type { BundleId, Resharding } from '../journal/cluster-changes.ts'
 import { leadsAt } from '../journal/cluster-state.ts'
 import { withLeaders } from '../journal/state.ts'
 import type { JournalState } from '../journal/state.ts'
+import type { InheritedBatches } from '../recovery/inherited-batches.ts'
 import type { LaneCheckpoints } from '../recovery/lane-checkpoints.ts'
 import { restoreLogs } from '../recovery/log-restoration.ts'
 import { recover } from '../recovery/recovery.ts'
@@ -38,6 +39,7 @@ export interface LedBundlesConfig extends RecoveryDependencies {
   readonly checkpoints: LaneCheckpoints
   readonly transfers: Transfers
   readonly settlement: Settlement
+  readonly inherited: InheritedBatches
   readonly services: TopicServices
   /** Writes a checkpoint of the lane. */
   readonly checkpoint: () => Promise<void>
@@ -265,6 +267,7 @@ export class LedBundles {
       onRetry: err => observer.warn('the object store does not answer during the recovery, which goes on when it does', { err }),
     })
     const hasSkipped = await restoreLogs({ ...this.#deps, warn: observer.warn.bind(observer) }, topics, states)
+    if (!this.#deps.isReadOnly) await this.#deps.inherited.readAhead(topics.flatMap(({ logs }) => logs))
     return { batches: states.reduce((sum, { batches }) => sum + batches.length, 0), hasSkipped }
   }
 

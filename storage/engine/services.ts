@@ -4,7 +4,6 @@ import { KeptFiles } from '../flush/committed-files.ts'
 import { DataFiles } from '../flush/data-files.ts'
 import { FlushQueue } from '../flush/flush-schedule.ts'
 import { reachLevel } from '../journal/levels.ts'
-import { readBatches } from '../lane/read-batches.ts'
 import { MaintenanceBudget } from '../maintenance/scheduler.ts'
 import { partitionedLayout } from '../old-formats/partitioned-tables.ts'
 import { PatientLookup } from '../schemas/patient-lookup.ts'
@@ -39,7 +38,7 @@ export function createServices(deps: EngineDependencies, engine: OfEngine): Topi
   const parquet = withFieldIds(workers, journal, scope.signal)
   const warn = observer.warn.bind(observer)
   const flushing = { env, store, parquet, shardsOf, options: options.flush, observer: observer.flush }
-  const files = new DataFiles({ ...flushing, readLane: refs => readBatches(store, refs) })
+  const files = new DataFiles({ ...flushing, readLane: refs => engine.host.readLane(refs) })
   const queue = new FlushQueue()
   const backlogBytesMax = options.backlogBytesMax ?? Math.max(BACKLOG_BYTES_MIN, options.cacheBytes * BACKLOG_OF_CACHE)
   const schemas = deps.schemas ?? noSchemas

@@ -45,7 +45,7 @@ const WATCHED_MS = 60_000
 /** Time from a commit to the first check of its table. It doubles with each further check, up to the second value. */
 const LOOK_AFTER_MS = 5000
 const LOOK_AFTER_MAX_MS = 20_000
-const LAST_LOOKS_AT_ONCE = 16
+const LAST_LOOKS_AT_ONCE = 128
 /** Files of one commit that are looked for at once. It may have one for each partition. */
 const CHECKS_AT_ONCE = 32
 

@@ -9,7 +9,7 @@ import type { CommitPart, LogStart, TopicCommit } from '../topic/control-rows.ts
 import type { RecoveredBatch } from './recovered-state.ts'
 
 /** GETs at once. */
-const READS_AT_ONCE = 32
+const READS_AT_ONCE = 64
 
 export class LaneTail {
   readonly batches: RecoveredBatch[] = []

@@ -14,8 +14,8 @@ import type { RecoveredState } from './recovered-state.ts'
 import { SupersededError } from './recovery.ts'
 import type { LedTopic } from '../topic/led-topic.ts'
 
-/** Tables that are read at once. */
-const TABLES_AT_ONCE = 32
+/** Tables that are read at once: enough to use all connections for reads while others wait for their listing. */
+const TABLES_AT_ONCE = 256
 
 type Warn = (message: string, fields: Readonly<Record<string, unknown>>) => void
 type TopicsById = ReadonlyMap<Uuid, LedTopic>

@@ -386,7 +386,8 @@ export class LedTopic implements OwningTopic, ScheduledTopic, RetainedTopic, Rep
     if (this.isClosed) return
     this.#services.copies.add(this.#table.recent.unkept.map(copy => ({ topicId: this.id, ...copy })))
     this.committedFiles.keep(files)
-    this.maintenance.committed()
+    // The flushes of a stop leave maintenance to the next leader.
+    if (!this.#services.host.isClosing) this.maintenance.committed()
   }
 
   heldBack(bytes: number): void {

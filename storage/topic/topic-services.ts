@@ -34,7 +34,7 @@ export interface TopicServices {
   readonly incarnation: Incarnation
   /** That of the process, and the parent of those of the topics. */
   readonly scope: Scope
-  readonly host: PartitionHost
+  readonly host: PartitionHost & { readonly isClosing: boolean }
   readonly parquet: Pick<ParquetCodec, 'encode'>
   readonly schemas: SchemaLookup
   readonly layouts: SchemaLayouts

@@ -13,9 +13,9 @@ type Budget = readonly [size: number, inARow: number, requests: number, kilobyte
 
 // oxfmt-ignore
 const budgets: Record<keyof typeof scenes, readonly [Budget, Budget]> = {
-  'start, by topics': [[50, 31, 93, 86], [500, 32, 91, 932]],
-  'start after a kill, by topics with unflushed records': [[50, 38, 350, 393], [500, 81, 2595, 3932]],
-  'stop, by topics with unflushed records': [[50, 26, 267, 0], [500, 284, 4454, 1619]],
+  'start, by topics': [[50, 16, 105, 86], [500, 16, 105, 932]],
+  'start after a kill, by topics with unflushed records': [[50, 20, 310, 320], [500, 23, 2150, 3200]],
+  'stop, by topics with unflushed records': [[50, 6, 210, 0], [500, 14, 2700, 5]],
   'take-over until a record is acknowledged, by topics': [[50, 99, 9999, 9999], [500, 99, 9999, 9999]],
   'first fetch after a kill, by unflushed segments': [[200, 28, 1248, 254], [2000, 253, 12048, 2445]],
   'first record of a new topic, by other topics': [[50, 7, 7, 0], [500, 7, 7, 0]],

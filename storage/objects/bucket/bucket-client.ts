@@ -13,7 +13,7 @@ import type { CredentialCache, Credentials } from './credential-cache.ts'
 export type BucketEnv = Pick<Env, 'clock' | 'random' | 'variables'>
 
 export interface BucketOptions {
-  /** Maximum number of connections to the store. Default 64. */
+  /** Maximum number of connections to the store. Default 128. */
   readonly connectionsMax?: number
   /** Deadline of one attempt, in ms; bodies get another second per MiB. Default 10,000. */
   readonly deadlineMs?: number
@@ -68,7 +68,7 @@ export class BucketClient {
 
   /** Throws StoreError `invalid` if the environment names a proxy that cannot be used. */
   constructor(server: URL, { clock, variables }: BucketEnv, options: BucketOptions & Pick<Route, 'secureContext'>) {
-    const { connectionsMax = 64, deadlineMs = usualDeadlineMs, secureContext } = options
+    const { connectionsMax = 128, deadlineMs = usualDeadlineMs, secureContext } = options
     const pool = { origin: server.origin, clock, connectionsMax, deadlineMs, secureContext, proxy: proxyFor(server, variables) }
     this.#pools = { urgent: new HttpPool(pool), objects: new HttpPool(pool), bucket: new HttpPool(pool) }
   }
