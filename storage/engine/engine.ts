@@ -401,6 +401,7 @@ export class StorageEngine implements PartitionHost {
     const topic = this.#topics.get(log.topicId)
     if (topic?.phase === 'flushing' && !this.#isClosing) {
       topic.bytesIn += bytes
+      topic.batchesIn++
       topic.flushes.touch(weight)
     }
     this.cache.trim()

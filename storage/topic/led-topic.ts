@@ -78,6 +78,8 @@ export class LedTopic implements OwningTopic, ScheduledTopic, RetainedTopic, Rep
   isTransferred = false
   /** Bytes of batches that have become durable under this leader. */
   bytesIn = 0
+  /** The number of these batches. */
+  batchesIn = 0
   /** Bytes of batches that this leader has sent to consumers. */
   bytesOut = 0
   /** Of an internal topic: requests that its coordinator has got. */
