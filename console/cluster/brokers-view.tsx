@@ -13,9 +13,10 @@ import { BrokerTable } from './broker-table.tsx'
 export function BrokersView(): ReactNode {
   const brokers = useApi('GET /brokers', {}, { everyMs: 10_000 })
   const overview = useApi('GET /overview', {}, { everyMs: 5000 })
+  const placement = overview.data?.placement
   return (
     <Page title="Brokers" lead={brokers.data && `Cluster ${brokers.data.clusterId}`}>
-      <Card>
+      <Card {...(placement && { title: `Leaders: ${placement.mode}`, note: placement.reason })}>
         <Loaded query={brokers}>{data => <BrokerTable brokers={(overview.data ?? data).brokers} />}</Loaded>
       </Card>
       <Settings />

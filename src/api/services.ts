@@ -1,5 +1,6 @@
 /** The services of the broker that the API handlers use. */
 import type { Env } from '../../storage/env.ts'
+import type { Packing } from '../../storage/cluster/packing.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import type { SchemaLookup } from '../../storage/schemas/schema-lookup.ts'
@@ -79,6 +80,8 @@ export interface Broker {
   readonly audit: AuditLog
   readonly telemetry: ClientTelemetry
   readonly leaders: Leaders
+  /** As `ClusterMember.packing`. */
+  readonly packing: () => Packing
   readonly zones: Zones
   readonly announcer: Announcer
   /** The three coordinators are replaced whenever the internal topics come to this broker, so they must not be kept. */

@@ -42,7 +42,7 @@ async function describe({ api, terminal, show }: Session): Promise<void> {
       terminal.note('Health and the bill need the HTTP port (BAYOU_URL), and DESCRIBE on the cluster.')
     })
   }
-  const { clusterId, store, health, topics, partitions, groups, brokers, bill } = overview
+  const { clusterId, store, health, topics, partitions, groups, brokers, placement, bill } = overview
   const [cost] = bill.stores
   show(overview, () => {
     terminal.fields({
@@ -52,6 +52,7 @@ async function describe({ api, terminal, show }: Session): Promise<void> {
       Topics: topics,
       Partitions: partitions,
       Groups: groups,
+      ...(placement !== undefined && { Leaders: `${placement.mode}: ${placement.reason}` }),
       Bill:
         cost === undefined
           ? null

@@ -1,9 +1,10 @@
 /**
  * Keeps at least as many internal bundles as brokers serve, so that all of them coordinate (ADR 64). Each broker splits the bundles
- * that it leads; the balance of the cluster moves them afterwards.
+ * that it leads; the balance of the cluster moves them afterwards. A packed cluster needs no more than one.
  */
 import { Loads, weightless } from '../../storage/cluster/loads.ts'
-import { place } from '../../storage/cluster/plans.ts'
+import type { ClusterMember } from '../../storage/cluster/member.ts'
+import { spread } from '../../storage/cluster/plans.ts'
 import type { LedBundles } from '../../storage/engine/led-bundles.ts'
 import type { Env } from '../../storage/env.ts'
 import { reshardingLevel } from '../../storage/journal/cluster-changes.ts'
@@ -25,6 +26,7 @@ export interface SpreaderOptions extends InternalPlacement {
   readonly log: Pick<Logger, 'info' | 'warn'>
   readonly journal: Pick<Journal, 'state' | 'poll'>
   readonly engine: { readonly incarnation: Incarnation; readonly bundles: Pick<LedBundles, 'statusOf' | 'reshard'> }
+  readonly member: Pick<ClusterMember, 'packing'>
   readonly topics: Pick<Topics, 'byName' | 'autoCreate'>
 }
 
@@ -80,13 +82,14 @@ export class Spreader {
   }
 
   #plan(): Resharding | null {
-    const { env, journal, engine, topics } = this.#options
+    const { env, journal, engine, member, topics } = this.#options
     const { state } = journal
     const serving = liveIncarnations(state).flatMap(({ incarnation, status }) => (status === 'serving' ? [incarnation] : []))
     if (serving.join() !== this.#brokers) [this.#brokers, this.#changedMs] = [serving.join(), env.clock.monotonic()]
     const steadyMs = env.clock.monotonic() - this.#changedMs
     if (steadyMs < SPLIT_AFTER_MS || !serving.includes(engine.incarnation) || brokersBelow(state, reshardingLevel).length > 0) return null
     if (topics.byName(OFFSETS_TOPIC) === null && topics.byName(TRANSACTIONS_TOPIC) === null) return null
+    if (serving.length > 1 && 'home' in member.packing) return null
     // With powers of two, a bundle is only ever divided, and needs no slots of its neighbours.
     const width = Math.max(1, SLOTS / 2 ** Math.ceil(Math.log2(serving.length)))
     const own = internalBundles(state.leaders).filter(id => engine.bundles.statusOf(id) === 'serving' && !state.assignments.has(id))
@@ -108,7 +111,7 @@ export class Spreader {
     const loads = new Loads(journal.state, new Map(), new Set())
     const pieces = starts.map((slot, i) => ({ ...weightless, id: internalBundleAt(slot), slots: (starts[i + 1] ?? end) - slot }))
     for (const piece of pieces) loads.shift(piece, loads.of(engine.incarnation), undefined)
-    const placed = pieces.map((piece, i) => ({ first: starts[i]!, leader: place(loads, piece)!.incarnation }))
+    const placed = pieces.map((piece, i) => ({ first: starts[i]!, leader: spread(loads, piece)!.incarnation }))
     return { bundles: [bundle], into: [{ first, leader: engine.incarnation }, ...placed] }
   }
 

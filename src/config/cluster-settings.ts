@@ -25,7 +25,10 @@ export const clusterSettings = {
     ),
   ),
   'auto.leader.rebalance.enable': kafka(
-    flag(true, 'Whether this broker gives topics to brokers that have less traffic or fewer partitions.'),
+    flag(
+      true,
+      'Whether this broker gives topics to brokers that have less traffic or fewer partitions. With a budget or an interval for the write-ahead log, one broker leads a small load.',
+    ),
   ),
   'leader.imbalance.check.interval.seconds': kafka(
     integer(30, 1, 86_400, 'Seconds between two checks of the balance. It is also checked when a broker has joined.'),

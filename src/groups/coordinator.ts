@@ -53,7 +53,14 @@ export class GroupCoordinator {
     this.#options = options
     this.#consumerLimits = consumerLimitsFrom(config)
     this.#shards = new GroupShards(options, { classic, consumerOf: groupId => this.#consumerLimitsOf(groupId) })
-    this.offsets = new OffsetRequests(this.#shards, { clock: env.clock, topics, metadataMax: config['offset.metadata.max.bytes'] ?? 4096 })
+    this.offsets = new OffsetRequests(this.#shards, {
+      clock: env.clock,
+      topics,
+      metadataMax: config['offset.metadata.max.bytes'] ?? 4096,
+      retentionMs: config['offsets.retention.minutes'] * 60_000,
+      leadership: options.leadership ?? null,
+      metrics: options.metrics ?? {},
+    })
     this.share = new ShareRequests(this.#shards, config['group.share.max.size'] ?? 200)
     this.streams = new StreamsRequests(this.#shards, config['group.streams.max.size'] ?? 500, env.clock)
     this.descriptions = new GroupDescriptions(this.#shards, { topics, assignors: this.#consumerLimits.assignors })

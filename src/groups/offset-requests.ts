@@ -16,7 +16,7 @@ import { admitConsumerFetch, subscribesTo } from './consumer/consumer-group.ts'
 import type { GroupEntry } from './group-entry.ts'
 import type { GroupShards } from './group-shards.ts'
 import type { PendingOffsets } from './pending-offsets.ts'
-import type { TopicIndex } from './ports.ts'
+import type { GroupMetrics, LeadershipCheck, TopicIndex } from './ports.ts'
 import { assignedPartitions } from './progress.ts'
 import type { TopicProgress } from './progress.ts'
 import type { Producer } from './record-log.ts'
@@ -99,11 +99,17 @@ const COPIED_EPOCH = -0x8000_0000
 /** The source may have let a copied offset of this age expire, since its group has been here. It is the shortest default of Kafka. */
 const SOURCE_RETENTION_MS = 24 * 3_600_000
 
+/** An unchanged offset is written again after this share of the retention time, and so expires at most that much earlier. */
+const REWRITE_SHARE = 0.01
+
 export interface OffsetRequestsOptions {
   readonly clock: Clock
   readonly topics: TopicIndex
   /** Longer metadata of an offset is refused. */
   readonly metadataMax: number
+  readonly retentionMs: number
+  readonly leadership: LeadershipCheck | null
+  readonly metrics: GroupMetrics
 }
 
 export class OffsetRequests {
@@ -333,8 +339,24 @@ export class OffsetRequests {
       const refused = admit(shard, request, commits)
       if (refused !== KafkaError.NONE || commits.length === 0) return refused
       if (!shard.admitsOffsets(request.groupId, commits, request.owner)) return KafkaError.INVALID_COMMIT_OFFSET_SIZE
-      return new Promise<number>(done => shard.commit(request.groupId, commits, done))
+      return (
+        this.#confirmUnchanged(shard, request.groupId, commits) ?? new Promise<number>(done => shard.commit(request.groupId, commits, done))
+      )
     })
+  }
+
+  /**
+   * Returns null if the offsets have to be written. Otherwise the commit takes effect now, if this broker is still the coordinator. It is never
+   * written after a failed check, because it would then overtake later commits.
+   */
+  #confirmUnchanged(shard: GroupShard, groupId: string, commits: readonly OffsetCommit[]): Promise<number> | null {
+    const { leadership, retentionMs, metrics } = this.#options
+    if (leadership === null || !shard.hasCommitted(groupId, commits, REWRITE_SHARE * retentionMs)) return null
+    const counted = (errorCode: number): number => {
+      if (errorCode === KafkaError.NONE) metrics.offsetsCommitted?.(commits.length)
+      return errorCode
+    }
+    return leadership.confirm(this.partitionOf(groupId))?.then(counted) ?? null
   }
 
   #commitTransactionalTo(request: TransactionalCommitRequest, commits: readonly OffsetCommit[]): Promise<number> {

@@ -52,6 +52,14 @@ export class OffsetTable {
   }
 }
 
+/** Whether a commit differs from the stored one only in being later, by less than `ageMsMax`. */
+export function repeats(commit: CommittedOffset, stored: CommittedOffset | undefined, ageMsMax: number): boolean {
+  if (stored === undefined) return false
+  const ageMs = commit.commitTimestampMs - stored.commitTimestampMs
+  const fields = ['offset', 'leaderEpoch', 'metadata', 'topicId', 'expireTimestampMs'] as const
+  return ageMs >= 0 && ageMs < ageMsMax && fields.every(field => commit[field] === stored[field])
+}
+
 /** The memory that an offset takes, estimated in bytes. */
 export function offsetSize({ metadata }: CommittedOffset): number {
   return OFFSET_OVERHEAD + metadata.length

@@ -50,6 +50,15 @@ export interface GroupMetrics {
   partitionLoaded?(ms: number): void
 }
 
+/** Shows without a write that no other broker has taken over. */
+export interface LeadershipCheck {
+  /**
+   * Resolves with NONE if this broker, which serves the partition of `__consumer_offsets`, was still its leader at the time of the call, and
+   * otherwise with a retriable error code. Returns null if that cannot be found out now.
+   */
+  confirm(partition: number): Promise<number> | null
+}
+
 export interface GroupCoordinatorOptions {
   readonly env: Env
   /** For the timeouts of sessions and rebalances; `env.clock` without it. */
@@ -57,6 +66,8 @@ export interface GroupCoordinatorOptions {
   readonly log: GroupLogger
   readonly config: GroupConfig
   readonly offsetsPartitions: InternalPartitions
+  /** With it, commits that change nothing are not written. */
+  readonly leadership?: LeadershipCheck
   readonly topics: TopicIndex
   /** A group's own value of a config; null if it has none. */
   readonly ownConfig?: (groupId: string, name: 'consumer.session.timeout.ms' | 'consumer.heartbeat.interval.ms') => string | null

@@ -99,6 +99,8 @@ export class RecordLog {
   #appliedRecords = 0
   /** Number of writes of which only some batches are durable. Until the others are, memory is behind the log. */
   #split = 0
+  /** A write has failed of which some batches may be in the log. */
+  #isTorn = false
 
   constructor(options: RecordLogOptions) {
     this.#options = options
@@ -107,6 +109,12 @@ export class RecordLog {
   /** True while a write waits for durability. */
   get busy(): boolean {
     return this.#queue.length > 0 || this.#pending.size > 0
+  }
+
+  /** True if the log may have, or may yet get, records of a write that was answered with an error. Memory does not show them. */
+  get isInDoubt(): boolean {
+    for (const { answered, dueMs } of this.#pending) if (dueMs !== Infinity) return answered || this.#isTorn
+    return this.#isTorn
   }
 
   append(write: Write): void {
@@ -316,6 +324,7 @@ export class RecordLog {
   #fail(pending: Pending, errorCode: number): void {
     if (!this.#pending.delete(pending)) return
     if (pending.batchesLeft < pending.batches) this.#split--
+    this.#isTorn ||= pending.batches > 1
     this.#answer(pending, errorCode)
   }
 

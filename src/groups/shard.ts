@@ -26,7 +26,7 @@ import { ManagedShard } from './managed-shard.ts'
 import { groupFromMetadata, newGroup } from './classic/membership.ts'
 import { awaitsRebalance } from './migration.ts'
 import { homeOf, offsetMoves } from './offset-moves.ts'
-import { OffsetTable } from './offset-table.ts'
+import { OffsetTable, repeats } from './offset-table.ts'
 import type { StateSize } from '../internal-topics/state-size.ts'
 import { PendingOffsets } from './pending-offsets.ts'
 import type { GroupLogger, GroupMetrics, TopicIndex } from './ports.ts'
@@ -326,6 +326,16 @@ export class GroupShard {
   #setOffset(entry: GroupEntry, { topic, partition, value }: OffsetCommit): void {
     entry.offsets.set(topic, partition, value)
     if (homeOf(value, topic, this.#options.topics) !== topic) entry.offsetsPlacedFor = null
+  }
+
+  /** Whether these offsets are durable, were written less than `ageMsMax` ago, and nothing that is under way can replace them. */
+  hasCommitted(groupId: string, commits: readonly OffsetCommit[], ageMsMax: number): boolean {
+    const entry = this.#groups.get(groupId)
+    if (entry === undefined || this.placeOffsets(groupId) !== null || entry.writes > 0 || this.#records.isInDoubt) return false
+    return commits.every(
+      ({ topic, partition, value }) =>
+        !this.#pending.has(groupId, topic, partition) && repeats(value, entry.offsets.get(topic, partition), ageMsMax),
+    )
   }
 
   /** Writes offsets, which become visible when they are durable. */

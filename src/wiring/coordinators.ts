@@ -7,8 +7,11 @@ import type { Broker } from '../api/services.ts'
 import { partitionCountOf } from '../cluster/coordinator-placement.ts'
 import type { InternalTopic } from '../cluster/coordinator-placement.ts'
 import { Spreader } from '../cluster/coordinator-spreader.ts'
+import { LeadershipReads } from '../cluster/leadership-reads.ts'
 import { OFFSETS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC } from '../cluster/topic-names.ts'
+import { savesWrites } from '../cost/saving.ts'
 import { GroupCoordinator } from '../groups/coordinator.ts'
+import type { LeadershipCheck } from '../groups/ports.ts'
 import { SessionClock } from '../internal-topics/session-clock.ts'
 import type { InternalPartitions } from '../internal-topics/shards.ts'
 import { snapshotsIn } from '../internal-topics/snapshot-store.ts'
@@ -38,7 +41,7 @@ export interface CoordinatorsConfig extends Pick<Broker, Services> {
   /** They are made after the coordinators. */
   readonly links: DeliveryOptions['links']
   readonly watched: Pick<WatchedStore, 'silentMs'>
-  readonly member: Pick<ClusterMember, 'isCutOff' | 'connected'>
+  readonly member: Pick<ClusterMember, 'isCutOff' | 'connected' | 'packing'>
 }
 
 /** The coordinators count as stalled if the store has answered nothing for so long, or if a write to the lane takes so long. */
@@ -88,6 +91,7 @@ function newCoordinators(deps: CoordinatorsConfig, sessionClock: SessionClock): 
     log: loggers.of('groups'),
     config,
     offsetsPartitions: partitionsOf(deps, OFFSETS_TOPIC),
+    ...(savesWrites(config) && !deps.engine.isReadOnly && { leadership: leadershipCheck(deps) }),
     snapshots: snapshotsIn(store, journal),
     metrics: metrics.groups,
     topics: {
@@ -120,6 +124,18 @@ function newCoordinators(deps: CoordinatorsConfig, sessionClock: SessionClock): 
     nextProducerId: async () => producerIds.next(),
   })
   return { groups, shares, transactions }
+}
+
+function leadershipCheck(deps: CoordinatorsConfig): LeadershipCheck {
+  const { config, env, engine, journal } = deps
+  const reads = new LeadershipReads(journal, env.clock, engine.incarnation, config['offsets.commit.timeout.ms'])
+  return {
+    confirm(partition) {
+      const bundle = internalBundleOf(journal.state.leaders, partition, partitionCountOf(deps, OFFSETS_TOPIC))
+      const epoch = engine.bundles.epochOf(bundle)
+      return epoch === null ? null : reads.confirm(bundle, epoch)
+    },
+  }
 }
 
 function isStalled({ watched, engine, member }: CoordinatorsConfig): boolean {

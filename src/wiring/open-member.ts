@@ -6,6 +6,7 @@ import type { Clock } from '../../storage/env.ts'
 import type { BrokerEndpoint } from '../../storage/journal/cluster-changes.ts'
 import { wake } from '../cluster/wake.ts'
 import type { Config } from '../config/settings.ts'
+import { savesWrites } from '../cost/saving.ts'
 import type { Metrics } from '../metrics/metrics.ts'
 import { notifyFenced } from '../peers/fence-notice.ts'
 import type { Peers } from '../peers/peers.ts'
@@ -26,7 +27,10 @@ export class FoundSilentError extends Error {
 export function memberOptions(config: Config): MemberOptions {
   return {
     session: { intervalMs: config['broker.heartbeat.interval.ms'], timeoutMs: config['broker.session.timeout.ms'] },
-    ...(config['auto.leader.rebalance.enable'] && { balanceIntervalMs: config['leader.imbalance.check.interval.seconds'] * 1000 }),
+    ...(config['auto.leader.rebalance.enable'] && {
+      balanceIntervalMs: config['leader.imbalance.check.interval.seconds'] * 1000,
+      packs: savesWrites(config),
+    }),
     idleAfterMs: IDLE_AFTER_MS,
   }
 }

@@ -91,6 +91,7 @@ export function startCoordinators(
   return {
     config: { ...config, 'node.id': engine.lane.brokerId },
     configOrigins: origins,
+    packing: () => member.packing,
     env,
     log,
     loggers,

@@ -13,11 +13,13 @@ export interface MemberOptions {
   readonly session: Session
   /** Interval of the check whether this broker has more than its share of the load. Absent if load is no reason for a move. */
   readonly balanceIntervalMs?: number
+  /** Set if each leader costs money, so that one should lead a small load. Needs `balanceIntervalMs`. */
+  readonly packs?: boolean
   /** A lone broker that has had no request for so long stops polling the journal. Absent if it never does. */
   readonly idleAfterMs?: number
 }
 
-export type MoveReason = 'drain' | 'assignment' | 'rack' | 'traffic' | 'partitions' | 'slots'
+export type MoveReason = 'drain' | 'assignment' | 'rack' | 'traffic' | 'partitions' | 'slots' | 'cost'
 
 export interface MemberObserver extends Pick<EngineObserver, 'info' | 'warn'> {
   /** This broker has given bundles to another one. */

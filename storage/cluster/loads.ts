@@ -8,6 +8,8 @@ import { partitionsOf, shardIdsOf } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
 import type { Incarnation } from '../types.ts'
 import type { Traffic } from './heartbeat-object.ts'
+import { packingOf } from './packing.ts'
+import type { Packing } from './packing.ts'
 
 /** The topic config that names the rack in which the leader should be. */
 export const rackConfig = 'bayou.rack'
@@ -18,11 +20,16 @@ export type Measure = 'partitions' | 'traffic' | 'slots'
 export interface BundleLoad extends Readonly<Record<Measure, number>> {
   readonly id: BundleId
   readonly rack: string | undefined
+  /** Its topic has several. */
+  readonly isShard?: boolean
   /** It only waits to be purged. */
   readonly isDeleted?: true
 }
 
-export interface BrokerLoad extends IncarnationRecord, Record<Measure, number> {}
+export interface BrokerLoad extends IncarnationRecord, Record<Measure, number> {
+  /** How many of its bundles in the journal are free: they have weight, and no assignment, rack or other shard of their topic. */
+  free: number
+}
 
 export const weightless = { partitions: 0, traffic: 0, slots: 0, rack: undefined }
 
@@ -32,8 +39,12 @@ const rackedBundles = new WeakMap<JournalState['topics'], readonly BundleLoad[]>
 
 export class Loads {
   readonly state: JournalState
+  /** All that live. */
+  readonly brokers: readonly BrokerLoad[]
   /** The brokers that take bundles. */
   readonly targets: readonly BrokerLoad[]
+  /** As of before any plan. */
+  readonly packing: Packing<BrokerLoad>
   readonly #brokers: ReadonlyMap<Incarnation, BrokerLoad>
   readonly #leaders: JournalState['leaders']
   readonly #rates = new Map<BundleId, number>()
@@ -47,8 +58,10 @@ export class Loads {
       ...broker,
       partitions: 0,
       slots: 0,
+      free: 0,
       traffic: reports.get(broker.incarnation)?.rest ?? 0,
     }))
+    this.brokers = brokers
     this.#brokers = new Map(brokers.map(broker => [broker.incarnation, broker]))
     this.targets = brokers.filter(({ status, incarnation }) => status === 'serving' && !excluded.has(incarnation))
     // After a move, the average of the old leader falls as that of the new one rises. Their sum is right at all times.
@@ -62,6 +75,7 @@ export class Loads {
     // Kept topics weigh nothing, but a drain moves them.
     for (const topic of state.keptTopics.values()) for (const id of shardIdsOf(topic)) this.#add({ ...weightless, id })
     for (const topic of state.deletedTopics.values()) for (const id of shardIdsOf(topic)) this.#add({ ...weightless, id, isDeleted: true })
+    this.packing = packingOf(this)
   }
 
   /** Undefined unless the incarnation is live. */
@@ -81,6 +95,12 @@ export class Loads {
     if (assigned !== undefined) return [assigned]
     const inRack = rack === undefined ? [] : this.targets.filter(target => target.rack === rack)
     return inRack.length > 0 ? inRack : this.targets
+  }
+
+  /** The home of the cluster, if it has one and the bundle belongs there. */
+  homeOf(bundle: BundleLoad): BrokerLoad | undefined {
+    const { packing } = this
+    return 'home' in packing && bundle.isShard !== true && this.allowed(bundle).includes(packing.home) ? packing.home : undefined
   }
 
   /** The mean over the targets. */
@@ -103,6 +123,8 @@ export class Loads {
     if (led === undefined) this.#led.set(leader, (led = { broker: this.of(leader), bundles: [] }))
     led.bundles.push(bundle)
     this.shift(bundle, undefined, led.broker)
+    const isBound = bundle.isShard === true || bundle.rack !== undefined || this.state.assignments.has(bundle.id)
+    if (led.broker !== undefined && !isBound && bundle.partitions + bundle.slots > 0) led.broker.free++
   }
 }
 
@@ -129,9 +151,9 @@ function count(broker: BrokerLoad, { partitions, traffic, slots }: BundleLoad, s
 function idleBundlesOf(topic: TopicRecord): readonly BundleLoad[] {
   let bundles = idleBundles.get(topic)
   if (bundles === undefined) {
-    bundles = shardIdsOf(topic).map(id => {
+    bundles = shardIdsOf(topic).map((id, _, { length }) => {
       const { first, end } = partitionsOf(topic, id)
-      return { ...weightless, id, partitions: end - first, rack: topic.configs[rackConfig] }
+      return { ...weightless, id, partitions: end - first, rack: topic.configs[rackConfig], isShard: length > 1 }
     })
     idleBundles.set(topic, bundles)
   }

@@ -18,8 +18,11 @@ import { drain, ledCount } from './drain.ts'
 import { Heartbeat } from './heartbeat.ts'
 import type { Traffic } from './heartbeat-object.ts'
 import { JournalFollower } from './journal-follower.ts'
+import { Loads } from './loads.ts'
 import { Mover } from './mover.ts'
 import { claimAddresses } from './own-address.ts'
+import { packsMark } from './packing.ts'
+import type { Packing } from './packing.ts'
 import { Placement } from './placement.ts'
 import { Resharder } from './resharder.ts'
 import { confirmSameStore } from './same-store.ts'
@@ -48,6 +51,8 @@ export class ClusterMember {
   readonly #reconnecting = new SingleFlight<boolean>()
   #parts: Parts | null = null
   #engine: StorageEngine | null = null
+  #mover: Mover | null = null
+  #packing: { readonly state: object; readonly reports: object; readonly verdict: Packing } | null = null
   #peers: readonly IncarnationRecord[] = []
 
   constructor(deps: MemberDependencies) {
@@ -71,7 +76,7 @@ export class ClusterMember {
       },
     }
     try {
-      this.#engine = await StorageEngine.start(joining, host, signal)
+      this.#engine = await StorageEngine.start(joining, { ...host, ...(this.#deps.options.packs === true && packsMark) }, signal)
     } catch (error) {
       this.close()
       throw error
@@ -80,7 +85,8 @@ export class ClusterMember {
     const moving = { ...context, bundles: this.#engine.bundles, overdue: () => watcher.overdue() }
     const resharder = new Resharder(moving)
     this.#engine.duties.include(() => resharder.heldUp())
-    for (const loop of [new Mover(moving), resharder]) void loop.run()
+    this.#mover = new Mover(moving)
+    for (const loop of [this.#mover, resharder]) void loop.run()
     return this.#engine
   }
 
@@ -121,11 +127,20 @@ export class ClusterMember {
     return this.#parts?.crashes.expected ?? new Map()
   }
 
+  /** By the journal, and the traffic at the last check of the balance. */
+  get packing(): Packing {
+    const { state } = this.#deps.journal
+    const reports = this.#mover?.reports ?? new Map<Incarnation, Traffic>()
+    if (this.#packing?.state !== state || this.#packing.reports !== reports)
+      this.#packing = { state, reports, verdict: new Loads(state, reports, new Set()).packing }
+    return this.#packing.verdict
+  }
+
   /** The field `leader` of `topic-created`, if there is a choice. To be called while the change is built. */
   place(topic: TopicRecord): { readonly leader?: Incarnation } {
     const { state } = this.#deps.journal
     if (this.#parts === null || topic.internal || liveIncarnations(state).length < 2) return {}
-    const leader = this.#placement.leaderOf(topic, state, this.#parts.watcher.overdue())
+    const leader = this.#placement.leaderOf(topic, state, this.#parts.watcher.overdue(), this.#mover?.reports)
     return leader === undefined ? {} : { leader }
   }
 
@@ -165,7 +180,7 @@ export class ClusterMember {
 
   #begin(incarnation: Incarnation, brokerId: number, pollMs: number): void {
     const { env, journal, options, observer, wake } = this.#deps
-    const meter = new TrafficMeter(env.clock, () => this.#engine?.topics() ?? [])
+    const meter = new TrafficMeter(env.clock, () => this.#engine?.topics() ?? [], options.packs === true)
     const context = { ...this.#deps, incarnation, signal: this.#stop.signal, traffic: () => meter.sample() }
     const clusterIntervalMs = (): number | null =>
       this.#peers.length === 0 ? null : Math.min(...[options, ...this.#peers].map(({ session }) => session?.intervalMs ?? Infinity))

@@ -1,4 +1,4 @@
-/** Moves bundles of this process to other brokers: at once if they must not stay, and from time to time for balance. */
+/** Moves bundles of this process to other brokers: at once if they must not stay, and from time to time for balance or cost. */
 import type { LedBundles } from '../engine/led-bundles.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
 import { liveIncarnations } from '../journal/cluster-state.ts'
@@ -10,7 +10,8 @@ import type { MemberContext, MoveReason } from './context.ts'
 import { readPeerTraffic } from './heartbeat-object.ts'
 import type { Traffic } from './heartbeat-object.ts'
 import { Loads, mayLeadMisplaced } from './loads.ts'
-import { BUSY_BROKER, balancingMoves, requiredMoves } from './plans.ts'
+import { dependsOnTraffic } from './packing.ts'
+import { BUSY_BROKER, balancingMoves, gatheringMoves, requiredMoves } from './plans.ts'
 import type { Move } from './plans.ts'
 
 export interface MoverConfig extends MemberContext {
@@ -21,6 +22,8 @@ export interface MoverConfig extends MemberContext {
 
 /** A bundle that has arrived is not moved for balance during so many checks, unless a broker joins. */
 const RESTING_CHECKS = 10
+/** Bundles go home when the load has been light for so many checks, so that a pause of the traffic moves nothing. */
+const LIGHT_CHECKS = 30
 /** After a broker has joined, the others balance in so many turns, so that each sees the moves of those before it. */
 const TURNS = 8
 const NAMED_MAX = 10
@@ -34,6 +37,7 @@ const explanations: Readonly<Record<MoveReason, string>> = {
   traffic: 'it has less traffic',
   partitions: 'it has fewer partitions',
   slots: 'it coordinates fewer groups',
+  cost: 'one leader costs less, and the load is small',
 }
 
 export class Mover {
@@ -42,10 +46,18 @@ export class Mover {
   readonly #arrivedMs = new Map<BundleId, number>()
   #serving: readonly Incarnation[] = []
   #balanceAtMs = Infinity
+  #reports: ReadonlyMap<Incarnation, Traffic> = new Map()
+  /** Since then, all checks have found a light load on several brokers. */
+  #lightSinceMs = Infinity
 
   constructor(deps: MoverConfig) {
     this.#deps = deps
     this.#alarm = new Alarm(deps.env.clock, deps.signal)
+  }
+
+  /** The traffic that the last check of the balance has seen. */
+  get reports(): ReadonlyMap<Incarnation, Traffic> {
+    return this.#reports
   }
 
   /** Runs until the signal aborts. */
@@ -86,20 +98,30 @@ export class Mover {
 
   /** Makes requests only if the journal or the own traffic give a reason, so that their number at rest does not grow with the cluster. */
   async #step(): Promise<void> {
-    const { env, journal, incarnation, options, traffic } = this.#deps
+    const { env, journal, incarnation, options, traffic, overdue } = this.#deps
     const balances = env.clock.monotonic() >= this.#balanceAtMs
     if (balances) this.#balanceAtMs = env.clock.monotonic() + options.balanceIntervalMs! * (0.75 + env.random() / 2)
     const own = traffic()
     const isBusy = balances && own.bundles.values().reduce((sum, rate) => sum + rate, 0) >= BUSY_BROKER
     const reports = new Map([[incarnation, own]])
-    if (!isBusy && this.#plan(reports, balances).length === 0) return
+    const mayGather = balances && options.packs === true && dependsOnTraffic(new Loads(journal.state, reports, overdue()))
+    if (!isBusy && !mayGather && this.#plan(reports, balances).length === 0) return balances ? this.#saw(reports) : undefined
     const isInformed = await within(env.clock, options.session.intervalMs, Promise.all([this.#readTraffic(reports), journal.poll()]))
+    if (balances && isInformed !== undefined) this.#saw(reports)
     const moves = this.#plan(reports, balances && isInformed !== undefined)
     await Promise.all(
       Array.from(Map.groupBy(moves, ({ to, reason }) => `${to.incarnation} ${reason}`).values(), alike => this.#move(alike)),
     )
     // A plan has a limited size, so more may be left.
     if (balances && (moves.length > 0 || isInformed === undefined)) this.#balanceAtMs = env.clock.monotonic() + options.session.intervalMs
+  }
+
+  #saw(reports: ReadonlyMap<Incarnation, Traffic>): void {
+    const { env, journal, options, overdue } = this.#deps
+    if (options.packs !== true) return
+    this.#reports = reports
+    const isLight = new Loads(journal.state, reports, overdue()).packing.kind === 'gathering'
+    this.#lightSinceMs = isLight ? Math.min(this.#lightSinceMs, env.clock.monotonic()) : Infinity
   }
 
   async #readTraffic(reports: Map<Incarnation, Traffic>): Promise<void> {
@@ -118,7 +140,9 @@ export class Mover {
     if (required.length > 0 || !balances) return required
     const restedMs = env.clock.monotonic() - RESTING_CHECKS * options.balanceIntervalMs!
     const rested = served.filter(({ id }) => (this.#arrivedMs.get(id) ?? -Infinity) <= restedMs)
-    return balancingMoves(loads, own, rested)
+    const hasBeenLight = env.clock.monotonic() - this.#lightSinceMs >= LIGHT_CHECKS * options.balanceIntervalMs!
+    const gathering = loads.packing.kind === 'packed' || hasBeenLight ? gatheringMoves(loads, own, rested) : []
+    return gathering.length > 0 ? gathering : balancingMoves(loads, own, rested)
   }
 
   /** All moves have the same target and reason. */

@@ -1,7 +1,9 @@
 /** Chooses the leaders of new topics. It counts the partitions of the brokers once for each journal entry, not for each topic. */
 import type { TopicRecord } from '../journal/entries.ts'
 import type { JournalState } from '../journal/state.ts'
+import { shardCount } from '../journal/shards.ts'
 import type { Incarnation, Uuid } from '../types.ts'
+import type { Traffic } from './heartbeat-object.ts'
 import { Loads, rackConfig, weightless } from './loads.ts'
 import { place } from './plans.ts'
 
@@ -11,13 +13,22 @@ export class Placement {
   readonly #chosen = new Map<Uuid, Incarnation | undefined>()
 
   /** `state` is that of the newest entry. Returns undefined if no broker takes bundles. */
-  leaderOf({ id, partitions, configs }: TopicRecord, state: JournalState, excluded: ReadonlySet<Incarnation>): Incarnation | undefined {
+  leaderOf(
+    topic: TopicRecord,
+    state: JournalState,
+    excluded: ReadonlySet<Incarnation>,
+    reports: ReadonlyMap<Incarnation, Traffic> = new Map(),
+  ): Incarnation | undefined {
+    const { id, partitions, configs } = topic
     if (this.#loads?.state !== state) {
-      this.#loads = new Loads(state, new Map(), excluded)
+      this.#loads = new Loads(state, reports, excluded)
       this.#chosen.clear()
     }
     if (!this.#chosen.has(id))
-      this.#chosen.set(id, place(this.#loads, { ...weightless, id, partitions, rack: configs[rackConfig] })?.incarnation)
+      this.#chosen.set(
+        id,
+        place(this.#loads, { ...weightless, id, partitions, rack: configs[rackConfig], isShard: shardCount(topic) > 1 })?.incarnation,
+      )
     return this.#chosen.get(id)
   }
 }

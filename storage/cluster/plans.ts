@@ -27,8 +27,16 @@ const MOVES_MAX = 500
  */
 const HOPS_MAX = { rack: 8, assignment: 128 }
 
-/** Gives a bundle to the least loaded broker that may lead it. Returns undefined if there is none. */
+/** Gives a bundle to the home of a packed cluster if it belongs there, and otherwise as `spread`. */
 export function place(loads: Loads, bundle: BundleLoad, from?: BrokerLoad): BrokerLoad | undefined {
+  const home = loads.homeOf(bundle)
+  if (home === undefined) return spread(loads, bundle, from)
+  loads.shift(bundle, from, home)
+  return home
+}
+
+/** Gives a bundle to the least loaded broker that may lead it. Returns undefined if there is none. */
+export function spread(loads: Loads, bundle: BundleLoad, from?: BrokerLoad): BrokerLoad | undefined {
   const to = least(loads.allowed(bundle), isOneOfCoordinators(bundle) ? 'slots' : bundle.traffic >= BUSY_BUNDLE ? 'traffic' : 'partitions')
   if (to !== undefined) loads.shift(bundle, from, to)
   return to
@@ -37,7 +45,9 @@ export function place(loads: Loads, bundle: BundleLoad, from?: BrokerLoad): Brok
 /** The field `to` of `incarnation-fenced`: a successor for each bundle, or all targets in turn if the bundles are many. */
 export function successorsOf(loads: Loads, dead: Incarnation): Incarnation[] {
   const bundles = loads.bundlesOf(dead)
-  if (bundles.length > MOVES_MAX || loads.targets.length <= 1) return loads.targets.map(({ incarnation }) => incarnation)
+  // Successors pass on what must not stay with them.
+  const inTurn = 'home' in loads.packing ? [loads.packing.home] : loads.targets
+  if (bundles.length > MOVES_MAX || loads.targets.length <= 1) return inTurn.map(({ incarnation }) => incarnation)
   const successors = new Map(bundles.map(bundle => [bundle.id, place(loads, bundle)!.incarnation]))
   return [...successors.keys()].sort().map(id => successors.get(id)!)
 }
@@ -57,12 +67,22 @@ export function requiredMoves(loads: Loads, own: BrokerLoad, bundles: readonly B
   return moves
 }
 
+/** The moves of bundles that belong to the home of the cluster. */
+export function gatheringMoves(loads: Loads, own: BrokerLoad, bundles: readonly BundleLoad[]): Move[] {
+  const away = bundles.filter(bundle => bundle.partitions + bundle.slots > 0 && (loads.homeOf(bundle) ?? own) !== own)
+  return away.slice(0, MOVES_MAX).map(bundle => ({ bundle: bundle.id, to: place(loads, bundle, own)!, reason: 'cost' }))
+}
+
 /**
  * The moves that bring `own` down to the mean, first of traffic and then of partitions and slots. Each narrows the difference between two
  * brokers, and none of the latter gives its target a reason to move for traffic, so they come to an end. Internal topics that are not spread
- * stay, because their move interrupts all groups.
+ * stay, because their move interrupts all groups. Bundles that belong to the home of the cluster neither move nor count.
  */
-export function balancingMoves(loads: Loads, own: BrokerLoad, bundles: readonly BundleLoad[]): Move[] {
+export function balancingMoves(loads: Loads, own: BrokerLoad, movable: readonly BundleLoad[]): Move[] {
+  const isPacked = (bundle: BundleLoad): boolean => loads.homeOf(bundle) !== undefined
+  for (const broker of 'home' in loads.packing ? loads.targets : [])
+    for (const bundle of loads.bundlesOf(broker.incarnation).filter(isPacked)) loads.shift(bundle, broker, undefined)
+  const bundles = movable.filter(bundle => !isPacked(bundle))
   const moves = new Map<BundleId, Move>()
   const shed = (measure: Measure, accepts: (to: BrokerLoad, bundle: BundleLoad) => boolean): void => {
     const mean = loads.mean(measure)

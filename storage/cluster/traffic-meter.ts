@@ -8,16 +8,20 @@ import type { Traffic } from './heartbeat-object.ts'
 const AVERAGE_MS = 30_000
 /** A request for a coordinator takes about as much time of the main thread as so many bytes of records. */
 const REQUEST_BYTES = 16 * 1024
+/** The same for a produced batch. It counts where one broker may get all, which small batches would overload unnoticed. */
+const BATCH_BYTES = 2 * 1024
 
 export class TrafficMeter {
   readonly #clock: Clock
   readonly #topics: () => Iterable<LedTopic>
+  readonly #batchBytes: number
   readonly #counted = new WeakMap<LedTopic, number>()
   /** A bundle that has left stays here until its average has decayed. */
   readonly #rates = new Map<BundleId, number>()
   #sampledMs: number
 
-  constructor(clock: Clock, topics: () => Iterable<LedTopic>) {
+  constructor(clock: Clock, topics: () => Iterable<LedTopic>, countsBatches: boolean) {
+    this.#batchBytes = countsBatches ? BATCH_BYTES : 0
     this.#clock = clock
     this.#topics = topics
     this.#sampledMs = clock.monotonic()
@@ -38,7 +42,7 @@ export class TrafficMeter {
       else this.#rates.set(id, rate * kept)
     }
     for (const topic of this.#topics()) {
-      const total = topic.bytesIn + topic.bytesOut + topic.requests * REQUEST_BYTES
+      const total = topic.bytesIn + topic.bytesOut + topic.requests * REQUEST_BYTES + topic.batchesIn * this.#batchBytes
       const bytes = total - (this.#counted.get(topic) ?? 0)
       if (bytes === 0) continue
       this.#counted.set(topic, total)

@@ -21,11 +21,11 @@ const budgets: Record<keyof typeof scenes, readonly [Budget, Budget]> = {
   'first record of a new topic, by other topics': [[50, 7, 7, 0], [500, 7, 7, 0]],
   'join, by groups that join at once': [[5, 10, 13, 0], [50, 11, 15, 0]],
   'commit, by partitions': [[5, 2, 2, 0], [50, 2, 2, 0]],
-  'commit of the same offsets, by partitions': [[5, 1, 1, 0], [50, 1, 1, 0]],
+  'commit of the same offsets, by partitions': [[5, 0, 0, 0], [50, 0, 0, 0]],
   'transaction with offsets, by partitions': [[1, 5, 5, 0], [10, 9, 11, 0]],
   'replay of 100,000 records, by partitions': [[5, 7, 27, 5900], [50, 7, 27, 5900]],
   'sum of a column, by records': [[10000, 7, 34, 150], [100000, 9, 60, 2000]],
-  'an idle hour of three brokers, by topics, with a tenth as many groups': [[20, 20156, 31096, 848], [200, 99999, 99999, 99999]],
+  'an idle hour of three brokers, by topics, with a tenth as many groups': [[20, 21500, 30500, 600], [200, 33000, 52000, 650]],
 }
 
 for (const [name, scene] of Object.entries(scenes))

@@ -125,7 +125,9 @@ async function endanger(): Promise<void> {
 
 async function spread(): Promise<void> {
   await progress()
-  await until('several brokers coordinate', async () => (await cluster.coordinators()).length > 1)
+  // With `low-cost`, the cluster is packed.
+  if (options.zones) await until('one broker coordinates', async () => (await cluster.coordinators()).length === 1)
+  else await until('several brokers coordinate', async () => (await cluster.coordinators()).length > 1)
   await progress()
 }
 

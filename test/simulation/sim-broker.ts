@@ -47,6 +47,7 @@ export interface BrokerSettings {
   /** If set, the broker writes heartbeats and watches those of the others. */
   readonly sessionTimeoutMs?: number
   readonly balanceIntervalMs?: number
+  readonly packs?: boolean
   /** If set, the broker has lifelines. */
   readonly network?: VirtualNetwork
 }
@@ -165,9 +166,12 @@ export class SimBroker {
     this.journal = journal
     const { settings } = this
     const observer = this.#observer(store)
-    const { sessionTimeoutMs: timeoutMs, balanceIntervalMs } = settings
+    const { sessionTimeoutMs: timeoutMs, balanceIntervalMs, packs = false } = settings
     if (timeoutMs !== undefined) {
-      const options = { session: { timeoutMs, intervalMs: Math.floor(timeoutMs / 3) }, ...(balanceIntervalMs && { balanceIntervalMs }) }
+      const options = {
+        session: { timeoutMs, intervalMs: Math.floor(timeoutMs / 3) },
+        ...(balanceIntervalMs && { balanceIntervalMs, packs }),
+      }
       const counts = { moved: (why: string) => world.count(`moves for ${why}`), fencedSilent: () => world.count('silent brokers fenced') }
       const fencedCrashed = (): void => world.count('crashed brokers fenced')
       const network = this.#joinNetwork()

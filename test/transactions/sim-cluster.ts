@@ -7,6 +7,7 @@ import { Leaders } from '../../src/cluster/leaders.ts'
 import { ProducerIds } from '../../src/cluster/producer-ids.ts'
 import { Topics } from '../../src/cluster/topics.ts'
 import { loadConfig } from '../../src/config/load.ts'
+import type { Config } from '../../src/config/settings.ts'
 import { Coordinators } from '../../src/wiring/coordinators.ts'
 import { Loggers } from '../../src/logging/loggers.ts'
 import { Metrics } from '../../src/metrics/metrics.ts'
@@ -48,9 +49,8 @@ const flags = {
   '--transaction-state-log-num-partitions': '2',
   '--transaction-abort-timed-out-transaction-cleanup-interval-ms': '1000',
 }
-const { config } = loadConfig({ flags, environment: {} })
 const log = pino({ level: 'silent' })
-const shared = { config, log, loggers: new Loggers(log), metrics: new Metrics() }
+const shared = { log, loggers: new Loggers(log), metrics: new Metrics() }
 const PEER_TIMEOUT_MS = 300
 
 export class SimCluster {
@@ -65,16 +65,18 @@ export class SimCluster {
   readonly #splitTopics = new Map<string, TopicRecord>()
   readonly #started: Node[] = []
   readonly #segmentBytesMax: number
+  readonly #config: Config
 
-  private constructor(env: SimEnv, segmentBytesMax: number) {
+  private constructor(env: SimEnv, segmentBytesMax: number, more: Readonly<Record<string, string>>) {
+    this.#config = loadConfig({ flags: { ...flags, ...more }, environment: {} }).config
     this.env = env
     this.store = new MemoryStore({ clock: env.clock })
     this.#segmentBytesMax = segmentBytesMax
   }
 
   /** Three brokers, which lead the topics `a`, `b` and `c`. The first one coordinates. */
-  static async start(env: SimEnv, segmentBytesMax = 10_000): Promise<SimCluster> {
-    const cluster = new SimCluster(env, segmentBytesMax)
+  static async start(env: SimEnv, segmentBytesMax = 10_000, moreFlags = {}): Promise<SimCluster> {
+    const cluster = new SimCluster(env, segmentBytesMax, moreFlags)
     for (const [id, name] of ['a', 'b', 'c'].entries()) await cluster.createTopic(name, await cluster.add(id))
     return cluster
   }
@@ -176,8 +178,10 @@ export class SimCluster {
 
   #services(brokerId: number, env: SimProcess, { engine, journal }: TestBroker): Broker {
     const self = { brokerId, incarnation: engine.incarnation, endpoints: [] }
+    const config = this.#config
     const services = {
       ...shared,
+      config,
       env,
       engine,
       journal,

@@ -18,7 +18,12 @@ export async function longScript(world: ClusterWorld): Promise<void> {
   const { env } = world
   const base = settingsOf(env, false)
   const engine = { ...base.engine, journalPollMs: 100 + env.below(400), flushedKeptMs: env.oneIn(2) ? 0 : env.below(2000) }
-  world.settings = { ...base, engine, sessionTimeoutMs: 600 + env.below(900), ...(env.oneIn(2) && { balanceIntervalMs: 500 }) }
+  world.settings = {
+    ...base,
+    engine,
+    sessionTimeoutMs: 600 + env.below(900),
+    ...(env.oneIn(2) && (env.oneIn(2) ? { balanceIntervalMs: 500 } : { balanceIntervalMs: 100, packs: true })),
+  }
   const weather = faults(env)
   world.rules = [{ ...weather, delayMs: [0.1, Math.min(weather.delayMs![1], 40)] }]
   await startBrokers(world, 3 + env.below(5))

@@ -5,6 +5,7 @@ import type { Usage } from '../../../cost/bill.ts'
 import { storePrices } from '../../../cost/prices.ts'
 import type { Overview } from '../contract/cluster.ts'
 import type { AdminParts } from './parts.ts'
+import { placementOf } from './placement.ts'
 import { askAll } from './reports.ts'
 
 export async function overviewOf(parts: AdminParts): Promise<Overview> {
@@ -34,6 +35,7 @@ export async function overviewOf(parts: AdminParts): Promise<Overview> {
       const led = { topics: report?.topics ?? 0, partitions: report?.partitions ?? 0 }
       return { id: live.brokerId, host, port, rack: live.rack ?? null, ...led, status: report?.status ?? null }
     }),
+    ...(answers.length > 1 && { placement: placementOf(broker.packing(), broker.config) }),
     bill: billOf(reports.map(({ usage }) => usage)),
   }
 }

@@ -75,6 +75,10 @@ const overview = z.object({
   partitions: z.int(),
   groups: z.int(),
   brokers: z.array(broker.extend({ status: brokerStatus.nullable().describe('Null if the broker does not answer.') })),
+  placement: z
+    .object({ mode: z.enum(['packed', 'packing', 'spread', 'fixed']), reason: z.string() })
+    .optional()
+    .describe('Why the leaders are where they are. Absent if there is one broker.'),
   bill: z
     .object({
       seconds: z.number().describe('The time over which the requests were counted.'),

@@ -1,0 +1,52 @@
+/**
+ * Shows by a read of the journal that this broker has not been replaced. A successor serves only after its entry is durable, so a read that
+ * began after a request and lacks such an entry proves it for the time of that request, whatever the clocks say. A read costs a twelfth of a
+ * write, and all requests that wait share it.
+ */
+import { KafkaError } from '../../protocol/errors.ts'
+import { within } from '../../storage/cluster/context.ts'
+import type { Clock } from '../../storage/env.ts'
+import type { BundleId } from '../../storage/journal/cluster-changes.ts'
+import { leadsAt } from '../../storage/journal/cluster-state.ts'
+import type { Incarnation } from '../../storage/types.ts'
+import type { LeasedJournal } from './journal-lease.ts'
+
+/** The least time between two reads: about as long as a commit waits for its turn to be written. */
+const INTERVAL_MS = 125
+
+export class LeadershipReads {
+  readonly #journal: LeasedJournal
+  readonly #clock: Clock
+  readonly #incarnation: Incarnation
+  readonly #timeoutMs: number
+  /** Whether the read that begins next has succeeded; null if no request waits for one. */
+  #next: Promise<boolean> | null = null
+  #beganMs = -Infinity
+  /** When the last read that has failed began. */
+  #failedMs = -Infinity
+
+  constructor(journal: LeasedJournal, clock: Clock, incarnation: Incarnation, timeoutMs: number) {
+    this.#journal = journal
+    this.#clock = clock
+    this.#incarnation = incarnation
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** As `LeadershipCheck.confirm`, for a bundle in one epoch. Null while the journal is away: the lane may be in another store. */
+  confirm(bundle: BundleId, epoch: number): Promise<number> | null {
+    if (this.#failedMs > this.#journal.polledMs) return null
+    return (this.#next ??= this.#read()).then(isRead => {
+      if (!leadsAt(this.#journal.state.leaders, bundle, this.#incarnation, epoch)) return KafkaError.NOT_COORDINATOR
+      return isRead ? KafkaError.NONE : KafkaError.COORDINATOR_NOT_AVAILABLE
+    })
+  }
+
+  async #read(): Promise<boolean> {
+    await this.#clock.sleep(Math.max(0, this.#beganMs + INTERVAL_MS - this.#clock.monotonic()))
+    this.#next = null
+    const beganMs = (this.#beganMs = this.#clock.monotonic())
+    const isRead = (await within(this.#clock, this.#timeoutMs, this.#journal.poll())) !== undefined
+    if (!isRead) this.#failedMs = Math.max(this.#failedMs, beganMs)
+    return isRead
+  }
+}

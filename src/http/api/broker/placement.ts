@@ -1,0 +1,26 @@
+/** Why the leaders are where they are, for operators. */
+import { SPREAD_FROM } from '../../../../storage/cluster/packing.ts'
+import type { Packing } from '../../../../storage/cluster/packing.ts'
+import type { Config } from '../../../config/settings.ts'
+import { savesWrites } from '../../../cost/saving.ts'
+import type { Overview } from '../contract/cluster.ts'
+
+const LIMITS = `${SPREAD_FROM.traffic / 2 ** 20} MiB/s or ${SPREAD_FROM.partitions} partitions`
+
+export function placementOf(packing: Packing, config: Config): NonNullable<Overview['placement']> {
+  if (!config['auto.leader.rebalance.enable']) return { mode: 'fixed', reason: 'auto.leader.rebalance.enable is false' }
+  if (!savesWrites(config)) return { mode: 'spread', reason: 'balanced by traffic and partitions' }
+  switch (packing.kind) {
+    case 'off':
+      return { mode: 'spread', reason: `brokers with an earlier release or other settings do not pack: ${packing.refusing.join(', ')}` }
+    case 'spread':
+      return { mode: 'spread', reason: `the load is above half of ${LIMITS}` }
+    case 'gathering':
+      return { mode: 'packing', reason: `topics move to broker ${packing.home.brokerId} if the load stays small` }
+    case 'packed':
+      return {
+        mode: 'packed',
+        reason: `broker ${packing.home.brokerId} leads all but pinned and split topics, which saves writes; they spread from ${LIMITS} on`,
+      }
+  }
+}

@@ -1,0 +1,55 @@
+/**
+ * Decides whether one broker, the home, leads all that it may (docs/internals/CLUSTER.md, "Packing"). Each leader pays for the writes of its own
+ * lane, so a small load is cheapest on one. No decision is stored: the leaders in the journal show the last one. Pure.
+ */
+import type { IncarnationRecord } from '../journal/cluster-state.ts'
+
+/** From these sums over all brokers on, a cluster is spread: a small part of what one broker serves, and takes over in a second or two. */
+export const SPREAD_FROM = { traffic: 16 * 1024 * 1024, partitions: 8000 } as const
+/** Below this share of both, a cluster is packed. In between it stays as it is. */
+const LIGHT_SHARE = 0.5
+
+/** The entry in the `host` of a broker that packs. Earlier releases keep it in their snapshots, unlike a field of its own. */
+export const packsMark = { packs: 'true' } as const
+
+interface Member extends IncarnationRecord, Readonly<Record<'traffic' | 'partitions' | 'free', number>> {}
+
+/** See `Loads`. */
+interface Members<Broker> {
+  readonly brokers: readonly Broker[]
+  readonly targets: readonly Broker[]
+}
+
+export type Packing<Broker = Member> =
+  /** The `refusing` brokers do not pack, and would take their share back. */
+  | { readonly kind: 'off'; readonly refusing: readonly number[] }
+  | { readonly kind: 'spread' }
+  /** `gathering`: other brokers still lead bundles that belong home. */
+  | { readonly kind: 'packed' | 'gathering'; readonly home: Broker }
+
+export function packingOf<Broker extends Member>(loads: Members<Broker>): Packing<Broker> {
+  const refusing = loads.brokers.filter(broker => !packs(broker)).map(({ brokerId }) => brokerId)
+  if (refusing.length > 0) return { kind: 'off', refusing }
+  const shareOf = (measure: keyof typeof SPREAD_FROM): number =>
+    loads.brokers.reduce((sum, broker) => sum + broker[measure], 0) / SPREAD_FROM[measure]
+  const share = Math.max(shareOf('traffic'), shareOf('partitions'))
+  const isLight = share < LIGHT_SHARE
+  const isPacked = !isScattered(loads)
+  // The fewest moves lead to the broker with the most bundles. The newest is the last that a rolling restart stops.
+  const [home] = loads.targets.toSorted((a, b) => b.free - a.free || b.partitions - a.partitions || b.incarnation - a.incarnation)
+  if (home === undefined || !(isLight || (isPacked && share < 1))) return { kind: 'spread' }
+  return { kind: isPacked ? 'packed' : 'gathering', home }
+}
+
+/** Whether the journal alone cannot tell that a cluster stays as it is: all brokers pack, and several lead free bundles. */
+export function dependsOnTraffic(loads: Members<Member>): boolean {
+  return loads.brokers.every(packs) && isScattered(loads)
+}
+
+function isScattered({ targets }: Members<Member>): boolean {
+  return targets.filter(({ free }) => free > 0).length > 1
+}
+
+function packs({ host }: IncarnationRecord): boolean {
+  return host['packs'] === packsMark.packs
+}

@@ -1,0 +1,76 @@
+/** Three whole brokers with the profile `balanced`, in virtual time on a simulated S3. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { monthSeconds } from '../../src/cost/bill.ts'
+import { storePrices } from '../../src/cost/prices.ts'
+import type { Overview } from '../../src/http/api/contract/cluster.ts'
+import { Bucket, longestChain } from '../budgets/bucket.ts'
+import { commit, createTopics, events, send, upTo } from '../budgets/clients.ts'
+
+function packedTest(name: string, body: (bucket: Bucket, topics: string[]) => Promise<void>): void {
+  test(name, async () => {
+    const bucket = new Bucket()
+    const run = async (): Promise<void> => {
+      for (const id of [1, 2, 3]) await bucket.startNode(id)
+      const topics = await createTopics(bucket, 6)
+      await commit(bucket, 'first', topics[0]!, 1, 0)
+      await bucket.clock.sleep(40_000)
+      await body(bucket, topics)
+      await bucket.cluster.end()
+    }
+    await bucket.run(run)
+    assert.deepEqual(bucket.bugs, [])
+  })
+}
+
+packedTest('one lane takes all records and commits, also after a crash, and the overview says why', async (bucket, topics) => {
+  const check = async (leader: number, offset: number): Promise<void> => {
+    const work = () => Promise.all(topics.flatMap(topic => [send(bucket, [topic]), commit(bucket, topic, topic, 1, offset)]))
+    await work()
+    const segments = (await bucket.requestsOf(work)).filter(({ kind, key }) => kind === 'PUT' && key.startsWith('lanes/'))
+    assert.deepEqual([...new Set(segments.map(({ key }) => Number(key.split('/')[1])))], [leader])
+    const { placement, brokers } = (await bucket.cluster.api<Overview>('GET', '/overview')).body
+    assert.equal(placement?.mode, 'packed')
+    assert.match(placement.reason, new RegExp(`^broker ${leader} leads all`))
+    assert.deepEqual(
+      brokers.flatMap(one => (one.topics > 0 ? [one.id] : [])),
+      [leader],
+    )
+  }
+  await check(1, 1)
+  await bucket.cluster.brokers.get(1)!.kill()
+  await check(3, 2)
+})
+
+packedTest('a transaction with offsets takes three writes in a row', async (bucket, topics) => {
+  const { kafka } = bucket.cluster
+  for (const [n, topic] of topics.entries()) {
+    const producer = await kafka.producer(`id-${n}`)
+    const place = { topic, partition: 0 }
+    // The lane has spent what it had saved, so that requests which arrive within a moment share a write.
+    for (const _ of upTo(n === 0 ? 1500 : 1)) await send(bucket, [topic])
+    const requests = await bucket.requestsOf(async () => {
+      await Promise.all([kafka.produce(producer, place, events(bucket, 1)), kafka.commit(producer, place, 1)])
+      await kafka.end(producer, true)
+    })
+    assert.equal(longestChain(requests.filter(({ key }) => /^lanes\/\d+\/\d+\/\d/.test(key))).length, 3)
+  }
+})
+
+packedTest('200 idle groups cost less than $45 a month, with the heartbeats of the brokers', async (bucket, [topic]) => {
+  const idle = (rounds: number): Promise<unknown> =>
+    Promise.all(
+      upTo(200).map(async n => {
+        await bucket.clock.sleep(n * 25)
+        for (const _ of upTo(rounds)) await Promise.all([commit(bucket, `group-${n}`, topic!, 1, 1), bucket.clock.sleep(5000)])
+      }),
+    )
+  await idle(1)
+  await bucket.clock.sleep(10 * 60_000)
+  const fromMs = bucket.env.nowMs
+  const requests = await bucket.requestsOf(() => idle(12))
+  const [{ reads, writes }] = storePrices
+  const perMillion = requests.reduce((sum, { kind }) => sum + (kind === 'PUT' || kind === 'LIST' ? writes : reads), 0)
+  const dollars = ((perMillion / 1e6) * monthSeconds * 1000) / (bucket.env.nowMs - fromMs)
+  assert.ok(dollars < 45, `$${dollars}`)
+})
