@@ -460,6 +460,7 @@ function whenDurable(
   let pending = 0
   for (const { lastOffset } of parts) if (lastOffset >= 0) pending++
   if (pending === 0) return response
+  context.park()
   return new Promise(resolve => {
     const timer = broker.env.clock.schedule(timeoutMs, () => {
       for (const { log, lastOffset, result } of parts) {

@@ -32,5 +32,10 @@ export const connectionSettings = {
       'Memory in bytes for requests in progress and unsent responses of all connections. Above it no further requests are read.',
     ),
   ),
-  'connection.inflight.max': integer(64, 1, 10_000, 'Most requests of one connection that are processed at a time.'),
+  'connection.inflight.max': integer(
+    64,
+    1,
+    10_000,
+    'Most requests of one connection that are processed at a time. Unless it is set, Produce requests that wait for the store do not count: queued.max.request.bytes limits them.',
+  ),
 }

@@ -1,5 +1,6 @@
 /** What a front keeps for one connection of a client. */
 import type { Broker } from '../api/services.ts'
+import { parkedBytes } from '../server/exchange.ts'
 import type { ClientConnection, RequestContext } from '../server/handler.ts'
 import type { BackOff } from './back-off.ts'
 import type { ForwardingBudget, Lease } from './budget.ts'
@@ -17,9 +18,6 @@ export interface Shared {
   readonly parcels: ParcelSender
   readonly places: PlaceReads
 }
-
-/** Estimated memory of a request that waits, besides its frame. */
-const REQUEST_BYTES = 2048
 
 export class Client {
   readonly connection: ClientConnection
@@ -97,7 +95,7 @@ export class Client {
    * the connection wait.
    */
   admit<T>(context: RequestContext, accounts: ReadonlySet<string>, start: (lease: Lease | null) => Promise<T>): Promise<T> {
-    const bytes = context.requestBytes + REQUEST_BYTES
+    const bytes = context.requestBytes + parkedBytes
     const lease = this.budget.take(accounts, bytes)
     if (lease !== null) return start(lease)
     const release = context.holdLater()

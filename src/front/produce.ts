@@ -40,7 +40,10 @@ export function forwardProduce(request: ProduceRequest, call: Call, client: Clie
   const production = new Production(request, call, client)
   const start = async (lease: Lease | null): Promise<ProduceResponse | null> => {
     const done = production.run(accounts, lease)
-    if (hasAcks) return await done
+    if (hasAcks) {
+      context.park()
+      return await done
+    }
     const detached = client.during(done, true).then(
       response => {
         // As in Kafka.

@@ -9,6 +9,8 @@ import type { Endpoint } from './handler.ts'
 export interface ConnectionLimits {
   readonly frameBytesMax: number
   readonly inflightMax: number
+  /** Set if `inflightMax` also counts parked requests (`RequestContext.park`). */
+  readonly countsParked?: boolean
   readonly idleMs: number
   /** Set for the link of a front: each response is sent as soon as it exists. */
   readonly isUnordered?: boolean

@@ -15,7 +15,7 @@ import type { Attempt } from './authentication-queue.ts'
 import type { Client, ConnectionLimits } from './connection-options.ts'
 import { withDirectReads } from './direct-reads.ts'
 import type { Dispatcher } from './dispatch.ts'
-import { Exchange } from './exchange.ts'
+import { Exchange, parkedBytes } from './exchange.ts'
 import type { ExchangeOwner } from './exchange.ts'
 import { FrameAssembler, FrameLengthError } from './frame-assembler.ts'
 import type { ClientConnection, Endpoint } from './handler.ts'
@@ -59,6 +59,8 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
   readonly #frames: FrameAssembler
   /** Requests whose answers are not queued yet, oldest first. */
   readonly #pipeline: Exchange[] = []
+  /** How many of them are parked. */
+  #parked = 0
   /** Those of the pipeline that wait because their API is handled one at a time, oldest first. */
   readonly #held: { readonly exchange: Exchange; readonly frame: Buffer; readonly startedMs: number }[] = []
   /** The request of such an API that is being handled. */
@@ -177,6 +179,19 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     this.#holds.whenNotHeld(exchange, task)
   }
 
+  park(exchange: Exchange): void {
+    const { inflightMax, countsParked } = this.#deps.limits
+    if (countsParked === true || this.#state !== 'open') return
+    exchange.isParked = true
+    // Up to the limit on their number, requests need no memory besides their frames, so that a small budget admits as many.
+    if (++this.#parked >= inflightMax) {
+      exchange.heldBytes += parkedBytes
+      this.#acquire(parkedBytes)
+    }
+    // Not at once: earlier requests that have waited with this one go first.
+    if (this.#paused && !this.#parsing) queueMicrotask(() => this.#guard(() => this.#proceed()))
+  }
+
   pause(ms: number): void {
     const { clock } = this.#deps
     const untilMs = clock.monotonic() + ms
@@ -276,7 +291,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     if (exchange === this.#oneAtATime) this.#oneAtATime = null
     if (exchange.closing) this.#over = true
     if (this.#state === 'closed' || exchange.dropped) {
-      this.#release(exchange.requestBytes)
+      this.#release(exchange.heldBytes)
       return
     }
     // The response takes memory from now on, also while it waits for earlier ones.
@@ -302,7 +317,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
 
   /** Moves a request to the head of the pipeline. */
   #overtake(exchange: Exchange): void {
-    this.#pipeline.copyWithin(1, 0, this.#pipeline.lastIndexOf(exchange))
+    this.#pipeline.copyWithin(1, 0, this.#pipeline.indexOf(exchange))
     this.#pipeline[0] = exchange
   }
 
@@ -407,7 +422,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     return (
       !this.#holds.isHeld &&
       this.#pauseTimer === null &&
-      this.#pipeline.length < this.#deps.limits.inflightMax &&
+      this.#pipeline.length - this.#parked < this.#deps.limits.inflightMax &&
       this.#unsent.bytes < unsentBytesMax &&
       this.#budgetAllows()
     )
@@ -525,13 +540,14 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     else this.#release(exchange.answerBytes)
     // A front may keep the exchange for longer.
     exchange.answer = null
+    if (exchange.isParked) this.#parked--
     if (exchange.overdraft) this.#overdraftAnswered = true
-    this.#release(exchange.requestBytes)
+    this.#release(exchange.heldBytes)
   }
 
   /** Drops the requests that waited for their turn. */
   #dropHeld(): void {
-    for (const { exchange } of this.#held.splice(0)) this.#release(exchange.requestBytes)
+    for (const { exchange } of this.#held.splice(0)) this.#release(exchange.heldBytes)
   }
 
   /** Drops requests whose answers will not be sent. Those that are still being handled release their memory when they are answered. */
@@ -540,7 +556,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     if (answered.length === 0) return
     const waiting = this.#pipeline.filter(exchange => exchange.answer === undefined)
     this.#pipeline.splice(0, this.#pipeline.length, ...waiting)
-    for (const exchange of answered) this.#release(exchange.requestBytes + exchange.answerBytes)
+    for (const exchange of answered) this.#release(exchange.heldBytes + exchange.answerBytes)
   }
 
   #forgetFrames(): void {

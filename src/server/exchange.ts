@@ -9,6 +9,9 @@ import { slackBytesMax } from './frame-assembler.ts'
 /** Frames smaller than this are left to the garbage collector. Those of Java's producer are just below 16 KiB by default. */
 const memoryBytesMin = 8 * 1024
 
+/** Estimated memory of a Produce request that waits, besides its frame. */
+export const parkedBytes = 4096
+
 /** What an exchange needs of its connection. */
 export interface ExchangeOwner {
   readonly connection: ClientConnection | null
@@ -22,6 +25,7 @@ export interface ExchangeOwner {
   readonly answerBytesMax: number
   holdLater(): () => void
   whenNotHeld(exchange: Exchange, task: () => void): void
+  park(exchange: Exchange): void
   /** Starts no later request for this time. */
   pause(ms: number): void
   /** Called when the exchange has its response, which is sent after the earlier ones. */
@@ -32,6 +36,10 @@ export class Exchange implements RequestContext {
   readonly #owner: ExchangeOwner
   /** Bytes of the frame with its length field. */
   readonly requestBytes: number
+  /** Bytes of the request that count in the memory budget, until its response is queued. */
+  heldBytes: number
+  /** Whether it no longer counts among the requests in flight. */
+  isParked = false
   apiVersion = -1
   apiName = 'unknown'
   clientId: string | null = null
@@ -62,7 +70,7 @@ export class Exchange implements RequestContext {
 
   constructor(owner: ExchangeOwner, requestBytes: number) {
     this.#owner = owner
-    this.requestBytes = requestBytes
+    this.requestBytes = this.heldBytes = requestBytes
   }
 
   get connection(): ClientConnection | null {
@@ -107,6 +115,10 @@ export class Exchange implements RequestContext {
 
   whenNotHeld(task: () => void): void {
     this.#owner.whenNotHeld(this, task)
+  }
+
+  park(): void {
+    if (!this.isParked && this.answer === undefined) this.#owner.park(this)
   }
 
   closeConnection(): void {

@@ -70,6 +70,9 @@ export class Guest implements ExchangeOwner {
     this.#holds.whenNotHeld(exchange, task)
   }
 
+  /** The front limits the requests of its client. */
+  park(_exchange: Exchange): void {}
+
   /** Quotas are the matter of the front. */
   pause(_ms: number): void {}
 

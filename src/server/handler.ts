@@ -99,6 +99,11 @@ export interface RequestContext {
    * one has called `holdLater` meanwhile.
    */
   whenNotHeld(task: () => void): void
+  /**
+   * Says that the batches of the request are on their way, and that it only waits for the outcome. From now on the memory budget limits such
+   * requests, not their number: a producer may send thousands during one write to the store.
+   */
+  park(): void
   /** Asks the connection to close after the answer, or at once when the handler returns null (acks=0 with an error). */
   closeConnection(): void
   /** Calls back when the response has been sent; never if the connection ends before. */

@@ -102,10 +102,12 @@ const envelopeBytesMax = 256 * 1024
 const int32Max = 2_147_483_647
 const unlimited: AdmissionLimits = { connectionsMax: Infinity, creationRate: Infinity }
 
-export function serverLimits(config: Config): ServerLimits {
+/** `origins`: where each setting comes from. */
+export function serverLimits(config: Config, origins: Readonly<Partial<Record<keyof Config, string>>> = {}): ServerLimits {
   return {
     frameBytesMax: config['socket.request.max.bytes'],
     inflightMax: config['connection.inflight.max'],
+    countsParked: (origins['connection.inflight.max'] ?? 'default') !== 'default',
     idleMs: config['connections.max.idle.ms'],
     ...admissionLimits(config),
     connectionsPerIpMax: config['max.connections.per.ip'],

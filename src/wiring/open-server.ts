@@ -62,7 +62,7 @@ export function startServer(
   })
   const rateWindows = quotaWindows(config)
   const addressQuotas = new AddressQuotas({ clock, table: () => broker.quotaStore.all(), windows: rateWindows })
-  const limits = serverLimits(config)
+  const limits = serverLimits(config, broker.configOrigins)
   const peers = new PeerAcceptor({ identity, journal, clock, onLifeline: (from, lifeline) => member.acceptLifeline(from, lifeline) })
   const server = new KafkaServer({
     onAccept: () => member.connected(),
