@@ -458,9 +458,15 @@ function whenDurable(
     return null
   }
   let pending = 0
-  for (const { lastOffset } of parts) if (lastOffset >= 0) pending++
+  let records = 0
+  for (const { lastOffset, result } of parts) {
+    if (lastOffset < 0) continue
+    pending++
+    records += lastOffset - result.baseOffset + 1
+  }
   if (pending === 0) return response
   context.park()
+  broker.waitingProducers.sent(context, records)
   return new Promise(resolve => {
     const timer = broker.env.clock.schedule(timeoutMs, () => {
       for (const { log, lastOffset, result } of parts) {
@@ -477,6 +483,7 @@ function whenDurable(
         if (outcome !== 'durable') fail(result, durableError(outcome), null)
         if (--pending === 0) {
           timer.cancel()
+          broker.waitingProducers.answered(context)
           resolve(response)
         }
       })

@@ -1,4 +1,5 @@
 /** Finds clients that waste time or money, and names the setting to change in their library. */
+import type { HeldBack } from '../cost/waiting-producers.ts'
 import type { ClientCounts, ClientUse } from '../metrics/client-usage.ts'
 import type { Finding } from './finding.ts'
 
@@ -140,6 +141,16 @@ export function* checkClients(uses: readonly ClientUse[]): Generator<Finding> {
       if (message !== false) yield { id, severity, subject, message, advice: advice[libraryOf(software, clientId)] ?? advice.other }
     }
   }
+}
+
+export function checkHeldBack(producers: readonly HeldBack[]): Finding[] {
+  return producers.map(({ clientId, host, message, advice }) => ({
+    id: 'client.held.back',
+    severity: 'warning',
+    subject: `client ${clientId || '(no id)'} at ${host}`,
+    message,
+    advice,
+  }))
 }
 
 function added(a: ClientCounts, b: ClientCounts): ClientCounts {

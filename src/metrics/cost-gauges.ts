@@ -1,8 +1,10 @@
-/** Gauges that tell `bayou cost` how the broker is set up. */
+/** Gauges of the budget: how the broker is set up, for `bayou cost`, and which producers are held back. */
 import { Gauge } from 'prom-client'
 import type { Config } from '../config/settings.ts'
 import type { Providers } from '../cost/providers.ts'
 import { budgetMetric } from '../cost/setup.ts'
+import type { WaitingProducers } from '../cost/waiting-producers.ts'
+import { printable } from '../config/printable.ts'
 import type { Metrics } from './metrics.ts'
 
 export function watchCostGauges({ registry }: Metrics, config: Config, { main, lane }: Providers): void {
@@ -12,4 +14,20 @@ export function watchCostGauges({ registry }: Metrics, config: Config, { main, l
   const help = 'US dollars a month that the writes of this broker may cost; 0 without a budget. The labels name the prices of its stores.'
   const labels = { profile: config.profile, store: main?.prices.name ?? 'none', lane_store: lane?.prices.name ?? 'none' }
   new Gauge({ name, help, labelNames: Object.keys(labels), registers: [registry] }).set(labels, config['cost.budget.dollars'])
+}
+
+export function watchHeldBack({ registry }: Metrics, producers: Pick<WaitingProducers, 'heldBack'>): void {
+  const name = 'bayou_held_back_records_per_second'
+  registry.removeSingleMetric(name)
+  const gauge: Gauge<'client' | 'host' | 'remedy'> = new Gauge({
+    name,
+    help: 'Rate of a producer that has waited for each acknowledgement for a minute, by client id, address and what would lift the limit',
+    labelNames: ['client', 'host', 'remedy'],
+    registers: [registry],
+    collect() {
+      gauge.reset()
+      for (const { clientId, host, remedy, recordsPerSecond } of producers.heldBack())
+        gauge.set({ client: printable(clientId), host, remedy }, recordsPerSecond)
+    },
+  })
 }

@@ -17,6 +17,9 @@ import type { ConfiguredUsers } from '../cluster/users.ts'
 import { Zones, routesByZone } from '../cluster/zones.ts'
 import { QuotaStore } from '../cluster/quota-store.ts'
 import type { Config } from '../config/settings.ts'
+import { noProviders } from '../cost/providers.ts'
+import { WaitingProducers } from '../cost/waiting-producers.ts'
+import { watchHeldBack } from '../metrics/cost-gauges.ts'
 import { Coordinators } from './coordinators.ts'
 import { Links } from '../link/links.ts'
 import type { Loggers } from '../logging/loggers.ts'
@@ -37,7 +40,7 @@ const COLD_BYTES_PER_FETCH = 16 * 1024 * 1024
 
 /** Makes the services that handlers use, and starts the coordinators of groups and transactions. */
 export function startCoordinators(
-  { config, origins, env, log, metrics }: BrokerParts,
+  { config, origins, env, log, metrics, providers = noProviders }: BrokerParts,
   { store, engine, journal, peers, watched, attached, member, schemas }: Storage,
   loggers: Loggers,
   endpoints: readonly BoundEndpoint[],
@@ -88,6 +91,8 @@ export function startCoordinators(
     peers,
     groups: coordinators.groups,
   })
+  const waitingProducers = new WaitingProducers({ config, providers, clock: env.clock, lane: engine, log })
+  watchHeldBack(metrics, waitingProducers)
   return {
     config: { ...config, 'node.id': engine.lane.brokerId },
     configOrigins: origins,
@@ -129,6 +134,7 @@ export function startCoordinators(
     conversions: new Slots(CONVERSIONS_AT_ONCE),
     converter: new BatchConverter(env.clock, engine.recordJobs),
     decompression: new TurnAllowance(env.clock),
+    waitingProducers,
     fetchSessions: new FetchSessions(env, config['max.incremental.fetch.session.cache.slots']),
     producerIds,
     handlers: registry,

@@ -283,6 +283,11 @@ export class StorageEngine implements PartitionHost {
     return this.#services.maintenance.budget.backlog(this.env.clock.monotonic())
   }
 
+  /** See `LaneWriter.hurry`. */
+  hurry(): number {
+    return this.#writer.hurry()
+  }
+
   /** Calls back when `hasRoom` is true or the lane takes no more entries. Producers do not call it, but wait in `appends`. */
   whenRoom(callback: () => void): void {
     if (this.#writer.state !== 'open') return callback()

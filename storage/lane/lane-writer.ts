@@ -186,6 +186,24 @@ export class LaneWriter {
     return true
   }
 
+  /**
+   * Says that a producer sends nothing more until the entries so far are durable, so that the reserve of the budget pays for their write.
+   * Returns the milliseconds for which the pacer still delays it.
+   */
+  hurry(): number {
+    const segment = this.#segments.at(-1)
+    if (segment?.phase !== 'open') return 0
+    const dueMs = this.#pacer.awaitedDueMs
+    if (!segment.isAwaited) {
+      segment.isAwaited = true
+      if (dueMs < this.#pacer.dueMs) {
+        this.#disarm()
+        this.#pump()
+      }
+    }
+    return Math.max(0, dueMs - this.#env.clock.monotonic())
+  }
+
   /** Calls back when `hasRoom` is true or the lane takes no more entries; at once if that is already so. The order of the calls is kept. */
   whenRoom(callback: () => void): void {
     this.#roomWaiters.push(callback)
@@ -236,6 +254,7 @@ export class LaneWriter {
       controlBytes: 0,
       pendingBytes: 0,
       phase: 'open',
+      isAwaited: false,
       openedAtMs: this.#env.clock.monotonic(),
       startedAtMs: 0,
       starts: noStarts,
@@ -286,7 +305,8 @@ export class LaneWriter {
     if (this.#timer !== null && (this.#timerIsPrompt || !prompt)) return
     this.#timer?.cancel()
     this.#timerIsPrompt = prompt
-    const dueMs = Math.max(prompt ? this.#followers.dueMs : segment.openedAtMs + this.#options.lingerMs, this.#pacer.dueMs)
+    const pacedMs = segment.isAwaited ? this.#pacer.awaitedDueMs : this.#pacer.dueMs
+    const dueMs = Math.max(prompt ? this.#followers.dueMs : segment.openedAtMs + this.#options.lingerMs, pacedMs)
     const delayMs = Math.max(0, dueMs - this.#env.clock.monotonic())
     this.#timer = this.#env.clock.schedule(delayMs, () => {
       this.#timer = null
@@ -303,7 +323,7 @@ export class LaneWriter {
     this.#disarm()
     segment.phase = 'writing'
     segment.startedAtMs = this.#env.clock.monotonic()
-    this.#pacer.started(segment.startedAtMs)
+    this.#pacer.started(segment.startedAtMs, segment.isAwaited)
     this.#followers.started(segment.openedAtMs)
     segment.abort = new AbortController()
     this.#inflight++
@@ -486,6 +506,8 @@ interface Segment {
   pendingBytes: number
   /** open → sealed → writing → durable | lost */
   phase: 'open' | 'sealed' | 'writing' | 'durable' | 'lost'
+  /** See `LaneWriter.hurry`. */
+  isAwaited: boolean
   readonly openedAtMs: number
   startedAtMs: number
   starts: Float64Array

@@ -5,6 +5,9 @@
  * Each write pays an interval, and time that a pause has saved pays for later ones. With a budget, all other writes of the process become a
  * debt, as do writes that could not wait. Each write to the lane repays a small part of it, so that a burst of flushes lengthens many
  * intervals a little and stalls no producer.
+ *
+ * What a longer pause leaves of the budget is the *reserve*. It pays only for *awaited* writes, whose producer sends nothing more until it
+ * has the answer. A process begins without a reserve, so that restarts add nothing to the bill (ADR 86).
  */
 import type { LaneOptions } from './types.ts'
 
@@ -14,6 +17,7 @@ const REPAID_PART = 1 / 200
 export const laneShareMin = 1 / 4
 /** A larger debt is dropped: producers should not pay for hours after an overload. */
 const DEBT_MS_MAX = 600_000
+const RESERVE_MS_MAX = 86_400_000
 
 export class Pacer {
   readonly #options: Pick<LaneOptions, 'intervalMs' | 'savedMsMax' | 'budget'>
@@ -22,6 +26,8 @@ export class Pacer {
   /** Negative while writes that have paid are in flight. */
   #debtMs = 0
   #spentMs = 0
+  #reserveMs = 0
+  #startedMs = -Infinity
 
   /** `onOverdrawn` is called for each write at which debt is dropped. */
   constructor(options: Pick<LaneOptions, 'intervalMs' | 'savedMsMax' | 'budget'>, onOverdrawn: () => void) {
@@ -34,9 +40,20 @@ export class Pacer {
     return this.#dueMs
   }
 
+  /** The same for an awaited write. The reserve does not shorten `intervalMs`. */
+  get awaitedDueMs(): number {
+    return Math.min(this.#dueMs, Math.max(this.#dueMs - this.#reserveMs, this.#startedMs + (this.#options.intervalMs ?? 0)))
+  }
+
   /** To be called when a write begins, also one that has not waited for `dueMs`. */
-  started(nowMs: number): void {
+  started(nowMs: number, isAwaited = false): void {
     const { intervalMs = 0, savedMsMax = 0 } = this.#options
+    if (isAwaited && nowMs < this.#dueMs) {
+      const drawnMs = Math.min(this.#reserveMs, this.#dueMs - nowMs)
+      this.#reserveMs -= drawnMs
+      this.#dueMs -= drawnMs
+    }
+    this.#startedMs = nowMs
     const pauseMs = nowMs - this.#dueMs
     const savedMs = Math.min(savedMsMax, Math.max(0, pauseMs))
     this.#dueMs = nowMs - savedMs + Math.max(intervalMs, this.#shareMs(pauseMs - savedMs))
@@ -49,8 +66,12 @@ export class Pacer {
     const { writeMs, spentMs } = budget
     let debtMs = this.#debtMs + spentMs - this.#spentMs
     this.#spentMs = spentMs
-    debtMs -= Math.min(spareMs, Math.max(0, debtMs))
+    const usedMs = Math.min(spareMs, Math.max(0, debtMs))
+    debtMs -= usedMs
+    // The pause before the first write has no beginning.
+    if (spareMs < Infinity) this.#reserveMs = Math.min(RESERVE_MS_MAX, this.#reserveMs + spareMs - usedMs)
     if (debtMs > DEBT_MS_MAX) {
+      this.#reserveMs = Math.max(0, this.#reserveMs - (debtMs - DEBT_MS_MAX))
       debtMs = DEBT_MS_MAX
       this.#onOverdrawn()
     }

@@ -2,6 +2,7 @@
 import { within } from '../../../../storage/cluster/context.ts'
 import { unservedBy } from '../../../api/unserved.ts'
 import { checkAdvertised } from '../../../doctor/addresses.ts'
+import { checkHeldBack } from '../../../doctor/clients.ts'
 import { checkDuties } from '../../../doctor/duties.ts'
 import { ordered, sentence } from '../../../doctor/finding.ts'
 import type { Finding } from '../../../doctor/finding.ts'
@@ -35,6 +36,7 @@ export async function doctorReport({ broker, source }: AdminParts): Promise<Doct
       ...checkAdvertised(endpoints),
       ...checkSecurity(config, name => (configOrigins[name] ?? 'default') !== 'default', clock.now()),
       ...checkTables(source.topics()),
+      ...checkHeldBack(broker.waitingProducers.heldBack()),
       ...checkDuties(broker.engine.duties.list(), clock.now()),
     ]),
     clients: metrics.clients.recent(clock.monotonic()).filter(({ software }) => software !== ownSoftware),

@@ -31,7 +31,7 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
     message: sentence(reason),
     advice: 'Read the log of that broker. If it runs but does not answer, check its setting advertise.',
   }))
-  const clients = [...checkClients(reports.flatMap(report => report.clients))]
+  const clients = [...about('client'), ...checkClients(reports.flatMap(report => report.clients))]
   return ordered([
     ...orFine([...about('cluster'), ...cluster], ok('cluster.health', 'cluster', 'All brokers are ready.')),
     ...store,

@@ -1,0 +1,39 @@
+/** Says what limits a producer that waits for its acknowledgements, and what would lift the limit. */
+import type { Config } from '../config/settings.ts'
+import { monthSeconds } from './bill.ts'
+import { budgetPrices } from './providers.ts'
+import type { Providers } from './providers.ts'
+import type { Spell } from './rounds.ts'
+
+export interface Limit {
+  readonly recordsPerSecond: number
+  /** The setting to change, or `client` if the store is the limit. */
+  readonly remedy: 'cost.budget.dollars' | 'lane.interval.ms' | 'client'
+  readonly message: string
+  readonly advice: string
+}
+
+/** If the pace takes less than this part of the client's time, the store is the limit. */
+const PACED_PART_MIN = 0.15
+const IN_CLIENT =
+  'send more at a time: in kafkajs, many messages in one send, or no idempotent; in Java, batch.size=1000000; elsewhere, no wait after each record'
+
+/** `ms`: how long the spell has lasted. */
+export function limitOf({ rounds, records, pacedMs }: Spell, ms: number, config: Config, providers: Providers): Limit {
+  const { 'cost.budget.dollars': budget, 'lane.interval.ms': intervalMs } = config
+  const recordsPerSecond = (1000 * records) / ms
+  const roundMs = ms / rounds
+  const message = `It waits ${Math.round(roundMs)} ms for each acknowledgement before it sends more, and gets ${Math.round(recordsPerSecond)} records a second. If it has more, they queue up in the client.`
+  if (pacedMs < ms * PACED_PART_MIN)
+    return { recordsPerSecond, remedy: 'client', message, advice: `The store is no faster. Let the client ${IN_CLIENT}.` }
+  const speedUp = ms / Math.max(ms - pacedMs, rounds)
+  const gain = `for up to ${Math.round(recordsPerSecond * speedUp)} records a second. Or let the client ${IN_CLIENT}.`
+  const moreWrites = ((speedUp - 1) * monthSeconds * 1000) / roundMs
+  const moreDollars = Math.ceil((moreWrites * (budgetPrices(providers).lane?.writes ?? 0)) / 1e7) * 10
+  if (budget > 0 && roundMs > 1.1 * intervalMs) {
+    const advice = `Raise cost.budget.dollars from ${budget} to ${budget + moreDollars} ${gain}`
+    return { recordsPerSecond, remedy: 'cost.budget.dollars', message, advice }
+  }
+  const advice = `Lower lane.interval.ms from ${intervalMs} to ${Math.floor(roundMs / speedUp)} ${gain}`
+  return { recordsPerSecond, remedy: 'lane.interval.ms', message, advice }
+}
