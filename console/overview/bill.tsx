@@ -10,6 +10,7 @@ const causes: Readonly<Record<string, string>> = {
   tables: 'Commits to tables',
   maintenance: 'Maintenance',
   reads: 'Reads',
+  backups: 'Backups',
   metadata: 'Metadata',
 }
 

@@ -43,6 +43,8 @@ export interface Places {
   readonly options: OpenStoreOptions
   /** See `TargetKey`. */
   readonly kmsKeyId?: string | undefined
+  /** Wraps each store that a backup opens, to count its requests. */
+  readonly metered?: (store: ObjectStore) => ObjectStore
 }
 
 /** For a target that is written to. */
@@ -62,7 +64,8 @@ export async function backUp(places: Places, url: string, options: BackupOptions
   assertApart(places.target, url)
   const { store: main, journal, checkpoints } = await openCluster(open, places, url, true)
   assertApart(places.target, url, main.endpoint)
-  const openLanes = (at: LaneStoreAddress): Promise<ObjectStore> => openExistingStore(at.address, env, laneStoreOptions(places.options, at))
+  const openLanes = (at: LaneStoreAddress): Promise<ObjectStore> =>
+    openExistingStore(at.address, env, laneStoreOptions(places.options, at)).then(places.metered)
   const store = closed(open, new LaneStores({ env, main, mainAddress: fullAddress(url), open: openLanes }))
   await store.start(journal, true).catch((error: unknown) => {
     throw error instanceof LaneStoreError ? new BackupError(error.message) : error
@@ -206,9 +209,13 @@ export function chosen(backups: readonly Manifest[], { id, atMs = Infinity }: Ch
   throw new BackupError(`there is no backup ${wanted}`, 'bayou backup list shows the backups.')
 }
 
-async function openTarget(open: AsyncDisposableStack, { target, options, kmsKeyId }: Places, writer?: Writer): Promise<BackupTarget> {
+async function openTarget(
+  open: AsyncDisposableStack,
+  { target, options, kmsKeyId, metered }: Places,
+  writer?: Writer,
+): Promise<BackupTarget> {
   const opener = writer?.owner === undefined ? openExistingStore : openStore
-  const openAs = async (how: OpenStoreOptions): Promise<ObjectStore> => closed(open, await opener(target.address, env, how))
+  const openAs = async (how: OpenStoreOptions): Promise<ObjectStore> => closed(open, await opener(target.address, env, how).then(metered))
   const usual = { ...laneStoreOptions(options, target), deadlineMs: REQUEST_MS }
   const store = writer === undefined ? await openAs(usual) : await openWithKey(openAs, usual, env, { kmsKeyId, warn: writer.warn })
   return await BackupTarget.open(store, env, writer?.owner)
@@ -216,11 +223,11 @@ async function openTarget(open: AsyncDisposableStack, { target, options, kmsKeyI
 
 async function openCluster(
   open: AsyncDisposableStack,
-  { options }: Places,
+  { options, metered }: Places,
   url: string,
   isReadOnly: boolean,
 ): Promise<{ store: ObjectStore; journal: Journal; checkpoints: ThreadedCheckpointEngine }> {
-  const store = closed(open, await openExistingStore(url, env, { ...options, deadlineMs: REQUEST_MS }))
+  const store = closed(open, await openExistingStore(url, env, { ...options, deadlineMs: REQUEST_MS }).then(metered))
   const journal = closed(open, await Journal.open(store, env, { isReadOnly }))
   if (journal.state.clusterId === null) throw new BackupError(`no broker has used ${url}`)
   return { store, journal, checkpoints: closed(open, new ThreadedCheckpointEngine(env.clock)) }

@@ -1,4 +1,9 @@
 /** The program of a scheduled backup. It ends with its broker. */
+import { isBucketAddress } from '../../storage/objects/bucket/address.ts'
+import { MeteredStore } from '../../storage/objects/metered-store.ts'
+import type { StoreObservation } from '../../storage/objects/metered-store.ts'
+import type { ObjectStore } from '../../storage/objects/object-store.ts'
+import { realEnv } from '../runtime/real-env.ts'
 import { backUp } from './backups.ts'
 import type { Places } from './backups.ts'
 import { giveWay } from './priority.ts'
@@ -20,11 +25,31 @@ export type BackupReply =
     }
   | { readonly error: string }
 
+/** The requests since the last message, for the bill of the broker. The last message has the reply. */
+export interface BackupMessage {
+  readonly requests: readonly StoreObservation[]
+  readonly reply?: BackupReply
+}
+
+const REQUESTS_PER_MESSAGE = 200
+
 process.on('disconnect', () => process.exit(1))
 giveWay()
 const { places, store, keepMs } = JSON.parse(process.argv[2]!) as BackupJob
 const warnings: string[] = []
-const reply = await backUp(places, store, { keepMs, isFull: false, onProgress: () => {}, warn: text => void warnings.push(text) }).then(
+const requests: StoreObservation[] = []
+const observe = (request: StoreObservation): void => {
+  if (requests.push(request) === REQUESTS_PER_MESSAGE) process.send!({ requests: requests.splice(0) } satisfies BackupMessage)
+}
+// A directory beside a bucket must not get the prices of the bucket.
+const metered = (one: ObjectStore): ObjectStore =>
+  isBucketAddress(one.url) || !isBucketAddress(store) ? new MeteredStore(one, realEnv.clock, observe, 'backups') : one
+const reply = await backUp({ ...places, metered }, store, {
+  keepMs,
+  isFull: false,
+  onProgress: () => {},
+  warn: text => void warnings.push(text),
+}).then(
   ({ backup: { id, bytes, copiedBytes, warnings: ofCut, attachedTables } }): BackupReply => ({
     id,
     bytes,
@@ -34,4 +59,4 @@ const reply = await backUp(places, store, { keepMs, isFull: false, onProgress: (
   }),
   (error: unknown): BackupReply => ({ error: error instanceof Error ? error.message : String(error) }),
 )
-process.send!(reply, () => process.exit(0))
+process.send!({ requests, reply } satisfies BackupMessage, () => process.exit(0))

@@ -10,7 +10,7 @@ import { fullAddress } from '../../storage/objects/open-store.ts'
 import type { Broker } from '../api/services.ts'
 import type { Config } from '../config/settings.ts'
 import { storeOptions } from '../config/store-settings.ts'
-import type { BackupJob, BackupReply } from './child.ts'
+import type { BackupJob, BackupMessage, BackupReply } from './child.ts'
 import { assertApart } from './places.ts'
 import { reasonOf } from '../../storage/tasks/duties.ts'
 import type { Duty } from '../../storage/tasks/duties.ts'
@@ -87,7 +87,7 @@ function targetOf(config: Config): LaneStoreAddress {
   return { address, ...(endpoint !== '' && { endpoint }), ...(region !== '' && { region }) }
 }
 
-async function inChild({ config, env }: Broker, signal: AbortSignal): Promise<BackupReply> {
+async function inChild({ config, env, metrics }: Broker, signal: AbortSignal): Promise<BackupReply> {
   const job: BackupJob = {
     places: { target: targetOf(config), options: storeOptions(config), kmsKeyId: config['backup.target.kms.key.id'] || undefined },
     store: config.store,
@@ -102,7 +102,10 @@ async function inChild({ config, env }: Broker, signal: AbortSignal): Promise<Ba
   let reply = null as BackupReply | null
   let stderr = ''
   child.stderr?.on('data', (text: Buffer) => (stderr = (stderr + text.toString()).slice(-2000)))
-  child.on('message', (message: BackupReply) => (reply = message))
+  child.on('message', (message: BackupMessage) => {
+    for (const request of message.requests) metrics.storeOperation(request)
+    reply = message.reply ?? null
+  })
   await once(child, 'close')
   return reply ?? { error: `its process ended with ${child.exitCode ?? child.signalCode}: ${stderr}` }
 }

@@ -18,7 +18,7 @@ export interface MetricsSample {
 }
 
 const storeLabels = z.object({
-  cause: z.enum(['lane', 'tables', 'maintenance', 'reads', 'parcels', 'metadata']),
+  cause: z.enum(['lane', 'tables', 'maintenance', 'reads', 'parcels', 'backups', 'metadata']),
   operation: z.enum(Object.keys(requestClass) as [keyof typeof requestClass]),
 })
 

@@ -15,8 +15,12 @@ const causes: Readonly<Record<StoreCause, string>> = {
   maintenance: 'merging and clean-up',
   reads: 'consumers that are behind',
   parcels: 'parcels for other zones',
+  backups: 'scheduled backups',
   metadata: 'metadata',
 }
+
+/** These have a row only if they occur. */
+const optionalCauses: ReadonlySet<StoreCause> = new Set(['parcels', 'backups'])
 
 /** Below this share of the bill, a hint is not worth its line. */
 const HINT_SHARE = 0.1
@@ -42,7 +46,7 @@ export function costReport(usage: Usage, source: string, setup?: Setup): string 
 
 /** Returns the lines of the table. `bills`: one for each of `storePrices`. */
 export function billTable(bills: readonly Bill[], isStorageKnown: boolean): string[] {
-  const shown = (Object.keys(causes) as StoreCause[]).filter(cause => cause !== 'parcels' || bills[0]!.byCause.has(cause))
+  const shown = (Object.keys(causes) as StoreCause[]).filter(cause => !optionalCauses.has(cause) || bills[0]!.byCause.has(cause))
   const rows = [
     ['', ...storePrices.map(({ name }) => name)],
     ...shown.map(cause => [causes[cause], ...bills.map(bill => dollars(bill.byCause.get(cause) ?? 0))]),
@@ -84,6 +88,7 @@ function hintsFor(usage: Usage, bill: Bill, setup: Setup | undefined): string[] 
       saved: cost('tables') * 0.8,
       text: 'table.flush.interval.ms five times as long, for the broker or for quiet topics: their records come into the tables later',
     },
+    { saved: cost('backups') / 2, text: 'backup.interval.ms twice as long: a restore can lose more' },
     { saved: cost('reads') / 2, text: 'cache.bytes: consumers that find their records in memory cost nothing' },
     {
       saved: cost('maintenance') / 2,

@@ -33,7 +33,7 @@ export function describeSetup({ profile, budgetDollars, store, laneStore }: Setu
       : monthlyBill({ ...rest, seconds: usage.seconds, storedBytes: rest.storedBytes ?? null, requests }, prices).total
   const { true: ofLane = [], false: others = [] } = Object.groupBy(usage.requests, ({ cause }) => String(cause === 'lane'))
   const writes = (requests: Usage['requests']): Usage['requests'] =>
-    requests.flatMap(count => (requestClass[count.operation] === 'writes' ? [{ ...count, bytes: 0 }] : []))
+    requests.flatMap(count => (requestClass[count.operation] === 'writes' && count.cause !== 'backups' ? [{ ...count, bytes: 0 }] : []))
   const spent = isFree ? costOf(writes(usage.requests), storePrices[0]) : costOf(writes(ofLane), lane) + costOf(writes(others), main)
   const lines = [
     budgetDollars === 0

@@ -12,9 +12,10 @@ import { StoreError } from './object-store.ts'
  * - `maintenance`: merging, compaction, checkpoints and clean-up of tables
  * - `reads`: consumers that are behind
  * - `parcels`: Produce requests on their way to another zone
+ * - `backups`: scheduled backups, with the requests to their target
  * - `metadata`: the journal, and snapshots of groups and transactions
  */
-export type StoreCause = 'lane' | 'tables' | 'maintenance' | 'reads' | 'parcels' | 'metadata'
+export type StoreCause = 'lane' | 'tables' | 'maintenance' | 'reads' | 'parcels' | 'backups' | 'metadata'
 
 export interface StoreObservation {
   readonly cause: StoreCause
