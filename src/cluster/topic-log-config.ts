@@ -36,6 +36,7 @@ export function logConfigOf(own: Readonly<Record<string, string>>, config: Confi
     flushIntervalMs: Number(value('bayou.table.flush.interval.ms')),
     flushBytes: Number(value('bayou.table.flush.bytes')),
     pollIntervalMs: Number(value('bayou.table.poll.interval.ms')),
+    ...(own['bayou.table.poll.interval.ms'] !== undefined && { hasOwnPollInterval: true }),
     segment: { bytes: Number(value('segment.bytes')), ms: Number(value('segment.ms')) },
     fileDeleteDelayMs: Number(value('file.delete.delay.ms')),
     ...valuesOf(value),

@@ -435,7 +435,7 @@ const tableSettings = {
     1000,
     -1,
     hour,
-    'Longest time in milliseconds between two polls for rows that other programs append to the table of a topic, while a consumer waits at its end. Each poll is a GET. -1: no polls; flushes and reads of the table still find the rows.',
+    'Longest time in milliseconds between two polls for rows that other programs append to the table of a topic, while a consumer waits at its end. Each poll is a GET. Unless it is set, the profiles balanced and low-cost poll a table every 30 seconds until another program has written it. -1: no polls; flushes and reads of the table still find the rows.',
   ),
   'table.polls.per.second': integer(
     10,

@@ -14,15 +14,22 @@ const FLUSH_RETRY_MS = 2000
 const FLUSH_INTERVAL_MIN_MS = 1000
 /** Files that nothing refers to are spared for a week, so looking for them more often finds little. */
 const TABLES_SWEPT_EVERY_MS = 7 * 86_400_000
+/** With the profiles for stores that charge for requests. */
+const UNTOUCHED_TABLE_POLL_MS = 30_000
 const TOPICS_FLUSHED_AT_ONCE = 8
 /** Time without writes to the write-ahead log that later ones can make up for, despite `lane.interval.ms`. */
 const LANE_SAVED_MS_MAX = 60_000
 
-/** The settings of the broker as the storage engine needs them. */
-export function engineOptions(config: Config, budget?: LaneBudget): EngineOptions {
+/** The settings of the broker as the storage engine needs them. `origins`: where each comes from. */
+export function engineOptions(
+  config: Config,
+  budget?: LaneBudget,
+  origins: Readonly<Partial<Record<keyof Config, string>>> = {},
+): EngineOptions {
   const parquetCompression = config['table.parquet.compression']
   const retention = laneRetention(config)
   const journalMs = config['journal.retention.ms']
+  const pollsRarely = config.profile !== 'low-latency' && (origins['table.poll.interval.ms'] ?? 'default') === 'default'
   return {
     nodeId: config['node.id'],
     lane: {
@@ -44,6 +51,7 @@ export function engineOptions(config: Config, budget?: LaneBudget): EngineOption
     retentionCheckIntervalMs: config['log.retention.check.interval.ms'],
     cleanerBackoffMs: config['log.cleaner.backoff.ms'],
     tablePollsPerSecond: config['table.polls.per.second'],
+    ...(pollsRarely && { untouchedTablePollMs: UNTOUCHED_TABLE_POLL_MS }),
     flush: { parquetCompression, topicsAtOnce: TOPICS_FLUSHED_AT_ONCE, retryMs: FLUSH_RETRY_MS, intervalMinMs: FLUSH_INTERVAL_MIN_MS },
     maintenance: {
       compaction: config['table.compaction.enable'],

@@ -146,7 +146,7 @@ export async function openStorage(
         return tableReads
       },
       configOf: topic => withHistory(topic, logConfigOfTopic(topic, config)),
-      options: engineOptions(config, budget),
+      options: engineOptions(config, budget, origins),
       registration: { ...registration, key: identity.key, ...(laneStore !== undefined && { laneStore }) },
       observer,
       onFenced,

@@ -43,7 +43,7 @@ export class EndRefreshes {
     if (looks.shared.isPlanned(request) || this.#polls.isActive(topic) || (request.mayLook() && this.#budget.take()))
       return this.#refresh(topic, looks.shared.after(request))
     // Some consumers, such as Spark's, fetch only after they have seen the end move.
-    this.#polls.awaited(topic)
+    this.#polls.endAsked(topic)
     return null
   }
 

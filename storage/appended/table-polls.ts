@@ -2,7 +2,9 @@
  * Polls the tables of topics at whose end a consumer waits, for rows that other programs append. A poll is one GET of the next version of the
  * log. Tables without such a consumer cost no request, and our own commits count as polls. A *passive* reader, which waits for good, is such
  * a consumer only if another program is known to write the table. Otherwise the table is polled once a minute for all of them.
+ * Where requests cost money, consumers too have a table polled rarely until another program has written it.
  */
+import { appendedAppId } from '../delta/app-ids.ts'
 import type { Clock, Timer } from '../env.ts'
 import type { Scope } from '../tasks/scope.ts'
 import type { AppendedTopic } from './types.ts'
@@ -26,6 +28,8 @@ interface Watch {
   /** A consumer was at the end since the last poll; and when that was last found, monotonic milliseconds. */
   isAwaited: boolean
   awaitedAtMs: number
+  /** When a client was last told an end that no look had confirmed. */
+  endAskedAtMs: number
   /** Null while the table is queued or polled. */
   timer: Timer | null
 }
@@ -35,6 +39,7 @@ export class TablePolls {
   readonly perSecond: number
   readonly #clock: Clock
   readonly #scope: Scope
+  readonly #untouchedMs: number
   readonly #watches = new WeakMap<AppendedTopic, Watch>()
   /** Tables that wait for their turn in the budget. Those whose consumer has just come get every other turn. */
   readonly #new = new Set<Watch>()
@@ -44,8 +49,9 @@ export class TablePolls {
   #turn: Timer | null = null
   #turns = 0
 
-  /** `scope`: that of the process. */
-  constructor(clock: Clock, perSecond: number, scope: Scope) {
+  /** `scope`: that of the process. `untouchedMs`: see `EngineOptions.untouchedTablePollMs`. */
+  constructor(clock: Clock, perSecond: number, scope: Scope, untouchedMs = 0) {
+    this.#untouchedMs = untouchedMs
     this.#clock = clock
     this.perSecond = perSecond
     this.#scope = scope
@@ -59,10 +65,20 @@ export class TablePolls {
       if (!known.isAwaited) known.awaitedAtMs = this.#clock.monotonic()
       known.isAwaited = true
     } else if (this.isPolled(topic)) {
-      const watch = { topic, isAwaited: true, awaitedAtMs: this.#clock.monotonic(), timer: null }
+      const watch = { topic, isAwaited: true, awaitedAtMs: this.#clock.monotonic(), endAskedAtMs: -Infinity, timer: null }
       this.#watches.set(topic, watch)
       this.#due(watch, this.#new)
     }
+  }
+
+  /** A client was told the last known end. As long as clients ask, that is no older than the topic's interval. */
+  endAsked(topic: AppendedTopic): void {
+    this.awaited(topic)
+    const watch = this.#watches.get(topic)
+    if (watch === undefined) return
+    const wasRare = this.#isRare(watch)
+    watch.endAskedAtMs = this.#clock.monotonic()
+    if (wasRare && watch.timer !== null) this.#schedule(watch, 0)
   }
 
   /** A commit of another writer was read, so more may follow soon. */
@@ -94,9 +110,14 @@ export class TablePolls {
     return pollDelayMs(this.#clock.monotonic() - topic.table.foreignSeenAt, intervalOf(topic))
   }
 
+  #isRare({ topic, endAskedAtMs }: Watch): boolean {
+    if (this.#untouchedMs <= intervalOf(topic) || topic.config.hasOwnPollInterval === true) return false
+    return this.#clock.monotonic() - endAskedAtMs > this.#untouchedMs && isUntouched(topic)
+  }
+
   #schedule(watch: Watch, delayMs = this.#delayMs(watch.topic)): void {
     watch.timer?.cancel()
-    watch.timer = watch.topic.scope.schedule(delayMs ?? intervalOf(watch.topic), () => {
+    watch.timer = watch.topic.scope.schedule(delayMs ?? (this.#isRare(watch) ? this.#untouchedMs : intervalOf(watch.topic)), () => {
       watch.timer = null
       this.#due(watch, this.#queued)
     })
@@ -153,6 +174,15 @@ export class TablePolls {
 
 function hasOtherWriters({ table }: AppendedTopic): boolean {
   return table.foreignSeenAt > -Infinity
+}
+
+/** Whether no other program is known to have written the table. Rows that it has appended leave a mark that outlasts restarts and checkpoints. */
+function isUntouched(topic: AppendedTopic): boolean {
+  const { table, topicId, record } = topic
+  if (hasOtherWriters(topic) || !table.isLoaded) return false
+  for (let partition = 0; partition < record.partitions; partition++)
+    if (table.snapshot.txn(appendedAppId(topicId, partition)) !== undefined) return false
+  return true
 }
 
 function intervalOf({ config }: AppendedTopic): number {

@@ -53,6 +53,8 @@ export interface EngineOptions {
   readonly sharesFiles?: boolean
   /** Polls a second that all tables share to which no other program has committed lately. Default 10. */
   readonly tablePollsPerSecond?: number
+  /** Time between polls of a table that no other program has written, unless its topic has an interval of its own. Default: the usual interval. */
+  readonly untouchedTablePollMs?: number
   readonly flush: FlushOptions
   readonly maintenance: TableMaintenanceOptions
 }

@@ -64,7 +64,7 @@ export function createServices(deps: EngineDependencies, engine: OfEngine): Topi
     newLayout: options.sharesFiles === false ? partitionedLayout : sharedLayout,
     warn,
     backlog: new FlushBacklog(backlogBytesMax, () => queue.hurry(), options.heldBackBatchesMax),
-    polls: new TablePolls(env.clock, options.tablePollsPerSecond ?? POLLS_PER_SECOND, scope),
+    polls: new TablePolls(env.clock, options.tablePollsPerSecond ?? POLLS_PER_SECOND, scope, options.untouchedTablePollMs),
     lostTables: new LostTables(repair),
     creations: new Slots(CREATIONS_AT_ONCE),
     flush: { ...flushing, files, queue, slots: new Slots(options.flush.topicsAtOnce) },

@@ -27,6 +27,8 @@ export interface TopicLogConfig extends Keeping {
   readonly flushBytes: number
   /** Longest time between two polls for appended rows, milliseconds; -1: no polls. If absent, such rows never become records. */
   readonly pollIntervalMs?: number
+  /** Whether that is a config of the topic itself. */
+  readonly hasOwnPollInterval?: boolean
   readonly segment: SegmentConfig
   /** Minimum time between the removal of a data file from the table and its deletion, in milliseconds. */
   readonly fileDeleteDelayMs: number
