@@ -18,6 +18,7 @@ import { assertNever } from '../types.ts'
 import type { JournalChange, JournalEntry } from './entries.ts'
 import { decodeChange, decodeEntry, journalFormat } from './entries.ts'
 import { JournalFloor } from './floor.ts'
+import type { Moment } from './floor.ts'
 import { loadJournal } from './load.ts'
 import { writeSnapshot } from './snapshots.ts'
 import type { JournalState } from './state.ts'
@@ -58,6 +59,11 @@ const changesMax = 1000
  * single append may exceed it.
  */
 const entryConfigsLengthMax = 1024 * 1024
+/** The newest entry that a process has, and when it last had all. */
+interface Known extends Pick<JournalState, 'version' | 'commitId'> {
+  readonly currentAt: Moment
+}
+
 /** Entries that a poll reads for one check of the floor, at most. */
 const entriesPerCheck = 32
 /** Entries that `newestEntries` returns. */
@@ -207,7 +213,7 @@ export class Journal {
 
   async #poll(): Promise<void> {
     const began = this.#floor.now()
-    const { currentAt } = this.#floor
+    const known = this.#known()
     const unchecked: NumberedEntry[] = []
     // The state may advance meanwhile, by an append or by `adopt`.
     let next = this.#state.version + 1
@@ -216,13 +222,13 @@ export class Journal {
         this.#applied(version, entry)
         next++
       } else if (unchecked.push({ version, entry }) === entriesPerCheck) {
-        if (await this.#isTrimmed(next)) return await this.#load()
+        if (await this.#isTrimmed(next, known)) return await this.#load()
         for (const read of unchecked.splice(0)) this.#applied(read.version, read.entry)
         next = version + 1
       }
     }
-    if (unchecked.length === 0 && this.#floor.isRecent(currentAt)) return
-    if (await this.#isTrimmed(next)) return await this.#load()
+    if (unchecked.length === 0 && this.#floor.isRecent(known.currentAt)) return
+    if (await this.#isTrimmed(next, known)) return await this.#load()
     for (const read of unchecked) this.#applied(read.version, read.entry)
     this.#floor.noteCurrent(began)
   }
@@ -243,18 +249,29 @@ export class Journal {
     return version > (this.#state.keptUpTo ?? Infinity)
   }
 
-  /** Whether a read or write of this entry that has ended proves nothing. */
-  async #isTrimmed(version: LogVersion): Promise<boolean> {
-    return this.#mayBeTrimmed(version) && version < (await this.#floor.read())
+  #known(): Known {
+    return { version: this.#state.version, commitId: this.#state.commitId, currentAt: this.#floor.currentAt }
+  }
+
+  /**
+   * Whether a read or write of this entry that has ended proves nothing. `known`: from before that request. The floor need not be listed if
+   * no trim can have passed that entry by the clocks, and none has by the store.
+   */
+  async #isTrimmed(version: LogVersion, known: Known): Promise<boolean> {
+    if (!this.#mayBeTrimmed(version)) return false
+    const isWitness = known.version < version && this.#mayBeTrimmed(known.version) && this.#floor.isRecent(known.currentAt)
+    if (isWitness && (await this.#log.read(known.version))?.commitId === known.commitId) return false
+    return version < (await this.#floor.read())
   }
 
   /** Like `PutIfAbsentLog.append`, but the outcome is that in the journal, also if the key had been trimmed. */
   async #write(batch: readonly Pending[], version: LogVersion, entry: JournalEntry): Promise<LogAppendOutcome<JournalEntry>> {
     const began = this.#floor.now()
+    const known = this.#known()
     const outcome = await this.#log.append(version, entry, { ...this.#options.createOnce, signal: this.#closing.signal })
     if (outcome.kind === 'aborted' || !this.#mayBeTrimmed(version)) return outcome
     let isTrimmed = null as boolean | null
-    await this.#readFor(batch, async () => (isTrimmed = await this.#isTrimmed(version)))
+    await this.#readFor(batch, async () => (isTrimmed = await this.#isTrimmed(version, known)))
     if (isTrimmed === null) return { kind: 'aborted' }
     if (!isTrimmed) {
       if (outcome.kind === 'won') this.#floor.noteCurrent(began)

@@ -233,6 +233,31 @@ test('a poll without news is one GET, and one listing more after a long time', a
   assert.deepEqual(requests, ['get', 'get', 'get', 'list', 'get'])
 })
 
+test('a process that follows the journal lists nothing for the entries that it reads and writes', async () => {
+  const { store, journal, pass, open } = await clusterAt()
+  await pass(3)
+  const requests: StoreOperation[] = []
+  const follower = await open(new MeteredStore(store, realClock, ({ operation }) => requests.push(operation)))
+  requests.length = 0
+  await allocate(journal)
+  assert.equal(await follower.poll(), 1)
+  assert.equal((await allocate(follower)).kind, 'appended')
+  assert.deepEqual(new Set(requests), new Set(['get', 'putIfAbsent']))
+})
+
+for (const isReplaced of [false, true]) {
+  test(`a process with stopped clocks notices a trim, because its newest entry is ${isReplaced ? 'another' : 'gone'}`, async () => {
+    const { store, journal, envOf, pass, open } = await clusterAt()
+    await pass(1)
+    const [reader, writer] = [await open(store, envOf('now', 'monotonic')), await open(store, envOf('now', 'monotonic'))]
+    await pass(3)
+    if (isReplaced) await store.putIfAbsent(journalKey(reader.state.version), lateEntry())
+    await assert.rejects(allocate(writer), { message: /trimmed while it was being written/ })
+    await reader.poll()
+    assert.deepEqual([reader.state, writer.state], [journal.state, journal.state])
+  })
+}
+
 test('a journal that keeps growing is raised to the level of trims, and a quiet one is not', async () => {
   const { store, journal, keys } = await clusterAt(2)
   let nowMs = 0
