@@ -10,8 +10,8 @@ const REACTION_MS = 5
 /** A round that fits adds one to the score, and any other takes two. A client waits from this score on, until the score is 0. */
 const SCORE_WAITING = 8
 const SCORE_MAX = 32
-/** A client that sends nothing for so long after an acknowledgement has no queue. */
-const PAUSE_MS = 1000
+/** A client that sends nothing for so long after an acknowledgement has no queue. A shorter pause may be a stall of its process. */
+const PAUSE_MS = 5000
 
 /** What a client has done while it waited without a break. */
 export interface Spell {
@@ -21,6 +21,8 @@ export interface Spell {
   records: number
   /** Time that its rounds have waited for the pace of the lane. */
   pacedMs: number
+  /** Time from acknowledgements to the last request after each. */
+  reactionMs: number
 }
 
 export class Rounds {
@@ -49,6 +51,7 @@ export class Rounds {
       const [reactionMs, roundMs] = [this.#sentMs - this.#answeredMs, nowMs - this.#answeredMs]
       if (this.#spell !== null) {
         this.#spell.rounds++
+        this.#spell.reactionMs += reactionMs
         this.#spell.pacedMs += Math.min(this.#pacedMs, nowMs - this.#sentMs)
       }
       this.#rate(reactionMs < Math.max(roundMs * REACTION_PART, Math.min(REACTION_MS, roundMs / 2)) ? 1 : -2, nowMs)
@@ -59,7 +62,7 @@ export class Rounds {
 
   /** Begins to count anew. */
   restartSpell(nowMs: number): void {
-    this.#spell = { sinceMs: nowMs, rounds: 0, records: 0, pacedMs: 0 }
+    this.#spell = { sinceMs: nowMs, rounds: 0, records: 0, pacedMs: 0, reactionMs: 0 }
   }
 
   #rate(points: number, nowMs: number): void {

@@ -37,6 +37,8 @@ interface Report {
 }
 
 const HELD_MS = 60_000
+/** A client that takes more than this part of the time itself is not held back by the broker. */
+const OWN_PART_MAX = 1 / 3
 const SHOWN_MS = 300_000
 const LOG_EVERY_MS = 3_600_000
 /** Clients choose their ids, and each report is a series of a metric. */
@@ -69,6 +71,7 @@ export class WaitingProducers {
     const { spell } = rounds
     if (spell === null || nowMs - spell.sinceMs < HELD_MS) return
     rounds.restartSpell(nowMs)
+    if (spell.reactionMs > (nowMs - spell.sinceMs) * OWN_PART_MAX) return
     const [clientId, host] = [(producer.clientId ?? '').slice(0, ID_LENGTH_MAX), producer.clientHost.replace(/^\//, '')]
     this.#report({ clientId, host, ...limitOf(spell, nowMs - spell.sinceMs, config, providers) }, nowMs)
   }

@@ -52,9 +52,9 @@ function scene(settings = {}) {
       next()
     },
     /** A client with so many requests in flight, and a queue behind them. */
-    waiting: (window = 1, clientId = 'checkout') => {
+    waiting: (window = 1, clientId = 'checkout', reactionMs = () => 1 + env.random()) => {
       const [send, ownRun] = [connect(clientId), run]
-      const next = () => void (run === ownRun && send(() => (counts.records++, clock.schedule(1 + env.random(), next))))
+      const next = () => void (run === ownRun && send(() => (counts.records++, clock.schedule(reactionMs(), next))))
       for (let i = 0; i < window; i++) next()
     },
     /** Ends all clients. */
@@ -134,6 +134,15 @@ test('the reserve does not shorten lane.interval.ms, which is then named', async
   await rates(60)
   assert.ok((await rates(120)).records < 4.1)
   assert.match(producers.heldBack()[0].advice, /^Lower lane\.interval\.ms from 250 to 5\d for up to \d+ records/)
+})
+
+test('a stall of the client does not hide its limit, but one that rests between bursts is not reported', async () => {
+  const { waiting, rates, logged } = scene({ 'lane.interval.ms': 200 })
+  let [stalling, resting] = [0, 0]
+  waiting(1, 'stalling', () => (++stalling % 100 === 0 ? 2000 : 1))
+  waiting(1, 'resting', () => (++resting % 20 === 0 ? 4000 : 1))
+  await rates(200)
+  assert.deepEqual(new Set(logged.map(({ clientId }) => clientId)), new Set(['stalling']))
 })
 
 test('the number of reports has a limit', async () => {
