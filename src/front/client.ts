@@ -37,6 +37,10 @@ export class Client {
   role: 'one' | 'other' | 'real' | null = null
   /** `beside` if it may know this broker by its own id: it was told so or has not asked, and has sent nothing to forward since. */
   use: 'beside' | 'forwarding' | null = null
+  /** Whether this is the first connection of its kafkajs. */
+  isFirst = false
+  /** Whether its calls go to this broker: it has sent one to forward, or was told so before it began any. */
+  isHome = false
   /** Whether it has sent a Produce request with acks=0, whose loss it would not notice. */
   usesNoAcks = false
   /** It is taken to know of the brokers that have left up to this time. */

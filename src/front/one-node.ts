@@ -2,7 +2,7 @@
  * The id and address of the one node that the clients of a front see.
  *
  * kafkajs uses its first connection for whichever node has that address. If the id of that node changes, calls in progress fail. So a broker
- * does not change its role for a connection unless it must.
+ * does not change its role for a connection unless it must, and is not listed under its own id while calls may go to it (ADR 92).
  */
 import { hash } from 'node:crypto'
 import { withTimeout } from '../../storage/timeout.ts'
@@ -20,6 +20,8 @@ import type { Call } from './stream.ts'
 export const ONE_NODE_ID = 1000
 /** A broker that has not refused a connection within this time counts as running. */
 const PROBE_MS = 250
+/** The default of kafkajs's `metadataMaxAge`: after this time, its clients know of a new broker. */
+const METADATA_AGE_MS = 300_000
 
 interface Candidate {
   readonly incarnation: Incarnation
@@ -39,24 +41,51 @@ export function coordinatorFor(call: Call, client: Client): BrokerNode {
 }
 
 /**
- * For Metadata. The one node comes first. Without `one.address` the other serving brokers follow, as places to ask when that one has gone.
- * It is not at a broker that has crashed, which serves in the journal until it is found silent.
+ * For Metadata. The one node comes first. Without `one.address` other serving brokers follow, as places to ask when that one has gone.
+ * It is not at a broker that has crashed, which serves in the journal until it is found silent. `leaderIds` lead the topics that the request
+ * names; null if it names none. If this broker cannot reach one of them, that is the one node, because the client may reach it.
  */
-export async function nodesFor(call: Call, client: Client): Promise<BrokerNode[]> {
+export async function nodesFor(call: Call, client: Client, leaderIds: ReadonlySet<number> | null): Promise<BrokerNode[]> {
   const { broker } = call
   const candidates = candidatesOf(broker, askerOf(call), client.role)
   while (candidates.length > 1 && (await isAbsent(broker, candidates[0]!.incarnation))) candidates.shift()
-  const [first, ...others] = candidates
+  const first = candidates.find(({ incarnation, node }) => leaderIds?.has(node.nodeId) && isCutOff(broker, incarnation)) ?? candidates[0]
   const isHere = first === undefined || first.incarnation === broker.engine.incarnation
   if (isHere && client.role === 'real') return [ownNode(call)]
+  const isIdle = hasNoCalls(broker, client)
+  // Of the brokers to which calls of the client may go, a connection only knows whether this one is it.
+  const mayHaveCalls = ({ incarnation }: Candidate): boolean =>
+    leaderIds !== null && !isIdle && client.role !== 'real' && (incarnation === broker.engine.incarnation) === client.isHome
+  const others = candidates.filter(other => other !== first && other.node.nodeId !== ONE_NODE_ID && !mayHaveCalls(other))
   client.role = isHere ? 'one' : 'other'
+  client.isHome ||= isHere && isIdle
   if (!isHere) noteUse('beside', call, client)
-  return [oneNode(first, call), ...others.map(({ node }) => node).filter(({ nodeId }) => nodeId !== ONE_NODE_ID)]
+  return [oneNode(first, call), ...others.map(({ node }) => node)]
+}
+
+/**
+ * kafkajs begins a connection with Metadata if it has no other one, and then it has no call in progress. The exception is a connection to
+ * a new one node, while calls still wait for the former.
+ */
+function hasNoCalls({ env, engine, journal }: Broker, { role, use, isFirst }: Client): boolean {
+  const startedMs = journal.state.incarnations.get(engine.incarnation)?.startedMs ?? Infinity
+  return role === null && use === null && (isFirst || env.clock.now() - startedMs > METADATA_AGE_MS)
+}
+
+/**
+ * Whether requests to a broker have failed for so long that it would have been fenced if the fault were its own. If so, it is asked again,
+ * so that this ends with the fault.
+ */
+export function isCutOff(broker: Broker, to: Incarnation): boolean {
+  const isLong = broker.peers.linkFailingMs(to) > 2 * (broker.journal.state.incarnations.get(to)?.session?.timeoutMs ?? Infinity)
+  if (isLong) void isAbsent(broker, to)
+  return isLong
 }
 
 /** To be called for each request that the front forwards: the client takes this broker for the one node. */
 export function noteForwarded(call: Call, client: Client): void {
   client.role ??= 'one'
+  client.isHome = true
   if (client.use !== 'forwarding') noteUse('forwarding', call, client)
 }
 

@@ -15,6 +15,7 @@ import type { Lease } from './budget.ts'
 import type { Client } from './client.ts'
 import { HOLD_MS, bundleOfPartition, isWorthRepeating, leaderOf } from './leader-lookup.ts'
 import type { Job } from './lines.ts'
+import { isCutOff } from './one-node.ts'
 import { Gathered, scatter, shapes } from './partitions.ts'
 import type { Call } from './stream.ts'
 
@@ -31,6 +32,10 @@ export function forwardProduce(request: ProduceRequest, call: Call, client: Clie
   client.usesNoAcks ||= !hasAcks
   const byBundle = scatter(shapes.Produce, request.topicData, (name, id, index) => bundleOfPartition(broker, name, id, index))
   if (byBundle.size === 0) byBundle.set(null, [])
+  // After a refusal kafkajs asks for metadata, which send it to the leader.
+  const canLeave = hasAcks && !client.hasOneAddress && mayBeKafkajs(context)
+  if (canLeave && byBundle.keys().some(bundle => isCutOff(broker, leaderOf(broker, bundle))))
+    return Promise.resolve(call.handler.onError!(request, KafkaError.NOT_LEADER_OR_FOLLOWER, context, broker) as ProduceResponse)
   // The server counts a request until its response, so only those without one need an account at this broker itself.
   const accountOf = (bundle: BundleId | null): string | null => {
     const leader = leaderOf(broker, bundle)

@@ -1,6 +1,6 @@
 /** What the clients of a front are told: one node leads every partition and coordinates everything. Leader epochs stay real. */
 import { KafkaError } from '../../protocol/errors.ts'
-import type { MetadataResponse } from '../../protocol/messages/03-metadata.ts'
+import type { MetadataRequest, MetadataResponse } from '../../protocol/messages/03-metadata.ts'
 import type { FindCoordinatorResponse } from '../../protocol/messages/10-find-coordinator.ts'
 import type { ApiVersionsRequest } from '../../protocol/messages/18-api-versions.ts'
 import type { DescribeLogDirsResponse } from '../../protocol/messages/35-describe-log-dirs.ts'
@@ -24,9 +24,10 @@ interface Resource {
 
 /** By the name of their API. */
 export const views: Readonly<Record<string, View>> = {
-  async Metadata(request, call, client) {
+  async Metadata(request: MetadataRequest, call, client) {
     const real = await handle<MetadataResponse>(request, call)
-    const brokers = await nodesFor(call, client)
+    const leaderIds = new Set(real.topics.flatMap(({ partitions }) => partitions.map(({ leaderId }) => leaderId)))
+    const brokers = await nodesFor(call, client, request.topics?.length ? leaderIds : null)
     const { nodeId } = brokers[0]!
     return { ...real, brokers, controllerId: nodeId, topics: ledBy(nodeId, real.topics) }
   },
@@ -45,8 +46,10 @@ export const views: Readonly<Record<string, View>> = {
     const { nodeId, ...node } = coordinatorFor(call, client)
     return { ...real, controllerId: nodeId, brokers: [{ brokerId: nodeId, ...node, isFenced: false }] }
   }),
-  ApiVersions: (request: ApiVersionsRequest, call) =>
-    handle(request.nodeId === ONE_NODE_ID ? { ...request, nodeId: call.broker.node.id } : request, call),
+  ApiVersions(request: ApiVersionsRequest, call, client) {
+    client.isFirst = true
+    return handle(request.nodeId === ONE_NODE_ID ? { ...request, nodeId: call.broker.node.id } : request, call)
+  },
   ListConfigResources: changing((real: ListConfigResourcesResponse, { broker }) => ({
     ...real,
     configResources: renamed(real.configResources, broker.node.id, ONE_NODE_ID),

@@ -37,6 +37,8 @@ export class Peers {
   readonly #connections = new Map<Incarnation, Map<string, PeerConnection>>()
   /** Those that had a request since the last sweep. */
   readonly #used = new Set<PeerConnection>()
+  /** For each broker whose link has had only failures since its last response: when the first of them was sent, and the last one failed. */
+  readonly #failing = new Map<Incarnation, { readonly fromMs: number; readonly toMs: number }>()
   #sweep: Timer | null = null
   readonly #logLimiter: RateLimiter
   readonly #unwatch: () => void
@@ -79,12 +81,25 @@ export class Peers {
     timeoutMs = defaultTimeoutMs,
     memory: BatchMemory | null = null,
   ): Promise<Out> {
+    const { clock, journal } = this.#options
+    const sentMs = clock.monotonic()
     try {
-      return await this.#connection(to, linkName).send(api, 0, request, timeoutMs, memory)
+      const response = await this.#connection(to, linkName).send(api, 0, request, timeoutMs, memory)
+      this.#failing.delete(to)
+      return response
     } catch (error) {
+      const hasEnded = !isLive(journal.state, to) || ((error as Error).cause as NodeJS.ErrnoException | undefined)?.code === 'ECONNREFUSED'
+      if (hasEnded) this.#failing.delete(to)
+      else this.#failing.set(to, { fromMs: this.#failing.get(to)?.fromMs ?? sentMs, toMs: clock.monotonic() })
       this.#report(to, api.name, error)
       throw error
     }
+  }
+
+  /** For how long requests on the link to a broker have failed, although its process may run. */
+  linkFailingMs(to: Incarnation): number {
+    const failing = this.#failing.get(to)
+    return failing === undefined ? 0 : failing.toMs - failing.fromMs
   }
 
   hasLink(to: Incarnation): boolean {
@@ -176,5 +191,6 @@ export class Peers {
   #disconnect(from: Incarnation, reason: string): void {
     for (const connection of this.#connections.get(from)?.values() ?? []) connection.close(reason)
     this.#connections.delete(from)
+    this.#failing.delete(from)
   }
 }

@@ -28,6 +28,11 @@ import { audit, clients } from './programs.ts'
 import { until } from './until.ts'
 
 const SHOWN_MAX = 20
+/**
+ * Brokers up to 0.4.0 make kafkajs change the id of a node during a call (ADR 92). It then releases the lock of the new id: a TypeError if
+ * there is none, and otherwise the waiting calls fail. No other lock of kafkajs lacks a description in its message.
+ */
+const RENAMED_BY_OLD_BROKER = /^(idempotent|transactional) (TypeError: .*'release'|KafkaJSLockTimeout: .* waiting locks\)(?!:))/
 
 const { values: options } = parseArgs({
   options: {
@@ -78,6 +83,7 @@ const progress = (mute?: Mute): Promise<unknown> =>
   )
 let passed = 0
 let failed = 0
+let hasOldBrokers = options.upgrade
 
 try {
   await inject({ name: 'start', symptoms: ['first-join'], run: () => (minio === null || options.upgrade ? Promise.resolve() : spread()) })
@@ -109,6 +115,7 @@ async function inject({ name, symptoms, run }: Fault): Promise<void> {
   for (const history of histories) history.isInDanger &&= false
   const gaps = applications.map(one => `${one.history.name} ${(one.takeGapMs() / 1000).toFixed(1)} s`)
   report(`${name.padEnd(38)}${gaps.join(', ')}`, [], symptoms)
+  if (name === 'rolling restart') hasOldBrokers = false
 }
 
 function step(name: string): void {
@@ -148,7 +155,9 @@ function report(title: string, found: readonly string[], symptoms: readonly Symp
   const known: string[] = []
   for (const [i, { name, unhandled }] of chosenClients.entries()) {
     for (const error of new Set(histories[i]!.errors.splice(0))) {
-      if (options.kafka || symptoms.some(symptom => unhandled?.[symptom]?.test(error) === true)) known.push(`known: ${name} ${error}`)
+      const isOfOldBroker = hasOldBrokers && name === 'kafkajs-defaults' && RENAMED_BY_OLD_BROKER.test(error)
+      if (options.kafka || isOfOldBroker || symptoms.some(symptom => unhandled?.[symptom]?.test(error) === true))
+        known.push(`known: ${name} ${error}`)
       else problems.push(`${name} ${error}`)
     }
   }

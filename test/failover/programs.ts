@@ -32,13 +32,7 @@ const BROKEN = `Connection error|Closed connection|[Nn]ot connected|${UNANSWERED
 const SILENT = 'timed out|Timeout while acquiring lock|[Nn]ot connected'
 /** After a lost response kafkajs numbers concurrent calls anew, also those that were stored. A transaction is refused if it reuses numbers (docs/CLUSTERS.md). */
 const RENUMBERED = '^(idempotent|transactional) .*out of order sequence|^transactional .*in an invalid state'
-/**
- * kafkajs locks a broker by its node id, which changes if the one node moves away from the broker of its first connection (docs/CLUSTERS.md).
- * The holder then releases the lock of the new id: a TypeError if there is none, and otherwise only the waiting calls fail. No other lock of
- * kafkajs lacks a description in its message.
- */
-const RENAMED = "^(idempotent|transactional) (TypeError: .*'release'|KafkaJSLockTimeout: .* waiting locks\\)(?!:))"
-/** A front that is fenced refuses the requests that it holds, and exits. */
+/** A front that is fenced refuses the requests that it holds. */
 const REFUSED = /not the correct coordinator|not the leader/
 const GIVEN_UP = `(timed out|not the correct coordinator|concurrent operation).* ${LATE}$`
 /** As in Kafka, a member is stored only when its group is stable, so the next coordinator does not know it. franz-go reports that, and joins again. */
@@ -59,9 +53,8 @@ export const clients: readonly Client[] = [
     name: 'kafkajs-defaults',
     build: async () => [process.execPath, join(here, 'clients/with-kafkajs-defaults.ts')],
     unhandled: {
-      crash: new RegExp(`${BROKEN}|${GIVEN_UP}|${RENUMBERED}|${RENAMED}`),
-      silence: new RegExp(`${SILENT}|${GIVEN_UP}|${RENUMBERED}|${RENAMED}`),
-      'hand-over': new RegExp(RENAMED),
+      crash: new RegExp(`${BROKEN}|${GIVEN_UP}|${RENUMBERED}`),
+      silence: new RegExp(`${SILENT}|${GIVEN_UP}|${RENUMBERED}`),
       fence: REFUSED,
     },
     waitsFor: ['coordinator', 'other'],

@@ -1,5 +1,7 @@
 /** kafkajs loses nothing and sees no error while topics and the coordinator move. */
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { connect as connectTo, createServer } from 'node:net'
 import { test } from 'node:test'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { eventually } from '../support/broker.ts'
@@ -68,4 +70,58 @@ test('transactions go on when a single broker gets a second one', async t => {
   await commit('another')
   await commit(topic.name)
   assert.equal((await valuesOf(topic)).filter(value => value === 'x').length, 3 * ids.length)
+})
+
+test('overlapping calls of transactions go on when brokers join, and the first connection is no longer that of the one node', async t => {
+  const { cluster, topics, kafka, connect, valuesOf } = await scene(t, false, 2)
+  const topic = topics[0]!
+  const later = ['later-1', 'later-2', 'later-3']
+  for (const name of later) await cluster.createTopic(name, cluster.brokers[0]!)
+  const producers = await Promise.all(
+    Array.from({ length: 40 }, (_, i) => connect(kafka(`app-${i}`).producer({ transactionalId: `app-${i}`, createPartitioner }))),
+  )
+  const commit = (names: string[]): Promise<unknown> =>
+    Promise.all(
+      producers.map(async producer => {
+        const transaction = await producer.transaction()
+        await Promise.all(names.map(name => transaction.send({ topic: name, messages: [{ value: 'x' }] })))
+        await transaction.commit()
+      }),
+    )
+  for (let n = 0; n < 2; n++) await commit([topic.name])
+  for (const id of [2, 3]) await cluster.add(id)
+  // A new topic makes kafkajs ask for metadata.
+  for (const name of later) await commit([topic.name, topic.name, topic.name, name])
+  assert.equal((await valuesOf(topic)).filter(value => value === 'x').length, 11 * producers.length)
+})
+
+test('producers go to a leader that their fronts cannot reach', async t => {
+  const { cluster, kafka, connect } = await scene(t, false, 1)
+  let port = 0
+  // Only brokers begin with a TLS handshake.
+  const firewall = createServer(near =>
+    near
+      .on('error', () => {})
+      .once('data', (first: Buffer) => {
+        if (first[0] === 0x16) return void near.destroy()
+        const far = connectTo(port, '127.0.0.1').on('error', () => near.destroy())
+        far.write(first)
+        near.pipe(far).pipe(near)
+      }),
+  )
+  await once(firewall.listen(0, '127.0.0.1'), 'listening')
+  t.after(() => firewall.close())
+  const leader = await cluster.add(1, {
+    '--broker-session-timeout-ms': '12000',
+    '--broker-heartbeat-interval-ms': '1000',
+    '--advertise': `127.0.0.1:${(firewall.address() as { port: number }).port}`,
+  })
+  port = leader.addresses.endpoints[0]!.address.port
+  await cluster.createTopic('apart', leader)
+  await Promise.all(
+    Array.from({ length: 10 }, async (_, i) => {
+      const producer = await connect(kafka(`app-${i}`).producer({ createPartitioner }))
+      await eventually('a record', () => producer.send({ topic: 'apart', messages: [{ value: 'x' }] }).catch(() => null))
+    }),
+  )
 })

@@ -80,8 +80,9 @@ test('kafkajs is told the same broker by all, each address once, and clients are
   for (let n = 0; homes.size < 3; n++) {
     assert.ok(n < 100)
     const clients = await Promise.all([0, 1, 2].map(id => at(t, id, 0, `app-${n}`)))
-    const { port } = await clients[0]!.send(FindCoordinator, 2, { key: 'g' })
+    const { port } = await (await at(t, 0, 0, `app-${n}`)).send(FindCoordinator, 2, { key: 'g' })
     for (const client of clients) {
+      await client.send(ApiVersions, 2, {})
       const shown = await metadata(client, [{ name: topic.name }], { version: 6 })
       assert.equal(shown.brokers.find(({ nodeId }) => nodeId === 1000)?.port, port)
       assert.deepEqual(
@@ -95,6 +96,21 @@ test('kafkajs is told the same broker by all, each address once, and clients are
     }
     homes.add(port)
   }
+})
+
+test('a broker to which calls of kafkajs may go is not listed under its own id, except to a client that names no topic', async t => {
+  const client = await at(t, 0, 0, 'busy')
+  const { port } = await client.send(FindCoordinator, 2, { key: 'g' })
+  const home = [0, 1, 2].find(id => portOf(id) === port)!
+  const beside = await at(t, (home + 1) % 3, 0, 'busy')
+  const ids = async (asked: RawClient, topics: { name: string }[]): Promise<number[]> =>
+    (await metadata(asked, topics, { version: 6 })).brokers.map(({ nodeId }) => nodeId).toSorted((a, b) => a - b)
+  const all = [...[0, 1, 2].filter(id => id !== home), 1000]
+  assert.deepEqual(await ids(beside, [{ name: topic.name }]), [(home + 1) % 3, 1000])
+  assert.deepEqual(await ids(beside, []), all)
+  const calling = await at(t, home, 0, 'busy')
+  await produce(calling, topic, batchOf(['a']), { version: 7 })
+  assert.deepEqual(await ids(calling, [{ name: topic.name }]), all)
 })
 
 test('clients that name their software, or ask in other versions, are not taken for kafkajs', async t => {
