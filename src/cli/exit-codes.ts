@@ -8,6 +8,4 @@ export const exitCodes = {
   badSettings: 2,
   /** Another process took the node id (P3): a supervisor should not start this one again at once. */
   fenced: 3,
-  /** The other brokers saw no heartbeat and took over: a supervisor should start this one again. */
-  silent: 4,
 } as const

@@ -78,8 +78,7 @@ Exit codes:
   0  done, or stopped in an orderly way
   1  could not start, or failed
   2  wrong arguments or settings
-  3  another broker took over the node id
-  4  the other brokers saw no heartbeat and took over`
+  3  another broker took over the node id`
 
 /** Parses `args` (without node and script), runs the command, and returns the exit code. */
 export async function runCli(args: readonly string[], host: CliHost): Promise<number> {

@@ -5,7 +5,6 @@ import { flagName } from '../config/settings.ts'
 import { collectAfterLoading, growYoungGeneration } from '../runtime/heap-flags.ts'
 import type { Logger } from '../logging/logging.ts'
 import { createLogger } from '../logging/logging.ts'
-import { FoundSilentError } from '../wiring/open-member.ts'
 import { realEnv } from '../runtime/real-env.ts'
 import { launch } from '../start/launch.ts'
 import type { Ending } from '../start/launch.ts'
@@ -49,8 +48,7 @@ function leaveStart(log: Logger, signal: string): number {
 
 function exitCodeOf({ error, isInTime }: Ending): number {
   if (error === null) return isInTime ? exitCodes.ok : exitCodes.failed
-  if (!(error instanceof StartError)) return error instanceof FoundSilentError ? exitCodes.silent : exitCodes.fenced
-  if (error.cause instanceof FoundSilentError) return exitCodes.silent
+  if (!(error instanceof StartError)) return exitCodes.fenced
   return error.cause instanceof SupersededError ? exitCodes.fenced : exitCodes.failed
 }
 

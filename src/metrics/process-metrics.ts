@@ -1,9 +1,17 @@
 /** The metrics of the process: those of prom-client, the load of the main thread, and the losses of the log. */
-import { Counter, collectDefaultMetrics } from 'prom-client'
-import type { Registry } from 'prom-client'
+import { Counter, Registry, collectDefaultMetrics } from 'prom-client'
 import { droppedLogLines } from '../logging/output.ts'
 
+/** Their observers cannot be removed, so all incarnations of the process share them. */
+let shared: Registry | null = null
+
 export function collectProcessMetrics(registry: Registry): void {
+  shared ??= processRegistry()
+  for (const { name } of shared.getMetricsAsArray()) registry.registerMetric(shared.getSingleMetric(name)!)
+}
+
+function processRegistry(): Registry {
+  const registry = new Registry()
   collectDefaultMetrics({ register: registry })
   const busy: Counter = new Counter({
     name: 'bayou_main_thread_busy_seconds_total',
@@ -23,4 +31,5 @@ export function collectProcessMetrics(registry: Registry): void {
       dropped.inc(droppedLogLines())
     },
   })
+  return registry
 }

@@ -8,7 +8,7 @@ export interface Broker extends AsyncDisposable {
   readonly listeners: Readonly<Record<string, string>>
   /** The URL of the console, the HTTP API and the metrics, without a final slash. Null with `http: 'off'`. */
   readonly url: string | null
-  /** Resolves when the broker has stopped: to null after an orderly stop, otherwise to the reason, such as a takeover. Never rejects. */
+  /** Resolves when the broker has stopped: to null after an orderly stop, otherwise to the reason, such as another broker with its node id. Never rejects. */
   readonly stopped: Promise<Error | null>
   /**
    * Writes the acknowledged records to their tables, closes the ports and ends the threads. Can be called again. Rejects if that takes

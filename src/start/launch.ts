@@ -1,12 +1,14 @@
 /**
  * The life of a broker, for `bayou serve` and for `start` of the package: opens and probes the store, starts the broker, starts it again
- * when a store that refused writes accepts them, and stops it. Signals, exit codes and the tuning of the process are left to the caller.
+ * after a fence and when a store that refused writes accepts them, and stops it.
+ * Signals, exit codes and the tuning of the process are left to the caller.
  */
 import type { ObjectStore, StoreError } from '../../storage/objects/object-store.ts'
 import { openStoreAtStart } from '../../storage/objects/open-store.ts'
 import { probeStore } from '../../storage/objects/probe.ts'
 import { isRefusal } from '../../storage/objects/watched-store.ts'
 import { journalPrefix } from '../../storage/paths.ts'
+import { SupersededError } from '../../storage/recovery/recovery.ts'
 import { withTimeout } from '../../storage/timeout.ts'
 import { startBroker } from '../broker.ts'
 import type { BrokerParts, RunningBroker } from '../broker.ts'
@@ -20,7 +22,9 @@ import type { Providers } from '../cost/providers.ts'
 import type { Logger } from '../logging/logging.ts'
 import { Metrics } from '../metrics/metrics.ts'
 import { realEnv } from '../runtime/real-env.ts'
+import { FoundSilentError } from '../wiring/open-member.ts'
 import { httpUrl } from './reachable.ts'
+import { NodeIdCheck, Pauses, openWaitingPort } from './rejoin.ts'
 import { StartError, explain } from './start-error.ts'
 
 /** How often a write is tried while the store refuses writes, and how many bytes must fit on a disk that was full. */
@@ -41,7 +45,7 @@ export interface Host {
 }
 
 export interface Ending {
-  /** Null if the broker was asked to stop. A StartError if it could not start again. Otherwise another broker took over. */
+  /** Null if the broker was asked to stop. A StartError if it could not start again. Otherwise another process took its node id. */
   readonly error: Error | null
   /** False if `shutdown.timeout.ms` passed before everything was written. */
   readonly isInTime: boolean
@@ -65,7 +69,8 @@ export async function launch(given: LoadedConfig, host: Host): Promise<LaunchedB
   const loaded = { ...withDefaults, providers }
   const ceiling = costCeiling(loaded.config, providers)
   if (ceiling !== null) host.log.info(ceiling.fields, ceiling.message)
-  return new LaunchedBroker(await open(loaded, host), loaded, host)
+  const started = await openOrRejoin(loaded, host).catch((error: unknown) => Promise.reject(failed(error, loaded.config, host)))
+  return new LaunchedBroker(started, loaded, host)
 }
 
 export class LaunchedBroker {
@@ -75,12 +80,16 @@ export class LaunchedBroker {
   readonly ended: Promise<Ending>
   readonly #host: Host
   readonly #stop = Promise.withResolvers<{ readonly signal: string | undefined }>()
+  readonly #stopping = new AbortController()
+  readonly #pauses = new Pauses()
+  readonly #stopMs: number
   /** Null while the broker starts again. */
   #started: Started | null
 
   constructor(started: Started, loaded: Settings, host: Host) {
     this.addresses = started.broker.addresses
     this.#host = host
+    this.#stopMs = loaded.config['shutdown.timeout.ms']
     this.#started = started
     this.ended = this.#run(started, { ...loaded, config: withPortsOf(started.broker, loaded.config) })
   }
@@ -90,29 +99,39 @@ export class LaunchedBroker {
   }
 
   /** Can be called any number of times. `signal` is for the log. */
-  stop(signal?: string): Promise<Ending> {
+  async stop(signal?: string): Promise<Ending> {
     this.#stop.resolve({ signal })
-    return this.ended
+    this.#stopping.abort()
+    if (!this.isStarting) return await this.ended
+    // A start waits for as long as the store is away.
+    return (await withTimeout(realEnv.clock, this.#stopMs, this.ended)) ?? { error: null, isInTime: false }
   }
 
   async #run(first: Started, loaded: Settings): Promise<Ending> {
     const { log } = this.#host
-    for (let started = first, roomBytes = ROOM_BYTES; ; roomBytes *= 2) {
+    const { signal } = this.#stopping
+    for (let started = first, roomBytes = ROOM_BYTES; ;) {
       const end = await this.#serve(started, loaded.config, roomBytes)
       const done = started.broker.stop().then(() => true)
-      const isInTime = (await withTimeout(realEnv.clock, loaded.config['shutdown.timeout.ms'], done)) ?? false
+      const isInTime = (await withTimeout(realEnv.clock, this.#stopMs, done)) ?? false
       await started.store.close().catch((error: unknown) => log.warn({ err: error }, 'closing the store failed'))
-      if (end !== 'writable') {
+      const mayGoOn = end === 'writable' || end instanceof FoundSilentError
+      if (!mayGoOn || signal.aborted) {
         if (isInTime) log.info('stopped')
         else log.error({ setting: 'shutdown.timeout.ms' }, 'not everything was written in time; the next start recovers it')
-        return { error: end, isInTime }
+        return { error: mayGoOn ? null : end, isInTime }
       }
+      if (end === 'writable') roomBytes *= 2
       this.#started = null
       try {
-        this.#started = started = await open(loaded, this.#host)
+        this.#started = await (end === 'writable'
+          ? openOrRejoin(loaded, this.#host)
+          : rejoin(loaded, this.#host, { reason: end, pauses: this.#pauses, check: new NodeIdCheck(started.broker), signal }))
       } catch (error) {
-        return { error: error as StartError, isInTime }
+        return { error: failed(error, loaded.config, this.#host), isInTime }
       }
+      if (this.#started === null) return { error: null, isInTime: true }
+      started = this.#started
     }
   }
 
@@ -129,7 +148,7 @@ export class LaunchedBroker {
     const end = await Promise.race([this.#stop.promise, broker.fatal, ...writable])
     over.abort()
     if (end instanceof Error) {
-      log.fatal({ reason: end.message }, 'cannot go on: stopping')
+      if (!(end instanceof FoundSilentError)) log.fatal({ reason: end.message }, 'cannot go on: stopping')
       return end
     }
     if (end === true) {
@@ -141,16 +160,69 @@ export class LaunchedBroker {
   }
 }
 
-/** Opens the store and starts a broker on it, which only serves reads if the store refuses writes. */
-async function open({ config, origins, providers }: Settings, { log, hasProcessMetrics, nameOf, beforeJoin }: Host): Promise<Started> {
-  let store: ObjectStore | null = null
+/** A start can be fenced, too. */
+async function openOrRejoin(settings: Settings, host: Host): Promise<Started> {
   try {
-    const onWait = (err: unknown): void => log.warn({ err }, 'the start waits for credentials for the store')
-    store = await openStoreAtStart(config.store, realEnv, storeOptions(config), onWait)
-    const parts = { config, origins, providers, env: realEnv, log, store }
-    const start = (how: Pick<BrokerParts, 'probe' | 'refusal'>): Promise<RunningBroker> =>
-      startBroker({ ...parts, ...how, metrics: new Metrics({ process: hasProcessMetrics }) })
-    const probe = (): Promise<void> => probeStore(parts.store, realEnv).then(beforeJoin)
+    return await open(settings, host)
+  } catch (error) {
+    if (!(error instanceof FoundSilentError)) throw error
+    return (await rejoin(settings, host, { reason: error, pauses: new Pauses(), check: null, signal: new AbortController().signal }))!
+  }
+}
+
+interface Absence {
+  readonly reason: FoundSilentError
+  readonly pauses: Pauses
+  /** Null for a broker that was fenced during its first start. */
+  readonly check: NodeIdCheck | null
+  readonly signal: AbortSignal
+}
+
+/** Tries until the broker has started as a new incarnation. Null if the signal aborts first. Rejects with SupersededError only. */
+async function rejoin(settings: Settings, host: Host, { reason, pauses, check, signal }: Absence): Promise<Started | null> {
+  const { config } = settings
+  const { log, hasProcessMetrics, nameOf } = host
+  let pauseMs = pauses.next()
+  log.warn({ reason: reason.message, pauseMs }, 'this broker was fenced, and joins the cluster again')
+  for (let why = reason.message; ;) {
+    const port = await openWaitingPort(config, log, new Metrics({ process: hasProcessMetrics }), why)
+    let closed: Promise<void> | undefined
+    const closePort = async (): Promise<void> => await (closed ??= port?.close())
+    try {
+      await realEnv.clock.sleep(pauseMs, signal)
+      signal.throwIfAborted()
+      return await open(settings, host, async store => {
+        await check?.assertFree(store)
+        signal.throwIfAborted()
+        await closePort()
+      })
+    } catch (error) {
+      if (signal.aborted) return null
+      if (error instanceof SupersededError) throw error
+      const known = explain(error, config, nameOf)
+      why = known ?? String(error)
+      pauseMs = pauses.next()
+      log.error({ ...(known === null ? { err: error } : { reason: known }), pauseMs }, 'joining the cluster failed, and is tried again')
+    } finally {
+      await closePort()
+    }
+  }
+}
+
+/**
+ * Opens the store and starts a broker on it, which only serves reads if the store refuses writes. `beforeStart` is called before any
+ * port is opened.
+ */
+async function open(settings: Settings, host: Host, beforeStart?: (store: ObjectStore) => Promise<void>): Promise<Started> {
+  const { config, origins, providers } = settings
+  const { log, hasProcessMetrics, beforeJoin } = host
+  const onWait = (err: unknown): void => log.warn({ err }, 'the start waits for credentials for the store')
+  const store = await openStoreAtStart(config.store, realEnv, storeOptions(config), onWait)
+  const start = (how: Pick<BrokerParts, 'probe' | 'refusal'>): Promise<RunningBroker> =>
+    startBroker({ config, origins, providers, env: realEnv, log, store, ...how, metrics: new Metrics({ process: hasProcessMetrics }) })
+  const probe = (): Promise<void> => probeStore(store, realEnv).then(beforeJoin)
+  try {
+    await beforeStart?.(store)
     try {
       return { broker: await start({ probe }), store, refusal: null }
     } catch (error) {
@@ -158,12 +230,17 @@ async function open({ config, origins, providers }: Settings, { log, hasProcessM
       return { broker: await start({ refusal: error }), store, refusal: error }
     }
   } catch (error) {
-    const known = explain(error, config, nameOf)
-    if (known === null) log.fatal({ err: error }, 'the start failed')
-    else log.fatal(known)
-    await store?.close().catch(() => {})
-    throw new StartError(known ?? `the start failed: ${String(error)}`, { cause: error })
+    await store.close().catch(() => {})
+    throw error
   }
+}
+
+/** Logs why a start has failed for good. */
+function failed(error: unknown, config: Config, { log, nameOf }: Host): StartError {
+  const known = explain(error, config, nameOf)
+  if (known === null) log.fatal({ err: error }, 'the start failed')
+  else log.fatal(known)
+  return new StartError(known ?? `the start failed: ${String(error)}`, { cause: error })
 }
 
 /** Whether the store has a journal, so that there is data to serve. False if the store does not permit reads either. */

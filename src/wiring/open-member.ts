@@ -15,10 +15,10 @@ const IDLE_AFTER_MS = 30_000
 /** After a drain the server goes on for this time, in which busy clients are told the new leaders. */
 const LINGER_MS = 500
 
-/** The other brokers have fenced this process because they saw no heartbeat. Unlike one whose node id was taken, it should start again. */
+/** The other brokers have fenced this process because they saw no heartbeat. Unlike one whose node id was taken, it joins again. */
 export class FoundSilentError extends Error {
   constructor() {
-    super('fenced: the other brokers saw no heartbeat of this one and took over its topics; start it again')
+    super('fenced: the other brokers saw no heartbeat of this one and took over its topics')
     this.name = 'FoundSilentError'
   }
 }

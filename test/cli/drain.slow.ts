@@ -60,7 +60,8 @@ test('topics leave a broker that is drained, stopped or paused, and keep their r
   await eventually('the take-over', async () => (await metric(stays, 'takeovers_total')) === 1)
   assert.equal(await produce(), '2,2,2')
   paused.process.kill('SIGCONT')
-  assert.equal(await paused.exited, 4)
+  await eventually('its return', () => paused.log.filter(({ msg }) => msg === 'ready').length === 2)
+  assert.equal(await paused.stop(), 0)
 })
 
 test('a folder that does not exist is not taken for a store without brokers', async t => {

@@ -42,7 +42,7 @@ export const processFaults: readonly Fault[] = [
   ...ofOne('kill -9 without restart', ['crash'], (stage, broker) => absence(stage, broker, 'SIGKILL')),
   ...ofOne('SIGTERM', ['hand-over'], (stage, broker) => absence(stage, broker, 'SIGTERM')),
   { name: 'rolling restart', symptoms: ['hand-over'], run: rollingRestart },
-  // A broker that was replaced exits.
+  // A broker that was fenced closes its connections.
   ...ofOne('SIGSTOP', ['silence', 'crash', 'fence'], pause),
 ]
 
@@ -112,7 +112,7 @@ async function scaling({ cluster, progress }: Stage): Promise<void> {
   await cluster.rotate(0)
 }
 
-/** The applications must go on while the broker is mute, and it must exit afterwards. */
+/** The applications must go on while the broker is mute, and it must join again afterwards. */
 async function pause({ cluster, faultMs, progress }: Stage, broker: SupervisedBroker): Promise<void> {
   const { fenced } = broker
   const isCoordinator = (await cluster.coordinators()).includes(broker)
@@ -129,7 +129,7 @@ async function cutOff({ cluster, progress }: Stage, who: 'coordinator' | 'other'
   broker.link!.set(state)
   await progress()
   broker.link!.set('works')
-  await until(`broker ${broker.id} exits`, () => broker.fenced > fenced)
+  await until(`broker ${broker.id} notices that it was fenced`, () => broker.fenced > fenced)
 }
 
 async function outage({ cluster, faultMs, progress }: Stage, state: LinkState): Promise<void> {

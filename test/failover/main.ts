@@ -92,7 +92,7 @@ try {
 } catch (error) {
   report('the run has ended early', [String(error)])
 }
-console.log(`${cluster.fenced} fenced brokers have exited; ${passed} passed, ${failed} failed`)
+console.log(`${cluster.fenced} brokers were fenced; ${passed} passed, ${failed} failed`)
 if (failed === 0 && !options.keep) process.once('exit', () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }))
 process.exit(failed === 0 ? 0 : 1)
 

@@ -5,8 +5,10 @@ import { once } from 'node:events'
 import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { exitCodes } from '../../src/cli/exit-codes.ts'
 import type { StoreLink } from './store-link.ts'
+
+/** Up to 0.4.0, a broker that was fenced exits with this code. */
+export const FENCED_EXIT_OF_OLD_RELEASES = 4
 
 export interface SupervisedBrokerConfig {
   readonly id: number
@@ -33,7 +35,7 @@ export class SupervisedBroker {
   readonly problems: string[] = []
   /** The name of a topic for each time that it has split or joined it. */
   readonly resharded: string[] = []
-  /** How many of its processes have ended because the others had fenced them. */
+  /** How often it has noticed that the others had fenced it. */
   fenced = 0
   isReady = false
   readonly #config: SupervisedBrokerConfig
@@ -59,13 +61,15 @@ export class SupervisedBroker {
     createInterface({ input: child.stdout }).on('line', line => {
       appendFileSync(join(folder, `broker-${this.id}.log`), `${line}\n`)
       if (line.includes(readyText)) this.isReady = true
+      if (line.includes('"msg":"fenced: ')) this.isReady = false
+      if (line.includes('joins the cluster again')) this.fenced++
       if (/"msg":"(split|joined shards of) a topic"/.test(line)) this.resharded.push((JSON.parse(line) as { topic: string }).topic)
       if (line.includes('"msg":"a bug')) this.problems.push(line)
     })
     child.once('close', code => {
       process.removeListener('exit', endWithUs)
       this.isReady = false
-      if (code === exitCodes.silent) this.fenced++
+      if (code === FENCED_EXIT_OF_OLD_RELEASES && command !== this.#config.command) this.fenced++
       else if (this.#process === child || (code ?? stopCode) !== stopCode) this.problems.push(`exited with ${code}`)
       if (this.#process === child) void Promise.resolve(this.link?.whenWorking()).then(() => this.start())
     })

@@ -17,7 +17,7 @@ import type { Flags, Job, Process, Row, World } from './world.ts'
 const PROGRAM = join(import.meta.dirname, '../../bin/bayou.js')
 /** Time for a busy machine. */
 const LIMITS = { '--sql-timeout-ms': '300000', '--shutdown-timeout-ms': '300000' }
-const USUAL_ENDS: readonly unknown[] = [exitCodes.ok, exitCodes.silent, 'SIGKILL']
+const USUAL_ENDS: readonly unknown[] = [exitCodes.ok, 'SIGKILL']
 const STARTS_MAX = 5
 
 export interface RealProcess extends Process {
@@ -70,7 +70,7 @@ export class RealWorld implements World {
     return this.#stores.get(store)!
   }
 
-  /** On a busy machine, the others may fence a broker before it is ready. */
+  /** On a busy machine, the others may fence a broker before it is ready. One of an earlier release then exits. */
   async start(store: string, nodeId: number, flags: Flags): Promise<RealProcess> {
     const key = `${store} ${nodeId}`
     if (!this.#machines.has(key)) {

@@ -1,0 +1,63 @@
+/** What a broker needs between a fence and its next incarnation (ADR 91). */
+import { hostname } from 'node:os'
+import { Journal } from '../../storage/journal/journal.ts'
+import type { ObjectStore } from '../../storage/objects/object-store.ts'
+import { SupersededError } from '../../storage/recovery/recovery.ts'
+import type { RunningBroker } from '../broker.ts'
+import type { Config } from '../config/settings.ts'
+import type { HttpServer } from '../http/http-server.ts'
+import type { Logger } from '../logging/logging.ts'
+import type { Metrics } from '../metrics/metrics.ts'
+import { realEnv } from '../runtime/real-env.ts'
+import { openHttp } from '../wiring/open-http.ts'
+
+const PAUSE_MS = 500
+const PAUSE_MS_MAX = 10_000
+/** After this time without a failure, the next try needs no pause. */
+const CALM_MS = 60_000
+
+/** The pauses before the tries to join: none at first, and then growing ones. */
+export class Pauses {
+  #nextMs = 0
+  #lastMs = -Infinity
+
+  next(): number {
+    const nowMs = realEnv.clock.monotonic()
+    const pauseMs = nowMs - this.#lastMs > CALM_MS ? 0 : this.#nextMs
+    this.#nextMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS, 2 * pauseMs))
+    this.#lastMs = nowMs
+    return pauseMs
+  }
+}
+
+/** A start replaces any process with its node id. A broker that comes back must not replace one that was started in its place. */
+export class NodeIdCheck {
+  readonly #last: Pick<RunningBroker, 'nodeId' | 'incarnation'>
+  /** Then a start that failed may have left an incarnation. Before, a new pod would have the same host name and pid. */
+  #hasPassed = false
+
+  constructor({ nodeId, incarnation }: RunningBroker) {
+    this.#last = { nodeId, incarnation }
+  }
+
+  /** Rejects with SupersededError if another process has taken the node id, or with StoreError. */
+  async assertFree(store: ObjectStore): Promise<void> {
+    const { state } = await Journal.open(store, realEnv)
+    for (const { brokerId, incarnation, host } of state.incarnations.values()) {
+      const isOwn = this.#hasPassed && host['host'] === hostname() && host['pid'] === String(process.pid)
+      if (brokerId === this.#last.nodeId && incarnation > this.#last.incarnation && !isOwn)
+        throw new SupersededError(this.#last.incarnation)
+    }
+    this.#hasPassed = true
+  }
+}
+
+/** Serves health and metrics on the HTTP port while there is no broker. Null if there is no port, or if it cannot be used. */
+export function openWaitingPort(config: Config, log: Logger, metrics: Metrics, reason: string): Promise<HttpServer | null> {
+  metrics.watch({ isReady: () => 0 })
+  const source = { notReady: () => reason, topics: () => [], elsewhere: () => [], topic: () => null, versions: async () => null }
+  return openHttp({ config, clock: realEnv.clock, log, metrics, source, broker: () => null }).catch((err: unknown) => {
+    log.warn({ err }, 'the HTTP port is closed until the broker has joined again')
+    return null
+  })
+}
