@@ -22,6 +22,7 @@ import type { ClientConnection, Endpoint } from './handler.ts'
 import { Holds } from './holds.ts'
 import type { BudgetMember, MemoryBudget } from './memory-budget.ts'
 import { explainPrefix } from './not-kafka.ts'
+import { Pipeline } from './pipeline.ts'
 import { SendQueue } from './send-queue.ts'
 
 export interface ConnectionDeps {
@@ -57,9 +58,8 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
   readonly #socket: Socket
   readonly #deps: ConnectionDeps
   readonly #frames: FrameAssembler
-  /** Requests whose answers are not queued yet, oldest first. */
-  readonly #pipeline: Exchange[] = []
-  /** How many of them are parked. */
+  readonly #pipeline = new Pipeline()
+  /** How many of its requests are parked. */
   #parked = 0
   /** Those of the pipeline that wait because their API is handled one at a time, oldest first. */
   readonly #held: { readonly exchange: Exchange; readonly frame: Buffer; readonly startedMs: number }[] = []
@@ -67,7 +67,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
   #oneAtATime: Exchange | null = null
   readonly #unsent: SendQueue
   readonly #holds = new Holds({
-    positionOf: exchange => this.#pipeline.indexOf(exchange),
+    positionOf: exchange => this.#pipeline.positionOf(exchange),
     run: task => this.#guard(task),
     released: () => this.#guard(() => this.#proceed()),
   })
@@ -297,15 +297,15 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     // The response takes memory from now on, also while it waits for earlier ones.
     for (const chunk of exchange.answer ?? []) exchange.answerBytes += chunk.length
     this.#acquire(exchange.answerBytes)
-    if (this.#deps.limits.isUnordered === true) this.#overtake(exchange)
-    for (let next = this.#pipeline[0]; next?.answer !== undefined; next = this.#pipeline[0]) {
-      this.#pipeline.shift()
+    if (this.#deps.limits.isUnordered === true) this.#pipeline.moveToFront(exchange)
+    for (let next = this.#pipeline.first; next?.answer !== undefined; next = this.#pipeline.first) {
+      this.#pipeline.removeFirst()
       this.#queue(next)
       if (!next.closing) continue
       // Requests behind one that ends the connection get no answer.
       this.#dropHeld()
       this.#dropAnswered()
-      for (const behind of this.#pipeline.splice(0)) behind.dropped = true
+      for (const behind of this.#pipeline.remove(() => true)) behind.dropped = true
       if (this.#state === 'open') this.end(next.closeReason || 'asked by the handler')
       else this.#endWhenSent()
       return
@@ -313,12 +313,6 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     this.#scheduleSend()
     if (this.#state === 'ending') this.#endWhenSent()
     else if (!this.#parsing) this.#proceed()
-  }
-
-  /** Moves a request to the head of the pipeline. */
-  #overtake(exchange: Exchange): void {
-    this.#pipeline.copyWithin(1, 0, this.#pipeline.indexOf(exchange))
-    this.#pipeline[0] = exchange
   }
 
   /** Runs a callback of the socket or the budget. An exception in it is a bug that ends this connection, and nothing else. */
@@ -552,10 +546,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
 
   /** Drops requests whose answers will not be sent. Those that are still being handled release their memory when they are answered. */
   #dropAnswered(): void {
-    const answered = this.#pipeline.filter(exchange => exchange.answer !== undefined)
-    if (answered.length === 0) return
-    const waiting = this.#pipeline.filter(exchange => exchange.answer === undefined)
-    this.#pipeline.splice(0, this.#pipeline.length, ...waiting)
+    const answered = this.#pipeline.remove(exchange => exchange.answer !== undefined)
     for (const exchange of answered) this.#release(exchange.heldBytes + exchange.answerBytes)
   }
 
