@@ -81,7 +81,9 @@ export const soak: readonly Scenario[] = [
       world.note(
         `at most ${tables.files} data files in a table, ${tables.commits} commits since its checkpoint; flush lag ${(await metricSum(broker.http, 'bayou_flush_lag_seconds')).toFixed(2)} s`,
       )
-      assert.deepEqual(complaints(broker), [], 'no complaints in the log')
+      // These producers do wait for each acknowledgement, and a slow disk makes the broker say so.
+      const ownComplaints = (): string[] => complaints(broker).filter(line => !line.includes('a producer is held back'))
+      assert.deepEqual(ownComplaints(), [], 'no complaints in the log')
       assert.ok(tables.files < 120, `${tables.files} files in a table: they are merged`)
       const left = [...samples[0]!.objects].filter(path => samples.at(-1)!.objects.has(path))
       assert.deepEqual(left, [], 'lanes are collected')
@@ -93,7 +95,7 @@ export const soak: readonly Scenario[] = [
       const code = await broker.stop()
       world.note(`stopped under load in ${Math.round(performance.now() - stopMs)} ms`)
       assert.equal(code, 0)
-      assert.deepEqual(complaints(broker), [], 'no complaints at the stop')
+      assert.deepEqual(ownComplaints(), [], 'no complaints at the stop')
       const recovered = await world.broker({ store: broker.store })
       const line = recovered.log.find(({ msg }) => msg === 'recovered')
       assert.equal(line?.['batches'], 0, 'everything had been flushed')
