@@ -29,10 +29,12 @@ export interface DecodeFileOptions {
   /** Stops once the batches hold this many bytes before compression; at least one batch is returned if there is a row. */
   readonly maxBytes: number
   /**
-   * Stops at the end of a row group once the batches hold this many bytes; default `maxBytes`. This avoids stops inside one, which would
-   * have to be fetched and decompressed again for its rest.
+   * Stops at the end of a row group, or of a section of its typed columns, once the batches hold this many bytes; default `maxBytes`. This
+   * avoids stops inside one, which would have to be decompressed again for its rest.
    */
   readonly enoughBytes?: number
+  /** `enoughBytes` does not stop at a section, because the rest of its row group would have to be fetched again. */
+  readonly endsWithRowGroup?: boolean
   /** Codec of the batches; `producer` for the codec in which producers sent all records, if there is one. Default `none`. */
   readonly compression?: CodecName | 'producer'
   /** Target size of a batch before compression. Only a single larger record exceeds it. */
@@ -94,7 +96,7 @@ async function decodeOpen(files: readonly OpenFile[], options: DecodeFileOptions
     partitionColumn: options.partitionColumn,
     chunkBytes: Math.max(maxBytes, chunkBytesMin),
     betweenChunks,
-    betweenSections: () => !isNearlyFull(),
+    betweenSections: options.endsWithRowGroup === true ? () => !isNearlyFull() : betweenChunks,
   }
   const done = await forEachOrdered(files, rows, (view, order) => {
     if (isNearlyFull()) return false

@@ -7,6 +7,7 @@ import { release } from '../parquet/release.ts'
 import type { Offset } from '../types.ts'
 import type { DecodeJobs } from './decode-jobs.ts'
 import type { ChunkPart, RowSource } from './places.ts'
+import { rowGroupBytes } from './read-budget.ts'
 import type { ChunkSize } from './read-budget.ts'
 import { bytesFrom } from './table-files.ts'
 
@@ -86,6 +87,7 @@ export class ChunkDecoder {
       endOffset: part.endOffset,
       maxBytes: size.max,
       enoughBytes: size.enough,
+      endsWithRowGroup: size.max >= rowGroupBytes,
       compression: source.compression,
       batchBytesTarget: Math.min(batchBytesTargetDefault, Math.max(BATCH_BYTES_MIN, readBytes)),
     }
