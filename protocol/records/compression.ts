@@ -265,6 +265,11 @@ function appendZstdFrames(bytes: Uint8Array, output: OutputBuffer, maxBytes: num
   }
 }
 
+/** Whether the bytes are one complete zstd frame with content. */
+export function isOneZstdFrame(bytes: Uint8Array): boolean {
+  return !isSkippable(bytes, 0) && zstdFrameEnd(bytes, 0) === bytes.length
+}
+
 /**
  * End of the frame at `at`, found by walking its block headers (RFC 8878, 3.1.1), or -1 when it is malformed or cut off.
  */

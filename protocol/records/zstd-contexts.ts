@@ -14,6 +14,8 @@ import { KEPT_BYTES_MAX, OutputBuffer } from './output-buffer.ts'
 const CONTEXTS_MAX = 4
 /** Higher levels need tens of megabytes, and far more time than a new context. */
 const KEPT_LEVEL_MAX = 3
+/** The context for frames of a known size. No window has this key. */
+const SIZED_KEY = -2
 const STEP_BYTES_MIN = 4096
 const STEP_BYTES_MAX = 256 * 1024
 
@@ -41,7 +43,7 @@ class Contexts {
    * Passes a whole frame, or its content, through the context of `key`, `step` bytes of output at a time. Stops once the output is longer than
    * `maxBytes`. Returns false, and writes nothing, if Node does not allow it. Throws the errors of `node:zlib`.
    */
-  run(key: number, input: Uint8Array, output: OutputBuffer, step: number, maxBytes: number): boolean {
+  run(key: number, input: Uint8Array, output: Pick<OutputBuffer, 'bytes' | 'length' | 'reserve'>, step: number, maxBytes: number): boolean {
     const stream = this.#take(key)
     if (stream === null) return false
     const state = stream._writeState!
@@ -101,6 +103,16 @@ export function appendZstdContent(frame: Uint8Array, output: OutputBuffer, maxBy
   const window = (frame[4]! & 0b10_0000) === 0 ? frame[5]! : -1
   if (decoders.run(window, frame, output, step, maxBytes)) return
   output.append(zstdDecompressSync(frame, { maxOutputLength: Math.max(1, maxBytes - output.length), chunkSize: step }))
+}
+
+/**
+ * Returns the content of one complete frame in memory of its own, cut off behind `size + 1` bytes; null if Node does not allow it. Throws the
+ * errors of `node:zlib`.
+ */
+export function sizedZstdContent(frame: Uint8Array, size: number): Uint8Array | null {
+  // With space for one more byte, the end is reached in one step.
+  const output = { bytes: Buffer.allocUnsafeSlow(size + 1), length: 0, reserve: () => undefined }
+  return decoders.run(SIZED_KEY, frame, output, size + 1, size) ? output.bytes.subarray(0, output.length) : null
 }
 
 /** Returns one frame with its content size and a checksum, in memory of its own. Its bytes depend only on the input and the level. */

@@ -13,35 +13,66 @@ const partRows = 4096
 export class RestoredValues {
   readonly #typed: TypedRows
   readonly #stored: RowView
-  readonly #writer = new ValueWriter(partBytes + partBytes / 4)
+  readonly #writer: ValueWriter
 
-  /** `stored`: the other columns of the same rows. */
-  constructor(typed: TypedRows, stored: RowView) {
+  /** `stored`: the other columns of the same rows. `before` hands its memory on, and is not used again. */
+  constructor(typed: TypedRows, stored: RowView, before: RestoredValues | null = null) {
     this.#typed = typed
     this.#stored = stored
+    this.#writer = before === null ? new ValueWriter(partBytes + partBytes / 4) : before.#writer
   }
 
   /** Values of the rows [from, to), or of the first of them if they are long. The view is valid until the next call. */
   read(from: number, to: number): BytesView {
     const writer = this.#writer
+    const typed = this.#typed
     const end = Math.min(to, from + partRows)
     const offsets = new Int32Array(end - from + 1)
-    const bits = new Uint8Array((end - from + 7) >> 3)
+    const bits = new Uint8Array((end - from + 7) >> 3).fill(0xff)
+    const run = {
+      from: 0,
+      to: 0,
+      templateOf: typed.templateOf,
+      bytesEnough: partBytes,
+      ends: offsets.subarray(1),
+      first: typed.from + from,
+    }
     writer.used = 0
     let row = from
-    let values = 0
-    for (; row < end && writer.used < partBytes; row++) {
+    let nulls = 0
+    while (row < end && writer.used < partBytes) {
+      run.from = typed.from + row
+      if (run.to <= run.from) run.to = typed.from + firstValid(this.#stored.value, row, end)
+      const next = run.to > run.from ? writer.printRun(typed, run) - typed.from : row
+      if (next > row) {
+        row = next
+        continue
+      }
       const at = row - from
-      if (printValue(writer, this.#typed, this.#stored, row)) {
-        bits[at >> 3]! |= 1 << (at & 7)
-        values++
+      if (!printValue(writer, typed, this.#stored, row++)) {
+        bits[at >> 3]! ^= 1 << (at & 7)
+        nulls++
       }
       offsets[at + 1] = writer.used
     }
     const length = row - from
-    const validity = values === length ? null : { bits, from: 0 }
+    const validity = nulls === 0 ? null : { bits, from: 0 }
     return { kind: 'bytes', length, validity, offsets: offsets.subarray(0, length + 1), bytes: writer.bytes }
   }
+}
+
+/** The first of the rows [from, end) that is not null, or `end`. */
+function firstValid(column: BytesView | null, from: number, end: number): number {
+  if (column === null) return end
+  const { validity } = column
+  if (validity === null) return from
+  for (let row = from; row < end;) {
+    const bit = validity.from + row
+    if (validity.bits[bit >> 3] === 0) row += 8 - (bit & 7)
+    else if (isValid(validity, row)) return row
+    else row++
+  }
+  return end
 }
 
 /** Appends the value that consumers get for a row. Returns false if it has none. */

@@ -68,6 +68,7 @@ export class RowGroupReader {
   readonly #asStored: boolean
   readonly #hasTypedValues: boolean
   #typedGroup: TypedGroup | null = null
+  #values: RestoredValues | null = null
   #sections: readonly Section[] | null = null
   #bytes: Uint8Array | null = null
   /** Columns that were decoded whole; null for a column that the library has to read. */
@@ -173,7 +174,7 @@ export class RowGroupReader {
     this.#paged.clear()
     this.#sections = null
     this.#columns.clear()
-    this.#typedGroup = null
+    this.#typedGroup = this.#values = null
   }
 
   /** Releases what was read and decoded. Views on it become invalid. */
@@ -193,7 +194,7 @@ export class RowGroupReader {
     this.#bytes = null
     this.#sections = null
     this.#columns.clear()
-    this.#typedGroup = null
+    this.#typedGroup = this.#values = null
   }
 
   /** Decodes a span of rows of a file with typed columns: in one part as they are stored, or else in parts of limited size. */
@@ -202,7 +203,7 @@ export class RowGroupReader {
     for (let from = start; from < start + count;) {
       if (from > start && (await goesOn?.()) === false) return false
       const { columns, typed, span } = await this.#typedAround(from)
-      const values = new RestoredValues(typed, rowView(columns, span.count))
+      const values = (this.#values = new RestoredValues(typed, rowView(columns, span.count), this.#values))
       for (const end = Math.min(start + count, span.start + span.count); from < end;) {
         const value = values.read(from - span.start, end - span.start)
         const parts = new Map(Array.from(columns, ([name, view]) => [name, columnSpan(view, from - span.start, value.length)]))

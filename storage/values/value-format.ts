@@ -25,7 +25,20 @@ export interface ValueReader {
   noteProof(template: number): void
 }
 
+/** Rows from `from` on, up to `to`, another template, or the row with which the output reaches `bytesEnough`. */
+export interface RowRun {
+  from: number
+  to: number
+  readonly templateOf: Int32Array
+  readonly bytesEnough: number
+  /** Gets the end of each value in the output. It begins with that of the row `first`. */
+  readonly ends: Int32Array
+  readonly first: number
+}
+
 export interface ValuePrinter {
+  /** Prints at least the first row of a run, and returns the next row. */
+  printRun?(out: PrintedBytes, run: RowRun): number
   /** The leaves of the file that it prints from. */
   readonly leaves: readonly LeafValues[]
   /** Appends the value of a row. */

@@ -8,7 +8,7 @@ import { firstEntry, isRepeatedStep } from './repeats.ts'
 import { hasContent, templateBytesMax } from './typed-columns.ts'
 import type { TypedRows } from './typed-columns.ts'
 import { isInKeyStruct, isInSchemaStruct } from './value-fields.ts'
-import type { ValuePrinter } from './value-format.ts'
+import type { RowRun, ValuePrinter } from './value-format.ts'
 import { formatOf } from './value-formats.ts'
 
 export class ValueWriter extends PrintedBytes {
@@ -23,8 +23,19 @@ export class ValueWriter extends PrintedBytes {
   /** Appends the value of a row. Returns false if the row has no valid template. */
   print(rows: TypedRows, row: number): boolean {
     const at = rows.from + row
+    const printer = this.#printerAt(rows, at)
+    printer?.print(this, at)
+    return printer !== null
+  }
+
+  /** Appends the values of some rows of a run, whose numbers include `rows.from`. Returns the next row, or `run.from` if `print` has to do it. */
+  printRun(rows: TypedRows, run: RowRun): number {
+    return this.#printerAt(rows, run.from)?.printRun?.(this, run) ?? run.from
+  }
+
+  #printerAt(rows: TypedRows, at: number): ValuePrinter | null {
     const id = at < rows.templateOf.length ? rows.templateOf[at]! : 0
-    if (id === 0) return false
+    if (id === 0) return null
     if (rows.leaves !== this.#leaves || rows.templates !== this.#templates || rows.generation !== this.#generation) {
       this.#leaves = rows.leaves
       this.#generation = rows.generation
@@ -36,8 +47,7 @@ export class ValueWriter extends PrintedBytes {
       const template = rows.templates[id - 1]!
       printer = this.#printers[id] = template.length > templateBytesMax ? null : formatOf(template).printer(template, rows.leaves)
     }
-    printer?.print(this, at)
-    return printer !== null
+    return printer
   }
 
   /** Appends the columns of a row without a valid template, which another program has written, as JSON. Returns false if all are null. */

@@ -104,6 +104,8 @@ function addDeltas(cursor: Cursor, from: number, width: number, count: number, w
   const isQuick = cursor.hasWords(from, width, count)
   const mask = (1 << width) - 1
   let value = words[to - 1]!
+  // As the lengths of ids and other strings of one size.
+  if (width === 0 && min === 0) return void words.fill(value, to, to + count)
   for (let i = 0, bit = 0; i < count; i++, bit += width) {
     const bits = isQuick ? wordAt(view, from, bit) & mask : bitsAt(bytes, from, bit, Math.min(width, 32))
     words[to + i] = value = (value + min + bits) | 0
@@ -117,6 +119,16 @@ function addWideDeltas(cursor: Cursor, from: number, width: number, count: numbe
   const mask = (1 << width) - 1
   let low = words[to - 2]!
   let high = words[to - 1]!
+  // Most steps are so small that they cannot change the high word.
+  const lowest = (low >>> 0) + Math.min(0, minLow) * count
+  const highest = (low >>> 0) + (Math.max(0, minLow) + mask) * count
+  if (isQuick && minHigh === minLow >> 31 && lowest >= 0 && highest < 2 ** 32) {
+    for (let bit = 0, end = to + count * 2; to < end; to += 2, bit += width) {
+      words[to] = low = (low + minLow + (wordAt(view, from, bit) & mask)) | 0
+      words[to + 1] = high
+    }
+    return
+  }
   for (let bit = 0, end = to + count * 2; to < end; to += 2, bit += width) {
     const bits = isQuick ? wordAt(view, from, bit) & mask : bitsAt(bytes, from, bit, Math.min(width, 32))
     const above = width > 32 ? bitsAt(bytes, from, bit + 32, width - 32) : 0
@@ -135,9 +147,20 @@ function carryOf(a: number, b: number, sum: number): number {
 function unpack(cursor: Cursor, from: number, width: number, count: number, out: Uint8Array | Int32Array, to: number): void {
   const { bytes, view } = cursor
   const mask = (1 << width) - 1
-  if (cursor.hasWords(from, width, count))
-    for (let i = 0, bit = 0; i < count; i++, bit += width) out[to + i] = wordAt(view, from, bit) & mask
-  else for (let i = 0, bit = 0; i < count; i++, bit += width) out[to + i] = bitsAt(bytes, from, bit, width)
+  if (!cursor.hasWords(from, width, count)) {
+    for (let i = 0, bit = 0; i < count; i++, bit += width) out[to + i] = bitsAt(bytes, from, bit, width)
+    return
+  }
+  let i = 0
+  // Levels and the indexes of small dictionaries: one read has four of them.
+  for (; 4 * width <= wordBits && i + 4 <= count; i += 4) {
+    const word = wordAt(view, from, i * width)
+    out[to + i] = word & mask
+    out[to + i + 1] = (word >> width) & mask
+    out[to + i + 2] = (word >> (2 * width)) & mask
+    out[to + i + 3] = (word >> (3 * width)) & mask
+  }
+  for (; i < count; i++) out[to + i] = wordAt(view, from, i * width) & mask
 }
 
 /** Bits that `wordAt` returns at least. */

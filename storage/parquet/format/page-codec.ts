@@ -6,8 +6,8 @@
  */
 import { gunzipSync, zstdDecompressSync } from 'node:zlib'
 import { CODEC_SNAPPY } from '../../../protocol/records/batch.ts'
-import { compressSnappyBlock, decompress } from '../../../protocol/records/compression.ts'
-import { checkedZstdFrame } from '../../../protocol/records/zstd-contexts.ts'
+import { compressSnappyBlock, decompress, isOneZstdFrame } from '../../../protocol/records/compression.ts'
+import { checkedZstdFrame, sizedZstdContent } from '../../../protocol/records/zstd-contexts.ts'
 import { numberField, patched, readThriftPrefix, structField, thriftType, i32Field, writeThriftStruct } from './thrift-compact.ts'
 import type { ThriftStruct } from './thrift-compact.ts'
 
@@ -103,7 +103,7 @@ function decompressed(bytes: Uint8Array, codec: number, size: number): Uint8Arra
   const room = { maxOutputLength: size, chunkSize: Math.max(64, size + 1) }
   switch (codec) {
     case parquetCodec.zstd:
-      return zstdDecompressSync(bytes, room)
+      return (isOneZstdFrame(bytes) ? sizedZstdContent(bytes, size) : null) ?? zstdDecompressSync(bytes, room)
     case parquetCodec.gzip:
       return gunzipSync(bytes, room)
     case parquetCodec.snappy:

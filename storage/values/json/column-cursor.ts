@@ -85,15 +85,27 @@ function leastLevelOf({ levels, path }: LeafValues): number {
   return level
 }
 
-/** Bytes with an escape in each style. Without 0x7f and 0xff, no eight bytes are a NaN. */
-const unusual = [0x22, 0x5c, ...Array.from({ length: 0x20 }, (_, byte) => byte), 0x7f, 0xff]
+/** Bytes with an escape in each style, besides control characters. Without 0x7f and 0xff, no eight bytes are a NaN. */
+const unusual = [0x22, 0x5c, 0x7f, 0xff]
 const markup = [...Buffer.from('<>&')]
+
+/** Whether a byte is below 0x20. The difference sets the top bit of such a byte, and a borrow comes only from one. */
+function hasControl(bytes: Uint8Array): boolean {
+  const view = viewOn(bytes)
+  const words = bytes.length - (bytes.length % 4)
+  let found = 0
+  for (let at = 0; at < words; at += 4) {
+    const word = view.getInt32(at, true)
+    found |= (word - 0x20202020) & ~word
+  }
+  return (found & 0x80808080) !== 0 || bytes.subarray(words).some(byte => byte < 0x20)
+}
 
 /** A native search for each of these bytes is faster than one loop in JavaScript. */
 function stylesOf(bytes: Uint8Array): number {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
   const isThere = (byte: number): boolean => buffer.includes(byte)
-  if (unusual.some(isThere)) return 0
+  if (unusual.some(isThere) || hasControl(bytes)) return 0
   if (!isAscii(bytes)) return style.plain
   return style.plain | style.ascii | (markup.some(isThere) ? 0 : style.html)
 }

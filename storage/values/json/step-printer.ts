@@ -3,11 +3,13 @@ import type { LeafValues } from '../leaf-column.ts'
 import type { PrintedBytes } from '../printed-bytes.ts'
 import { continuesList } from '../repeats.ts'
 import { shortMax } from '../short-ranges.ts'
-import type { ValuePrinter } from '../value-format.ts'
+import type { RowRun, ValuePrinter } from '../value-format.ts'
 import type { ColumnCursor } from './column-cursor.ts'
 import { writeDecimal, writeLong } from './number-digits.ts'
 import { paddingMax as padding } from './padded-text.ts'
 import { copyPlain } from './plain-text.ts'
+import { stepCodes } from './step-code.ts'
+import type { StepCode, StepCodes } from './step-code.ts'
 import { stepKinds } from './steps.ts'
 import type { Closing, Step, Steps } from './steps.ts'
 
@@ -17,6 +19,8 @@ const paddingMax = padding
 
 /** A template can repeat its text for each of millions of elements. */
 const printedBytesMax = 1 << 30
+/** A printer looks for its code whenever it has been asked for so many more runs. */
+const runsPerLook = 128
 const quote = 0x22
 const double = new Float64Array(1)
 const doubleWords = new Int32Array(double.buffer)
@@ -27,6 +31,8 @@ export class StepPrinter implements ValuePrinter {
   readonly #first: Step
   /** The cursors that have to be set for each row: those of repeated leaves, and of leaves that may have grown. */
   readonly #moving: readonly ColumnCursor[]
+  #code: StepCode | 'later' | null = 'later'
+  #runs = 0
 
   /** `steps` has the members of an object that is never null, and which follows `before`. */
   constructor(before: Uint8Array, steps: Steps, closing: Closing) {
@@ -39,6 +45,26 @@ export class StepPrinter implements ValuePrinter {
 
   print(out: PrintedBytes, row: number): void {
     if (!this.printWithin(out, row, printedBytesMax)) throw new RangeError(`a template prints more than ${printedBytesMax} bytes for a row`)
+  }
+
+  printRun(out: PrintedBytes, run: RowRun): number {
+    if (this.#code === 'later' && ++this.#runs % runsPerLook === 0) this.compile(stepCodes)
+    const code = this.#code
+    if (code === null || code === 'later') {
+      this.print(out, run.from)
+      run.ends[run.from - run.first] = out.used
+      return run.from + 1
+    }
+    const endMax = out.used + printedBytesMax
+    const next = code.print(out, run, endMax, code.steps, code.cursors, code.helpers)
+    if (out.used > endMax) throw new RangeError(`a template prints more than ${printedBytesMax} bytes for a row`)
+    return next
+  }
+
+  /** Lets `printRun` use the code of the steps, and returns whether there is one. */
+  compile(codes: StepCodes): boolean {
+    this.#code = codes.find(this.#before, this.#first)
+    return this.#code !== null && this.#code !== 'later'
   }
 
   /** Returns false, soon, if the document has more than `bytesMax` bytes. */

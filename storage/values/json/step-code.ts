@@ -1,0 +1,128 @@
+/**
+ * Compiles the steps of a template to a function, in which its texts are constants and each value has branches of its own. It prints the same
+ * bytes as the loop of `StepPrinter`, in less time once V8 has optimised it, and much slower until then. So only templates that
+ * consumers read very often get one (ADR 87).
+ *
+ * **Invariant** No text of a document is in the source, only numbers.
+ */
+import type { PrintedBytes } from '../printed-bytes.ts'
+import { continuesList, firstEntry } from '../repeats.ts'
+import type { RowRun } from '../value-format.ts'
+import type { ColumnCursor } from './column-cursor.ts'
+import { writeDecimal, writeLong } from './number-digits.ts'
+import { copyPlain } from './plain-text.ts'
+import { sourceOf, targetsOf } from './step-source.ts'
+import type { Shape } from './step-source.ts'
+import type { Step } from './steps.ts'
+
+/**
+ * As `ValuePrinter.printRun`; a list ends early once `out.used` is above `endMax`. It gets all that it needs as arguments, because V8 would
+ * optimise a closure anew for each section.
+ */
+type Print = (
+  out: PrintedBytes,
+  run: RowRun,
+  endMax: number,
+  steps: readonly Step[],
+  cursors: readonly ColumnCursor[],
+  helpers: object,
+) => number
+
+export interface StepCode {
+  readonly print: Print
+  readonly steps: readonly Step[]
+  readonly cursors: readonly ColumnCursor[]
+  readonly helpers: object
+}
+
+/** A thread compiles one template for so many looks that found no code. That bounds its cost, however many templates there are. */
+const looksPerCode = 256
+const codesMax = 64
+/** V8 does not optimise much longer functions. */
+const stepsMax = 96
+const textBytesMax = 8192
+
+const double = new Float64Array(1)
+const helpers = { continuesList, firstEntry, writeDecimal, writeLong, copyPlain, double, doubleWords: new Int32Array(double.buffer) }
+
+export class StepCodes {
+  /** By shape, which is the same for most sections of a table. The one that was found last comes last. */
+  readonly #prints = new Map<string, Print>()
+  readonly #looksPerCode: number
+  #looks = 0
+
+  constructor(looks = looksPerCode) {
+    this.#looksPerCode = looks
+  }
+
+  /** Returns `later` if the steps have not earned their code yet, and null if they cannot have one. */
+  find(before: Uint8Array, first: Step): StepCode | 'later' | null {
+    const steps = reachable(first)
+    if (steps === null || before.length > textBytesMax) return null
+    const cursors = [...new Set(steps.flatMap(({ cursor, passed }) => [cursor, ...passed]))]
+    const shape = shapeOf(before, steps, cursors)
+    const key = JSON.stringify(shape)
+    let print = this.#prints.get(key)
+    if (print === undefined) {
+      if (++this.#looks < this.#looksPerCode) return 'later'
+      this.#looks = 0
+      // oxlint-disable-next-line typescript/no-implied-eval -- see the invariant above
+      print = new Function('out', 'run', 'endMax', 'steps', 'cursors', 'helpers', sourceOf(shape)) as Print
+    }
+    this.#prints.delete(key)
+    this.#prints.set(key, print)
+    if (this.#prints.size > codesMax) this.#prints.delete(this.#prints.keys().next().value!)
+    return { print, steps, cursors, helpers }
+  }
+}
+
+/** Those of this thread. */
+export const stepCodes: StepCodes = new StepCodes()
+
+/** The steps that a row can run, most of them before the one that follows. Null if they are not fit for code. */
+function reachable(first: Step): Step[] | null {
+  const steps = new Set<Step>()
+  const starts = [first]
+  let room = 0
+  for (const start of starts) {
+    for (let step: Step | null = start; step !== null && !steps.has(step); step = step.following) {
+      steps.add(step)
+      room += step.room
+      if (steps.size > stepsMax || room > textBytesMax || step.cursor.isGrowing || step.scalar?.nanos != null) return null
+      for (const target of targetsOf(step)) if (target !== null) starts.push(target)
+    }
+  }
+  return [...steps]
+}
+
+function shapeOf(before: Uint8Array, steps: readonly Step[], cursors: readonly ColumnCursor[]): Shape {
+  const indexOf = (step: Step | null): number => (step === null ? -1 : steps.indexOf(step))
+  return {
+    before: latin1(before),
+    isRepeated: cursors.map(({ isRepeated }) => isRepeated),
+    steps: steps.map(step => ({
+      kind: step.kind,
+      depth: step.depth,
+      isSure: step.isSure,
+      room: step.room,
+      repetition: step.repetition,
+      isVerbatim: step.isVerbatim,
+      isPlain: step.isPlain,
+      isFloat: step.isFloat,
+      cursor: cursors.indexOf(step.cursor),
+      passed: step.passed.map(cursor => cursors.indexOf(cursor)),
+      first: latin1(step.first.bytes),
+      later: latin1(step.later.bytes),
+      otherwise: step.otherwise && latin1(step.otherwise.bytes),
+      following: indexOf(step.following),
+      last: indexOf(step.last),
+      after: indexOf(step.after),
+    })),
+  }
+}
+
+function latin1(bytes: Uint8Array): string {
+  let text = ''
+  for (let i = 0; i < bytes.length; i++) text += String.fromCharCode(bytes[i]!)
+  return text
+}
