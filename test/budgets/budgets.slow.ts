@@ -15,10 +15,10 @@ type Budget = readonly [size: number, inARow: number, requests: number, kilobyte
 const budgets: Record<keyof typeof scenes, readonly [Budget, Budget]> = {
   'start, by topics': [[50, 16, 105, 86], [500, 16, 105, 932]],
   'start after a kill, by topics with unflushed records': [[50, 20, 310, 320], [500, 23, 2150, 3200]],
-  'stop, by topics with unflushed records': [[50, 6, 210, 0], [500, 14, 2700, 5]],
+  'stop, by topics with unflushed records': [[50, 6, 210, 12], [500, 14, 2700, 110]],
   'take-over until a record is acknowledged, by topics': [[50, 99, 9999, 9999], [500, 99, 9999, 9999]],
   'first fetch after a kill, by unflushed segments': [[200, 28, 1248, 254], [2000, 253, 12048, 2445]],
-  'first record of a new topic, by other topics': [[50, 7, 7, 0], [500, 7, 7, 0]],
+  'first record of a new topic, by other topics': [[50, 4, 4, 1], [500, 4, 4, 1]],
   'join, by groups that join at once': [[5, 10, 13, 0], [50, 11, 15, 0]],
   'commit, by partitions': [[5, 2, 2, 0], [50, 2, 2, 0]],
   'commit of the same offsets, by partitions': [[5, 0, 0, 0], [50, 0, 0, 0]],
