@@ -105,7 +105,7 @@ const searches = [
   ...matching('test/{storage/cluster/{balance,heartbeats},config/yaml-settings,simulation/{quiet-topic,wide/wide}}.slow.ts'),
 ]
 /** The slow tests of all folders that have no suite of their own. */
-export const featureTests = matching('test/!(clients|console|guides|helm|hostile|monitoring|package|releases|simulation)/**/*.slow.ts')
+export const featureTests = matching('test/!(budgets|clients|console|guides|helm|hostile|monitoring|package|releases|simulation)/**/*.slow.ts')
 const longDerived = matching('test/derive/{cluster,commands,idle}.slow.ts')
 const slowTests = featureTests.filter(file => ![priorityTests, longDerived, searches, shortReaders, longReaders].flat().includes(file))
 
@@ -181,6 +181,7 @@ export const suites: readonly Suite[] = [
     name: 'simulations',
     mode: 'background',
     always: [
+      stage('budgets', 120, tests('test/budgets/budgets.slow.ts')),
       simulation(),
       inParts(2, stage('searches', 160, `${withoutTimeout} --test-concurrency=1 ${partOfFiles(2)} ${searches.join(' ')}`)),
     ],

@@ -57,11 +57,11 @@ async function run(): Promise<Numbers> {
   // Until then, quiet topics are flushed more often.
   await env.clock.sleep(10 * MINUTE_MS)
   produceMs = []
-  const dollars = await dollarsOf(10)
+  const dollars = await dollarsOf(5)
   const p50Ms = median(produceMs)
   phase = 'idle'
-  await env.clock.sleep(10 * MINUTE_MS)
-  const idleDollars = await dollarsOf(10)
+  await env.clock.sleep(7 * MINUTE_MS)
+  const idleDollars = await dollarsOf(5)
   phase = 'over'
   await Promise.all([...producers, ...groups])
   await bucket.cluster.end()

@@ -240,7 +240,7 @@ for (const release of testedReleases.filter(({ format }) => format >= 4)) {
       await old.side.send('payments', payment(secret, 2), payment('ann', 1))
       await oldCommand(`backup create ${target} --store ${store}`)
       // The erasure finds no record any more, so only the fingerprint of the key tells the restore what to erase.
-      await old.side.admin.deleteTopicRecords({ topic: 'payments', partitions: [{ partition: 0, offset: '1' }] })
+      await old.api.call('DELETE /topics/:topic/records', { topic: 'payments', partition: 0, before: 1 })
       await old.receipt('payments', (await old.api.call('POST /topics/:topic/erasures', { topic: 'payments', keys: [secret] })).id)
       await old.kill()
 
