@@ -41,8 +41,11 @@ const commit = async (client, groupId, committedOffset) => {
   return errorName((await client.send(OffsetCommit, 8, { groupId, memberId: '', topics })).topics[0].partitions[0].errorCode)
 }
 const offsetsOf = async (client, ids) => {
-  const response = await client.send(OffsetFetch, 8, { groups: ids.map(groupId => ({ groupId, topics: null })), requireStable: true })
-  return response.groups.map(({ groupId, topics }) => [groupId, topics[0]?.partitions[0].committedOffset])
+  const fetched = await eventually('the load of the groups', async () => {
+    const response = await client.send(OffsetFetch, 8, { groups: ids.map(groupId => ({ groupId, topics: null })), requireStable: true })
+    return response.groups.every(({ errorCode }) => errorName(errorCode) !== 'COORDINATOR_LOAD_IN_PROGRESS') && response.groups
+  })
+  return fetched.map(({ groupId, topics }) => [groupId, topics[0]?.partitions[0].committedOffset])
 }
 
 test('groups spread by themselves with their offsets, and each broker answers for its own alone', async () => {
