@@ -139,7 +139,10 @@ export class Mover {
     const required = requiredMoves(loads, own, served)
     if (required.length > 0 || !balances) return required
     const restedMs = env.clock.monotonic() - RESTING_CHECKS * options.balanceIntervalMs!
-    const rested = served.filter(({ id }) => (this.#arrivedMs.get(id) ?? -Infinity) <= restedMs)
+    // A shard may have come to be joined with another one, which must not leave meanwhile.
+    const topicOf = (id: BundleId): string => storedTopicOfShard(journal.state, id)?.id ?? id
+    const resting = new Set(this.#arrivedMs.entries().flatMap(([id, arrivedMs]) => (arrivedMs > restedMs ? [topicOf(id)] : [])))
+    const rested = served.filter(({ id }) => !resting.has(topicOf(id)))
     const hasBeenLight = env.clock.monotonic() - this.#lightSinceMs >= LIGHT_CHECKS * options.balanceIntervalMs!
     const gathering = loads.packing.kind === 'packed' || hasBeenLight ? gatheringMoves(loads, own, rested) : []
     return gathering.length > 0 ? gathering : balancingMoves(loads, own, rested)
