@@ -29,6 +29,7 @@ test('a request appends for its whole slice, although others use up the time for
       memory: null,
       signal: new AbortController().signal,
       holdLater: () => () => {},
+      park: () => {},
     }
     const response = await produce.handle(
       request,

@@ -140,6 +140,7 @@ export class SimProducer {
       memory: null,
       signal: new AbortController().signal,
       holdLater: () => () => {},
+      park: () => {},
     }
     return async services => {
       const partitionData = partitions.map((index, i) => ({ index, records: [Uint8Array.from(batches[i]!)] }))

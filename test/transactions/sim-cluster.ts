@@ -8,6 +8,8 @@ import { ProducerIds } from '../../src/cluster/producer-ids.ts'
 import { Topics } from '../../src/cluster/topics.ts'
 import { loadConfig } from '../../src/config/load.ts'
 import type { Config } from '../../src/config/settings.ts'
+import { noProviders } from '../../src/cost/providers.ts'
+import { WaitingProducers } from '../../src/cost/waiting-producers.ts'
 import { Coordinators } from '../../src/wiring/coordinators.ts'
 import { Loggers } from '../../src/logging/loggers.ts'
 import { Metrics } from '../../src/metrics/metrics.ts'
@@ -189,6 +191,7 @@ export class SimCluster {
       leaders: new Leaders({ journal, bundles: engine.bundles, clock: env.clock, self, isReadOnly: false }),
       producerIds: new ProducerIds(journal, engine.incarnation),
       decompression: new TurnAllowance(env.clock),
+      waitingProducers: new WaitingProducers({ config, providers: noProviders, clock: env.clock, lane: engine, log }),
       peers: this.#peers(env),
     } as unknown as Broker
     engine.shards.send = (to, request) => callShard(services.peers, to, request)
