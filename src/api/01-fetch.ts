@@ -79,10 +79,20 @@ export const fetch: ApiHandler<FetchRequest, FetchResponse> = {
       const refreshed = context.signal.aborted ? null : ends.beforeFetch(reads, broker.links)
       return refreshed === null ? gather(maxWaitMs) : refreshed.then(() => gather(maxWaitMs - (clock.monotonic() - startedMs)))
     })
+    const answerBytesMax = (): number => context.answerBytesMax
     const gather = (waitMs: number): FetchResponse | Promise<FetchResponse> => {
       // The connection is closing and only sends the responses that it still owes, so nothing is read for this one.
       if (context.signal.aborted) return finish()
-      const options = { maxBytes, minBytes, maxWaitMs: waitMs, clock, storeReads: broker.storeReads, signal: context.signal, watchOthers }
+      const options = {
+        maxBytes,
+        minBytes,
+        maxWaitMs: waitMs,
+        clock,
+        storeReads: broker.storeReads,
+        signal: context.signal,
+        watchOthers,
+        answerBytesMax,
+      }
       const collected = context.apiVersion >= BATCHES_SINCE ? collect(reads, options) : collectConverted(reads, options, broker, context)
       return collected === null ? finish() : collected.then(finish)
     }

@@ -16,6 +16,8 @@ export interface CollectOptions {
   readonly maxWaitMs: number
   readonly clock: Clock
   readonly storeReads: Slots
+  /** Returns the bytes that the memory budget allows for a response at present. Others may take it while the store is read. */
+  readonly answerBytesMax?: () => number
   /** Aborts when the connection closes. */
   readonly signal: AbortSignal
   /**
@@ -115,7 +117,7 @@ async function readStoreFor(
   ms: number,
   cold: readonly ColdRead[],
   reads: readonly PartitionFetch[],
-  { maxBytes, storeReads, clock, signal }: CollectOptions,
+  { maxBytes, answerBytesMax, storeReads, clock, signal }: CollectOptions,
 ): Promise<void> {
   const over = new AbortController()
   const end = (): void => over.abort()
@@ -132,7 +134,7 @@ async function readStoreFor(
     timer.cancel()
     signal.removeEventListener('abort', end)
   }
-  fillInOrder(reads, cold, maxBytes)
+  fillInOrder(reads, cold, Math.min(maxBytes, answerBytesMax?.() ?? Infinity))
 }
 
 /** Adds the outcomes to the response. Records that do not fit behind them make way, also those from memory; the next fetch reads them again. */
@@ -158,11 +160,14 @@ function discard(outcome: ReadOutcome | null): void {
 function isSatisfied(reads: readonly PartitionFetch[], { maxWaitMs, minBytes, maxBytes, watchOthers }: CollectOptions): boolean {
   if (maxWaitMs <= 0 || (reads.length === 0 && watchOthers === undefined)) return true
   let bytes = 0
+  let decoded = 0
   for (const read of reads) {
     if (read.finished) return true
     bytes += read.bytes
+    if (read.source === 'table') decoded += read.bytes
   }
-  return bytes >= Math.min(minBytes, maxBytes)
+  // No budget counts the records of a fetch that waits.
+  return bytes >= Math.min(minBytes, maxBytes) || decoded >= STORE_BYTES_ENOUGH
 }
 
 /** Waits until the response satisfies the request, its time is over, or the connection closes. Partitions that change wake it. */

@@ -12,7 +12,6 @@ export interface DownConversionOptions extends CollectOptions {
   readonly converter: BatchConverter
   /** Limits the fetches that convert at the same time: no budget counts their messages until the response exists (P8). */
   readonly conversions: Slots
-  /** Returns the bytes that the memory budget allows for a response at present. */
   readonly answerBytesMax: () => number
 }
 

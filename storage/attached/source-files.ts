@@ -59,7 +59,7 @@ export async function objectOf(store: ObjectStore, topicLocation: string, id: st
 
 /** Ranges that are read side by side are pages of different columns: fetching ahead behind each would double the traffic. */
 function readerOf(ranges: FetchAhead, file: DataFile): RangeReader {
-  const inOrder = ranges.readerInOrder(file, null)
+  const inOrder = ranges.readerInOrder(file)
   const plain = ranges.reader(file)
   let running = 0
   return { size: file.size, read: (start, end) => (running++ === 0 ? inOrder : plain).read(start, end).finally(() => running--) }

@@ -130,10 +130,10 @@ export function planChunk(
     parts.push({ files: covering, fromOffset: at, endOffset: end, leftBytes: Math.min(...covering.map(file => bytesFrom(file, at))) })
     let stored = 0
     for (const file of covering) {
-      const { isShared, payloadBytes, objectBytes, expansion } = file
-      const known = isShared && payloadBytes !== undefined ? payloadBytes / objectBytes : expansion
+      const payloadBytes = file.isShared ? snapshot.file(file.path)?.payloadBytes : undefined
+      const known = payloadBytes === undefined ? file.expansion : payloadBytes / file.objectBytes
       stored += bytesFrom(file, at) * (known ?? (offsetBytes === 0 ? EXPANSION_GUESS : 1))
-      if (isShared) together += payloadBytes ?? objectBytes
+      together += payloadBytes ?? 0
     }
     bytes += Math.max((end - at) * offsetBytes, stored)
     at = end

@@ -1,5 +1,5 @@
 /**
- * Fetches bytes of data files ahead of a sequential reader: while the rows of one range are decoded, the next range is on its way. The
+ * Fetches bytes of attached tables ahead of a sequential reader: while the rows of one range are decoded, the next range is on its way. The
  * footer of a file, which every chunk needs, is fetched once. Data files never change, so fetched bytes stay valid. What a reader returns
  * belongs to its caller.
  */
@@ -48,17 +48,14 @@ export class FetchAhead {
     return { size, read: (start, end) => this.#get(key, start, end) }
   }
 
-  /**
-   * As `reader`, for ranges in ascending order: after each range it fetches the next one ahead, and after the last one the first range of
-   * `following`.
-   */
-  readerInOrder(file: DataFile, following: DataFile | null): RangeReader {
+  /** As `reader`, for ranges in ascending order: after each range it fetches the next one ahead. */
+  readerInOrder(file: DataFile): RangeReader {
     return {
       size: file.size,
       read: async (start, end) => {
         if (end === file.size) return await this.#tail(file, start)
         const bytes = await this.#range(file, start, end)
-        this.#fetchBehind(file, end, end - start, following)
+        this.#fetchBehind(file, end, end - start)
         return bytes
       },
     }
@@ -95,14 +92,10 @@ export class FetchAhead {
     return whole
   }
 
-  #fetchBehind(file: DataFile, from: number, lastBytes: number, following: DataFile | null): void {
+  #fetchBehind(file: DataFile, from: number, lastBytes: number): void {
     const bytes = Math.ceil(lastBytes * MARGIN)
     // What is left of this file may be its footer alone.
     if (file.size - from > tailBytes) this.#fetch(file, from, Math.min(from + bytes, file.size))
-    else if (following !== null) {
-      void this.#keepTail(following)
-      this.#fetch(following, 0, Math.min(bytes, following.size))
-    }
   }
 
   #fetch(file: DataFile, start: number, end: number): void {

@@ -59,7 +59,7 @@ export class ReadBudget {
     this.fileBytes = Math.max(fileBytesMin, 2 * bytesMax)
   }
 
-  /** Notes a read. `partition` is any object that stands for the partition. */
+  /** Notes a read. `partition` is any object that stands for it. Readers at distant places of one count separately. */
   add(partition: object, isFirstOfFetch = true): void {
     if (isFirstOfFetch) this.#fetches++
     this.#recent.delete(partition)

@@ -3,13 +3,37 @@
  * of each, they take turns: those with a chunk finish it, and those that have waited longest get the next ones. Smaller chunks would not
  * help, because each would fetch and decode its row group again.
  */
+import type { Offset } from '../types.ts'
 
-/** What is known of a partition from earlier rounds. */
-export interface Turn {
-  /** Greater for partitions whose last chunk was decoded later; 0 without one. */
-  lastTurn: number
+/** Places of one partition that are told apart. */
+const TURNS_MAX = 16
+
+/** The readers of a partition that are at about the same place, with what is known of them from earlier rounds. */
+export class Turn {
+  /** Greater for those whose last chunk was decoded later; 0 without one. */
+  lastTurn = 0
   /** Expected bytes of the chunk that it asked for last. */
-  wantedBytes: number
+  wantedBytes = 0
+  /** Where the chunk before its last one begins, where the last one does, and where that ends. */
+  #borders: readonly [Offset, Offset, Offset]
+
+  constructor(offset: Offset) {
+    this.#borders = [offset, offset, offset]
+  }
+
+  /** Returns the turn of a read at this offset, and moves it to the end of `turns`, which are those of its partition. */
+  static at(turns: Turn[], offset: Offset): Turn {
+    const index = turns.findIndex(turn => turn.#borders[0] <= offset && offset <= turn.#borders[2])
+    const turn = index < 0 ? new Turn(offset) : turns.splice(index, 1)[0]!
+    if (turns.push(turn) > TURNS_MAX) turns.shift()
+    return turn
+  }
+
+  /** A reader has got the chunk that ends before `next`. */
+  reach(next: Offset): void {
+    const [, last, end] = this.#borders
+    if (next > end) this.#borders = [last, end, next]
+  }
 }
 
 export class ReadRound {

@@ -22,8 +22,7 @@ import { RECORD_BYTES_PER_TURN, inlineRecordJobs } from './record-jobs.ts'
 import type { RecordJobs } from './record-jobs.ts'
 import { ReadBudget, rowGroupBytes, wholeRowGroups } from './read-budget.ts'
 import type { ReadShare } from './read-budget.ts'
-import { ReadRound } from './read-round.ts'
-import type { Turn } from './read-round.ts'
+import { ReadRound, Turn } from './read-round.ts'
 import { TableFiles } from './table-files.ts'
 import type { OffsetAndTimestamp, PartitionLog } from './types.ts'
 
@@ -88,7 +87,7 @@ export class TableReads implements ColdReads {
   /** By table, because a topic that returns to this broker has a new one, whose `rowsEpoch` says nothing about earlier chunks. */
   readonly #partitions = new WeakMap<DeltaTable, Map<number, PartitionReads>>()
   /** With the chunks that the last read of the log used, since a read joins its round before it has the table. */
-  readonly #turns = new WeakMap<PartitionLog, Turn & { reads: PartitionReads | null }>()
+  readonly #turns = new WeakMap<PartitionLog, { readonly turns: Turn[]; reads: PartitionReads | null }>()
   #lastTurn = 0
   /** Attached topics share it. */
   readonly cache: ChunkCache
@@ -126,13 +125,14 @@ export class TableReads implements ColdReads {
     held: BatchMemory[],
     round = new ReadRound(),
   ): Promise<readonly Uint8Array[] | null> {
-    const turn = this.#turns.get(log) ?? { lastTurn: 0, wantedBytes: 0, reads: null }
-    this.#turns.set(log, turn)
+    const known = this.#turns.get(log) ?? { turns: [], reads: null }
+    this.#turns.set(log, known)
+    const turn = Turn.at(known.turns, fromOffset)
     this.#budget.add(turn, round.partitions === 0)
-    round.join(turn, turn.reads === null ? 0 : heldBytes(turn.reads, fromOffset))
+    round.join(turn, known.reads === null ? 0 : heldBytes(known.reads, fromOffset))
     const table = await this.#files.table(log)
     if (table === null) return []
-    const partition = (turn.reads = this.#partition(log, table))
+    const partition = (known.reads = this.#partition(log, table))
     const reading = { log, round, turn, share: this.#budget.shareOf(round.partitions, maxBytes), readBytes: maxBytes, endOffset }
     let from = fromOffset
     while (from < endOffset) {
@@ -143,6 +143,7 @@ export class TableReads implements ColdReads {
       if (isNew && !round.admits(turn, bytes, reading.share.bytes)) return null
       const chunk = cached ?? (await this.#load(reading, table, partition, from, bytes))
       const { next } = chunk.range
+      turn.reach(next)
       partition.reader = { reading, next }
       void this.#readAhead(partition, table)
       const batches = chunk.select(from, maxBytes, held)

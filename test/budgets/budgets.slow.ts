@@ -23,7 +23,7 @@ const budgets: Record<keyof typeof scenes, readonly [Budget, Budget]> = {
   'commit, by partitions': [[5, 2, 2, 0], [50, 2, 2, 0]],
   'commit of the same offsets, by partitions': [[5, 0, 0, 0], [50, 0, 0, 0]],
   'transaction with offsets, by partitions': [[1, 5, 5, 0], [10, 9, 11, 0]],
-  'replay of 100,000 records, by partitions': [[5, 7, 27, 5900], [50, 7, 27, 5900]],
+  'replay of 100,000 records, by partitions': [[5, 8, 27, 5900], [50, 8, 27, 5900]],
   'sum of a column, by records': [[10000, 7, 34, 150], [100000, 9, 60, 2000]],
   'an idle hour of three brokers, by topics, with a tenth as many groups': [[20, 21500, 30500, 600], [200, 33000, 52000, 650]],
 }

@@ -34,7 +34,7 @@ describe('bytes fetched ahead', () => {
       store,
       files: [file],
     } = await stored(1000 * kib)
-    const reader = new FetchAhead(store, 1000 * kib).readerInOrder(file!, null)
+    const reader = new FetchAhead(store, 1000 * kib).readerInOrder(file!)
     const read = async (start: number, end: number): Promise<void> =>
       assert.deepEqual(Buffer.from(await reader.read(start, end)), file!.bytes.subarray(start, end))
     await read(4, 200_004)
@@ -48,32 +48,23 @@ describe('bytes fetched ahead', () => {
     await read(100_000, 100_100)
   })
 
-  test('go on in the file that follows, whose footer is fetched once', async () => {
+  test('include the footer, which is fetched once', async () => {
     const {
       store,
-      files: [first, second],
-    } = await stored(300 * kib, 400 * kib)
+      files: [file],
+    } = await stored(400 * kib)
     const ahead = new FetchAhead(store, 1000 * kib)
-    const end = first!.size - 10 * kib
-    await ahead.readerInOrder(first!, second!).read(4, end)
-    const fetched = store.ranges.length
-    for (let n = 0; n < 3; n++) {
-      const reader = ahead.readerInOrder(second!, null)
-      assert.deepEqual(Buffer.from(await reader.read(second!.size - tail, second!.size)), second!.bytes.subarray(-tail))
-    }
-    assert.deepEqual(Buffer.from(await ahead.readerInOrder(second!, null).read(4, 200_000)), second!.bytes.subarray(4, 200_000))
-    assert.deepEqual(
-      store.ranges.slice(fetched).filter(range => range.startsWith('f1 4–') || range.startsWith(`f1 ${second!.size - tail}–`)),
-      [],
-    )
+    for (let n = 0; n < 3; n++)
+      assert.deepEqual(Buffer.from(await ahead.readerInOrder(file!).read(file!.size - tail, file!.size)), file!.bytes.subarray(-tail))
+    assert.equal(store.ranges.length, 1)
   })
 
   test('are bounded, and the oldest go first', async () => {
     const { store, files } = await stored(400 * kib, 400 * kib, 400 * kib)
     const ahead = new FetchAhead(store, 250 * kib)
-    for (const file of files) await ahead.readerInOrder(file, null).read(0, 100 * kib)
+    for (const file of files) await ahead.readerInOrder(file).read(0, 100 * kib)
     store.ranges.length = 0
-    for (const file of files.toReversed()) await ahead.readerInOrder(file, null).read(100 * kib, 200 * kib)
+    for (const file of files.toReversed()) await ahead.readerInOrder(file).read(100 * kib, 200 * kib)
     assert.deepEqual(
       store.ranges.filter(range => range.includes(` ${100 * kib}–`)),
       [`f0 ${100 * kib}–${200 * kib}`],
@@ -85,10 +76,10 @@ describe('bytes fetched ahead', () => {
       store,
       files: [file],
     } = await stored(400 * kib)
-    const reader = new FetchAhead(store, 1000 * kib).readerInOrder(file!, null)
+    const reader = new FetchAhead(store, 1000 * kib).readerInOrder(file!)
     await reader.read(0, 100 * kib)
     store.broken = true
-    const later = new FetchAhead(store, 1000 * kib).readerInOrder(file!, null)
+    const later = new FetchAhead(store, 1000 * kib).readerInOrder(file!)
     await assert.rejects(later.read(0, 100 * kib), /out of order/)
     await assert.rejects(later.read(file!.size - tail, file!.size), /out of order/)
     store.broken = false

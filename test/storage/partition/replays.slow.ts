@@ -20,8 +20,8 @@ const MiB = 1024 * 1024
 const RECORD_BYTES = 8192
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i)
 
-/** `files`: for each file, the records that it has of each partition. */
-async function replay(files: readonly (readonly number[])[], { consumers = 1, readBytes = MiB } = {}) {
+/** `files`: for each file, the records that it has of each partition. Each of the `groups` reads another part of the table. */
+async function replay(files: readonly (readonly number[])[], { consumers = 1, groups = 1, readBytes = MiB } = {}) {
   const env = new SimEnv(1)
   const store = new MemoryStore({ clock: env.clock })
   const parquet = new InlineParquet()
@@ -64,15 +64,16 @@ async function replay(files: readonly (readonly number[])[], { consumers = 1, re
     options: { cacheBytes: 32 * MiB, compressionOf: () => 'none' },
   })
   const logs = ends.map((_, partition) => ({ topicId, partition, logStartOffset: 0, leaderEpoch: 1, epochOf: () => 1 }))
-  const consume = async (partitions: number[]) => {
-    const next = ends.map(() => 0)
-    for (let left = partitions; left.length > 0; left = left.filter(partition => next[partition]! < ends[partition]!)) {
+  const consume = async (partitions: number[], group: number) => {
+    const next = ends.map(end => Math.floor((end * group) / groups))
+    const stops = ends.map(end => Math.floor((end * (group + 1)) / groups))
+    for (let left = partitions; left.length > 0; left = left.filter(partition => next[partition]! < stops[partition]!)) {
       const round = new ReadRound()
       const fetch = ++seen.fetches
       const counts = await Promise.all(
         left.map(async partition => {
           const held = []
-          const batches = (await reads.read(logs[partition], next[partition]!, ends[partition]!, readBytes, held, round)) ?? []
+          const batches = (await reads.read(logs[partition], next[partition]!, stops[partition]!, readBytes, held, round)) ?? []
           for (const { offset, value } of batches.flatMap(batch => recordsOf(batch))) {
             if (offset < next[partition]!) continue
             assert.ok(
@@ -99,7 +100,8 @@ async function replay(files: readonly (readonly number[])[], { consumers = 1, re
     for (const counts of files) adds.push(await write(counts))
     await table.commit({ commitId: env.uuid(), operation: 'WRITE', adds, removes: [], txns: [] })
     const startedMs = env.clock.monotonic()
-    await Promise.all(upTo(consumers).map(one => consume(upTo(ends.length).filter(partition => partition % consumers === one))))
+    const partitionsOf = (one: number) => upTo(ends.length).filter(partition => partition % consumers === one)
+    await Promise.all(upTo(groups).flatMap(group => upTo(consumers).map(one => consume(partitionsOf(one), group))))
     return env.clock.monotonic() - startedMs
   }
   const ms = await env.run(run())
@@ -126,6 +128,19 @@ test('the consumers of a group share the files', async () => {
     upTo(40).map(() => upTo(48).map(() => 10)),
     { consumers: 6 },
   )
+})
+
+test('groups at different places of the same partitions do not evict what the others need', async () => {
+  const { jobs } = await replay(
+    upTo(80).map(() => upTo(10).map(() => 25)),
+    { groups: 5 },
+  )
+  assert.ok(jobs <= 1.5 * 80, `${jobs} jobs`)
+})
+
+test('partitions take short turns for a client with a low limit', async () => {
+  const { firstFetches } = await replay(own(24, 100), { readBytes: 20_000 })
+  assert.deepEqual(new Set(firstFetches), new Set([1]))
 })
 
 test('of large shared files, each partition fetches its own row groups', async () => {
