@@ -8,6 +8,7 @@ import { constants, getPriority, setPriority } from 'node:os'
 import { extname } from 'node:path'
 import type { Clock } from '../../storage/env.ts'
 import type { Ask, Calls, ChildLimits, Reply } from './calls.ts'
+import { noteEnd, noteMemory, noteRest } from './container-room.ts'
 import { SqlError, pastMemory } from './errors.ts'
 
 const program = new URL(`./child/main${extname(import.meta.url)}`, import.meta.url)
@@ -77,6 +78,8 @@ export class DuckDbProcess {
     this.#child.on('error', error => fail(new SqlError('failed', `the process of the query could not start: ${error.message}`)))
     this.#child.on('close', (code, signal) => {
       if (!this.#isEnded) fail(this.#deathOf(signal ?? `code ${code}`))
+      this.#watch = null
+      noteEnd(this)
       this.#closed.resolve()
     })
     const { pid } = this.#child
@@ -92,6 +95,7 @@ export class DuckDbProcess {
   /** Until `wake`, the process costs the broker no work, and does not keep it alive. */
   rest(): void {
     this.#watch = null
+    noteRest(this)
     this.#keepAlive('unref')
   }
 
@@ -116,6 +120,7 @@ export class DuckDbProcess {
     this.#keepAlive('ref')
     this.#child.kill('SIGKILL')
     await this.#closed.promise
+    noteEnd(this)
   }
 
   #keepAlive(change: 'ref' | 'unref'): void {
@@ -172,6 +177,8 @@ export class DuckDbProcess {
     const { memoryBytes } = this.#limits
     const residentBytes = Number(/^VmRSS:\s*(\d+)/m.exec(status)?.[1] ?? 0) * 1024
     if (residentBytes > memoryBytes) return this.#fail(pastMemory(memoryBytes))
+    const shortage = noteMemory(this, Number(/^RssAnon:\s*(\d+)/m.exec(status)?.[1] ?? residentBytes / 1024) * 1024)
+    if (shortage !== null) return this.#fail(shortage)
     this.onResident(residentBytes)
     this.#clock.schedule(WATCH_MS, () => void this.#watchMemory(pid, watch))
   }

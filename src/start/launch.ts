@@ -12,6 +12,7 @@ import { SupersededError } from '../../storage/recovery/recovery.ts'
 import { withTimeout } from '../../storage/timeout.ts'
 import { startBroker } from '../broker.ts'
 import type { BrokerParts, RunningBroker } from '../broker.ts'
+import { withContainerDefaults } from '../config/container-memory.ts'
 import type { LoadedConfig } from '../config/load.ts'
 import { formatAddress } from '../config/setting.ts'
 import type { Config, SettingName } from '../config/settings.ts'
@@ -63,7 +64,8 @@ interface Started {
 }
 
 /** Resolves when clients can connect. Logs a failure, and rejects with StartError. */
-export async function launch(given: LoadedConfig, host: Host): Promise<LaunchedBroker> {
+export async function launch(read: LoadedConfig, host: Host): Promise<LaunchedBroker> {
+  const given = withContainerDefaults(read, process.constrainedMemory())
   for (const { settings, message } of given.warnings) host.log.warn({ settings }, message)
   const { loaded: withDefaults, providers } = await withStoreDefaults(given, realEnv.variables)
   const loaded = { ...withDefaults, providers }
