@@ -83,6 +83,17 @@ simulated('producers and a consumer of the newest records do not wait for the ol
   await assertWhole(next, topics[1]!, SEGMENTS, SEGMENTS - 1)
 })
 
+simulated('a broker that takes over from a dead one reads its segments before anybody asks', async env => {
+  const { store, first, topics, reads, slowly } = await quietTopics(env)
+  const next = await TestBroker.start(env, store, { gate: withoutFlushes(slowly()), options: { nodeId: 2, cacheBytes: ROOMY } })
+  const by = next.engine.incarnation
+  await next.journal.append(() => [{ type: 'incarnation-fenced', incarnation: first.engine.incarnation, by, why: 'silent', to: [] }])
+  await env.clock.sleep(5 * READ_MS)
+  assert.equal(reads.length, SEGMENTS)
+  for (const topic of topics) await assertWhole(next, topic)
+  assert.equal(reads.length, SEGMENTS)
+})
+
 simulated('a broker that takes over in two steps reads the segments once for each step', async env => {
   const { store, first, topics, reads, slowly } = await quietTopics(env)
   const options = { nodeId: 2, cacheBytes: ROOMY }
