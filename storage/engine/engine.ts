@@ -6,6 +6,7 @@
 import type { DeltaTable } from '../delta/table.ts'
 import type { Env } from '../env.ts'
 import type { CurrentKeeper } from '../erasure/current-table.ts'
+import { SMALL_FLUSH_BYTES } from '../flush/data-files.ts'
 import { unflushedBytes } from '../flush/table-position.ts'
 import { TrialTyping } from '../flush/trial-typing.ts'
 import { internalBundle } from '../journal/cluster-changes.ts'
@@ -62,8 +63,7 @@ import { createServices } from './services.ts'
 /** After a checkpoint that took t ms, the next one waits for this many times t, so that checkpoints take at most 5 % of the time. */
 const CHECKPOINT_RESTS = 20
 const CHECKPOINT_REST_MAX_MS = 30_000
-/** A stop runs one more flush at once for each topic with at most so much to flush, up to this number. */
-const SMALL_FLUSH_BYTES = 256 * 1024
+/** A stop runs one more flush at once for each small one, up to this number. */
 const SMALL_FLUSHES_AT_STOP = 256
 
 export class StorageEngine implements PartitionHost {
@@ -559,7 +559,6 @@ export class StorageEngine implements PartitionHost {
       if (!this.#fenced && !this.isReadOnly) {
         await Promise.race([this.#writer.flush(), over])
         const unflushed = bound.signal.aborted ? [] : this.#flushing().filter(topic => unflushedBytes(topic) > 0)
-        // A flush of little takes hardly any memory, and its time is that of its requests.
         const small = unflushed.filter(topic => unflushedBytes(topic) <= SMALL_FLUSH_BYTES).length
         for (let more = Math.min(small, SMALL_FLUSHES_AT_STOP); more > 0; more--) this.#services.flush.slots.leave()
         await Promise.race([Promise.all(unflushed.map(topic => topic.flushes.drain())), over])

@@ -56,6 +56,8 @@ interface PlannedFile {
   readonly runs: readonly PlannedRun[]
   readonly batches: RunBatches
   readonly layout: TableLayout
+  /** Its encoding takes one of them. */
+  readonly encodes: Slots
   /** Wraps the waits for the registry. */
   readonly aside?: Aside | undefined
 }
@@ -85,6 +87,9 @@ const FILES_AT_ONCE = 8
 const FILES_AT_ONCE_OF_MANY = 16
 /** Files encoded at once, over all topics: each takes working memory, and the few threads would not be faster with more. */
 const ENCODES_AT_ONCE = 2
+/** A flush of at most so much takes hardly any memory, and spends its time waiting: for the store, and for the answer of a thread. */
+export const SMALL_FLUSH_BYTES = 256 * 1024
+const SMALL_ENCODES_AT_ONCE = 8
 /** Files of a commit that is this many times larger than usual, for one large transaction, are not held in memory. */
 const HELD_COMMITS_MAX = 2
 /** Most bytes of the files of a commit that are held in memory. The others are encoded again if they get lost. */
@@ -98,6 +103,7 @@ const NONE: readonly never[] = []
 export class DataFiles {
   readonly #deps: DataFilesDependencies
   readonly #encodes = new Slots(ENCODES_AT_ONCE)
+  readonly #smallEncodes = new Slots(SMALL_ENCODES_AT_ONCE)
   readonly #waits = new RegistryWaits()
   #unwrittenBytes = 0
 
@@ -116,7 +122,8 @@ export class DataFiles {
     const batches = this.#batchesOf(groups.flat(), withoutGone)
     const bytes = runs.reduce((sum, { run }) => sum + run.bytes, 0)
     const aside = slots && this.#waits.asideOf(slots, bytes)
-    const queue: PlannedFile[] = groups.map(group => ({ runs: group, batches, layout, aside }))
+    const encodes = groups.length === 1 && bytes <= SMALL_FLUSH_BYTES ? this.#smallEncodes : this.#encodes
+    const queue: PlannedFile[] = groups.map(group => ({ runs: group, batches, layout, encodes, aside }))
     const paced = groups.length > PROMPT_FILES_MAX ? new PacedPuts(this.#deps.env.clock, FILES_AT_ONCE_OF_MANY) : null
     const isHeld = bytes <= HELD_COMMITS_MAX * commitBytesMax(topic)
     let unencoded = groups.length
@@ -124,7 +131,8 @@ export class DataFiles {
     const errors: unknown[] = []
     const onEncoded = (rest: readonly PlannedRun[]): void => {
       if (rest.length === 0 && --unencoded === 0) encoded?.()
-      if (rest.length > 0 && errors.length === 0) queue.unshift({ runs: rest, batches: this.#batchesOf(rest, withoutGone), layout, aside })
+      if (rest.length > 0 && errors.length === 0)
+        queue.unshift({ runs: rest, batches: this.#batchesOf(rest, withoutGone), layout, encodes: this.#encodes, aside })
     }
     const work = async (): Promise<void> => {
       for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
@@ -174,7 +182,8 @@ export class DataFiles {
     paced: PacedPuts | null,
     onEncoded: (rest: readonly PlannedRun[]) => void,
   ): Promise<WrittenFile | null> {
-    await this.#encodes.enter()
+    const { encodes } = planned
+    await encodes.enter()
     let isInSlot = true
     try {
       const result = await this.#encode(topic, planned, {
@@ -183,11 +192,11 @@ export class DataFiles {
       })
       // Beyond the limit, the file keeps its slot until it is written.
       isInSlot = this.#unwrittenBytes > UNWRITTEN_BYTES_MAX
-      if (!isInSlot) this.#encodes.leave()
+      if (!isInSlot) encodes.leave()
       onEncoded(result.rest)
       return await this.#put(topic, result, planned.layout, paced)
     } finally {
-      if (isInSlot) this.#encodes.leave()
+      if (isInSlot) encodes.leave()
     }
   }
 
@@ -214,9 +223,9 @@ export class DataFiles {
 
   async #encode(
     topic: FlushableTopic,
-    { runs, batches, layout, aside }: PlannedFile,
+    { runs, batches, layout, encodes, aside }: PlannedFile,
     request: Pick<EncodeRequest, 'prompt' | 'fileLimits'>,
-    workers = topic.encoding.encoderWith(work => this.#encodes.aside(aside?.(work) ?? work)),
+    workers = topic.encoding.encoderWith(work => encodes.aside(aside?.(work) ?? work)),
   ): Promise<EncodedRuns> {
     const { options, env, observer } = this.#deps
     const held: BatchMemory[] = []
@@ -245,7 +254,7 @@ export class DataFiles {
   }
 
   async #encodeAgain(topic: FlushableTopic, { runs, bytes, path, layout, encoded }: WrittenFile): Promise<readonly Uint8Array[]> {
-    const planned = { runs, batches: this.#batchesOf(runs, true), layout }
+    const planned = { runs, batches: this.#batchesOf(runs, true), layout, encodes: this.#encodes }
     const again = await this.#encodes.run(() => this.#encode(topic, planned, { prompt: true }, topic.encoding.encoderOf(encoded)))
     const { parquet } = again.encoded
     if (parquet === null || bodyBytes(parquet) !== bytes) throw new Error(`${path} cannot be made again as it was`)
