@@ -25,6 +25,7 @@ const budgets: Record<keyof typeof scenes, readonly [Budget, Budget]> = {
   'transaction with offsets, by partitions': [[1, 5, 5, 0], [10, 9, 11, 0]],
   'replay of 100,000 records, by partitions': [[5, 8, 27, 5900], [50, 8, 27, 5900]],
   'sum of a column, by records': [[10000, 7, 34, 150], [100000, 9, 60, 2000]],
+  'findings of the doctor, by topics whose records are only in their tables': [[3, 9, 20, 12], [30, 16, 75, 72]],
   'an idle hour of three brokers, by topics, with a tenth as many groups': [[20, 21500, 30500, 600], [200, 33000, 52000, 650]],
 }
 

@@ -143,6 +143,13 @@ export const scenes = {
     return below('topics/topic', requests)
   },
 
+  'findings of the doctor, by topics whose records are only in their tables': async (bucket, size) => {
+    await (await withTopics(bucket, size)).broker.stop()
+    await bucket.startNode()
+    await bucket.clock.sleep(10 * MINUTE_MS)
+    return withoutPolls(await bucket.requestsOf(() => bucket.cluster.api('GET', '/doctor')))
+  },
+
   'an idle hour of three brokers, by topics, with a tenth as many groups': async (bucket, size) => {
     const { topics } = await withTopics(bucket, size)
     await Promise.all([bucket.startNode(2), bucket.startNode(3)])
