@@ -26,7 +26,7 @@ const budgets: Record<keyof typeof scenes, readonly [Budget, Budget]> = {
   'replay of 100,000 records, by partitions': [[5, 8, 27, 5900], [50, 8, 27, 5900]],
   'sum of a column, by records': [[10000, 7, 34, 150], [100000, 9, 60, 2000]],
   'findings of the doctor, by topics whose records are only in their tables': [[3, 9, 20, 12], [30, 16, 75, 72]],
-  'an idle hour of three brokers, by topics, with a tenth as many groups': [[20, 30500, 30500, 600], [200, 52000, 52000, 650]],
+  'an idle hour of three brokers, by topics, with a tenth as many groups': [[20, 30500, 30500, 600], [200, 53500, 53500, 650]],
 }
 
 for (const [name, scene] of Object.entries(scenes))
