@@ -33,7 +33,13 @@ for (const [name, scene] of Object.entries(scenes))
   for (const [size, ...budget] of budgets[name as keyof typeof scenes])
     test(`${name}: ${size}`, async t => {
       const bucket = new Bucket()
-      const requests = await bucket.run(() => scene(bucket, size).finally(() => bucket.cluster.end()))
+      const requests = await bucket.run(async () => {
+        try {
+          return await scene(bucket, size)
+        } finally {
+          await bucket.cluster.end()
+        }
+      })
       const chain = longestChain(requests)
       const counts = [chain.length, requests.length, Math.ceil(requests.reduce((sum, { readBytes }) => sum + readBytes, 0) / 1000)]
       t.diagnostic(`${counts[0]} in a row, ${counts[1]} requests, ${counts[2]} kB read`)

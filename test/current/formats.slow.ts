@@ -47,7 +47,7 @@ function topicIn(run: Run) {
 
 function testFrom(format: string, title: string, steps: (topic: ReturnType<typeof topicIn>) => Promise<void>): void {
   test(title, { skip: noDeltaReaders }, async () => {
-    const world = new VirtualWorld(1, python!)
+    const world = new VirtualWorld(1, python)
     const run = new Run(world, 1)
     await world.run(async () => {
       try {

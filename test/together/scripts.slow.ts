@@ -72,6 +72,6 @@ after(() => python?.close())
 
 for (const [title, [seed, script]] of Object.entries(scripts))
   test(title, { skip: noDeltaReaders }, async () => {
-    const { failure } = await play(new VirtualWorld(seed, python!), seed, [...script.split('; '), 'check'])
+    const { failure } = await play(new VirtualWorld(seed, python), seed, [...script.split('; '), 'check'])
     assert.ifError(failure)
   })
