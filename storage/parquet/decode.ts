@@ -11,12 +11,13 @@ import { isAscending } from './ascending.ts'
 import { batchBytesTargetDefault } from './batch-sizes.ts'
 import type { RangeReader } from './byte-source.ts'
 import { unescapeKey } from './header-keys.ts'
+import { KeptGroups } from './kept-groups.ts'
 import { forEachOrdered, openFile } from './ordered-rows.ts'
 import type { OpenFile } from './ordered-rows.ts'
 import { fitsTimestamp, plainRun } from './plain-run.ts'
 import type { PlainRun } from './plain-run.ts'
 import { ProducerCodecs } from './producer-codec.ts'
-import { RowGroupReader } from './row-group-reader.ts'
+import type { RowGroupReader } from './row-group-reader.ts'
 import { lengthAt, offsetAt, timestampMsAt, timestampTypeAt } from './row-view.ts'
 import type { RowView } from './row-view.ts'
 
@@ -63,22 +64,13 @@ export async function decodeFiles(readers: readonly RangeReader[], options: Deco
 export async function decodeSlices(reader: RangeReader, slices: readonly DecodeFileOptions[]): Promise<DecodedFile[]> {
   const kept = new Map<number, RowGroupReader>()
   const file = { ...(await openFile(reader)), kept }
+  const groups = new KeptGroups({ asStored: false })
   const decoded: DecodedFile[] = []
   const inOrder = [...slices.entries()].sort(([, a], [, b]) => (a.partitionColumn ?? 0) - (b.partitionColumn ?? 0))
   for (const [index, options] of inOrder) {
-    const { start, count } = file.spans.get(options.partitionColumn ?? -1) ?? { start: 0, count: 0 }
-    let end = 0
-    for (const group of file.footer.rowGroups) {
-      const isBeforeEnd = end < start + count
-      end += group.rows
-      if (end <= start) {
-        kept.get(group.index)?.drop()
-        kept.delete(group.index)
-      } else if (isBeforeEnd && end > start + count && !kept.has(group.index)) {
-        kept.set(group.index, new RowGroupReader(reader, file.footer, group, { isNarrow: false, asStored: false }))
-      }
-    }
+    groups.begin(file, options.partitionColumn ?? 0)
     decoded[index] = await decodeOpen([file], options)
+    groups.end(file, options.partitionColumn ?? 0)
   }
   for (const group of kept.values()) group.drop()
   return decoded

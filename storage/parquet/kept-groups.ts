@@ -1,4 +1,4 @@
-/** The decoded row groups that a merge of shared files keeps for later partitions. Beyond a budget, they are decoded again instead. */
+/** The decoded row groups that a merge or a read of shared files keeps for later partitions. Beyond a budget, they are decoded again instead. */
 import type { RowGroup } from './format/footer.ts'
 import type { OpenFile } from './ordered-rows.ts'
 import { RowGroupReader } from './row-group-reader.ts'
@@ -12,14 +12,20 @@ export interface KeptFile extends OpenFile {
 const BYTES_MAX = 384 * 1024 * 1024
 
 export class KeptGroups {
+  readonly #asStored: boolean
   #bytes = 0
+
+  /** See `RowGroupOptions`. */
+  constructor({ asStored } = { asStored: true }) {
+    this.#asStored = asStored
+  }
 
   /** Returns the reader that keeps the row group from now on; null if the kept ones would take more than `bytesMax` with it. */
   keep(file: KeptFile, group: RowGroup, bytesMax = BYTES_MAX): RowGroupReader | null {
     const bytes = decodedBytesOf(file, group)
     if (this.#bytes + bytes > bytesMax) return null
     this.#bytes += bytes
-    const reader = new RowGroupReader(file.reader, file.footer, group, { isNarrow: false, asStored: true })
+    const reader = new RowGroupReader(file.reader, file.footer, group, { isNarrow: false, asStored: this.#asStored })
     file.kept.set(group.index, reader)
     return reader
   }
@@ -35,7 +41,7 @@ export class KeptGroups {
     }
   }
 
-  /** After a partition is written: drops the row groups that have no rows of later ones. */
+  /** After a partition is read: drops the row groups that have no rows of later ones. */
   end(file: KeptFile, partition: number): void {
     const end = endOf(file, partition) ?? 0
     let groupEnd = 0
