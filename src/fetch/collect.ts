@@ -40,6 +40,8 @@ const STORE_BYTES_ENOUGH = 4 * 1024 * 1024
 /** A partition that must be read from the store. */
 interface ColdRead {
   readonly read: PartitionFetch
+  /** Its position among them. */
+  readonly index: number
   /** Bytes that the partitions before it have from memory. */
   readonly before: number
   /** Null until it is read. */
@@ -68,7 +70,7 @@ function readMemory(reads: readonly PartitionFetch[], maxBytes: number): ColdRea
   for (const read of reads) {
     if (before >= maxBytes && before > 0) break
     if (read.bytes === 0 && !read.finished && !read.isAtEnd) {
-      if (read.isCold) cold.push({ read, before, outcome: null })
+      if (read.isCold) cold.push({ read, index: cold.length, before, outcome: null })
       else if (total < maxBytes || total === 0) total += readAtOnce(read, maxBytes - total, total === 0)
     }
     before += read.bytes
@@ -86,11 +88,22 @@ function readAtOnce(read: PartitionFetch, maxBytes: number, atLeastOne: boolean)
 /** Sets the outcomes of the partitions that `readMemory` returned, until the response is large enough or `over` is aborted. */
 async function readStore(cold: readonly ColdRead[], maxBytes: number, storeReads: Slots, over: AbortSignal): Promise<void> {
   if (!(await storeReads.enter(over))) return
+  // Tables may have far more records than their files suggest. So outcomes behind a full response are dropped as they arrive.
+  let [kept, last] = [0, cold.length - 1]
+  const keep = (one: ColdRead, outcome: ReadOutcome | null): void => {
+    if (over.aborted || one.index > last) return discard(outcome)
+    one.outcome = outcome
+    kept += bytesOf(outcome)
+    for (; kept - bytesOf(cold[last]!.outcome) >= Math.max(1, maxBytes); last--) {
+      kept -= bytesOf(cold[last]!.outcome)
+      discard(cold[last]!.outcome)
+      cold[last]!.outcome = null
+    }
+  }
   const readOne = async (one: ColdRead, limit: number, round?: ReadRound): Promise<number> => {
     const outcome = await one.read.read(Math.min(limit, maxBytes - one.before), one.before === 0, round)
-    if (over.aborted) discard(outcome)
-    else one.outcome = outcome
-    return outcome?.kind === 'records' ? outcome.bytes : 0
+    keep(one, outcome)
+    return bytesOf(outcome)
   }
   const readInGroups = async (all: readonly ColdRead[]): Promise<void> => {
     let total = 0
@@ -151,6 +164,10 @@ function fillInOrder(reads: readonly PartitionFetch[], cold: readonly ColdRead[]
     }
     total += read.bytes
   }
+}
+
+function bytesOf(outcome: ReadOutcome | null): number {
+  return outcome?.kind === 'records' ? outcome.bytes : 0
 }
 
 function discard(outcome: ReadOutcome | null): void {

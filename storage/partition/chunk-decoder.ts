@@ -117,8 +117,9 @@ export function planChunk(
   const parts: PlannedPart[] = []
   let bytes = 0
   let together = 0
+  const filesMax = Math.min(FILES_PER_CHUNK_MAX, size.files ?? Infinity)
   let at = from
-  while (at < endOffset && parts.length < FILES_PER_CHUNK_MAX && bytes < size.enough && together < (size.together ?? Infinity)) {
+  while (at < endOffset && parts.length < filesMax && bytes < size.enough && together < (size.together ?? Infinity)) {
     const { covering, next } = snapshot.filesForOffset(partition, at)
     if (covering.length === 0) {
       if (next === undefined || next.first >= endOffset) break

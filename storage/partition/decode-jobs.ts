@@ -7,7 +7,7 @@ import type { DecodeFileOptions, DecodedFile } from '../parquet/decode.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import { Slots } from '../tasks/slots.ts'
 import type { FilePlace, RowSource } from './places.ts'
-import { isReadWhole } from './table-files.ts'
+import { isDecodedJointly } from './table-files.ts'
 import type { Ahead, TableFiles } from './table-files.ts'
 
 /** Jobs that wait for their files or for the workers, whose queue must keep space for flushes. */
@@ -38,7 +38,7 @@ export class DecodeJobs {
   /** Rejects as `ParquetCodec.decode`, and with FileGoneError, StoreError. */
   async decode(source: RowSource, files: readonly FilePlace[], options: DecodeFileOptions, ahead: Ahead): Promise<DecodedFile> {
     const [file] = files
-    if (files.length === 1 && file!.isShared && isReadWhole(file!)) {
+    if (files.length === 1 && isDecodedJointly(file!)) {
       const { slices, decoded } = this.#jointJob(source, file!)
       const index = slices.push(options) - 1
       try {

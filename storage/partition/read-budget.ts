@@ -14,6 +14,8 @@ export interface ChunkSize {
    * small partitions do not run ahead of large ones.
    */
   readonly together?: number
+  /** It ends with so many files at most. */
+  readonly files?: number
 }
 
 /** What the partitions of one fetch may use. */
@@ -39,6 +41,8 @@ const shareBytesMin = 4 * MiB
 /** Partitions that take turns keep theirs for about so many fetches, or for a chunk of the least size. */
 const fetchesPerTurn = 16
 const turnBytesMin = 256 * 1024
+/** Files in the chunks of all partitions of a fetch, which are planned in one turn of the event loop. */
+const filesPerFetch = 4096
 const fileBytesMin = 16 * MiB
 /** With more, the decoder is the limit. */
 const aheadBytesMax = 16 * MiB
@@ -78,7 +82,12 @@ export class ReadBudget {
     const { enough, max } = chunkWithin(bytes)
     return {
       bytes: Math.max(bytes, shareBytesMin),
-      chunk: { enough: Math.min(enough, turnBytes), max: Math.min(max, turnBytes), together: Math.max(this.#bytesMax / 8, shareBytesMin) },
+      chunk: {
+        enough: Math.min(enough, turnBytes),
+        max: Math.min(max, turnBytes),
+        together: Math.max(this.#bytesMax / 8, shareBytesMin),
+        files: Math.ceil(filesPerFetch / partitions),
+      },
       sharedAheadBytes: Math.min(aheadBytesMax, (this.fileBytes * partitions) / all / 2),
       ownAheadBytes: Math.min(aheadBytesMax, this.fileBytes / all / 2),
     }

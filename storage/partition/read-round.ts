@@ -7,6 +7,8 @@ import type { Offset } from '../types.ts'
 
 /** Places of one partition that are told apart. */
 const TURNS_MAX = 16
+/** A reader that is given the same offset so often does not finish its chunk. It may wait for the records of another partition. */
+const REPEATS_MAX = 8
 
 /** The readers of a partition that are at about the same place, with what is known of them from earlier rounds. */
 export class Turn {
@@ -14,6 +16,9 @@ export class Turn {
   lastTurn = 0
   /** Expected bytes of the chunk that it asked for last. */
   wantedBytes = 0
+  /** The offset of its last read, and how often that was read again from a chunk. */
+  offset: Offset = -1
+  repeats = 0
   /** Where the chunk before its last one begins, where the last one does, and where that ends. */
   #borders: readonly [Offset, Offset, Offset]
 
@@ -44,25 +49,30 @@ export class ReadRound {
   /** For each partition without a chunk: the bytes that those before it want, and its own. */
   #places: Map<Turn, { readonly before: number; readonly own: number }> | null = null
   #waitingBytes = 0
+  /** Whether a partition has a chunk that it will finish. */
+  #advances = false
 
   get partitions(): number {
     return this.#partitions
   }
 
   /** All partitions must join before one is admitted. `heldBytes`: of its chunks from its offset on, also of those being decoded. */
-  join(turn: Turn, heldBytes: number): void {
+  join(turn: Turn, offset: Offset, heldBytes: number): void {
+    turn.repeats = heldBytes > 0 && offset === turn.offset ? turn.repeats + 1 : 0
+    turn.offset = offset
     this.#partitions++
     this.#heldBytes += heldBytes
     if (heldBytes === 0) this.#waiting.push(turn)
+    else if (turn.repeats < REPEATS_MAX) this.#advances = true
   }
 
-  /** Whether a partition may decode a chunk that it needs now. At least one partition of a round gets records. */
+  /** Whether a partition may decode a chunk that it needs now. The first in line always may, unless another one advances. */
   admits(turn: Turn, bytes: number, shareBytes: number): boolean {
     const place = this.#placed().get(turn)
     turn.wantedBytes = bytes
     if (place === undefined) return true
-    const taken = this.#heldBytes + place.before
-    if (taken > 0 && taken + bytes > shareBytes) return false
+    if ((this.#advances || place.before > 0) && this.#heldBytes + place.before + bytes > shareBytes) return false
+    this.#advances = true
     this.#heldBytes += Math.max(0, bytes - place.own)
     this.#places!.delete(turn)
     return true

@@ -11,6 +11,8 @@ import type { ObjectStore } from '../objects/object-store.ts'
 import { tailBytes } from '../parquet/byte-source.ts'
 import type { ParquetInput } from '../parquet/byte-source.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
+import { isOwnDataFile } from '../paths.ts'
+import { Slots } from '../tasks/slots.ts'
 import type { Offset, Uuid } from '../types.ts'
 import { FileGoneError } from './fetch-ahead.ts'
 import type { DataFile } from './fetch-ahead.ts'
@@ -29,6 +31,8 @@ const AHEAD_BYTES_MIN = 2 * PIECE_BYTES
 export const TABLE_AGE_MAX_MS = 1000
 /** Most attempts of a search, which starts again if files vanish during it. */
 const SEARCHES_MAX = 4
+/** Partitions whose files without statistics are read at once. Those that wait find the files that they share located. */
+const LOCATING_AT_ONCE = 4
 
 export interface TableFilesDependencies {
   readonly store: ObjectStore
@@ -50,6 +54,7 @@ export const NOTHING_AHEAD: Ahead = { bytes: 0, leftBytes: 0 }
 export class TableFiles {
   readonly #deps: TableFilesDependencies
   readonly #cache: FileCache
+  readonly #locating = new Slots(LOCATING_AT_ONCE)
 
   constructor(deps: TableFilesDependencies, cacheBytes: number) {
     this.#deps = deps
@@ -96,9 +101,10 @@ export class TableFiles {
     /** The part of its share that is left. */
     let left = 1
     let count = 0
+    const filesMax = Math.min(FILES_AHEAD_MAX, 2 * (share.chunk.files ?? Infinity))
     for (const file of table.snapshot.filesFrom(partition, from)) {
       const key = dataFileKey(table.location, file)
-      if (key === null || file.first >= end || left <= 0 || ++count > FILES_AHEAD_MAX) return
+      if (key === null || file.first >= end || left <= 0 || ++count > filesMax) return
       const data = { key, size: file.objectBytes }
       if (isReadWhole(file)) {
         left -= data.size / (file.isShared ? share.sharedAheadBytes : share.ownAheadBytes)
@@ -130,7 +136,8 @@ export class TableFiles {
   async snapshot(log: PartitionLog, table: DeltaTable): Promise<SnapshotView> {
     for (let attempt = 1; ; attempt++) {
       if (table.snapshot.misleadsReaders) await table.repaired()
-      const [unreadable] = await locateFiles(table, log.partition, this.#deps.parquet, file => this.open(table, file))
+      const locate = () => locateFiles(table, log.partition, this.#deps.parquet, file => this.open(table, file))
+      const [unreadable] = table.snapshot.unlocated(log.partition).length === 0 ? [] : await this.#locating.run(locate)
       // The unreadable file may hold the requested rows.
       if (unreadable !== undefined) throw unreadable.cause
       // Commits may have come meanwhile.
@@ -144,8 +151,13 @@ export class TableFiles {
   }
 }
 
-export function isReadWhole({ objectBytes, isShared }: FilePlace): boolean {
-  return objectBytes <= (isShared ? WHOLE_SHARED_BYTES_MAX : PIECE_BYTES)
+/** Whether one job decodes the file for all partitions. Only our own footers say where their rows are. */
+export function isDecodedJointly({ objectBytes, isShared, path }: FilePlace): boolean {
+  return isShared && objectBytes <= WHOLE_SHARED_BYTES_MAX && isOwnDataFile(path)
+}
+
+function isReadWhole(file: FilePlace): boolean {
+  return file.objectBytes <= PIECE_BYTES || isDecodedJointly(file)
 }
 
 /** Bytes that the rows of its partition from this offset on take in a file, roughly. */

@@ -129,7 +129,7 @@ export class TableReads implements ColdReads {
     this.#turns.set(log, known)
     const turn = Turn.at(known.turns, fromOffset)
     this.#budget.add(turn, round.partitions === 0)
-    round.join(turn, known.reads === null ? 0 : heldBytes(known.reads, fromOffset))
+    round.join(turn, fromOffset, known.reads === null ? 0 : heldBytes(known.reads, fromOffset))
     const table = await this.#files.table(log)
     if (table === null) return []
     const partition = (known.reads = this.#partition(log, table))
