@@ -194,7 +194,7 @@ async function rejoin(settings: Settings, host: Host, { reason, pauses, check, s
       await realEnv.clock.sleep(pauseMs, signal)
       signal.throwIfAborted()
       return await open(settings, host, async store => {
-        await check?.assertFree(store)
+        await check?.assertFree(store, signal)
         signal.throwIfAborted()
         await closePort()
       })

@@ -40,9 +40,9 @@ export class NodeIdCheck {
     this.#last = { nodeId, incarnation }
   }
 
-  /** Rejects with SupersededError if another process has taken the node id, or with StoreError. */
-  async assertFree(store: ObjectStore): Promise<void> {
-    const { state } = await Journal.open(store, realEnv)
+  /** Waits for the store until the signal aborts. Rejects with SupersededError if another process has taken the node id, or with StoreError. */
+  async assertFree(store: ObjectStore, signal: AbortSignal): Promise<void> {
+    const { state } = await Journal.open(store, realEnv, {}, signal)
     for (const { brokerId, incarnation, host } of state.incarnations.values()) {
       const isOwn = this.#hasPassed && host['host'] === hostname() && host['pid'] === String(process.pid)
       if (brokerId === this.#last.nodeId && incarnation > this.#last.incarnation && !isOwn)
