@@ -12,6 +12,8 @@ const SCORE_WAITING = 8
 const SCORE_MAX = 32
 /** A client that sends nothing for so long after an acknowledgement has no queue. A shorter pause may be a stall of its process. */
 const PAUSE_MS = 5000
+/** If the last request of a round has less than this part of the records of its largest, it took all that the client had. */
+const REST_PART = 1 / 4
 
 /** What a client has done while it waited without a break. */
 export interface Spell {
@@ -23,6 +25,8 @@ export interface Spell {
   pacedMs: number
   /** Time from acknowledgements to the last request after each. */
   reactionMs: number
+  /** Rounds in which it had nothing left to send. */
+  emptiedRounds: number
 }
 
 export class Rounds {
@@ -32,6 +36,9 @@ export class Rounds {
   /** The last request of this round; null if it has none. */
   #sentMs: number | null = null
   #pacedMs = 0
+  /** Records of the last and of the largest request of this round. */
+  #lastRecords = 0
+  #mostRecords = 0
 
   /** Null unless the client waits. */
   get spell(): Spell | null {
@@ -41,6 +48,8 @@ export class Rounds {
   /** `hurry` is called if the client waits, and returns for how long the pace delays this request. */
   sent(nowMs: number, records: number, lane: { hurry(): number }): void {
     if (this.#sentMs === null && nowMs - this.#answeredMs > PAUSE_MS) this.#rate(-SCORE_MAX, nowMs)
+    this.#mostRecords = Math.max(records, this.#sentMs === null ? 0 : this.#mostRecords)
+    this.#lastRecords = records
     this.#sentMs = nowMs
     this.#pacedMs = this.#spell === null ? 0 : lane.hurry()
     if (this.#spell !== null) this.#spell.records += records
@@ -52,6 +61,7 @@ export class Rounds {
       if (this.#spell !== null) {
         this.#spell.rounds++
         this.#spell.reactionMs += reactionMs
+        if (this.#lastRecords < this.#mostRecords * REST_PART) this.#spell.emptiedRounds++
         this.#spell.pacedMs += Math.min(this.#pacedMs, nowMs - this.#sentMs)
       }
       this.#rate(reactionMs < Math.max(roundMs * REACTION_PART, Math.min(REACTION_MS, roundMs / 2)) ? 1 : -2, nowMs)
@@ -62,7 +72,7 @@ export class Rounds {
 
   /** Begins to count anew. */
   restartSpell(nowMs: number): void {
-    this.#spell = { sinceMs: nowMs, rounds: 0, records: 0, pacedMs: 0, reactionMs: 0 }
+    this.#spell = { sinceMs: nowMs, rounds: 0, records: 0, pacedMs: 0, reactionMs: 0, emptiedRounds: 0 }
   }
 
   #rate(points: number, nowMs: number): void {

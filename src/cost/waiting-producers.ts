@@ -8,12 +8,13 @@ import { limitOf } from './held-back.ts'
 import type { Limit } from './held-back.ts'
 import type { Providers } from './providers.ts'
 import { Rounds } from './rounds.ts'
+import type { Spell } from './rounds.ts'
 
 export interface Producer {
   readonly clientId: string | null
   readonly clientHost: string
   /** One object for the life of a connection. */
-  readonly clientSoftware: object
+  readonly clientSoftware: { readonly name: string }
 }
 
 export interface HeldBack extends Limit {
@@ -28,6 +29,8 @@ export interface WaitingProducersDeps {
   /** See `LaneWriter.hurry`. */
   readonly lane: { hurry(): number }
   readonly log: { warn(fields: object, message: string): void }
+  /** The software of derived topics and commands. No advice fits them, so they are not reported. */
+  readonly ownSoftware: string
 }
 
 interface Report {
@@ -39,6 +42,8 @@ interface Report {
 const HELD_MS = 60_000
 /** A client that takes more than this part of the time itself is not held back by the broker. */
 const OWN_PART_MAX = 1 / 3
+/** In shorter rounds, a client that sends after each linger of 5 ms, the default of Java and librdkafka, looks as if it waited. */
+const ROUND_MS_MIN = 10
 const SHOWN_MS = 300_000
 const LOG_EVERY_MS = 3_600_000
 /** Clients choose their ids, and each report is a series of a metric. */
@@ -64,14 +69,14 @@ export class WaitingProducers {
 
   /** To be called when they are durable. */
   answered(producer: Producer): void {
-    const { clock, config, providers } = this.#deps
+    const { clock, config, providers, ownSoftware } = this.#deps
     const rounds = this.#rounds.get(producer.clientSoftware)!
     const nowMs = clock.monotonic()
     rounds.answered(nowMs)
     const { spell } = rounds
     if (spell === null || nowMs - spell.sinceMs < HELD_MS) return
     rounds.restartSpell(nowMs)
-    if (spell.reactionMs > (nowMs - spell.sinceMs) * OWN_PART_MAX) return
+    if (producer.clientSoftware.name === ownSoftware || !isAtLimit(spell, nowMs - spell.sinceMs)) return
     const [clientId, host] = [(producer.clientId ?? '').slice(0, ID_LENGTH_MAX), producer.clientHost.replace(/^\//, '')]
     this.#report({ clientId, host, ...limitOf(spell, nowMs - spell.sinceMs, config, providers) }, nowMs)
   }
@@ -98,4 +103,9 @@ export class WaitingProducers {
   #forget(nowMs: number): void {
     for (const [key, { atMs }] of this.#reports) if (nowMs - atMs > SHOWN_MS) this.#reports.delete(key)
   }
+}
+
+/** `ms`: how long the spell has lasted. */
+function isAtLimit({ rounds, emptiedRounds, reactionMs }: Spell, ms: number): boolean {
+  return reactionMs <= ms * OWN_PART_MAX && ms >= rounds * ROUND_MS_MIN && emptiedRounds <= rounds / 2
 }

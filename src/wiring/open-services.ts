@@ -19,6 +19,7 @@ import { QuotaStore } from '../cluster/quota-store.ts'
 import type { Config } from '../config/settings.ts'
 import { noProviders } from '../cost/providers.ts'
 import { WaitingProducers } from '../cost/waiting-producers.ts'
+import { ownSoftware } from '../front/own-software.ts'
 import { watchHeldBack } from '../metrics/cost-gauges.ts'
 import { Coordinators } from './coordinators.ts'
 import { Links } from '../link/links.ts'
@@ -91,7 +92,7 @@ export function startCoordinators(
     peers,
     groups: coordinators.groups,
   })
-  const waitingProducers = new WaitingProducers({ config, providers, clock: env.clock, lane: engine, log })
+  const waitingProducers = new WaitingProducers({ config, providers, clock: env.clock, lane: engine, log, ownSoftware })
   watchHeldBack(metrics, waitingProducers)
   return {
     config: { ...config, 'node.id': engine.lane.brokerId },

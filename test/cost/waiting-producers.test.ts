@@ -5,6 +5,7 @@ import { defaultConfig, presets } from '../../src/config/settings.ts'
 import { writeBudget } from '../../src/cost/budget.ts'
 import { noProviders } from '../../src/cost/providers.ts'
 import { REPORTS_MAX, WaitingProducers } from '../../src/cost/waiting-producers.ts'
+import { ownSoftware } from '../../src/front/own-software.ts'
 import { engineOptions } from '../../src/wiring/engine-options.ts'
 import { LaneWriter } from '../../storage/lane/lane-writer.ts'
 import { SimEnv } from '../simulation/sim-env.ts'
@@ -13,8 +14,8 @@ const HOUR_MS = 3_600_000
 /** What $140 a month pay for on S3 Standard. */
 const WRITES_PER_SECOND = 10.8
 
-/** A lane on a store whose writes take 50 ms on average. */
-function scene(settings = {}) {
+/** A lane on a store whose writes take between `leastMs` and `mostMs`. */
+function scene(settings = {}, [leastMs, mostMs] = [30, 70]) {
   const env = new SimEnv(1)
   const { clock } = env
   const config = defaultConfig({ ...presets.balanced, ...settings })
@@ -22,7 +23,7 @@ function scene(settings = {}) {
   const counts = { writes: 0, records: 0 }
   const store = {
     async putIfAbsent() {
-      await clock.sleep(30 + 40 * env.random())
+      await clock.sleep(leastMs + (mostMs - leastMs) * env.random())
       counts.writes++
       budget?.count({ cause: 'lane', operation: 'putIfAbsent' })
       return { kind: 'created' }
@@ -31,13 +32,14 @@ function scene(settings = {}) {
   const options = engineOptions(config, budget).lane
   const lane = new LaneWriter({ store, env, lane: { brokerId: 1, incarnation: 1 }, firstSeq: 0, options })
   const logged: { clientId: string; advice: string }[] = []
-  const producers = new WaitingProducers({ config, providers: noProviders, clock, lane, log: { warn: fields => logged.push(fields) } })
+  const log = { warn: fields => logged.push(fields) }
+  const producers = new WaitingProducers({ config, providers: noProviders, clock, lane, log, ownSoftware })
   const row = { topicId: env.uuid(), partition: 0, baseOffset: 0, lastOffset: 0, maxTimestamp: 0, recordCount: 1, bytes: Buffer.alloc(70) }
   const connect = (clientId: string) => {
-    const client = { clientId, clientHost: '/10.0.0.1', clientSoftware: {} }
-    return (then = () => {}) => {
+    const client = { clientId, clientHost: '/10.0.0.1', clientSoftware: { name: clientId } }
+    return (then = () => {}, records = 1) => {
       lane.append({ ...row, durable: () => (producers.answered(client), then()), failed: assert.fail })
-      producers.sent(client, 1)
+      producers.sent(client, records)
     }
   }
   let run = 0
@@ -56,6 +58,20 @@ function scene(settings = {}) {
       const [send, ownRun] = [connect(clientId), run]
       const next = () => void (run === ownRun && send(() => (counts.records++, clock.schedule(reactionMs(), next))))
       for (let i = 0; i < window; i++) next()
+    },
+    /** As Java's producer: five requests in flight, each with the records that have come since the last one, and at most 150. */
+    batching: (clientId: string, recordsPerTick: number) => {
+      const send = connect(clientId)
+      let [queued, inFlight] = [0, 0]
+      const tick = () => {
+        for (queued += recordsPerTick; queued > 0 && inFlight < 5; inFlight++) {
+          const records = Math.min(150, queued)
+          queued -= records
+          send(() => inFlight--, records)
+        }
+        clock.schedule(4, tick)
+      }
+      tick()
     },
     /** Ends all clients. */
     rest: async (ms: number) => {
@@ -150,4 +166,27 @@ test('the number of reports has a limit', async () => {
   for (let n = 0; n < 2 * REPORTS_MAX; n++) waiting(1, `client-${n}`)
   await rates(65)
   assert.deepEqual([producers.heldBack().length, logged.length], [REPORTS_MAX, REPORTS_MAX])
+})
+
+test('a client with five in flight is reported only if its requests are full', async () => {
+  const { batching, rates, logged } = scene({ 'lane.interval.ms': 100 })
+  batching('keeps up', 4)
+  batching('falls behind', 40)
+  await rates(130)
+  assert.deepEqual(new Set(logged.map(({ clientId }) => clientId)), new Set(['falls behind']))
+})
+
+test('on a quick store, a client that sends after each linger of 5 ms is not reported', async () => {
+  const { trickle, rates, logged } = scene({ 'cost.budget.dollars': 0, 'lane.interval.ms': 0 }, [3.5, 4.5])
+  trickle(() => 5.5)
+  await rates(62)
+  assert.deepEqual(logged, [])
+})
+
+test('a derived topic or a command gets the reserve, and is not reported', async () => {
+  const { rest, waiting, rates, logged } = scene()
+  await rest(HOUR_MS)
+  waiting(1, ownSoftware)
+  assert.ok((await rates(130)).records > 15)
+  assert.deepEqual(logged, [])
 })

@@ -10,6 +10,7 @@ import { loadConfig } from '../../src/config/load.ts'
 import type { Config } from '../../src/config/settings.ts'
 import { noProviders } from '../../src/cost/providers.ts'
 import { WaitingProducers } from '../../src/cost/waiting-producers.ts'
+import { ownSoftware } from '../../src/front/own-software.ts'
 import { Coordinators } from '../../src/wiring/coordinators.ts'
 import { Loggers } from '../../src/logging/loggers.ts'
 import { Metrics } from '../../src/metrics/metrics.ts'
@@ -191,7 +192,7 @@ export class SimCluster {
       leaders: new Leaders({ journal, bundles: engine.bundles, clock: env.clock, self, isReadOnly: false }),
       producerIds: new ProducerIds(journal, engine.incarnation),
       decompression: new TurnAllowance(env.clock),
-      waitingProducers: new WaitingProducers({ config, providers: noProviders, clock: env.clock, lane: engine, log }),
+      waitingProducers: new WaitingProducers({ config, providers: noProviders, clock: env.clock, lane: engine, log, ownSoftware }),
       peers: this.#peers(env),
     } as unknown as Broker
     engine.shards.send = (to, request) => callShard(services.peers, to, request)
