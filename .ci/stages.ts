@@ -105,7 +105,9 @@ const searches = [
   ...matching('test/{storage/cluster/{balance,heartbeats},config/yaml-settings,simulation/{quiet-topic,wide/wide}}.slow.ts'),
 ]
 /** The slow tests of all folders that have no suite of their own. */
-export const featureTests = matching('test/!(budgets|clients|console|guides|helm|hostile|monitoring|package|releases|simulation)/**/*.slow.ts')
+export const featureTests = matching(
+  'test/!(budgets|clients|console|guides|helm|hostile|monitoring|package|releases|simulation)/**/*.slow.ts',
+)
 const longDerived = matching('test/derive/{cluster,commands,idle}.slow.ts')
 const slowTests = featureTests.filter(file => ![priorityTests, longDerived, searches, shortReaders, longReaders].flat().includes(file))
 

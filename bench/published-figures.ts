@@ -46,12 +46,7 @@ const bucket: Groups = {
 const bills: Groups = Object.fromEntries(
   recipes.map(({ name, title }) => [
     title,
-    onS3(
-      name,
-      ['with that load, $ a month', 'dollars'],
-      ['without any record, $ a month', 'idleDollars'],
-      ['until acknowledged, p50 in ms', 'p50Ms'],
-    ),
+    onS3(name, ['with that load, $ a month', 'dollars'], ['without any record, $ a month', 'idleDollars']),
   ]),
 )
 

@@ -6,7 +6,6 @@ import { monthSeconds } from '../src/cost/bill.ts'
 import { storePrices } from '../src/cost/prices.ts'
 import { Bucket } from '../test/budgets/bucket.ts'
 import { commit, createTopics, send, upTo } from '../test/budgets/clients.ts'
-import { median } from './stats.ts'
 import type { Numbers } from './stats.ts'
 
 const MINUTE_MS = 60_000
@@ -19,7 +18,6 @@ const [profile = 'balanced', brokers = '3', seed = '1'] = process.argv.slice(2)
 const bucket = new Bucket({ profile, seed: Number(seed) })
 const { env } = bucket
 let phase: 'load' | 'idle' | 'over' = 'load'
-let produceMs: number[] = []
 
 /** Begins the task at random times while the phase is one of these, without waiting for it. */
 async function repeat(everyMs: number, phases: readonly string[], task: () => Promise<void>): Promise<void> {
@@ -45,9 +43,7 @@ async function run(): Promise<Numbers> {
   const producers = topics.map((topic, n) => {
     const { everyMs, records } = n < BUSY.topics ? BUSY : QUIET
     return repeat(everyMs, ['load'], async () => {
-      const sentMs = env.nowMs
       await send(bucket, [topic], 1, records)
-      produceMs.push(env.nowMs - sentMs)
       sends[n]!++
     })
   })
@@ -56,16 +52,14 @@ async function run(): Promise<Numbers> {
   )
   // Until then, quiet topics are flushed more often.
   await env.clock.sleep(10 * MINUTE_MS)
-  produceMs = []
   const dollars = await dollarsOf(5)
-  const p50Ms = median(produceMs)
   phase = 'idle'
   await env.clock.sleep(7 * MINUTE_MS)
   const idleDollars = await dollarsOf(5)
   phase = 'over'
   await Promise.all([...producers, ...groups])
   await bucket.cluster.end()
-  return { dollars, idleDollars, p50Ms }
+  return { dollars, idleDollars }
 }
 
 console.log(JSON.stringify(await bucket.run(run)))

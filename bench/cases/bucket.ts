@@ -118,7 +118,7 @@ function billCase({ name, title, profile, brokers }: (typeof recipes)[number]): 
     ...common,
     name,
     about: `${title}, in virtual time: 50 topics, 300 records a second and 20 groups, and the same without records`,
-    columns: [dollars, named(dollars, 'idleDollars', 'without records'), named(p50, p50.key, 'produce, p50')],
+    columns: [dollars, named(dollars, 'idleDollars', 'without records')],
     async run() {
       const command = [join(import.meta.dirname, '../small-cluster.ts'), profile, brokers, ++seed]
       return JSON.parse(await runToEnd(process.execPath, command.map(String), limit)) as Numbers
