@@ -36,7 +36,7 @@ export class LogOutput {
   }
 
   /** Blocks while a reader may still take the lines that wait. Only for a process that exits. */
-  finish(): void {
+  #finish(): void {
     const untilMs = performance.now() + EXIT_WAIT_MS
     while (this.#flush() === 'EAGAIN' && performance.now() < untilMs) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5)
   }
@@ -60,9 +60,13 @@ export class LogOutput {
     return this.#queue.length > 0 ? this.#flush() : null
   }
 
+  /** The process has a listener only while lines wait, because it may be that of another program. */
   #retryLater(): void {
+    const finish = (): void => this.#finish()
+    process.once('exit', finish)
     this.#isRetryDue = true
     setTimeout(() => {
+      process.off('exit', finish)
       this.#isRetryDue = false
       this.#flush()
     }, RETRY_MS).unref()
@@ -73,10 +77,7 @@ let standard: LogOutput | null = null
 
 /** The standard output, which all loggers of the process share. */
 export function standardOutput(): LogOutput {
-  if (standard !== null) return standard
-  const output = (standard = new LogOutput(nonBlockingStdout()))
-  process.once('exit', () => output.finish())
-  return output
+  return (standard ??= new LogOutput(nonBlockingStdout()))
 }
 
 export function droppedLogLines(): number {
