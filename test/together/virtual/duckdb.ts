@@ -132,8 +132,11 @@ duckdb.DuckDBInstance.create = async (path, options) => {
   await run("ATTACH ':memory:' AS child; USE child")
   connection.run = (sql, ...rest) => run(sql.startsWith('SET allowed_') ? 'SELECT 1' : sql, ...rest)
   onOpened(async () => {
-    await run('USE memory; DETACH child')
+    // A child that is killed while it waits for bytes has an open transaction, which ends with its connection.
     connection.closeSync()
+    const other = await instance.connect()
+    await other.run('DETACH child')
+    other.closeSync()
     idle.get(kind)!.push(instance)
   })
   return { connect: () => Promise.resolve(connection) } as DuckDBInstance
