@@ -27,7 +27,7 @@ const MOVES_MAX = 500
  */
 const HOPS_MAX = { rack: 8, assignment: 128 }
 
-/** Gives a bundle to the home of a packed cluster if it belongs there, and otherwise as `spread`. */
+/** Assigns a bundle to the home of a packed cluster if it belongs there, and otherwise as `spread`. */
 export function place(loads: Loads, bundle: BundleLoad, from?: BrokerLoad): BrokerLoad | undefined {
   const home = loads.homeOf(bundle)
   if (home === undefined) return spread(loads, bundle, from)
@@ -35,7 +35,7 @@ export function place(loads: Loads, bundle: BundleLoad, from?: BrokerLoad): Brok
   return home
 }
 
-/** Gives a bundle to the least loaded broker that may lead it. Returns undefined if there is none. */
+/** Assigns a bundle to the least loaded broker that may lead it. Returns undefined if there is none. */
 export function spread(loads: Loads, bundle: BundleLoad, from?: BrokerLoad): BrokerLoad | undefined {
   const to = least(loads.allowed(bundle), isOneOfCoordinators(bundle) ? 'slots' : bundle.traffic >= BUSY_BUNDLE ? 'traffic' : 'partitions')
   if (to !== undefined) loads.shift(bundle, from, to)
