@@ -112,7 +112,9 @@ export class BatchBuilder {
   /** The batch, with space for the header in front. */
   #bytes: Uint8Array
   #view: DataView
-  readonly #copier = new RangeCopier()
+  /** One for each part of a record, because each comes from another array. */
+  readonly #keys = new RangeCopier()
+  readonly #values = new RangeCopier()
   #length = BATCH_HEADER_SIZE
   /** Encoded headers of the record to come. */
   #headers: Uint8Array = EMPTY
@@ -144,6 +146,11 @@ export class BatchBuilder {
   /** Bytes of the batch so far, before compression, header included. */
   get sizeSoFar(): number {
     return this.#length
+  }
+
+  /** Bytes of memory that it holds for a batch. */
+  get capacity(): number {
+    return this.#bytes.length
   }
 
   get recordCount(): number {
@@ -216,9 +223,9 @@ export class BatchBuilder {
     at = writeVarlong(bytes, at, timestampDelta)
     at = writeVarint(bytes, at, offsetDelta)
     at = writeVarint(bytes, at, keyLength)
-    if (key !== null) at = this.#copy(at, key, keyStart, keyEnd)
+    if (key !== null) at = this.#copy(this.#keys, at, key, keyStart, keyEnd)
     at = writeVarint(bytes, at, valueLength)
-    if (value !== null) at = this.#copy(at, value, valueStart, valueEnd)
+    if (value !== null) at = this.#copy(this.#values, at, value, valueStart, valueEnd)
     at = writeVarint(bytes, at, this.#headerCount)
     if (this.#headersLength > 0) {
       at = copy(bytes, at, this.#headers, 0, this.#headersLength)
@@ -263,9 +270,9 @@ export class BatchBuilder {
       at = writeVarint(bytes, at, timestampDelta)
       at = writeVarint(bytes, at, offsetDelta)
       at = writeVarint(bytes, at, keyLength)
-      if (keyLength > 0) at = this.#copy(at, keyBytes, keyStart, keyStart + keyLength)
+      if (keyLength > 0) at = this.#copy(this.#keys, at, keyBytes, keyStart, keyStart + keyLength)
       at = writeVarint(bytes, at, valueLength)
-      at = this.#copy(at, valueBytes, valueStart, valueStart + valueLength)
+      at = this.#copy(this.#values, at, valueBytes, valueStart, valueStart + valueLength)
       bytes[at++] = 0
       this.#length = at
     }
@@ -310,18 +317,25 @@ export class BatchBuilder {
    * is unused, and the builder takes a new one.
    */
   handOver(): Uint8Array {
-    return this.#finish(this.#lastOffsetDelta, this.#length >= this.#bytes.length * HANDED_OVER_PART)
+    const isFull = this.#length >= this.#bytes.length * HANDED_OVER_PART
+    const batch = this.#finish(this.#lastOffsetDelta, isFull)
+    if (batch.buffer === this.#bytes.buffer) this.#own(EMPTY)
+    return batch
   }
 
-  #finish(lastOffsetDelta: number, withBuffer: boolean): Uint8Array {
+  /** As `finish`, but without a copy if the batch is not compressed. The next append overwrites the batch. */
+  finishInPlace(): Uint8Array {
+    return this.#finish(this.#lastOffsetDelta, true)
+  }
+
+  #finish(lastOffsetDelta: number, isInPlace: boolean): Uint8Array {
     const options = this.#options
     const codec = options.codec ?? CODEC_NONE
     const timestampType = options.timestampType ?? CREATE_TIME
     if (lastOffsetDelta < this.#lastOffsetDelta) throw new RangeError(`last offset delta ${lastOffsetDelta} before the last record's`)
     let batch: Uint8Array
     if (codec === CODEC_NONE) {
-      batch = withBuffer ? this.#bytes.subarray(0, this.#length) : this.#bytes.slice(0, this.#length)
-      if (withBuffer) this.#own(EMPTY)
+      batch = isInPlace ? this.#bytes.subarray(0, this.#length) : this.#bytes.slice(0, this.#length)
     } else {
       const level = options.compressionLevel
       const records = compress(codec, this.#bytes.subarray(BATCH_HEADER_SIZE, this.#length), level === undefined ? {} : { level })
@@ -343,8 +357,8 @@ export class BatchBuilder {
     return batch
   }
 
-  #copy(at: number, source: Uint8Array, start: number, end: number): number {
-    this.#copier.copy(this.#bytes, this.#view, at, source, start, end - start)
+  #copy(copier: RangeCopier, at: number, source: Uint8Array, start: number, end: number): number {
+    copier.copy(this.#bytes, this.#view, at, source, start, end - start)
     return at + end - start
   }
 

@@ -2,11 +2,12 @@
  * The broker's side of a *step* of a derived topic, which runs its query over some records of a source. It finds the schemas of the
  * records, and passes them with the records to the DuckDB child process of an SQL job.
  */
-import { readFile, writeFile } from 'node:fs/promises'
+import { open, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { serialize } from 'node:v8'
 import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
 import { timestampMsMax } from '../../../storage/limits.ts'
+import { writeFully } from '../../../storage/objects/file-calls.ts'
 import type { TopicLogConfig } from '../../../storage/partition/types.ts'
 import type { Job } from '../job.ts'
 import type { Config } from '../../config/settings.ts'
@@ -41,13 +42,14 @@ export class Evaluator {
 
   /** The parts must ascend by partition. Rejects with the errors of `run`, or if the schema registry does not answer. */
   async evaluate(fetched: readonly FetchedPart[], limits: StepLimits, run: RunJob): Promise<Evaluated> {
-    const bytes = Buffer.concat(fetched.flatMap(({ batches }) => batches))
+    const input = fetched.flatMap(({ batches }) => batches)
     const parts = fetched.map(({ batches, ...part }) => ({ ...part, bytes: batches.reduce((sum, { length }) => sum + length, 0) }))
     const files = { input: 'step input', output: 'step output' }
     for (await this.schemas.begin(); ;) {
       const options = serialize(this.schemas.options).toString('base64')
       const { wanted, output, ...result } = await run(async job => {
-        await writeFile(join(job.folder, files.input), bytes)
+        const file = await open(join(job.folder, files.input), 'w')
+        await writeFully(file.fd, input).finally(() => file.close())
         const answer = await job.derive('evaluate', { ...this.#fixed, ...limits, ...files, parts, options })
         return { ...answer, output: answer.batches.length === 0 ? null : await readFile(join(job.folder, files.output)) }
       })

@@ -23,7 +23,6 @@ import type { Column } from '../../fields/columns.ts'
 import { identifier, literal } from '../../sql-text.ts'
 import { isNanos, nanosOf, timeText } from './nanoseconds.ts'
 import { leafTypeOf, relationOf, tableFields } from './relations.ts'
-import type { Row } from './run-rows.ts'
 import type { StepRecords } from './step-records.ts'
 import { nextFile, typeWhole } from './typed-records.ts'
 import type { Typing } from './typed-records.ts'
@@ -42,11 +41,11 @@ export interface Documents {
 const number = foundNumber()
 const header: Span = { start: -1, end: -1 }
 
-/** Finds the documents of a step. It prints only records that yield one of `rows`, and none at all if `copies` is empty. */
+/** Finds the documents of a step. `rowCounts` is by record. It prints only records that yield rows, and none if `copies` is empty. */
 export async function documentsOf(
   connection: DuckDBConnection,
   records: StepRecords,
-  rows: readonly Row[],
+  rowCounts: Int32Array,
   copies: readonly Copy[],
   options: Typing['options'],
 ): Promise<Documents> {
@@ -54,14 +53,12 @@ export async function documentsOf(
   const [printed, failed] = [new Map<number, Uint8Array>(), new Map<number, AsBytesReason | { readonly field: string }>()]
   const bySchema = new Map<string, number[]>()
   const envelopes = new Map<string, boolean>()
-  let next = 0
   records.forEach((record, row) => {
     if (row >= records.count) return false
-    while (next < rows.length && rows[next]![0] < row) next++
     const found = record.valueStart < 0 ? -1 : locate(record, options, envelopes)
     ends[row] = typeof found === 'object' ? found[1] : record.valueEnd
     if (typeof found !== 'string') starts[row] = typeof found === 'object' ? found[0] : found
-    else if (copies.length > 0 && rows[next]?.[0] === row) (bySchema.get(found) ?? bySchema.set(found, []).get(found)!).push(row)
+    else if (copies.length > 0 && rowCounts[row]! > 0) (bySchema.get(found) ?? bySchema.set(found, []).get(found)!).push(row)
     return true
   })
   const wanted = new Set<SchemaRef>()
@@ -110,10 +107,11 @@ function locate(
       ? subject !== undefined && skipSpace(bytes, skipValue(bytes, open, end, number, 0), end) !== end
       : typeof schemas?.byRef.get(ref) !== 'string' || schemas.connect?.has(ref) === true
   if (hasSchema || open >= end || bytes[open] !== braceOpen) return String(ref)
-  const [schema, payload] = placesOf(bytes, open, end) ?? []
-  if (schema === undefined) return open
+  const places = placesOf(bytes, open, end)
+  if (places === null) return open
+  const [schema, payload] = places
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, end).toString('utf8', ...schema)
-  if (text === 'null' && bytes[payload![0]] === braceOpen) return payload!
+  if (text === 'null' && bytes[payload[0]] === braceOpen) return payload
   if (!envelopes.has(text)) envelopes.set(text, text === 'null' || declarationOf(jsonOrUndefined(text), [], '', 0) !== null)
   return envelopes.get(text)! ? `envelope ${text}` : open
 }

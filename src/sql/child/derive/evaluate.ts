@@ -1,5 +1,5 @@
 /** Runs one step of a derived topic: applies its query to some batches of a source, and encodes the resulting rows as batches. */
-import { readFileSync, writeFileSync } from 'node:fs'
+import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { deserialize } from 'node:v8'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import type { RecordCursor } from '../../../../protocol/records/record.ts'
@@ -15,8 +15,9 @@ import { groupsOf, relationWith } from './readings.ts'
 import type { Readings } from './readings.ts'
 import { over, relationOf } from './relations.ts'
 import { RowBatches } from './row-batches.ts'
+import { RowsByRecord } from './rows.ts'
 import { runRows } from './run-rows.ts'
-import type { Row } from './run-rows.ts'
+import { StepMemory } from './step-memory.ts'
 import { StepRecords } from './step-records.ts'
 import { nextFile, typeRecords } from './typed-records.ts'
 import type { Typing } from './typed-records.ts'
@@ -26,7 +27,7 @@ type Fault = Omit<Failure, 'partition' | 'offset'>
 
 /** The result of the query for a step. Records are identified by their row numbers in the step. */
 interface Outcome {
-  readonly rows: Row[]
+  readonly rows: RowsByRecord
   readonly faults: Map<number, Fault>
   /** The records before this row number are done. */
   end: number
@@ -43,7 +44,7 @@ interface Variant {
 /** A step with many failures ends early after this time, so that other topics get their turn. */
 const SEARCH_MS = 500
 const [TRIAL_MS, EXPLAINED_MAX] = [10_000, 100]
-/** Limit on the output batches of a step. It is above the limit in `runRows`, which does not count tombstones and headers. */
+/** Limit on the output batches of a step. It is above the limit of `Rows`, which does not count tombstones and headers. */
 const OUTPUT_BYTES_MAX = 32 * 1024 * 1024
 const nothing: StepResult = {
   wanted: [],
@@ -57,7 +58,16 @@ const nothing: StepResult = {
 }
 
 export async function evaluate(connection: DuckDBConnection, step: DerivationStep): Promise<StepResult> {
-  const records = new StepRecords(readFileSync(step.input), step.parts, step.recordsMax)
+  const output = openSync(step.output, 'w')
+  try {
+    return await StepMemory.lend(memory => evaluateInto(output, connection, step, memory))
+  } finally {
+    closeSync(output)
+  }
+}
+
+async function evaluateInto(output: number, connection: DuckDBConnection, step: DerivationStep, memory: StepMemory): Promise<StepResult> {
+  const records = new StepRecords(memory.read(step.input), step.parts, step.recordsMax)
   const options = deserialize(Buffer.from(step.options, 'base64')) as Typing['options']
   const shape = step.plan.sources[step.source]!
   const outcome = await outcomeOf(connection, step, options, records)
@@ -65,14 +75,16 @@ export async function evaluate(connection: DuckDBConnection, step: DerivationSte
   const documents =
     (shape.copies ?? shape.stars ?? shape.bare) === undefined
       ? null
-      : await documentsOf(connection, records, outcome.rows, shape.copies ?? [], options)
+      : await documentsOf(connection, records, outcome.rows.counts, shape.copies ?? [], options)
   if (documents !== null && documents.wanted.length > 0) return { ...nothing, wanted: documents.wanted }
   const copier = new FieldCopier(step.plan, shape)
-  const batches = new RowBatches(step, copier)
+  const batches = new RowBatches(step, copier, memory, batch => writeFileSync(output, batch))
   /** Passes the document of a record to the copier. */
   const read = ({ bytes }: RecordCursor, row: number, hasRows: boolean): Fault | undefined => {
-    const [failed, printed, start] = [documents!.failed.get(row), documents!.printed.get(row), documents!.starts[row]!]
+    const failed = documents!.failed.get(row)
     if (failed !== undefined) return typeof failed === 'string' ? unreadFault(failed, step.explains) : { kind: 'type', ...failed }
+    const printed = documents!.printed.get(row)
+    const start = documents!.starts[row]!
     const isRead =
       printed === undefined
         ? start >= 0 && copier.read(bytes, start, documents!.ends[row]!, hasRows)
@@ -81,22 +93,21 @@ export async function evaluate(connection: DuckDBConnection, step: DerivationSte
   }
   const failures: Failure[] = []
   let result: StepResult = { ...nothing, failures }
-  let [at, done, inARow] = [0, 0, step.failuresBefore]
+  let [done, inARow] = [0, step.failuresBefore]
   records.forEach((record, row, partition) => {
     const isBeyond = row >= outcome.end || batches.bytes > OUTPUT_BYTES_MAX
-    const first = at
-    while (outcome.rows[at]?.[0] === row) at++
+    const hasRows = !isBeyond && outcome.rows.counts[row]! > 0
     if (batches.deletes(record)) outcome.faults.delete(row)
     // A record that yields no row is read only so that the copier can report its field names (`notes`). One such record per step is enough.
-    const isCopied = at > first && shape.copies !== undefined
+    const isCopied = hasRows && shape.copies !== undefined
     const isRead =
       documents !== null &&
       !isBeyond &&
       record.valueStart >= 0 &&
-      ((at > first && shape.stars !== undefined) || isCopied || row === records.count - 1)
-    const unread = isRead ? read(record, row, at > first) : undefined
+      ((hasRows && shape.stars !== undefined) || isCopied || row === records.count - 1)
+    const unread = isRead ? read(record, row, hasRows) : undefined
     if (unread !== undefined && isCopied) outcome.faults.set(row, unread)
-    const kind = isBeyond || outcome.faults.has(row) ? null : batches.add(record, partition, outcome.rows.slice(first, at))
+    const kind = isBeyond || outcome.faults.has(row) ? null : batches.add(record, partition, outcome.rows, row)
     const fault = isBeyond ? undefined : kind === null ? outcome.faults.get(row) : { kind }
     const failure = fault && { partition, offset: record.offset, ...fault }
     if (isBeyond || (failure !== undefined && inARow >= step.failuresMax)) {
@@ -108,15 +119,7 @@ export async function evaluate(connection: DuckDBConnection, step: DerivationSte
     done++
     return true
   })
-  const finished = batches.finish()
-  writeFileSync(step.output, Buffer.concat(finished.map(([, batch]) => batch)))
-  return {
-    ...result,
-    records: done,
-    failuresInARow: inARow,
-    notes: copier.notes,
-    batches: finished.map(([partition, { length }]) => [partition, length]),
-  }
+  return { ...result, records: done, failuresInARow: inARow, notes: copier.notes, batches: batches.finish() }
 }
 
 async function outcomeOf(
@@ -125,8 +128,11 @@ async function outcomeOf(
   options: Typing['options'],
   records: StepRecords,
 ): Promise<Outcome | { readonly wanted: readonly SchemaRef[] }> {
-  const outcome: Outcome = { rows: [], faults: new Map(), end: records.count }
-  if (plan.onlyCopies) return { ...outcome, rows: Array.from({ length: records.count }, (_, row) => [row, null, null, null, null]) }
+  const outcome: Outcome = { rows: new RowsByRecord(records.count), faults: new Map(), end: records.count }
+  if (plan.onlyCopies) {
+    outcome.rows.counts.fill(1)
+    return outcome
+  }
   const empty = plan.sources.map((shape, index) => (index === source ? '' : relationWith(shape, null)))
   const overSource = (relation: string, statement: string): string => over(empty.with(source, relation), statement)
   const query = { shape: plan.sources[source]!, over: (relation: string): string => overSource(relation, plan.statement) }
@@ -174,10 +180,7 @@ async function outcomeOf(
       untilMs,
       explained: explains ? EXPLAINED_MAX : 0,
     })
-    for (const row of run.rows) {
-      row[0] = rows[row[0]]!
-      outcome.rows.push(row)
-    }
+    outcome.rows.add(run.rows, rows)
     for (const [at, detail] of run.errors)
       outcome.faults.set(
         rows[at]!,
@@ -185,7 +188,6 @@ async function outcomeOf(
       )
     outcome.end = Math.min(outcome.end, rows[run.end] ?? Infinity)
   }
-  if (variants.length > 1) outcome.rows.sort(([a], [b]) => a - b)
   return outcome
 }
 

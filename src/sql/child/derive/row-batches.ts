@@ -5,23 +5,55 @@ import { codecNumber } from '../../../../protocol/records/compression.ts'
 import { BatchBuilder } from '../../../../protocol/records/encoder.ts'
 import type { RecordCursor, RecordHeader } from '../../../../protocol/records/record.ts'
 import { partitionOfKey } from '../../../../storage/parquet/foreign/partitioner.ts'
+import { PrintedBytes } from '../../../../storage/values/printed-bytes.ts'
 import { hasBytes, idHeaders } from '../../../../storage/values/schema/schema-ids.ts'
-import type { DerivationStep } from '../../derive/calls.ts'
+import type { DerivationStep, StepResult } from '../../derive/calls.ts'
 import { originHeader, originPrefix } from '../../derive/origin.ts'
 import type { FailureKind } from '../../derive/origin.ts'
 import { keepsPartitions, separator } from '../../derive/plan.ts'
 import type { FieldCopier } from './field-copier.ts'
-import { BYTES_MAX } from './run-rows.ts'
-import type { Row } from './run-rows.ts'
+import { BYTES_MAX } from './rows.ts'
+import type { Rows, RowsByRecord } from './rows.ts'
+import type { StepMemory } from './step-memory.ts'
+import type { StringColumn } from './string-column.ts'
 
-interface Derived {
-  readonly key: Uint8Array | null
-  readonly value: Uint8Array | null
-  readonly timestamp: number
+/** A key or a value: the range of some bytes, or null. */
+class Part {
+  bytes: Uint8Array | null = null
+  start = 0
+  end = 0
+
+  get length(): number {
+    return this.end - this.start
+  }
+
+  get view(): Uint8Array | null {
+    return this.bytes?.subarray(this.start, this.end) ?? null
+  }
+
+  set(bytes: Uint8Array | null, start = 0, end = 0): void {
+    this.bytes = bytes
+    this.start = start
+    this.end = end
+  }
+
+  setFrom(column: StringColumn, row: number): void {
+    if (column.isNull(row)) this.set(null)
+    else this.set(column.bytes, column.startOf(row), column.endOf(row))
+  }
+}
+
+/** A row as a record. The objects are used again for the rows of the next source record. */
+class Derived {
+  readonly key = new Part()
+  readonly value = new Part()
+  timestamp = NaN
   /** Null if the row keeps the headers of the source record. */
-  readonly headers: readonly RecordHeader[] | null
+  headers: readonly RecordHeader[] | null = null
   /** An upper bound on its size in a batch. */
-  readonly bytes: number
+  bytes = 0
+  /** Set if the row is so large that it has been encoded as a batch of its own. */
+  batch: Uint8Array | null = null
 }
 
 const BATCH_BYTES = 1024 * 1024
@@ -29,7 +61,10 @@ const BATCH_BYTES = 1024 * 1024
 const RECORD_OVERHEAD = 110
 const HEADER_OVERHEAD = 10
 const ORIGIN = Buffer.from(originHeader)
-const NO_ROW: Row = [0, null, null, null, null]
+/** Stands for the row of a record that has none, and becomes a tombstone. */
+const NO_ROW = -1
+/** Three letters in lower case, as one number. */
+const [NAN, INF] = ['nan', 'inf'].map(word => Buffer.from(word).readUIntBE(0, 3))
 
 export class RowBatches {
   readonly #step: DerivationStep
@@ -37,7 +72,12 @@ export class RowBatches {
   /** A first guess of the size of a batch. */
   readonly #capacity: number
   readonly #open = new Map<number, BatchBuilder>()
-  readonly #done: [partition: number, batch: Uint8Array][] = []
+  readonly #memory: StepMemory
+  readonly #write: (batch: Uint8Array) => void
+  readonly #written: [partition: number, bytes: number][] = []
+  readonly #derived: Derived[] = []
+  /** The values that the copier has made for the current record. */
+  readonly #values = new PrintedBytes(1024)
   readonly #origin = Buffer.alloc(64)
   #originPartition = -1
   #originStart = 0
@@ -46,31 +86,34 @@ export class RowBatches {
 
   /**
    * `copier` builds values from the fields that the query only passes on. Before `add` is called for a record that has rows, the copier
-   * must have read that record's JSON document.
+   * must have read that record's JSON document. `write` gets each batch, which is valid only during that call.
    */
-  constructor(step: DerivationStep, copier: FieldCopier) {
+  constructor(step: DerivationStep, copier: FieldCopier, memory: StepMemory, write: (batch: Uint8Array) => void) {
+    this.#memory = memory
+    this.#write = write
     this.#step = step
     this.#copier = copier
     const bytes = step.parts.reduce((sum, part) => sum + part.bytes, BATCH_HEADER_SIZE * step.target.partitions)
     this.#capacity = Math.min(BATCH_BYTES, Math.ceil(bytes / step.target.partitions))
   }
 
-  /** Adds all rows of a record, or else none and returns why. */
-  add(record: RecordCursor, partition: number, rows: readonly Row[]): FailureKind | null {
+  /** Adds all rows of a record, or else none and returns why. `number` is that of the record in the step. */
+  add(record: RecordCursor, partition: number, all: RowsByRecord, number: number): FailureKind | null {
     // If the query returns no row for a record, its key must leave the derived topic: a tombstone is written.
-    const leaves = rows.length === 0 && this.#keepsKeyOf(record)
-    const all: (Derived & { batch?: Uint8Array })[] = []
+    const leaves = all.counts[number] === 0 && this.#keepsKeyOf(record)
+    const count = leaves ? 1 : all.counts[number]!
     let bytes = 0
-    for (const row of leaves ? [NO_ROW] : rows) {
-      const derived = this.#derived(record, row)
-      if (typeof derived === 'string') return derived
-      if ((bytes += derived.bytes) > BYTES_MAX && rows.length > 1) return 'size'
-      const batch =
-        BATCH_HEADER_SIZE + derived.bytes > this.#step.target.batchBytesMax ? this.#alone(derived, record, partition) : undefined
-      if (batch === null) return 'size'
-      all.push(batch === undefined ? derived : { ...derived, batch })
+    this.#values.used = 0
+    for (let at = 0; at < count; at++) {
+      const derived = (this.#derived[at] ??= new Derived())
+      const failure = this.#fill(derived, record, all.rowsOf(number), leaves ? NO_ROW : all.firsts[number]! + at)
+      if (failure !== null) return failure
+      if ((bytes += derived.bytes) > BYTES_MAX && count > 1) return 'size'
+      const isLarge = BATCH_HEADER_SIZE + derived.bytes > this.#step.target.batchBytesMax
+      derived.batch = isLarge ? this.#alone(derived, record, partition) : null
+      if (isLarge && derived.batch === null) return 'size'
     }
-    for (const derived of all) this.#append(derived, record, partition, derived.batch)
+    for (let at = 0; at < count; at++) this.#append(this.#derived[at]!, record, partition)
     return null
   }
 
@@ -84,29 +127,50 @@ export class RowBatches {
     return (target.isCompacted || plan.passesDeletes === true) && !plan.sets.key && record.keyStart >= 0
   }
 
-  /** Returns all batches. Those of one partition are in order. */
-  finish(): readonly (readonly [partition: number, batch: Uint8Array])[] {
-    for (const [partition, builder] of this.#open) if (builder.recordCount > 0) this.#done.push([partition, builder.finish()])
-    return this.#done
+  /** Writes the last batches, and lists all that were written. Those of one partition are in order. */
+  finish(): StepResult['batches'] {
+    for (const [partition, builder] of this.#open) if (builder.recordCount > 0) this.#emit(partition, builder.finishInPlace())
+    return this.#written
   }
 
-  #derived(record: RecordCursor, row: Row): Derived | FailureKind {
+  #emit(partition: number, batch: Uint8Array): void {
+    this.#write(batch)
+    this.#written.push([partition, batch.length])
+  }
+
+  #fill(derived: Derived, record: RecordCursor, rows: Rows, row: number): FailureKind | null {
     const { plan, target } = this.#step
-    const isTombstone = record.valueStart < 0 || row === NO_ROW
-    if ((!isTombstone && isBadJson(row[1])) || isBadJson(row[2])) return 'json'
-    const value = isTombstone ? null : this.#copier.copies ? this.#copier.valueOf(row[1] as string | null) : bytesOf(row[1])
-    const key = plan.sets.key ? bytesOf(row[2]) : record.keyStart < 0 ? null : record.bytes.subarray(record.keyStart, record.keyEnd)
-    if (key === null && target.isCompacted) return 'key'
-    const timestamp = row[3] === null ? record.timestamp : Number(row[3])
-    const isAbsent = row[3] === null && timestamp === -1
+    const { key, value } = derived
+    if (record.valueStart < 0 || row === NO_ROW) value.set(null)
+    else {
+      value.setFrom(rows.values, row)
+      if (rows.values.isText && isBadJson(value)) return 'json'
+      if (this.#copier.copies) this.#copy(value)
+    }
+    if (plan.sets.key) key.setFrom(rows.keys, row)
+    else if (record.keyStart < 0) key.set(null)
+    else key.set(record.bytes, record.keyStart, record.keyEnd)
+    if (rows.keys.isText && isBadJson(key)) return 'json'
+    if (key.bytes === null && target.isCompacted) return 'key'
+    const time = plan.sets.timestamp && row !== NO_ROW ? rows.timestamps[row]! : null
+    const timestamp = (derived.timestamp = time === null ? record.timestamp : Number(time))
+    const isAbsent = time === null && timestamp === -1
     if (!isAbsent && !(timestamp >= target.timestampsMs[0] && timestamp <= target.timestampsMs[1])) return 'timestamp'
     // The tombstone for a record that the query has filtered out does not get that record's headers.
-    const headers = plan.sets.headers || (row === NO_ROW && record.valueStart >= 0) ? headersOf(row[4]) : null
+    derived.headers = plan.sets.headers || (row === NO_ROW && record.valueStart >= 0) ? headersOf(rows.headers[row] ?? null) : null
     const headerBytes =
-      headers?.reduce((sum, one) => sum + HEADER_OVERHEAD + one.key.length + (one.value?.length ?? 0), 0) ??
+      derived.headers?.reduce((sum, one) => sum + HEADER_OVERHEAD + one.key.length + (one.value?.length ?? 0), 0) ??
       record.recordEnd - record.headersStart
-    const bytes = RECORD_OVERHEAD + (key?.length ?? 0) + (value?.length ?? 0) + headerBytes
-    return { key, value, timestamp, headers, bytes }
+    derived.bytes = RECORD_OVERHEAD + key.length + value.length + headerBytes
+    return null
+  }
+
+  /** Replaces the computed fields of a row with its whole value. */
+  #copy(value: Part): void {
+    const out = this.#values
+    const start = out.used
+    if (this.#copier.print(out, value.bytes, value.start, value.end)) value.set(out.bytes, start, out.used)
+    else value.set(null)
   }
 
   /**
@@ -123,30 +187,31 @@ export class RowBatches {
     return null
   }
 
-  /** `batch` is set if `#alone` has already encoded the row. */
-  #append(derived: Derived, record: RecordCursor, sourcePartition: number, batch: Uint8Array | undefined): void {
+  #append(derived: Derived, record: RecordCursor, sourcePartition: number): void {
     const { plan, target } = this.#step
-    const { key, bytes } = derived
-    const partition = key === null || keepsPartitions(plan) ? sourcePartition % target.partitions : partitionOfKey(key, target.partitions)
+    const { key, bytes, batch } = derived
+    const partition =
+      key.bytes === null || keepsPartitions(plan) ? sourcePartition % target.partitions : partitionOfKey(key.view!, target.partitions)
     let builder = this.#open.get(partition)
-    if (builder === undefined) this.#open.set(partition, (builder = new BatchBuilder({ baseOffset: 0 }, this.#capacity)))
+    if (builder === undefined) this.#open.set(partition, (builder = this.#memory.builder(this.#capacity)))
     else if (builder.recordCount > 0 && builder.sizeSoFar + bytes > Math.min(BATCH_BYTES, target.batchBytesMax)) {
-      this.#done.push([partition, builder.finish()])
+      this.#emit(partition, builder.finishInPlace())
       builder.reset({ baseOffset: 0 })
     }
-    if (batch === undefined) this.#addTo(builder, derived, record, sourcePartition)
-    else this.#done.push([partition, batch])
+    if (batch === null) this.#addTo(builder, derived, record, sourcePartition)
+    else this.#emit(partition, batch)
     this.bytes += bytes
   }
 
   #addTo(builder: BatchBuilder, derived: Derived, record: RecordCursor, sourcePartition: number): void {
-    const [{ key, value, timestamp }, { sourceId }] = [derived, this.#step]
+    const { key, value, timestamp } = derived
+    const { sourceId } = this.#step
     addHeaders(builder, derived, record)
     if (sourcePartition !== this.#originPartition) this.#originStart = this.#origin.write(originPrefix(sourceId, sourcePartition), 'latin1')
     this.#originPartition = sourcePartition
     const originEnd = writeDigits(this.#origin, this.#originStart, record.offset)
     builder.addHeaderRange(ORIGIN, 0, ORIGIN.length, this.#origin, 0, originEnd)
-    builder.append(builder.recordCount, timestamp, key, value)
+    builder.appendRange(builder.recordCount, timestamp, key.bytes, key.start, key.end, value.bytes, value.start, value.end)
   }
 }
 
@@ -168,8 +233,9 @@ function addHeaders(builder: BatchBuilder, { key, value, headers }: Derived, rec
     const { headerKeyStart: start, headerKeyEnd: end, headerValueStart: valueStart } = record
     const isStale =
       hasBytes(bytes, start, end, ORIGIN) ||
-      (hasBytes(bytes, start, end, idHeaders.value) && (value === null || !hasBytes(bytes, record.valueStart, record.valueEnd, value))) ||
-      (hasBytes(bytes, start, end, idHeaders.key) && (key === null || !hasBytes(bytes, record.keyStart, record.keyEnd, key)))
+      (hasBytes(bytes, start, end, idHeaders.value) &&
+        (value.bytes === null || !hasBytes(bytes, record.valueStart, record.valueEnd, value.view!))) ||
+      (hasBytes(bytes, start, end, idHeaders.key) && (key.bytes === null || !hasBytes(bytes, record.keyStart, record.keyEnd, key.view!)))
     if (!isStale) builder.addHeaderRange(bytes, start, end, valueStart < 0 ? null : bytes, valueStart, record.headerValueEnd)
   }
 }
@@ -187,12 +253,20 @@ function headersOf(list: DuckDBValue): RecordHeader[] {
  * Whether DuckDB's text is invalid JSON because of NaN or an infinity. DuckDB prints these as bare words, and keeps their spelling in a
  * value of the type JSON.
  */
-function isBadJson(part: DuckDBValue): boolean {
-  if (typeof part !== 'string' || !/nan|inf/i.test(part)) return false
+function isBadJson(part: Part): boolean {
+  if (!hasNanOrInf(part)) return false
   try {
-    for (const json of part.split(separator)) JSON.parse(json)
+    for (const json of Buffer.from(part.view!).toString().split(separator)) JSON.parse(json)
     return false
   } catch {
     return true
   }
+}
+
+function hasNanOrInf({ bytes, start, end }: Part): boolean {
+  for (let at = start, letters = 0; at < end; at++) {
+    letters = ((letters << 8) | bytes![at]! | 0x20) & 0xffffff
+    if (letters === NAN || letters === INF) return true
+  }
+  return false
 }

@@ -2,14 +2,11 @@
  * Runs the statement of a derived topic over a file that has one row for each source record, and finds the rows for which it raises an
  * error. The file has the records of one *step*: the portion of a source that is processed at a time.
  */
-import type { DuckDBConnection, DuckDBDataChunk, DuckDBPreparedStatement, DuckDBResult, DuckDBValue } from '@duckdb/node-api'
+import type { DuckDBConnection, DuckDBDataChunk, DuckDBPreparedStatement, DuckDBResult } from '@duckdb/node-api'
 import { rowName } from '../../derive/plan.ts'
 import type { Compiled } from '../../derive/plan.ts'
 import { SqlError } from '../../errors.ts'
-import { duckdb } from '../duckdb.ts'
-
-/** An output row: the number of its source record's row in the file, then value, key, timestamp and headers. */
-export type Row = [row: number, value: DuckDBValue, key: DuckDBValue, timestamp: DuckDBValue, headers: DuckDBValue]
+import { Rows } from './rows.ts'
 
 export interface Run {
   readonly plan: Compiled
@@ -28,17 +25,14 @@ export interface Run {
 }
 
 export interface RunResult {
-  /** The output rows, in order. */
-  readonly rows: Row[]
+  /** The output rows, in order. Their records are numbered as in the file. */
+  readonly rows: Rows
   /** DuckDB's messages, which may quote the record, or an empty text. Null if the rows of the record are too large together. */
   readonly errors: Map<number, string | null>
   /** The rows of the file before this number are done. It is at least 1. */
   readonly end: number
 }
 
-/** Size limit for the output rows of a step, and thus also for those of one record. */
-export const BYTES_MAX = 16 * 1024 * 1024
-const ROW_BYTES = 100
 const PREPARED_MAX = 200
 
 /** LRU cache of prepared statements by their text, most recently used last. Parsing takes longer than most steps. */
@@ -132,44 +126,30 @@ async function errorOf(begin: () => Promise<DuckDBResult>, take: (chunk: DuckDBD
 }
 
 class Collected implements RunResult {
-  readonly rows: Row[] = []
+  readonly rows: Rows
   readonly errors = new Map<number, string | null>()
   end: number
-  readonly #sets: Compiled['sets']
-  #bytes = 0
 
   constructor(count: number, sets: Compiled['sets']) {
     this.end = count
-    this.#sets = sets
+    this.rows = new Rows(sets)
   }
 
   /** Adds the rows of a statement, or returns its error. */
   async add(begin: () => Promise<DuckDBResult>): Promise<string | null> {
-    const [length, bytes] = [this.rows.length, this.#bytes]
+    const { length } = this.rows
     const error = await errorOf(begin, chunk => this.#take(chunk))
-    if (error !== null) [this.rows.length, this.#bytes] = [length, bytes]
+    if (error !== null) this.rows.truncate(length)
     return error
   }
 
   /** Returns false if the step is full. */
   #take(chunk: DuckDBDataChunk): boolean {
-    const isSet = [true, true, this.#sets.key, this.#sets.timestamp, this.#sets.headers]
-    const [records, values, keys, times, headers] = isSet.map((has, index) => (has ? chunk.getColumnValues(index) : null))
-    for (let at = 0; at < records!.length; at++) {
-      const of = records![at] as number
-      const row: Row = [of, values![at]!, keys?.[at] ?? null, times?.[at] ?? null, headers?.[at] ?? null]
-      this.rows.push(row)
-      if ((this.#bytes += ROW_BYTES + sizeOf(row[1]) + sizeOf(row[2])) <= BYTES_MAX) continue
-      const isAlone = this.rows[0]![0] === of
-      this.rows.length = this.rows.findLastIndex(([other]) => other !== of) + 1
-      if (isAlone) this.errors.set(of, null)
-      this.end = isAlone ? of + 1 : of
-      return false
-    }
-    return true
+    const beyond = this.rows.add(chunk)
+    if (beyond === null) return true
+    const isAlone = this.rows.length === 0
+    if (isAlone) this.errors.set(beyond, null)
+    this.end = isAlone ? beyond + 1 : beyond
+    return false
   }
-}
-
-function sizeOf(part: DuckDBValue): number {
-  return typeof part === 'string' ? part.length : part instanceof duckdb.DuckDBBlobValue ? part.bytes.length : 0
 }

@@ -100,6 +100,7 @@ function encode(
   })
   const result = encoder?.result()
   writeFileSync(file, Buffer.concat(writer.finish().parquet!))
+  memory.retire()
   return { unread, result }
 }
 

@@ -1,0 +1,117 @@
+/**
+ * Collects a VARCHAR or BLOB column of a DuckDB result in one buffer. The package would make a native buffer and a string of each value,
+ * which costs more than most queries.
+ */
+import type { DuckDBDataChunk } from '@duckdb/node-api'
+import { PrintedBytes } from '../../../../storage/values/printed-bytes.ts'
+import { bindings, duckdb } from '../duckdb.ts'
+
+/**
+ * The layout of `duckdb_string_t` (duckdb.h): a length of 32 bits, then either the bytes of a short value, or a prefix of four bytes and a
+ * pointer of 64 bits.
+ */
+const [ENTRY_BYTES, INLINE_AT, INLINE_MAX, POINTER_AT] = [16, 4, 12, 8]
+const NO_BYTES = new Uint8Array(0)
+
+/** One column of a chunk. A column of another type must be the constant NULL. */
+export class ChunkStrings {
+  readonly isText: boolean
+  /** The chunk owns the memory of the other fields. */
+  readonly #chunk: DuckDBDataChunk
+  readonly #entries: Uint8Array
+  readonly #view: DataView
+  /** One bit for each row, which is set unless its value is NULL. Null if no value is. */
+  readonly #validity: Uint8Array | null
+
+  constructor(chunk: DuckDBDataChunk, column: number) {
+    const { typeId } = chunk.getColumnVector(column).type
+    const vector = bindings.data_chunk_get_vector(chunk.chunk, column)
+    const validityBytes = 8 * Math.ceil(chunk.rowCount / 64)
+    this.#chunk = chunk
+    this.isText = typeId === duckdb.DuckDBTypeId.VARCHAR
+    const hasStrings = this.isText || typeId === duckdb.DuckDBTypeId.BLOB
+    this.#entries = hasStrings ? bindings.vector_get_data(vector, chunk.rowCount * ENTRY_BYTES) : NO_BYTES
+    this.#view = new DataView(this.#entries.buffer, this.#entries.byteOffset, this.#entries.length)
+    this.#validity = hasStrings ? bindings.vector_get_validity(vector, validityBytes) : new Uint8Array(validityBytes)
+  }
+
+  /** Returns -1 for NULL. */
+  lengthAt(row: number): number {
+    if (this.#validity !== null && (this.#validity[row >> 3]! & (1 << (row & 7))) === 0) return -1
+    return this.#view.getUint32(row * ENTRY_BYTES, true)
+  }
+
+  /** Appends the bytes of the first `count` values. Those that follow each other in DuckDB's memory are read with one call. */
+  appendTo(out: PrintedBytes, count: number): void {
+    if (count > this.#chunk.rowCount) throw new RangeError(`the chunk has fewer than ${count} rows`)
+    for (let row = 0; row < count;) {
+      const first = row++
+      const at = first * ENTRY_BYTES
+      let length = this.lengthAt(first)
+      if (length <= INLINE_MAX) {
+        if (length > 0) out.append(this.#entries, at + INLINE_AT, at + INLINE_AT + length)
+        continue
+      }
+      for (; row < count && this.lengthAt(row) > INLINE_MAX && this.#distance(first, row) === length; row++) length += this.lengthAt(row)
+      const { buffer, byteOffset } = this.#entries
+      out.append(bindings.get_data_from_pointer(buffer as ArrayBuffer, byteOffset + at + POINTER_AT, length), 0, length)
+    }
+  }
+
+  /** The difference of the addresses of two values that are not inline. */
+  #distance(from: number, to: number): number {
+    const view = this.#view
+    const a = from * ENTRY_BYTES + POINTER_AT
+    const b = to * ENTRY_BYTES + POINTER_AT
+    return (view.getUint32(b + 4, true) - view.getUint32(a + 4, true)) * 2 ** 32 + (view.getUint32(b, true) - view.getUint32(a, true))
+  }
+}
+
+/** The values of a column by row. A row that was not added is NULL. */
+export class StringColumn {
+  /** Whether the type is VARCHAR. */
+  isText = false
+  readonly #out = new PrintedBytes(0)
+  /** Where the value of each row ends. For NULL it is the complement of where the one before ends. */
+  readonly #ends: number[] = []
+
+  get bytes(): Uint8Array {
+    return this.#out.bytes
+  }
+
+  /** The bytes of all values. */
+  get size(): number {
+    return this.#out.used
+  }
+
+  isNull(row: number): boolean {
+    return row >= this.#ends.length || this.#ends[row]! < 0
+  }
+
+  startOf(row: number): number {
+    return row === 0 ? 0 : this.endOf(row - 1)
+  }
+
+  endOf(row: number): number {
+    const end = this.#ends[row]!
+    return end < 0 ? ~end : end
+  }
+
+  /** Adds the first `count` rows of a chunk. */
+  add(strings: ChunkStrings, count: number): void {
+    let end = this.#out.used
+    for (let row = 0; row < count; row++) {
+      const length = strings.lengthAt(row)
+      this.#ends.push(length < 0 ? ~end : (end += length))
+    }
+    this.isText = strings.isText
+    this.#out.reserve(end - this.#out.used)
+    strings.appendTo(this.#out, count)
+  }
+
+  truncate(length: number): void {
+    if (length >= this.#ends.length) return
+    this.#out.used = this.startOf(length)
+    this.#ends.length = length
+  }
+}
