@@ -141,13 +141,12 @@ export class Kafka {
       const fetched = responses[0]!.partitions[0]!
       if (fetched.errorCode !== 0) next = Math.max(next, await this.#offset(place, -2))
       const bytes = Buffer.concat([fetched.records ?? []].flat())
+      const aborted = new Set(fetched.abortedTransactions)
       for (const { start } of iterateBatches(bytes)) {
-        // Each producer has one transaction.
-        const isAborted = fetched.abortedTransactions?.some(
-          one => one.producerId === producerId(bytes, start) && one.firstOffset <= baseOffset(bytes, start),
-        )
-        if (isAborted !== true && !isControl(attributes(bytes, start)))
-          records.push(...recordsOf(bytes, start).filter(({ offset }) => offset >= next))
+        const begun = [...aborted].filter(one => one.producerId === producerId(bytes, start) && one.firstOffset <= baseOffset(bytes, start))
+        // A marker ends the transaction, and the producer may commit its next one.
+        if (isControl(attributes(bytes, start))) for (const one of begun) aborted.delete(one)
+        else if (begun.length === 0) records.push(...recordsOf(bytes, start).filter(({ offset }) => offset >= next))
         next = Math.max(next, lastOffset(bytes, start) + 1)
       }
     }
