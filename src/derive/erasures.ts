@@ -12,7 +12,7 @@ import type { TableState } from '../../storage/delta/table-state.ts'
 import { readAncestry } from '../../storage/erasure/ancestry.ts'
 import type { Ancestry } from '../../storage/erasure/ancestry.ts'
 import { listReceipts, readOrder, readReceipt, writeFound, writeOrder } from '../../storage/erasure/documents.ts'
-import type { DerivedErasure, ErasureName, ErasureOrder } from '../../storage/erasure/documents.ts'
+import type { DerivedErasure, ErasureName, ErasureOrder, NamedTopic } from '../../storage/erasure/documents.ts'
 import { beginning } from '../../storage/erasure/driver.ts'
 import type { Followed } from '../../storage/erasure/driver.ts'
 import { leaveFingerprints } from '../../storage/erasure/fingerprints.ts'
@@ -26,7 +26,7 @@ import type { TopicId, Uuid } from '../../storage/types.ts'
 import type { BrokerParts } from '../http/api/broker/parts.ts'
 import { connectAs } from '../http/api/derived/progress.ts'
 import { isCompacted } from '../http/api/derived/rules.ts'
-import { gapsIn, inheritedGaps, unsearchedBy } from '../http/api/derived/unreached.ts'
+import { gapsIn, laterGaps, namedIn, notesOf, unsearchedBy } from '../http/api/derived/unreached.ts'
 import { anonymous } from '../security/principal.ts'
 import { hasHadOtherKeys } from '../sql/derive/plan.ts'
 import { SqlRunner } from '../sql/runner.ts'
@@ -65,7 +65,9 @@ export class DerivedErasures {
     if (this.#ancestry?.state !== journal.state) this.#ancestry = await readAncestry(engine.store, journal.state)
     const ancestry = this.#ancestry
     const derived: DerivedErasure[] = []
-    const notReached = unsearchedBy(erasure.topicId, ancestry)
+    const unsearched = unsearchedBy(erasure.topicId, ancestry)
+    const notReached = notesOf(unsearched)
+    const named: NamedTopic[] = [...unsearched]
     let isDone = true
     for (const topic of ancestry.childrenOf(erasure.topicId)) {
       // An erasure holds at most `RUNS_MAX` runs of consecutive records, so several rounds may be needed.
@@ -80,12 +82,16 @@ export class DerivedErasures {
           break
         }
         derived.push({ topic: topic.name, id: name.id, records: receipt.records }, ...(receipt.derived ?? []))
-        notReached.push(...receipt.notReached, ...inheritedGaps(topic, receipt.notReached, ancestry))
-        const { isCut = false, positions } = await readOrder(engine.store, name)
+        notReached.push(...receipt.notReached)
+        const { isCut = false, positions, gaps = [], ...order } = await readOrder(engine.store, name)
+        // The gaps in an order of 0.4.0 are all about its own topic.
+        named.push(...(order.named ?? (gaps.length > 0 ? [order] : [])), ...(receipt.named ?? []))
         if (positions.size === 0 || (!isCut && [...runsOf(positions)].length < RUNS_MAX)) break
       }
     }
-    return isDone ? { derived, notReached } : null
+    if (!isDone) return null
+    const later = laterGaps(named, ancestry)
+    return { derived, notReached: [...notReached, ...notesOf(later)], named: namedIn([...named, ...later]) }
   }
 
   /**
@@ -110,7 +116,7 @@ export class DerivedErasures {
       ...(keepsTombstones ? gapsIn([topic], TOMBSTONES, ancestry) : []),
       ...(isCut ? gapsIn([topic], 'beyond those that one erasure takes', ancestry) : []),
     ]
-    await writeFound(engine.store, { ...order, positions, records: countOf(positions), gaps })
+    await writeFound(engine.store, { ...order, positions, records: countOf(positions), gaps: notesOf(gaps) })
   }
 
   async #search(topic: TopicRecord, wanted: Wanted, flush: boolean, signal: AbortSignal): Promise<ErasedRows & { state: TableState }> {
@@ -143,7 +149,7 @@ export class DerivedErasures {
     const searchedMs = Math.floor(env.clock.now())
     const fingerprints = await leaveFingerprints(name, { state, positions }, { store, env, parquet, signal })
     const losses = await this.#lossesOf(source, signal)
-    const gaps = [
+    const kept = [
       ...(losses.length === 0
         ? []
         : gapsIn([topic], `whose records had left ${source.topic} before, by ${losses.join(', or ')}`, ancestry)),
@@ -151,6 +157,9 @@ export class DerivedErasures {
         ? []
         : gapsIn([topic], `whose records a restore of ${source.topic} has not brought back`, ancestry)),
       ...(keepsTombstones ? gapsIn([topic], TOMBSTONES, ancestry) : []),
+    ]
+    const gaps = [
+      ...notesOf(kept),
       ...(currentTableOf(topic) === null
         ? []
         : [`Rows of the current-state table of ${topic.name} that have outlived their records. Erase in ${topic.name} too.`]),
@@ -158,7 +167,11 @@ export class DerivedErasures {
     // The erased keys are passed on only if they cover all sources: in a union, the same key may also come from another source.
     const keys = wanted.sources.size === topic.derivedFrom!.length ? wanted.keys : null
     const below = ends.map((end, partition) => Math.min(end, later.get(partition) ?? end))
-    const more = { ...(keys !== null && { keys: { topicId: keys.topicId, id: keys.id, below } }), ...(isCut && { isCut }) }
+    const more = {
+      named: namedIn(kept),
+      ...(keys !== null && { keys: { topicId: keys.topicId, id: keys.id, below } }),
+      ...(isCut && { isCut }),
+    }
     await writeOrder(store, { ...facts, clusterId: journal.state.clusterId!, ends, positions, searchedMs, fingerprints, gaps, ...more })
     await journal.append(now => (now.erasures.has(name.id) ? [] : beginning(now, name)), { signal })
     log.info({ topic: topic.name, id: name.id, principal: requestedBy, condition: 'source', records: facts.records }, 'erasure begun')

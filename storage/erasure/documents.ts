@@ -53,6 +53,8 @@ export interface ErasureOrder extends ErasureFacts {
   readonly link?: string
   /** Sentences for the receipt about what the selection may have missed. */
   readonly gaps?: readonly string[]
+  /** For an erasure that follows another: the topics that `gaps` names for rows that they may keep. Absent in orders of release 0.4.0. */
+  readonly named?: readonly NamedTopic[]
   /** Set if this erasure follows an erasure by key, and this topic has the same keys as that erasure's topic. */
   readonly keys?: ErasedKeys
   /**
@@ -85,6 +87,14 @@ export interface ErasureReceipt extends ErasureFacts {
   readonly lastByte?: LastByte
   /** The erasures in derived topics that followed this one, transitively. Absent if there were none. */
   readonly derived?: readonly DerivedErasure[]
+  /** The descendants that `notReached` names for rows that they may keep. Absent if there are none, and in receipts of release 0.4.0. */
+  readonly named?: readonly NamedTopic[]
+}
+
+/** A topic, and the name by which a sentence calls it. It may have another name by now, and another topic may have this one. */
+export interface NamedTopic {
+  readonly topicId: TopicId
+  readonly topic: string
 }
 
 export interface DerivedErasure {
@@ -136,6 +146,7 @@ export function decodeOrder(bytes: Uint8Array, key: string): ErasureOrder {
     ...(fields.has('fingerprints') && { fingerprints: fields.oneOf('fingerprints', ['written', 'unneeded', 'omitted']) }),
     ...(fields.has('searches') && { searches: fields.list('searches', decodeSearch) }),
     ...(fields.has('gaps') && { gaps: fields.stringList('gaps') }),
+    ...namedIn(fields),
     ...(fields.has('isCut') && { isCut: true }),
     ...(fields.has('keys') && { keys: decodeKeys(fields.object('keys')) }),
   }
@@ -143,6 +154,12 @@ export function decodeOrder(bytes: Uint8Array, key: string): ErasureOrder {
 
 function decodePositions(fields: JsonFields): Positions {
   return new Map(fields.list('positions', one => [one.count('partition'), one.countList('bounds')] as const))
+}
+
+function namedIn(fields: JsonFields): Pick<ErasureOrder, 'named'> {
+  return fields.has('named')
+    ? { named: fields.list('named', one => ({ topicId: one.topicId('topicId'), topic: one.string('topic') })) }
+    : {}
 }
 
 function decodeKeys(fields: JsonFields): ErasedKeys {
@@ -184,6 +201,7 @@ export function decodeReceipt(bytes: Uint8Array, key: string): ErasureReceipt {
     ...decodeFacts(fields),
     endedMs: fields.count('endedMs'),
     notReached: fields.stringList('notReached'),
+    ...namedIn(fields),
     ...(fields.has('derived') && {
       derived: fields.list('derived', one => ({ topic: one.string('topic'), id: one.string('id'), records: one.count('records') })),
     }),

@@ -26,7 +26,7 @@ import type { ErasureCalls } from './shard-erasures.ts'
 import type { Duties, Duty, Rest } from '../tasks/duties.ts'
 import type { Scope } from '../tasks/scope.ts'
 
-export type Followed = Required<Pick<ErasureReceipt, 'derived' | 'notReached'>>
+export type Followed = Required<Pick<ErasureReceipt, 'derived' | 'notReached' | 'named'>>
 
 export interface ErasureDriverParts {
   readonly store: ObjectStore
@@ -145,7 +145,7 @@ class Drive {
     this.#shardIds = topic === undefined ? this.#shardIds : possibleShardIds(topic)
     // The purge of a topic deletes its table, but not its records in the lanes.
     if (journal.state.deletedTopics.has(topicId)) return false
-    const { follow = () => ({ derived: [], notReached: [] }) } = this.#parts
+    const { follow = () => ({ derived: [], notReached: [], named: [] }) } = this.#parts
     this.#followed = step === 'rows' ? null : await follow(erasure, this.#signal)
     if (step === 'lanes' && this.#followed === null) return false
     if (step === 'lanes' && erasure.lanes.some(incarnation => journal.state.incarnations.has(incarnation))) return false
@@ -195,12 +195,19 @@ class Drive {
     const order = await readOrder(store, erasure)
     const endedMs = Math.floor(env.clock.now())
     const copies = await copiesElsewhere(order, endedMs)
-    const { derived, notReached: ofDerived } = this.#followed!
+    const { derived, named, notReached: ofDerived } = this.#followed!
     const notReached = [...new Set([...(order.gaps ?? []), ...copies.notReached, ...ofDerived])]
     if (order.fingerprints === 'omitted') notReached.push(OMITTED_GAP)
     if (foreignFiles > 0)
       notReached.push(`Files in the folder of the table that other programs have written and not committed: ${foreignFiles}.`)
-    const receipt = { ...factsOf(order), endedMs, ...copies, notReached, ...(derived.length > 0 && { derived }) }
+    const receipt = {
+      ...factsOf(order),
+      endedMs,
+      ...copies,
+      notReached,
+      ...(derived.length > 0 && { derived }),
+      ...(named.length > 0 && { named }),
+    }
     await writeReceipt(store, receipt)
     await journal.append(() => [{ type: 'erasure-ended', id: erasure.id, stepVersion: erasure.stepVersion }], { signal: this.#signal })
     if (!journal.state.erasures.has(erasure.id)) ended(receipt)

@@ -222,3 +222,30 @@ scene('a receipt names a topic that was derived, during the erasure, from one th
   assert.match(notReached, /Rows of mails whose records had left users/)
   assert.match(notReached, /Rows of late that may stem from those left in mails/)
 })
+
+scene('a receipt names a topic that got another name during the erasure, and one that was derived from it', async site => {
+  await site.call('PATCH', '/topics/users/configs', { configs: { 'cleanup.policy': 'compact' } })
+  const erased = site.erase('users')
+  await site.until('/topics/mails/erasures', ({ erasures }) => erasures.length > 0)
+  await site.call('DELETE', '/topics/mails')
+  await site.call('POST', '/deleted-topics/mails/undelete', { as: 'letters' })
+  await site.derive('late', 'letters')
+  const notReached = await erased
+  assert.match(notReached, /Rows of late that may stem from those left in letters/)
+  assert.match(notReached, /Rows of letters that were left when its name was mails/)
+})
+
+scene('a receipt names a topic that was derived from a named one after the erasure above that had ended', async site => {
+  await site.derive('below', 'mails')
+  await site.call('PATCH', '/topics/mails/configs', { configs: { 'cleanup.policy': 'compact' } })
+  const erased = site.erase('users')
+  await site.until('/topics/below/erasures', ({ erasures }) => erasures[0]?.step === 'lanes')
+  // The erasure in this topic begins later, and so keeps that in users running.
+  await site.derive('slow', 'users')
+  await site.until('/topics/mails/erasures', ({ erasures }) => erasures[0].step === 'done')
+  await site.derive('late', 'below')
+  assert.notEqual((await site.call('GET', '/topics/users/erasures')).erasures[0].step, 'done')
+  const notReached = await erased
+  assert.match(notReached, /Rows of late that may stem from those left in below/)
+  assert.doesNotMatch(notReached, /Rows of (mails|slow) /)
+})

@@ -33,7 +33,7 @@ import type { Operations } from '../kafka/calls.ts'
 import type { BrokerContext } from './context.ts'
 import { holdUpOf } from './erasure-progress.ts'
 import { selectRecords } from './erasure-selection.ts'
-import { unsearchedBy, unsearchedByOlder } from '../derived/unreached.ts'
+import { notesOf, unsearchedBy, unsearchedByOlder } from '../derived/unreached.ts'
 
 /** Limits the running erasures, because each has its own loop on the coordinator and rewrites files independently. */
 const RUNNING_MAX = 100
@@ -64,7 +64,11 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
       const told = {
         warnings: [...warnings, ...copyWarnings(topic, context)],
         sideEffects: [...sideEffects, ...effects, ...derivedEffects(topic, ancestry, context)],
-        notReached: [...gaps, ...copies.notReached, ...unsearchedBy(topic.id, ancestry), ...unsearchedByOlder(topic.id, ancestry)],
+        notReached: [
+          ...gaps,
+          ...copies.notReached,
+          ...notesOf([...unsearchedBy(topic.id, ancestry), ...unsearchedByOlder(topic.id, ancestry)]),
+        ],
       }
       return { records: countOf(positions), partitions, quarantined, ...told }
     }),
@@ -92,7 +96,7 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
       const followers = await listFollowers(store)
       const searchedMs = Math.floor(env.clock.now())
       const fingerprints = await leaveFingerprints(facts, selection, { store, env, parquet: parts.parquet, signal: context.signal })
-      const gaps = [...selection.gaps, ...unsearchedByOlder(topic.id, await readAncestry(store, journal.state))]
+      const gaps = [...selection.gaps, ...notesOf(unsearchedByOlder(topic.id, await readAncestry(store, journal.state)))]
       const place = { clusterId: journal.state.clusterId!, ...(isMirror(topic) && { link: topic.mirror.link }) }
       await writeOrder(store, { ...facts, ...place, ends, positions, searchedMs, fingerprints, gaps })
       const outcome = await appendChange(journal, env.clock, state => {
