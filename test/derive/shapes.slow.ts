@@ -122,6 +122,50 @@ test('the shapes of derived topics', async t => {
     assert.match(warnings.join(), /The deletes of db do not reach .*A truncate of db has no fields/)
   })
 
+  await t.test('the current state of a topic that deletes do not reach has a warning, also below it and after later changes', async () => {
+    const configure = (topic: string, configs: object) => api.call('PATCH /topics/:topic/configs', { topic, configs })
+    const blamed = (warnings: string[]) => warnings.flatMap(one => /may keep deleted keys, because the query of (\w+)/.exec(one)?.[1] ?? [])
+    const inSql = async (table: string) => blamed((await query(`SELECT count(*) FROM ${table}`)).warnings)
+    const inStatus = async (topic: string) => blamed((await caughtUp(api, topic)).warnings)
+    await derive('upserts', "SELECT * FROM db WHERE op <> 'd'")
+    await derive('copied', 'SELECT * FROM upserts')
+    assert.deepEqual([await inStatus('upserts'), await inSql('upserts'), await inSql('current.german')], [[], [], []])
+    for (const topic of ['upserts', 'copied']) {
+      await configure(topic, { 'bayou.current.table': 'true' })
+      assert.deepEqual([await inStatus(topic), await inSql(`current.${topic}`)], [['upserts'], ['upserts']], topic)
+    }
+    // Neither change brings back the deletes that were dropped.
+    await configure('upserts', { 'cleanup.policy': 'compact' })
+    assert.deepEqual(await inStatus('upserts'), ['upserts'])
+    await api.call('PATCH /derived-topics/:topic', { topic: 'upserts', sql: 'SELECT * FROM db' })
+    assert.deepEqual(await inStatus('upserts'), ['upserts'])
+
+    await derive('flat', 'SELECT after.land FROM db')
+    await derive('french', "SELECT land FROM flat WHERE land = 'fr'")
+    assert.deepEqual([await inSql('current.flat'), await inSql('current.french')], [[], ['french']])
+
+    await derive('alive', 'SELECT land FROM users WHERE value IS NOT NULL')
+    assert.deepEqual(await inSql('current.alive'), [])
+    await configure('alive', { 'cleanup.policy': 'delete' })
+    assert.deepEqual(await inSql('current.alive'), ['alive'])
+
+    // A plan of 0.4.0 states nothing about deletes, and makes no tombstones.
+    await broker.journal.append(({ topics }) => {
+      const { id, derivation } = [...topics.values()].find(({ name }) => name === 'german')
+      const { later, mayDrop, readsStates, passesDeletes, ...plan } = JSON.parse(derivation.plan)
+      assert.deepEqual([later.v, mayDrop, readsStates, passesDeletes], [2, true, true, true])
+      return [{ type: 'derivation-set', id, derivation: { ...derivation, revision: 1, plan: JSON.stringify(plan) } }]
+    })
+    assert.deepEqual(await inSql('current.german'), ['german'])
+
+    await api.call('POST /topics', { name: 'visits', partitions: 1 })
+    await send(api, 'visits', [{ n: 1 }], { key: 'ann' })
+    await derive('first', 'SELECT n FROM visits WHERE n = 1')
+    assert.deepEqual(await inSql('current.first'), [])
+    await configure('visits', { 'cleanup.policy': 'compact' })
+    assert.deepEqual(await inSql('current.first'), ['first'])
+  })
+
   await t.test('fields come from the newest records of all partitions, and from a registered schema', async () => {
     await create(api, 'many', [{ id: 0 }], {}, 10)
     for (let partition = 0; partition < 10; partition++)

@@ -84,6 +84,12 @@ export interface Plan extends Compiled {
   readonly hadOtherKeys?: true
   /** A record that yields no row becomes a tombstone, also if the topic is not compacted. */
   readonly passesDeletes?: true
+  /** Whether a record can yield no row. Absent in plans of 0.4.0, as is `readsStates`. */
+  readonly mayDrop?: boolean
+  /** Whether, when the query was set, a source was compacted, had the changes of a database, or was derived from such a topic. */
+  readonly readsStates?: boolean
+  /** The deletes of a source did not reach the topic when this query or an earlier one was set or replaced. */
+  readonly droppedDeletes?: true
 }
 
 /** A plan as it is stored: a plan of format 1, with the parts that differ in a later format under `later`. */

@@ -107,7 +107,7 @@ export async function answerQuery(query: Query, context: BrokerContext, checked?
       const topic = await findTopic(name, 'READ', context)
       const warning = view.check?.(topic, broker.config) ?? null
       if (warning !== null) warnings.push(warning)
-      warnings.push(...lacksOf(topic, broker.journal.state, view.maintained !== undefined))
+      warnings.push(...lacksOf(topic, broker, view.maintained !== undefined))
       return topic
     },
     async open(topic, signal) {

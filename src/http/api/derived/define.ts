@@ -24,6 +24,7 @@ import type { BrokerContext } from '../broker/context.ts'
 import { sampleOf } from '../broker/message-sample.ts'
 import { findTopic } from '../broker/sql.ts'
 import { EARLIEST, LATEST, offsetsAt, placesOf, topicOf } from '../kafka/partitions.ts'
+import { hasDroppedDeletes } from './deletes.ts'
 
 export interface Definition {
   readonly plan: Plan
@@ -203,6 +204,8 @@ export async function queryOf(
     sources.push({ id: topic.id, name: topic.name, skipBelow })
   }
   const hadOtherKeys = before !== undefined && hasHadOtherKeys(before)
+  const droppedDeletes = altered !== null && hasDroppedDeletes(altered, context.parts.broker)
+  const text = planText({ ...plan, ...(hadOtherKeys && { hadOtherKeys }), ...(droppedDeletes && { droppedDeletes }) })
   const { principal, clientHost } = context.caller
-  return { sql, plan: planText({ ...plan, ...(hadOtherKeys && { hadOtherKeys }) }), owner: principal.name, host: clientHost, sources }
+  return { sql, plan: text, owner: principal.name, host: clientHost, sources }
 }

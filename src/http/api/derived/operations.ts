@@ -170,7 +170,7 @@ async function alter({ topic: name, sql, from, onError }: Checked<'PATCH /derive
 }
 
 function warningsOf({ warnings }: Shape, target: TopicRecord, { parts }: BrokerContext): string[] {
-  return [...warnings, ...lacksOf(target, parts.broker.journal.state, currentTableOf(target) !== null)]
+  return [...warnings, ...lacksOf(target, parts.broker, currentTableOf(target) !== null)]
 }
 
 function cycle(name: string): ApiError {

@@ -13,13 +13,14 @@ import { keepsPartitions, passesBytes, planOf } from '../../../sql/derive/plan.t
 import type { Plan } from '../../../sql/derive/plan.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import type { Definition } from './define.ts'
+import { dropsDeletes, hasStates } from './deletes.ts'
 import { compactionWarnings, isCompacted } from './rules.ts'
 
 export interface Shape {
   readonly name: string
   readonly partitions: number
   readonly configs: Record<string, string>
-  /** The definition's plan, with `passesDeletes` set if the shape calls for it. */
+  /** The definition's plan, with what becomes of deletes in a topic of this shape. */
   readonly plan: Plan
   /** Includes the warnings of the definition. */
   readonly warnings: string[]
@@ -107,19 +108,23 @@ function completed(
       `The query sets the timestamps, so the retention of ${name} deletes a row as soon as its own time is ${retention!.ms} ms old.`,
     )
   const stateful = findings.readsChanges ? sources[0] : sources.find(source => isCompacted(source, config))
-  const dropsDeletes = stateful !== undefined && findings.mayDrop && !isCompacted(topic, config)
-  const passesDeletes = dropsDeletes && !findings.choosesDeletes && keepsPartitions(plan) && (mayDelete || findings.readsChanges)
+  const needsTombstones = stateful !== undefined && findings.mayDrop && !isCompacted(topic, config)
+  const passesDeletes = needsTombstones && !findings.choosesDeletes && keepsPartitions(plan) && (mayDelete || findings.readsChanges)
+  const readsStates = findings.readsChanges || sources.some(source => hasStates(source, config))
+  const shaped: Plan = { ...plan, mayDrop: findings.mayDrop, readsStates, ...(passesDeletes && { passesDeletes }) }
+  const droppedDeletes = dropsDeletes(shaped, topic, sources, config)
+  const deleting = stateful ?? sources.find(source => hasStates(source, config))
   if (passesDeletes)
     warnings.push(`A record of ${stateful.name} that yields no row becomes a tombstone, so that deleted keys leave ${name} too.`)
-  else if (dropsDeletes)
-    warnings.push(`The deletes of ${stateful.name} do not reach ${name} unless they yield a row, and a key that stops matching stays.`)
+  else if (droppedDeletes)
+    warnings.push(`The deletes of ${deleting!.name} do not reach ${name} unless they yield a row, and a key that stops matching stays.`)
   if (findings.readsChanges && !plan.sources[0]!.own.includes('value') && !plan.columns.some(column => column.name === 'op'))
     warnings.push(
       `The rows lack op, so the deletes and truncates of ${sources[0]!.name} look like other rows. Only its tombstones delete a key.`,
     )
   else if (findings.readsChanges && findings.mayDrop && !findings.passesTruncates)
     warnings.push(`A truncate of ${sources[0]!.name} has no fields, and reaches ${name} only if it yields a row all the same.`)
-  return { ...topic, plan: { ...plan, ...(passesDeletes && { passesDeletes }) }, warnings }
+  return { ...topic, plan: { ...shaped, ...(droppedDeletes && { droppedDeletes }) }, warnings }
 }
 
 /** Returns the hints that give the table the types of the query, decimals first. A field copied from plain JSON keeps its source's hint. */

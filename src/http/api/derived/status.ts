@@ -50,7 +50,7 @@ export async function statusesOf(topics: readonly TopicRecord[], context: Broker
       sources.reduce<number | null>((all, one) => (all === null || one[part] === null ? null : all + one[part]), 0)
     const seesQuery = caller.permission.allows('records') && caller.may(onTopic('DESCRIBE_CONFIGS', topic.name))
     const shown = { problem: problems.get(topic.id) ?? null, sql: seesQuery ? sql : null, owner: `User:${owner}` }
-    const lacks = lacksOf(topic, context.parts.broker.journal.state, currentTableOf(topic) !== null)
+    const lacks = lacksOf(topic, context.parts.broker, currentTableOf(topic) !== null)
     const warnings = [...lacks, ...fieldWarnings(topic, notes.get(topic.id) ?? {}, context)]
     statuses.push({ name: topic.name, state, ...shown, onError, sources, lag: sum('lag'), failed: sum('failed'), warnings })
   })
