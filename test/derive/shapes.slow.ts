@@ -187,6 +187,57 @@ test('the shapes of derived topics', async t => {
     assert.deepEqual(await derivedValues(broker, 'early'), ['{"id":7,"next":8}'])
   })
 
+  await t.test('a chain that is set up before its data has the rows and types of one that is set up after them', async () => {
+    const order = {
+      id: 1,
+      paid: true,
+      price: 1.5,
+      rate: 0.5,
+      ms: 1e12,
+      day: '2024-01-02',
+      seen: '2024-08-23T22:52:13-04:00',
+      timestamp: 7,
+      'first name': 'Ann',
+      user: { 'last name': 'Lee', tags: ['a'], born: '2000-01-01' },
+      items: [{ n: 2 }],
+      email: 'a@b',
+    }
+    await create(api, 'orders', [order], { ...auto, 'bayou.value.json.hints': 'price:decimal(9,2),ms:epoch-millis' })
+    const computed = `id * 1.1 AS more, day::VARCHAR AS text, seen::TIMESTAMP AS local, encode(first_name) AS b, MAP {'k': id} AS m,
+      {'ids': [id], 'at': seen} AS s, rate::FLOAT AS f, to_days(id::INTEGER) AS span, NULL AS headers`
+    await derive('parent', `SELECT * EXCLUDE (email), ${computed} FROM orders`, { from: 'latest' })
+    const chain = async (when: string) => {
+      const used = `price + price AS sum, year(ms) AS year, day + 1 AS next, hour(local) AS hour, octet_length(b) AS bytes, m['k'] AS k,
+        user.last_name || text AS label, items[1].n + value_timestamp AS n, s.ids[1] AS one`
+      const made = [
+        await derive(`star_${when}`, 'SELECT * EXCLUDE (paid) FROM parent'),
+        await derive(`used_${when}`, `SELECT ${used} FROM star_${when}`),
+      ]
+      return made.map(({ columns, configs }) => ({ columns, configs }))
+    }
+    const before = await chain('before')
+    await assert.rejects(api.call('POST /derived-topic-trials', { sql: 'SELECT email FROM parent' }), /"email" not found/)
+    await send(api, 'orders', [{ ...order, phone: '1' }])
+    for (const topic of ['parent', 'star_before']) await caughtUp(api, topic)
+    assert.deepEqual(before, await chain('after'))
+    for (const topic of ['star', 'used']) {
+      const rows = await derivedValues(broker, `${topic}_after`)
+      assert.equal(rows.length, 1)
+      assert.deepEqual(await derivedValues(broker, `${topic}_before`), rows)
+    }
+  })
+
+  await t.test('an empty derived topic has the types that its casts declare, and no fields if only rows can tell a type', async () => {
+    await api.call('POST /topics', { name: 'unused', partitions: 1 })
+    const tried = (sql: string) => api.call('POST /derived-topic-trials', { sql })
+    await derive('cast', 'SELECT amount::DECIMAL(9,2) AS amount FROM unused')
+    assert.deepEqual((await tried('SELECT amount FROM "cast"')).columns, [{ name: 'amount', type: 'DECIMAL(9,2)' }])
+    for (const [name, item] of Object.entries({ json: 'extra::JSON AS extra', copy: 'amount AS text' })) {
+      await derive(`with_${name}`, `SELECT amount::DOUBLE AS d, ${item} FROM unused`)
+      await assert.rejects(tried(`SELECT d FROM with_${name}`), /"d" not found/)
+    }
+  })
+
   await t.test('a declared name is explained, and a refused alter changes no hint', async () => {
     await create(api, 'prices', [{ n: 1 }])
     const sql = 'SELECT n FROM prices'

@@ -2,7 +2,7 @@
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import type { ValueField } from '../../../storage/values/value-fields.ts'
 import type { FailureKind } from './origin.ts'
-import type { Compiled, Plan, SourceShape } from './plan.ts'
+import type { Compiled, Outline, Plan, SourceShape } from './plan.ts'
 
 /** The column limit for values with schemas. It is high because a field whose type has changed needs a second column. */
 export const SCHEMA_COLUMNS_MAX = 20_000
@@ -105,6 +105,8 @@ export interface Findings {
   /** The fields that no source has, and that a cast declares. */
   readonly declared: readonly string[]
   readonly leaves: readonly Leaf[]
+  /** For each source, the outline of its rows; null if it is not known. */
+  readonly outlines: readonly (Outline | null)[]
   /** Whether a record can yield no row. */
   readonly mayDrop: boolean
   /** Whether the query has a single source, and that source has the changes of a database. */

@@ -20,6 +20,18 @@ export interface Copy {
   readonly members?: Members
 }
 
+/** The structure of a JSON value. A scalar is named by the type that its column gets without a hint. */
+export type Outline =
+  | 'boolean'
+  | 'long'
+  | 'double'
+  | 'string'
+  | 'date'
+  | 'timestamp'
+  | { readonly kind: 'list'; readonly of: Outline }
+  | { readonly kind: 'map'; readonly of: Outline }
+  | { readonly kind: 'object'; readonly members: readonly (readonly [name: string, Outline])[] }
+
 /** How the records of a source become rows. */
 export interface SourceShape {
   /** The typed columns that the query's expressions use, with the types that they had when the query was set. */
@@ -80,6 +92,8 @@ export interface Plan extends Compiled {
   readonly v: number
   /** In the order of `Derivation.sources`. */
   readonly sources: readonly SourcePlan[]
+  /** By source: the outline of its rows. Absent if the query sets `value`, or if only rows can tell the type of a field. */
+  readonly outlines?: readonly Outline[]
   /** An earlier query of the topic has set keys. */
   readonly hadOtherKeys?: true
   /** A record that yields no row becomes a tombstone, also if the topic is not compacted. */

@@ -25,6 +25,7 @@ import { sampleOf } from '../broker/message-sample.ts'
 import { findTopic } from '../broker/sql.ts'
 import { EARLIEST, LATEST, offsetsAt, placesOf, topicOf } from '../kafka/partitions.ts'
 import { hasDroppedDeletes } from './deletes.ts'
+import { examplesOf } from './examples.ts'
 
 export interface Definition {
   readonly plan: Plan
@@ -69,10 +70,12 @@ export async function define(job: Job, sql: string, context: BrokerContext): Pro
     sql,
     sources: named.map((one, at) => ({ paths: one.paths, fields: typed[at]!.fields })),
   })
-  const { starred, typedObjects, inMicroseconds, declared, callsHash } = findings
+  const { starred, typedObjects, inMicroseconds, declared, callsHash, outlines } = findings
   const sources = compiled.sources.map((shape, at) => ({ ...shape, configs: typed[at]!.configs, schemaIds: typed[at]!.schemaIds }))
-  const plan: Plan = { v: planFormat, ...compiled, sources }
-  if (planText(plan).length > PLAN_LENGTH_MAX) throw new SqlError('invalid', 'the query names too many fields', 'Name fewer.')
+  const needed: Plan = { v: planFormat, ...compiled, sources }
+  const left = PLAN_LENGTH_MAX - planText(needed).length
+  if (left < 0) throw new SqlError('invalid', 'the query names too many fields', 'Name fewer.')
+  const plan = outlines.every(one => one !== null) && JSON.stringify({ outlines }).length <= left ? { ...needed, outlines } : needed
   const warnings = named.flatMap(({ topic }, at) =>
     typed[at]!.sampled === null || (sources[at]!.fields.length === 0 && starred[at] === null)
       ? []
@@ -128,7 +131,7 @@ async function sourceAt(path: readonly string[], context: BrokerContext): Promis
 
 /**
  * Determines the fields of a source: the columns of its table if its format is `auto`, plus those that its newest records and its
- * registered schema would add.
+ * registered schema would add. For a derived topic without records, examples of its rows stand in for them.
  */
 async function typedSource(topic: TopicRecord, context: BrokerContext): Promise<TypedSource> {
   const { broker, tables } = context.parts
@@ -145,13 +148,14 @@ async function typedSource(topic: TopicRecord, context: BrokerContext): Promise<
   )
   const table = state?.metadata ?? null
   const tableLacks = table !== null && flawsIn(table, columnFlawsProperty).some(flaw => flaw.includes('have no column'))
+  const batch = sample.batch ?? examplesOf(topic, config.jsonHints)
   // Without records, use the newest registered schema. Records with a schema would get the columns of that version anyway.
-  if (sample.batch === null) {
+  if (batch === null) {
     const { id, schema } = await layouts.latest(config.subject ?? `${topic.name}-value`)
     const fields = withColumnsOf(schema, table === null ? [] : valueFieldsOf(table), config)
     return { configs, fields, schemaIds: id === undefined ? [] : [id], sampled: null, lacksColumns: tableLacks, isTextInSql: false }
   }
-  const { metadata, values } = await typing.typed({ topic: topic.name, config, table }, [sample.batch])
+  const { metadata, values } = await typing.typed({ topic: topic.name, config, table }, [batch])
   const refs = values.marks.flatMap(mark => parsedSchemaKey(partsOf(mark)[0]) ?? []).filter(({ part }) => part === 'value')
   const written = await Promise.all(refs.map(async ({ ref }) => (await layouts.byRef(ref)).id))
   const subjects = [`${topic.name}-value`, config.subject ?? []].flat()
@@ -161,7 +165,7 @@ async function typedSource(topic: TopicRecord, context: BrokerContext): Promise<
   }
   const latest = refs.length === 0 ? [] : await Promise.all(Array.from(new Set(subjects), async name => (await layouts.latest(name)).id))
   const ids = [...latest, ...written.toSorted((a, b) => (b ?? 0) - (a ?? 0))].filter(id => id !== undefined)
-  const isAll = isAuto || (await heldBy(topic, context)) <= sample.records
+  const isAll = isAuto || sample.batch === null || (await heldBy(topic, context)) <= sample.records
   return {
     configs,
     fields: valueFieldsOf(metadata),

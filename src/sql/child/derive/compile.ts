@@ -7,6 +7,7 @@ import type { SourceShape } from '../../derive/plan.ts'
 import { SqlError } from '../../errors.ts'
 import { folded, literal } from '../../sql-text.ts'
 import { functionsOf, readsTodaysOffset } from './functions.ts'
+import { outlineOf } from './outlines.ts'
 import { leavesOf, partsOf } from './outputs.ts'
 import type { Output, RecordParts } from './outputs.ts'
 import { probesOf } from './probes.ts'
@@ -33,12 +34,8 @@ export async function compile(connection: DuckDBConnection, sql: string, given: 
   const cast = [...nodesOf(query)].flatMap(node => (node.class === 'CAST' && (node['child'] as Node).column_names?.at(-1)) || [])
   // A cast declares a field that no record has yet. It is added as a string, which accepts any value.
   for (const declared: string[] = []; ;) {
-    const sources = given.map(({ paths, fields }) => {
-      const lacked = declared.filter(name => !fields.some(field => folded(field.name) === folded(name)))
-      return { paths, fields: [...fields, ...lacked.map(name => ({ name, type: 'string', field: name }) as const)] }
-    })
     try {
-      return await compileTree(connection, structuredClone(query), sources, declared)
+      return await compileTree(connection, structuredClone(query), given, declared)
     } catch (error) {
       const unknown = error instanceof SqlError ? folded(UNKNOWN_NAME.exec(error.message)?.[1] ?? '') : ''
       const name = cast.find(one => folded(one) === unknown && columnName(one, true) === one)
@@ -48,12 +45,11 @@ export async function compile(connection: DuckDBConnection, sql: string, given: 
   }
 }
 
-async function compileTree(
-  connection: DuckDBConnection,
-  query: Node,
-  sources: readonly QuerySource[],
-  declared: string[],
-): Promise<Result> {
+async function compileTree(connection: DuckDBConnection, query: Node, given: readonly QuerySource[], declared: string[]): Promise<Result> {
+  const sources = given.map(({ paths, fields }) => {
+    const lacked = declared.filter(name => !fields.some(field => folded(field.name) === folded(name)))
+    return { paths, fields: [...fields, ...lacked.map(name => ({ name, type: 'string', field: name }) as const)] }
+  })
   const callsHash = nodesOf(query).some(node => folded(node.function_name ?? '') === 'hash')
   const listsMembers = nodesOf(query).some(node => LISTS_MEMBERS.test(folded(node.function_name ?? '')))
   const isOfOneTable = query.from_table?.type === 'BASE_TABLE' && query.cte_map?.map === undefined
@@ -135,6 +131,7 @@ async function compileTree(
       typedObjects: uses.map((_, at) => (showsMembers ? passed.objectsOf(at) : [])),
       inMicroseconds: inMicroseconds.map(({ name }) => name),
       leaves: leavesIn(parts, widened),
+      outlines: given.map(({ fields }, at) => outlineOf(parts, copies[at]!, fields)),
       declared,
       mayDrop,
       readsChanges,
