@@ -7,6 +7,7 @@ import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-en
 import { loadTable } from '../../storage/delta/load.ts'
 import { deltaCommitKey } from '../../storage/paths.ts'
 import { urlOf } from '../admin/support.ts'
+import { TopicClient } from '../readers/support.ts'
 import { eventually } from '../support/broker.ts'
 import { apiOf, caughtUp, clusterOf, consumed, create, derivedValues, send, statusWhen } from './support.ts'
 
@@ -268,7 +269,12 @@ test('the shapes of derived topics', async t => {
     assert.deepEqual(rows, [[3]])
     assert.match(warnings.join(), /Another program has appended rows to the derived topic appended/)
     await api.call('DELETE /derived-topics/:topic', { topic: 'appended' })
-    await eventually('the record', async () => (await consumed(broker, 'appended')).length === 3)
+    // `consumed` reads twice and compares, so the record must not arrive while it runs.
+    const client = await TopicClient.connect(broker)
+    await eventually('the record', async () => (await client.consumeCommitted('appended', 0)).records.length === 3).finally(() =>
+      client.close(),
+    )
+    assert.equal((await consumed(broker, 'appended')).length, 3)
     assert.deepEqual((await count()).warnings, [])
   })
 
