@@ -7,6 +7,7 @@ import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-en
 import { loadTable } from '../../storage/delta/load.ts'
 import { deltaCommitKey } from '../../storage/paths.ts'
 import { urlOf } from '../admin/support.ts'
+import { TopicClient } from '../readers/support.ts'
 import { eventually } from '../support/broker.ts'
 import { apiOf, caughtUp, clusterOf, consumed, create, derivedValues, send, statusWhen } from './support.ts'
 
@@ -122,6 +123,50 @@ test('the shapes of derived topics', async t => {
     assert.match(warnings.join(), /The deletes of db do not reach .*A truncate of db has no fields/)
   })
 
+  await t.test('the current state of a topic that deletes do not reach has a warning, also below it and after later changes', async () => {
+    const configure = (topic: string, configs: object) => api.call('PATCH /topics/:topic/configs', { topic, configs })
+    const blamed = (warnings: string[]) => warnings.flatMap(one => /may keep deleted keys, because the query of (\w+)/.exec(one)?.[1] ?? [])
+    const inSql = async (table: string) => blamed((await query(`SELECT count(*) FROM ${table}`)).warnings)
+    const inStatus = async (topic: string) => blamed((await caughtUp(api, topic)).warnings)
+    await derive('upserts', "SELECT * FROM db WHERE op <> 'd'")
+    await derive('copied', 'SELECT * FROM upserts')
+    assert.deepEqual([await inStatus('upserts'), await inSql('upserts'), await inSql('current.german')], [[], [], []])
+    for (const topic of ['upserts', 'copied']) {
+      await configure(topic, { 'bayou.current.table': 'true' })
+      assert.deepEqual([await inStatus(topic), await inSql(`current.${topic}`)], [['upserts'], ['upserts']], topic)
+    }
+    // Neither change brings back the deletes that were dropped.
+    await configure('upserts', { 'cleanup.policy': 'compact' })
+    assert.deepEqual(await inStatus('upserts'), ['upserts'])
+    await api.call('PATCH /derived-topics/:topic', { topic: 'upserts', sql: 'SELECT * FROM db' })
+    assert.deepEqual(await inStatus('upserts'), ['upserts'])
+
+    await derive('flat', 'SELECT after.land FROM db')
+    await derive('french', "SELECT land FROM flat WHERE land = 'fr'")
+    assert.deepEqual([await inSql('current.flat'), await inSql('current.french')], [[], ['french']])
+
+    await derive('alive', 'SELECT land FROM users WHERE value IS NOT NULL')
+    assert.deepEqual(await inSql('current.alive'), [])
+    await configure('alive', { 'cleanup.policy': 'delete' })
+    assert.deepEqual(await inSql('current.alive'), ['alive'])
+
+    // A plan of 0.4.0 states nothing about deletes, and makes no tombstones.
+    await broker.journal.append(({ topics }) => {
+      const { id, derivation } = [...topics.values()].find(({ name }) => name === 'german')
+      const { later, mayDrop, readsStates, passesDeletes, ...plan } = JSON.parse(derivation.plan)
+      assert.deepEqual([later.v, mayDrop, readsStates, passesDeletes], [2, true, true, true])
+      return [{ type: 'derivation-set', id, derivation: { ...derivation, revision: 1, plan: JSON.stringify(plan) } }]
+    })
+    assert.deepEqual(await inSql('current.german'), ['german'])
+
+    await api.call('POST /topics', { name: 'visits', partitions: 1 })
+    await send(api, 'visits', [{ n: 1 }], { key: 'ann' })
+    await derive('first', 'SELECT n FROM visits WHERE n = 1')
+    assert.deepEqual(await inSql('current.first'), [])
+    await configure('visits', { 'cleanup.policy': 'compact' })
+    assert.deepEqual(await inSql('current.first'), ['first'])
+  })
+
   await t.test('fields come from the newest records of all partitions, and from a registered schema', async () => {
     await create(api, 'many', [{ id: 0 }], {}, 10)
     for (let partition = 0; partition < 10; partition++)
@@ -141,6 +186,57 @@ test('the shapes of derived topics', async t => {
     await derive('early', 'SELECT id, id + 1 AS next FROM empty')
     await send(api, 'empty', [Buffer.from([0, 0, 0, 0, id, 14])])
     assert.deepEqual(await derivedValues(broker, 'early'), ['{"id":7,"next":8}'])
+  })
+
+  await t.test('a chain that is set up before its data has the rows and types of one that is set up after them', async () => {
+    const order = {
+      id: 1,
+      paid: true,
+      price: 1.5,
+      rate: 0.5,
+      ms: 1e12,
+      day: '2024-01-02',
+      seen: '2024-08-23T22:52:13-04:00',
+      timestamp: 7,
+      'first name': 'Ann',
+      user: { 'last name': 'Lee', tags: ['a'], born: '2000-01-01' },
+      items: [{ n: 2 }],
+      email: 'a@b',
+    }
+    await create(api, 'orders', [order], { ...auto, 'bayou.value.json.hints': 'price:decimal(9,2),ms:epoch-millis' })
+    const computed = `id * 1.1 AS more, day::VARCHAR AS text, seen::TIMESTAMP AS local, encode(first_name) AS b, MAP {'k': id} AS m,
+      {'ids': [id], 'at': seen} AS s, rate::FLOAT AS f, to_days(id::INTEGER) AS span, NULL AS headers`
+    await derive('parent', `SELECT * EXCLUDE (email), ${computed} FROM orders`, { from: 'latest' })
+    const chain = async (when: string) => {
+      const used = `price + price AS sum, year(ms) AS year, day + 1 AS next, hour(local) AS hour, octet_length(b) AS bytes, m['k'] AS k,
+        user.last_name || text AS label, items[1].n + value_timestamp AS n, s.ids[1] AS one`
+      const made = [
+        await derive(`star_${when}`, 'SELECT * EXCLUDE (paid) FROM parent'),
+        await derive(`used_${when}`, `SELECT ${used} FROM star_${when}`),
+      ]
+      return made.map(({ columns, configs }) => ({ columns, configs }))
+    }
+    const before = await chain('before')
+    await assert.rejects(api.call('POST /derived-topic-trials', { sql: 'SELECT email FROM parent' }), /"email" not found/)
+    await send(api, 'orders', [{ ...order, phone: '1' }])
+    for (const topic of ['parent', 'star_before']) await caughtUp(api, topic)
+    assert.deepEqual(before, await chain('after'))
+    for (const topic of ['star', 'used']) {
+      const rows = await derivedValues(broker, `${topic}_after`)
+      assert.equal(rows.length, 1)
+      assert.deepEqual(await derivedValues(broker, `${topic}_before`), rows)
+    }
+  })
+
+  await t.test('an empty derived topic has the types that its casts declare, and no fields if only rows can tell a type', async () => {
+    await api.call('POST /topics', { name: 'unused', partitions: 1 })
+    const tried = (sql: string) => api.call('POST /derived-topic-trials', { sql })
+    await derive('cast', 'SELECT amount::DECIMAL(9,2) AS amount FROM unused')
+    assert.deepEqual((await tried('SELECT amount FROM "cast"')).columns, [{ name: 'amount', type: 'DECIMAL(9,2)' }])
+    for (const [name, item] of Object.entries({ json: 'extra::JSON AS extra', copy: 'amount AS text' })) {
+      await derive(`with_${name}`, `SELECT amount::DOUBLE AS d, ${item} FROM unused`)
+      await assert.rejects(tried(`SELECT d FROM with_${name}`), /"d" not found/)
+    }
   })
 
   await t.test('a declared name is explained, and a refused alter changes no hint', async () => {
@@ -173,7 +269,12 @@ test('the shapes of derived topics', async t => {
     assert.deepEqual(rows, [[3]])
     assert.match(warnings.join(), /Another program has appended rows to the derived topic appended/)
     await api.call('DELETE /derived-topics/:topic', { topic: 'appended' })
-    await eventually('the record', async () => (await consumed(broker, 'appended')).length === 3)
+    // `consumed` reads twice and compares, so the record must not arrive while it runs.
+    const client = await TopicClient.connect(broker)
+    await eventually('the record', async () => (await client.consumeCommitted('appended', 0)).records.length === 3).finally(() =>
+      client.close(),
+    )
+    assert.equal((await consumed(broker, 'appended')).length, 3)
     assert.deepEqual((await count()).warnings, [])
   })
 

@@ -20,6 +20,18 @@ export interface Copy {
   readonly members?: Members
 }
 
+/** The structure of a JSON value. A scalar is named by the type that its column gets without a hint. */
+export type Outline =
+  | 'boolean'
+  | 'long'
+  | 'double'
+  | 'string'
+  | 'date'
+  | 'timestamp'
+  | { readonly kind: 'list'; readonly of: Outline }
+  | { readonly kind: 'map'; readonly of: Outline }
+  | { readonly kind: 'object'; readonly members: readonly (readonly [name: string, Outline])[] }
+
 /** How the records of a source become rows. */
 export interface SourceShape {
   /** The typed columns that the query's expressions use, with the types that they had when the query was set. */
@@ -80,10 +92,18 @@ export interface Plan extends Compiled {
   readonly v: number
   /** In the order of `Derivation.sources`. */
   readonly sources: readonly SourcePlan[]
+  /** By source: the outline of its rows. Absent if the query sets `value`, or if only rows can tell the type of a field. */
+  readonly outlines?: readonly Outline[]
   /** An earlier query of the topic has set keys. */
   readonly hadOtherKeys?: true
   /** A record that yields no row becomes a tombstone, also if the topic is not compacted. */
   readonly passesDeletes?: true
+  /** Whether a record can yield no row. Absent in plans of 0.4.0, as is `readsStates`. */
+  readonly mayDrop?: boolean
+  /** Whether, when the query was set, a source was compacted, had the changes of a database, or was derived from such a topic. */
+  readonly readsStates?: boolean
+  /** The deletes of a source did not reach the topic when this query or an earlier one was set or replaced. */
+  readonly droppedDeletes?: true
 }
 
 /** A plan as it is stored: a plan of format 1, with the parts that differ in a later format under `later`. */
