@@ -19,7 +19,7 @@ import type { DocumentForm } from './form.ts'
 import { objectCodes } from './object-code.ts'
 import { newScan } from './scalar-readers.ts'
 import type { Slot } from './slot.ts'
-import { parseUsualTime, setTime, usualTimeStyles } from './times.ts'
+import { isInRange, parseLocalTime, setTime, usualTimeStyles } from './times.ts'
 
 const nullText = knownText('null')
 const trueText = knownText('true')
@@ -125,11 +125,14 @@ export class FormMatcher implements ValueReaders {
   #time(step: FormStep, entry: number, at: number): number {
     const bytes = this.#bytes
     const { time } = this.#scan
-    const close = bytes[at] === quote ? parseUsualTime(bytes, at + 1, this.#end, time) : -1
-    if (close < 0 || close >= this.#end || bytes[close] !== quote) return -1
-    if ((time.nanos | 0) % 1000 !== 0 || (usualTimeStyles(close - at - 1, time.nanos) & step.style) === 0) return -1
+    const { separator, style, end, offset } = step.time!
+    const to = bytes[at] === quote ? parseLocalTime(bytes, at + 1, this.#end, time, separator) : -1
+    if (to < 0 || !end.isAt(this.#view, to, this.#end)) return -1
+    if ((time.nanos | 0) % 1000 !== 0 || (usualTimeStyles(to - at - 1, time.nanos) & style) === 0) return -1
+    time.seconds -= offset
+    if (!isInRange(time)) return -1
     setTime(step.column!, entry, time)
-    return close + 1
+    return to + end.length
   }
 
   #flag(column: LeafColumn, entry: number, at: number): number {

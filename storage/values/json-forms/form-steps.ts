@@ -10,6 +10,8 @@ import type { Form, MemberForm } from './form.ts'
 import { scalarPrinter, styleOf } from './scalar-printers.ts'
 import type { ScalarPrinter } from './scalar-printers.ts'
 import type { Slot } from './slot.ts'
+import { dateSpelling, timeStyle, usualSpellingOf } from './times.ts'
+import type { UsualSpelling } from './times.ts'
 
 const nothing = knownText('')
 
@@ -59,6 +61,8 @@ export class FormStep {
    * to be printed as it was written.
    */
   style = 0
+  /** For `way.time`. */
+  time: UsualSpelling | null = null
   nanos: LeafColumn | null = null
   members: readonly MemberStep[] = []
   /** The leaves of members that the form does not have. */
@@ -81,7 +85,8 @@ export class FormStep {
       this.print = scalarPrinter(slot.column!.type, form.spelling)
       this.style = styleOf(slot.column!.type, form.spelling, slot.hint)
       this.nanos = nanos
-      this.way = nanos === null ? wayOf(slot, this.style) : way.scalar
+      this.time = slot.column!.type === 'timestamp' ? usualSpellingOf(form.spelling) : this.style === timeStyle.date ? dateSpelling : null
+      this.way = nanos === null ? wayOf(this) : way.scalar
       return
     }
     if ('keys' in form || 'anchor' in form) return
@@ -107,12 +112,14 @@ export class FormStep {
   }
 }
 
-function wayOf({ column, hint }: Slot, spelled: number): Way {
+function wayOf({ slot: { column, hint }, style: spelled, time }: FormStep): Way {
   const { type } = column!
   if (type === 'string') return spelled === style.plain || spelled === style.ascii ? way.text : way.scalar
-  if (hint !== undefined || spelled === 0) return way.scalar
+  if (hint !== undefined) return way.scalar
+  if (time !== null) return way.time
+  if (spelled === 0) return way.scalar
   if (type === 'boolean') return way.flag
-  return type === 'long' ? way.whole : type === 'double' ? way.real : type === 'timestamp' || type === 'date' ? way.time : way.scalar
+  return type === 'long' ? way.whole : type === 'double' ? way.real : way.scalar
 }
 
 function memberStep({ key, form, otherwise }: MemberForm, object: Slot, open: string, comma: string): MemberStep {

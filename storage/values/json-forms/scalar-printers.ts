@@ -28,7 +28,17 @@ import { remembered } from '../remembered.ts'
 import { writtenScale } from './hints.ts'
 import type { Hint } from './hints.ts'
 import { decimalSpeller, javaText } from './number-spellings.ts'
-import { dateText, epochPlaces, epochText, exactEpochText, readTimeAt, timePrinter, timeSpellings, timeStyle } from './times.ts'
+import {
+  dateText,
+  epochPlaces,
+  epochText,
+  exactEpochText,
+  readTimeAt,
+  timePrinter,
+  timeSpellings,
+  timeStyle,
+  usualSpellingOf,
+} from './times.ts'
 
 export type { ScalarPrinter }
 
@@ -113,9 +123,7 @@ export function styleOf(type: LeafType, spelling: string, hint: Hint | undefined
   if (type !== 'timestamp' && type !== 'date') return spelling === 'plain' ? style.number : 0
   if (hint?.encoding !== undefined) return spelling === hint.encoding && (type === 'timestamp' || spelling === 'days') ? style.number : 0
   if (type === 'date') return spelling === '"plain"' ? timeStyle.date : 0
-  const [, places] = /^"T([\dsmu])Z"$/.exec(spelling) ?? []
-  if (places === undefined) return 0
-  return places === 's' || places === 'm' || places === 'u' ? timeStyle[places] : timeStyle.places << Number(places)
+  return /^"T.Z"$/.test(spelling) ? (usualSpellingOf(spelling)?.style ?? 0) : 0
 }
 
 const time = { seconds: 0, nanos: 0 }

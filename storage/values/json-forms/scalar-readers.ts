@@ -183,12 +183,14 @@ export function scanTime(hint: Hint | undefined, bytes: Buffer, at: number, end:
   return parseTime(meant === 'date' && text.endsWith('Z') ? text.slice(0, -1) : text, scan.time)
 }
 
+const letterZ = 0x5a
+
 /** This and `scanCount` are fast paths for the most common times. They allocate no string. */
 function scanUsualTime(bytes: Buffer, at: number, end: number, scan: Scan): 'date' | 'timestamp' | false {
   const to = bytes[at] === quote ? parseUsualTime(bytes, at + 1, end, scan.time) : -1
   if (to < 0 || to >= end || bytes[to] !== quote) return false
   scan.found.at = to + 1
-  scan.styles = usualTimeStyles(to - at - 1, scan.time.nanos)
+  scan.styles = usualTimeStyles(to - at - (bytes[to - 1] === letterZ ? 2 : 1), scan.time.nanos)
   return scan.styles === timeStyle.date ? 'date' : 'timestamp'
 }
 

@@ -4,7 +4,7 @@
  */
 import { decimalText } from '../decimals.ts'
 import { fourDigits } from '../json/number-digits.ts'
-import { KnownText } from '../known-text.ts'
+import { KnownText, knownText } from '../known-text.ts'
 import type { LeafColumn, LeafValues } from '../leaf-column.ts'
 import type { PrintedBytes } from '../printed-bytes.ts'
 
@@ -53,6 +53,13 @@ const lastMonth = { id: 0, daysBefore: 0 }
 
 /** As `parseTime`, for the bytes of `2026-03-01` and of `2026-03-01T10:00:00Z` with up to nine places. Returns their end, or -1. */
 export function parseUsualTime(bytes: Uint8Array, start: number, end: number, time: Time): number {
+  const at = parseLocalTime(bytes, start, end, time, 0x54)
+  if (at < 0 || at === start + dateLength) return at
+  return at < end && bytes[at] === 0x5a ? at + 1 : -1
+}
+
+/** As `parseUsualTime`, but stops before the zone. `separator` is the byte between date and time. */
+export function parseLocalTime(bytes: Uint8Array, start: number, end: number, time: Time, separator: number): number {
   if (start + dateLength >= end || bytes[start + 4] !== 0x2d || bytes[start + 7] !== 0x2d) return -1
   const year = bytePair(bytes, start) * 100 + bytePair(bytes, start + 2)
   const month = bytePair(bytes, start + 5)
@@ -66,7 +73,7 @@ export function parseUsualTime(bytes: Uint8Array, start: number, end: number, ti
   if (day > 28 && days >= daysBefore(year, month + 1)) return -1
   time.seconds = days * daySeconds
   time.nanos = 0
-  if (bytes[start + dateLength] !== 0x54) return start + dateLength
+  if (bytes[start + dateLength] !== separator) return start + dateLength
   let at = start + secondsLength
   if (at >= end || bytes[start + 13] !== 0x3a || bytes[start + 16] !== 0x3a) return -1
   const hour = bytePair(bytes, start + 11)
@@ -81,7 +88,7 @@ export function parseUsualTime(bytes: Uint8Array, start: number, end: number, ti
     if (at === first) return -1
     time.nanos = digits * powersOfTen[first + 9 - at]!
   }
-  return at < end && bytes[at] === 0x5a ? at + 1 : -1
+  return at
 }
 
 /**
@@ -90,12 +97,33 @@ export function parseUsualTime(bytes: Uint8Array, start: number, end: number, ti
  */
 export const timeStyle = { date: 1 << 8, places: 1 << 9, s: 1 << 19, m: 1 << 20, u: 1 << 21 } as const
 
-/** Returns the styles that reproduce a time which `parseUsualTime` read from `length` bytes. */
+/** Returns the styles that reproduce a time which `parseLocalTime` read from `length` bytes. */
 export function usualTimeStyles(length: number, nanos: number): number {
   if (length === dateLength) return timeStyle.date
-  const places = Math.max(0, length - secondsLength - 2)
+  const places = Math.max(0, length - secondsLength - 1)
   const fewest = (step: number): boolean => places === 0 || (places % step === 0 && (nanos | 0) % powersOfTen[9 - places + step]! !== 0)
   return (timeStyle.places << places) | (fewest(1) ? timeStyle.s : 0) | (fewest(3) ? timeStyle.m : 0) | (fewest(6) ? timeStyle.u : 0)
+}
+
+/** A spelling of dates or times in quotes that `parseLocalTime` can read. */
+export interface UsualSpelling {
+  readonly separator: number
+  /** A bit of `timeStyle`. */
+  readonly style: number
+  /** The zone and the closing quote. */
+  readonly end: KnownText
+  /** The offset of the zone in seconds. */
+  readonly offset: number
+}
+
+export const dateSpelling: UsualSpelling = { separator: 0x54, style: timeStyle.date, end: knownText('"'), offset: 0 }
+
+/** Returns null unless `spelling` is one of the `timeSpellings` in quotes, with all seconds and a zone that has no name. */
+export function usualSpellingOf(spelling: string): UsualSpelling | null {
+  const [, separator, places, zone] = /^"([Tt ])([\dsmu])(Z| ?[+-][\d:]+)"$/.exec(spelling) ?? []
+  if (separator === undefined || !spellingPattern.test(spelling.slice(1, -1))) return null
+  const style = places === 's' || places === 'm' || places === 'u' ? timeStyle[places] : timeStyle.places << Number(places)
+  return { separator: separator.charCodeAt(0), style, end: knownText(`${zone}"`), offset: offsetOf(zone!) }
 }
 
 const powersOfTen = Int32Array.from({ length: 10 }, (_, exponent) => 10 ** exponent)
@@ -135,7 +163,7 @@ function offsetOf(zone: string): number {
   return (zone[at] === '-' ? -60 : 60) * (pairAt(zone, at + 1) * 60 + minutes)
 }
 
-function isInRange({ seconds }: Time): boolean {
+export function isInRange({ seconds }: Time): boolean {
   return seconds >= secondsMin && seconds <= secondsMax
 }
 

@@ -122,6 +122,24 @@ test('each spelling of a scalar, behind each other one', () => {
   assert.ok(matches > 4000)
 })
 
+test('times with an offset, behind each other one', () => {
+  matches = 0
+  const zones = ['Z', '+00:00', '-00:00', '+09:00', ' -0400', '+01', '-23:59', ' UTC', ' +0100 CET', '+01:00[Europe/Paris]', '+24:00', '']
+  const clocks = [...times, '2026-03-01 10:00:00', '2026-03-01T10:00', '9999-12-31T23:59:59', '2026-03-01']
+  const all = (clocks, fractions, zones) =>
+    clocks.flatMap(one => fractions.flatMap(rest => zones.map(zone => `{"time":"${one}${rest}${zone}"}`)))
+  for (const zone of zones)
+    for (const first of all([times[0], '2026-03-01 10:00:00'], ['', '.120', '.123456'], [zone])) {
+      const others = [
+        ...all(clocks, ['', '.123456'], [zone]),
+        ...all(clocks.slice(0, 1), fractions, [zone]),
+        ...all([times[0]], [''], zones),
+      ]
+      check(others.flatMap(other => [first, first, first, first, other]))
+    }
+  assert.ok(matches > 4000)
+})
+
 test('objects and lists whose fields come and go', () => {
   const documents = fc.constantFrom('', ' ').chain(space => fc.array(objects(1, space), { minLength: 2, maxLength: 8 }))
   fc.assert(
