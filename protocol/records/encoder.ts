@@ -115,6 +115,7 @@ export class BatchBuilder {
   /** One for each part of a record, because each comes from another array. */
   readonly #keys = new RangeCopier()
   readonly #values = new RangeCopier()
+  readonly #headerBytes = new RangeCopier()
   #length = BATCH_HEADER_SIZE
   /** Encoded headers of the record to come. */
   #headers: Uint8Array = EMPTY
@@ -228,7 +229,7 @@ export class BatchBuilder {
     if (value !== null) at = this.#copy(this.#values, at, value, valueStart, valueEnd)
     at = writeVarint(bytes, at, this.#headerCount)
     if (this.#headersLength > 0) {
-      at = copy(bytes, at, this.#headers, 0, this.#headersLength)
+      at = this.#copy(this.#headerBytes, at, this.#headers, 0, this.#headersLength)
       this.#headersLength = this.#headerCount = 0
     }
     this.#length = at

@@ -44,6 +44,8 @@ export class TypedColumns implements TypedRows {
   generation = 0
   /** Whether `alignLevels` has changed a level in any row group. */
   hasRaisedLevels = false
+  /** Top-level columns that are filled, but left out of the file. */
+  readonly omitted = new Set<string>()
   /** Ascending rows in which a struct is not null although its leaves may be, by `pathName`. */
   readonly #objectRows = new Map<string, number[]>()
   readonly #byPath = new Map<string, LeafColumn>()

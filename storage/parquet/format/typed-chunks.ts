@@ -63,7 +63,7 @@ export function typedChunks(columns: TypedColumns, rows: number, codec: PageCode
   const sections = columns.hasTemplates ? Math.max(1, Math.round(columns.bytesOf(rows) / sectionBytes)) : 1
   const sectionRows = Math.ceil(rows / sections)
   const templates = columns.hasTemplates ? [templateChunk(columns, rows, sectionRows, codec, page)] : []
-  const leaves = depthFirst(columns.leaves).map(leaf => {
+  const leaves = depthFirst(columns.leaves.filter(({ path }) => !columns.omitted.has(path[0]!))).map(leaf => {
     const entries = entriesOf(leaf, aligned.of(leaf), rows, sectionRows)
     return dictionaryChunk(leaf, entries, codec, page) ?? leafChunk(leaf, entries, codec, page)
   })

@@ -16,6 +16,7 @@ import {
   skipValue,
 } from '../../../../storage/values/json/json-syntax.ts'
 import { closingQuote, foundNumber } from '../../../../storage/values/json/json-text.ts'
+import { plainSlack, skipPlain } from '../../../../storage/values/json/plain-text.ts'
 import { KnownText } from '../../../../storage/values/known-text.ts'
 import type { PrintedBytes } from '../../../../storage/values/printed-bytes.ts'
 import { NOTED_FIELDS_MAX } from '../../derive/calls.ts'
@@ -176,7 +177,7 @@ export class FieldCopier {
       const from = skipSpace(bytes, colonAt + 1, end)
       const isFirst = field !== undefined && field.document !== this.#document
       const isEntered = isFirst && field.members.size > 0 && from < end && bytes[from] === braceOpen
-      const to = isEntered ? this.#readObject(field, from, end) : skipValue(bytes, from, end, number, 0)
+      const to = isEntered ? this.#readObject(field, from, end) : this.#skip(from, end)
       if (to < 0) return -1
       if (isFirst) {
         field.document = this.#document
@@ -190,6 +191,15 @@ export class FieldCopier {
       if (at >= end || bytes[at] !== comma) return -1
       at = skipSpace(bytes, at + 1, end)
     }
+  }
+
+  /** As `skipValue`, but faster for the usual strings. */
+  #skip(start: number, end: number): number {
+    const bytes = this.#bytes
+    if (start >= end || bytes[start] !== quote) return skipValue(bytes, start, end, number, 0)
+    const special = skipPlain(this.#view, start + 1, Math.min(end, bytes.length - plainSlack))
+    const close = special < end && bytes[special] === quote ? special : closingQuote(bytes, special - 1, end)
+    return close < 0 ? -1 : close + 1
   }
 
   /** Reads the name at `start`, sets `#nameEnd`, and returns the member with that name. */

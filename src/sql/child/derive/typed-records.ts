@@ -10,7 +10,7 @@ import { TopicFileWriter } from '../../../../storage/parquet/topic-file-writer.t
 import type { MissedField } from '../../../../storage/values/missed-fields.ts'
 import type { SchemaRef } from '../../../../storage/values/schema/schema-ids.ts'
 import { ValueEncoder } from '../../../../storage/values/value-encoder.ts'
-import type { TypedValues, ValueOptions } from '../../../../storage/values/value-encoder.ts'
+import type { ValueOptions } from '../../../../storage/values/value-encoder.ts'
 import { joinedFields } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import { isUnread } from '../../../../storage/values/as-bytes-reasons.ts'
@@ -18,11 +18,11 @@ import type { AsBytesReason } from '../../../../storage/values/as-bytes-reasons.
 import { rowName } from '../../derive/plan.ts'
 import type { SourceShape } from '../../derive/plan.ts'
 import { SCHEMA_COLUMNS_MAX } from '../../derive/calls.ts'
-import { valuesIn } from '../../fields/columns.ts'
+import { messageColumns, valuesIn } from '../../fields/columns.ts'
 import type { Column } from '../../fields/columns.ts'
 import { literal } from '../../sql-text.ts'
 import { isTime } from './nanoseconds.ts'
-import { columnsOf, relationOf } from './relations.ts'
+import { columnsOf, relationOf, tableFields } from './relations.ts'
 import type { StepRecords } from './step-records.ts'
 
 /** The result of typing. Its maps are keyed by the row number in the file. */
@@ -69,20 +69,21 @@ export function typeWhole({ options, ...typing }: Omit<Typing, 'shape'>): WholeR
     const encoder = new ValueEncoder({ ...options, columnsMax: SCHEMA_COLUMNS_MAX, table: [], ...found }, memory.takeSpare())
     const [missed, missedSince] = [new Map<number, string[]>(), newMisses()]
     const namesOf = (): string[] => missedSince(encoder).flatMap(({ field, reason }) => (reason === 'repeated' ? [] : field))
-    const { unread, result } = encode(typing, [], encoder, row => missed.set(row, namesOf()))
-    const { wanted, added, maps, isFinal } = result!
+    const { unread, write } = encode(typing, [], encoder, row => missed.set(row, namesOf()))
+    const { wanted, added, maps, isFinal } = encoder.result()
+    write()
     if (isFinal || wanted.length > 0 || attempt === ATTEMPTS_MAX) return { wanted, unread, fields: added, missed }
     found = { added, maps }
   }
 }
 
-/** Writes the file. Calls `onMiss` for each row whose columns are not its whole value. */
+/** Types the records, and returns a function that writes the file. Calls `onMiss` for each row whose columns are not its whole value. */
 function encode(
   { records, rows, file }: Pick<Typing, 'records' | 'rows' | 'file'>,
   ownNames: readonly string[],
   encoder: ValueEncoder | null,
   onMiss: (row: number) => unknown,
-): { readonly unread: Map<number, AsBytesReason>; readonly result: TypedValues | undefined } {
+): { readonly unread: Map<number, AsBytesReason>; readonly write: () => void } {
   const writer = new TopicFileWriter(memory, { compression: 'none', packed: true }, encoder?.columns)
   const unread = new Map<number, AsBytesReason>()
   const own = { key: ownNames.includes('key'), value: ownNames.includes('value'), headers: ownNames.includes('headers') }
@@ -98,10 +99,11 @@ function encode(
     addOwnColumns(record, own)
     return ++row < rows.length
   })
-  const result = encoder?.result()
-  writeFileSync(file, Buffer.concat(writer.finish().parquet!))
-  memory.retire()
-  return { unread, result }
+  const write = (): void => {
+    writeFileSync(file, Buffer.concat(writer.finish().parquet!))
+    memory.retire()
+  }
+  return { unread, write }
 }
 
 /** Returns a function that returns what the encoder has missed since its last call. */
@@ -114,7 +116,7 @@ function newMisses(): (encoder: ValueEncoder) => MissedField[] {
 }
 
 /**
- * Types the records for a query. Fields that the query does not name get columns as in a flush; nothing reads these, so they cannot make a
+ * Types the records for a query. Fields that the query does not name get columns as in a flush, but not in the file. They cannot make a
  * record fail.
  */
 export async function typeRecords(connection: DuckDBConnection, { records, rows, shape, options, file }: Typing): Promise<TypedRecords> {
@@ -124,17 +126,27 @@ export async function typeRecords(connection: DuckDBConnection, { records, rows,
     named.length === 0 ? null : new ValueEncoder({ ...options, columnsMax, table: shape.fields, added: [] }, memory.takeSpare())
   const [misfits, missedSince] = [new Map<number, Set<Column>>(), missesOf(named, shape.exact ?? [])]
   const misfit = (row: number, column: Column): unknown => misfits.set(row, (misfits.get(row) ?? new Set()).add(column))
-  const { unread, result } = encode({ records, rows, file }, shape.own, encoder, row => {
+  const { unread, write } = encode({ records, rows, file }, shape.own, encoder, row => {
     for (const column of missedSince(encoder!)) if (!isUnread(encoder!.lastReason)) misfit(row, column)
   })
-  const { wanted = [], added = [] } = result ?? {}
+  const { wanted = [], added = [] } = encoder?.result() ?? {}
   // A schema that declares another type for a field puts its values into a column beside the named one.
   const fields = joinedFields(shape.fields, added)
+  for (const name of unnamedOf(named, fields)) encoder!.columns.omitted.add(name)
+  write()
   for (const [column, siblings] of added.length === 0 ? [] : siblingsOf(named, fields)) {
     const sql = `SELECT ${rowName} FROM (${relationOf({ fields, own: [] }, literal(file))}) AS t WHERE ${valuesIn(siblings, 't')} > 0`
     for (const [found] of (await connection.runAndReadAll(sql)).getRows()) misfit(Number(found), column)
   }
   return { wanted, stored: fields, unread, misfits }
+}
+
+/** The top-level columns of fields that the query does not name. The field of a column with nanoseconds begins with that of its time. */
+function unnamedOf(named: readonly Column[], fields: readonly ValueField[]): string[] {
+  const roots = named.filter(({ names }) => names.length === 1)
+  return messageColumns(tableFields(fields))
+    .filter(column => !roots.some(({ fields: [field] }) => column.fields[0]!.startsWith(field!)))
+    .map(({ names }) => names[0]!)
 }
 
 function addOwnColumns(record: RecordCursor, own: Record<'key' | 'value' | 'headers', boolean>): void {
