@@ -79,6 +79,8 @@ export interface Topic {
   configs: Configs
   /** Configs that were replaced, and until when a broker may still act on them. */
   former: { readonly configs: Configs; readonly untilMs: number }[]
+  /** When the last change of its format was answered; Infinity until then. In a backup, it is set only if the two have overlapped. */
+  formatChangedMs?: number
   /** In the order of their timestamps. Aborted ones are left out. */
   records: Sent[]
   /** By partition: what the log start has reached at least. */

@@ -35,6 +35,7 @@ export const backups: Operations = {
       run.main = cluster
       // A shared cluster goes on, and the restore is a drill beside it.
       await Promise.all(Array.from({ length: old.host === null ? old.size : 1 }, () => run.addBroker(cluster)))
+      for (const topic of cluster.topics) await learnFormat(cluster, topic)
       // Its links are paused, and pass no producer on.
       for (const topic of cluster.topics) if (topic.link !== null) await promote(run, { cluster, topic }, true)
     },
@@ -65,6 +66,7 @@ export const backups: Operations = {
       await run.eventually(60_000, async () => {
         if (!(await cluster.api('GET', `/topics/${name}`)).isDone) throw new Violation('a restored topic does not appear', name)
       })
+      await learnFormat(cluster, copy)
       const lost = [...cluster.topics, ...cluster.purged].find(({ identity, deletion }) => identity === topic.identity && deletion !== null)
       if (lost === undefined) return
       await adopt(run, { cluster, topic: copy }, lost.derived)
@@ -84,10 +86,19 @@ async function backUp(run: Run, cluster: Cluster): Promise<void> {
     for (const topic of cluster.topics) age(topic, run.nowMs)
     const topics = cluster.topics.map(topic => ({
       ...topic,
+      formatChangedMs: topic.formatChangedMs! >= atMs ? topic.formatChangedMs : undefined,
       records: topic.records.map(record => (sure.has(record) ? record : { ...record, isDoubtful: true, isOutsideBackup: true })),
     }))
     run.backups.push({ id: result!.id, of: cluster, atMs, topics: structuredClone(topics) })
   })
+}
+
+/** If the format of a topic has changed during its backup, the restored topic may have either one. */
+async function learnFormat(cluster: Cluster, topic: Topic): Promise<void> {
+  if (topic.formatChangedMs === undefined || topic.deletion !== null) return
+  const { configs } = await cluster.get<{ configs: { name: string; value: string }[] }>(`/topics/${topic.name}/configs`)
+  topic.configs = { ...topic.configs, 'bayou.value.format': configs.find(({ name }) => name === 'bayou.value.format')!.value }
+  topic.formatChangedMs = undefined
 }
 
 function chosen({ backups }: Run, which: string): Backup | undefined {

@@ -51,6 +51,8 @@ export function configsOf({ world }: Run, words: readonly string[]): Record<stri
 
 async function alter(run: Run, { cluster, topic }: Held, word: string): Promise<void> {
   const changes = configsOf(run, [word])
+  if ('bayou.value.format' in changes) topic.formatChangedMs = Infinity
   const answer = await cluster.api('PATCH', `/topics/${topic.name}/configs`, { configs: changes })
+  if ('bayou.value.format' in changes) topic.formatChangedMs = run.nowMs
   if (run.isDone('a config', answer)) configure(topic, changes, run.nowMs, run.world.lagMs)
 }
