@@ -7,13 +7,14 @@ import type { LocalParts } from '../calls/local-connection.ts'
 import { logConfigOf } from '../topics/topic-log-config.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import { changeDerivation } from '../http/api/derived/changes.ts'
+import { dropsDeletes } from '../http/api/derived/deletes.ts'
 import { connectAs, positionsOf } from '../http/api/derived/progress.ts'
 import { keyConflict } from '../http/api/derived/rules.ts'
 import { joinedNotes, noNotes } from '../sql/derive/calls.ts'
 import type { Notes } from '../sql/derive/calls.ts'
 import { Evaluator, targetOf } from '../sql/derive/evaluator.ts'
 import type { Evaluated, FetchedPart, RunJob } from '../sql/derive/evaluator.ts'
-import { keepsPartitions, planFormat, planOf } from '../sql/derive/plan.ts'
+import { keepsPartitions, planFormat, planOf, planText } from '../sql/derive/plan.ts'
 import type { Plan } from '../sql/derive/plan.ts'
 import { SqlError } from '../sql/errors.ts'
 import { StopError, Supervisor } from '../../storage/tasks/supervisor.ts'
@@ -141,6 +142,7 @@ export class Follower implements Supervised {
       for (let [isIdle, nextMs] = [false, 0]; !signal.aborted;) {
         if (nextMs > clock.monotonic()) await clock.sleep(nextMs - clock.monotonic(), signal)
         const { parts, problem } = await reader.fetch(isIdle)
+        if (parts.size > 0) await this.#noteDroppedDeletes(plan)
         isIdle = problem === null
         nextMs = parts.size === 0 ? 0 : clock.monotonic() + STEP_MS
         const step: FollowerStep = { batches: [], offsets: [], records: 0, failed: 0, stop: null }
@@ -166,6 +168,19 @@ export class Follower implements Supervised {
       // A failed commit's error replaces any other, because that failure is what ended the reading.
       await committing
     }
+  }
+
+  /**
+   * Notes in the plan that records are read while a change of configs keeps deletes from the topic, since that change may be undone. A new
+   * follower then takes over. A plan of 0.4.0 stays as it is: a new revision would make erasures doubt its keys (`hasHadOtherKeys`).
+   */
+  async #noteDroppedDeletes(plan: Plan): Promise<void> {
+    const { broker } = this.#parts
+    if (plan.v === 1 || plan.droppedDeletes === true) return
+    if (!dropsDeletes(plan, this.#topic, this.#sources as readonly TopicRecord[], broker.config)) return
+    await changeDerivation(broker, this.#topic, current =>
+      current.plan === this.#derivation.plan ? { ...current, plan: planText({ ...plan, droppedDeletes: true }) } : current,
+    )
   }
 
   /** Throws StopError and ApiError. */

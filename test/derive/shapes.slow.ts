@@ -123,10 +123,11 @@ test('the shapes of derived topics', async t => {
     assert.match(warnings.join(), /The deletes of db do not reach .*A truncate of db has no fields/)
   })
 
+  const configure = (topic: string, configs: object) => api.call('PATCH /topics/:topic/configs', { topic, configs })
+  const blamed = (warnings: string[]) => warnings.flatMap(one => /may keep deleted keys, because the query of (\w+)/.exec(one)?.[1] ?? [])
+  const inSql = async (table: string) => blamed((await query(`SELECT count(*) FROM ${table}`)).warnings)
+
   await t.test('the current state of a topic that deletes do not reach has a warning, also below it and after later changes', async () => {
-    const configure = (topic: string, configs: object) => api.call('PATCH /topics/:topic/configs', { topic, configs })
-    const blamed = (warnings: string[]) => warnings.flatMap(one => /may keep deleted keys, because the query of (\w+)/.exec(one)?.[1] ?? [])
-    const inSql = async (table: string) => blamed((await query(`SELECT count(*) FROM ${table}`)).warnings)
     const inStatus = async (topic: string) => blamed((await caughtUp(api, topic)).warnings)
     await derive('upserts', "SELECT * FROM db WHERE op <> 'd'")
     await derive('copied', 'SELECT * FROM upserts')
@@ -165,6 +166,69 @@ test('the shapes of derived topics', async t => {
     assert.deepEqual(await inSql('current.first'), [])
     await configure('visits', { 'cleanup.policy': 'compact' })
     assert.deepEqual(await inSql('current.first'), ['first'])
+  })
+
+  await t.test('deletes do not reach keys that are computed from fields, but those that are computed from keys', async () => {
+    await api.call('POST /topics', { name: 'staff', partitions: 1, configs: { 'cleanup.policy': 'compact' } })
+    await send(api, 'staff', [{ id: 1, tag: { key: 'a' } }, null], { key: 'ann' })
+    for (const [name, sql, kept] of [
+      ['by_id', 'SELECT id AS key, id FROM staff', 1],
+      ['by_member', 'SELECT tag.key, id FROM staff', 1],
+      ['by_both', 'SELECT concat(decode(key), id) AS key, id FROM staff', 1],
+      ['by_inner', 'SELECT key, id FROM (SELECT id AS key, id FROM staff)', 1],
+      ['by_branch', 'SELECT key, id FROM staff UNION ALL SELECT encode(tag.key), id FROM staff', 1],
+      ['by_key', "SELECT id, 'a' || decode(p.key) AS key FROM staff p", 0],
+    ] as const) {
+      const { said } = await derive(name, sql)
+      const { rows, warnings } = await query(`SELECT id FROM current.${name}`)
+      assert.deepEqual([rows.length, blamed(warnings).length, Number(/deletes of staff/.test(said))], [kept, kept, kept], sql)
+    }
+  })
+
+  await t.test('a filter drops the deletes of a union of changes, of flattened changes, and of a source with a current state', async () => {
+    await create(api, 'db2', [{ op: 'c', after: { land: 'de' }, ts_ms: 1 }])
+    await create(api, 'flattened', [{ land: 'de', __deleted: 'false' }])
+    await create(api, 'kept', [{ land: 'de' }], { ...auto, 'bayou.current.table': 'true' })
+    for (const [name, sql] of Object.entries({
+      of_union: "SELECT after.land FROM db WHERE after.land = 'de' UNION ALL SELECT after.land FROM db2",
+      of_flattened: "SELECT land FROM flattened WHERE land = 'de'",
+      of_kept: "SELECT land FROM kept WHERE land = 'de'",
+    })) {
+      await derive(name, sql)
+      assert.deepEqual(await inSql(`current.${name}`), [name])
+    }
+  })
+
+  await t.test('a policy that is changed back leaves a warning if records were read meanwhile', async () => {
+    await derive('flipped', 'SELECT id FROM staff WHERE id > 0')
+    await send(api, 'staff', [{ id: 2 }], { key: 'bob' })
+    for (const values of [[], [null]]) {
+      await caughtUp(api, 'flipped')
+      await configure('flipped', { 'cleanup.policy': 'delete' })
+      // A pause ends the step that has begun under the former policy.
+      for (const verb of ['pause', 'resume'] as const) await api.call(`POST /derived-topics/:topic/${verb}`, { topic: 'flipped' })
+      if (values.length > 0) await send(api, 'staff', values, { key: 'bob' })
+      await caughtUp(api, 'flipped')
+      await configure('flipped', { 'cleanup.policy': 'compact' })
+      const { rows, warnings } = await query('SELECT id FROM current.flipped')
+      assert.deepEqual([rows, blamed(warnings).length], [[[2]], values.length])
+    }
+  })
+
+  await t.test('a field op in a plan of 0.4.0 stands for changes only with the operations of Debezium', async () => {
+    await create(api, 'sums', [{ op: 'add' }])
+    for (const [name, sql, warned] of [
+      ['additions', "SELECT op FROM sums WHERE op = 'add'", []],
+      ['insertions', "SELECT op FROM db WHERE op = 'c'", ['insertions']],
+    ] as const) {
+      await derive(name, sql)
+      await broker.journal.append(({ topics }) => {
+        const { id, derivation } = [...topics.values()].find(topic => topic.name === name)
+        const { later: _later, mayDrop: _may, readsStates: _reads, droppedDeletes: _dropped, ...plan } = JSON.parse(derivation.plan)
+        return [{ type: 'derivation-set', id, derivation: { ...derivation, revision: 1, plan: JSON.stringify(plan) } }]
+      })
+      assert.deepEqual(await inSql(`current.${name}`), warned)
+    }
   })
 
   await t.test('fields come from the newest records of all partitions, and from a registered schema', async () => {
@@ -237,6 +301,16 @@ test('the shapes of derived topics', async t => {
       await derive(`with_${name}`, `SELECT amount::DOUBLE AS d, ${item} FROM unused`)
       await assert.rejects(tried(`SELECT d FROM with_${name}`), /"d" not found/)
     }
+  })
+
+  await t.test('an empty derived topic has no fields if it copies one without the hint that gave it its type', async () => {
+    await create(api, 'clicks', [{ at: { ms: 1e12 } }], { 'bayou.value.json.hints': 'at.ms:epoch-millis' })
+    await derive('united', 'SELECT "at" AS seen FROM clicks UNION ALL SELECT NULL FROM staff', { from: 'latest' })
+    const tried = () => api.call('POST /derived-topic-trials', { sql: 'SELECT seen.ms FROM united' })
+    await assert.rejects(tried(), /"seen" not found/)
+    await send(api, 'clicks', [{ at: { ms: 1e12 } }])
+    await caughtUp(api, 'united')
+    assert.deepEqual((await tried()).columns, [{ name: 'ms', type: 'BIGINT' }])
   })
 
   await t.test('a declared name is explained, and a refused alter changes no hint', async () => {

@@ -84,6 +84,8 @@ export interface Compiled {
   readonly columns: readonly { readonly name: string; readonly type: string }[]
   /** The parts of a record that the query sets. The others are those of the source record. */
   readonly sets: { readonly key: boolean; readonly timestamp: boolean; readonly headers: boolean }
+  /** The query sets keys, and computes them from the key of the record alone, which a tombstone has too. */
+  readonly mapsKeys?: true
   /** Whether a record can yield several rows. */
   readonly multiplies: boolean
 }
@@ -100,9 +102,9 @@ export interface Plan extends Compiled {
   readonly passesDeletes?: true
   /** Whether a record can yield no row. Absent in plans of 0.4.0, as is `readsStates`. */
   readonly mayDrop?: boolean
-  /** Whether, when the query was set, a source was compacted, had the changes of a database, or was derived from such a topic. */
+  /** Whether, when the query was set, a source had states of keys (`hasStates`) or the changes of a database. */
   readonly readsStates?: boolean
-  /** The deletes of a source did not reach the topic when this query or an earlier one was set or replaced. */
+  /** The deletes of a source did not reach the topic when this query or an earlier one was set, ran, or was replaced. */
   readonly droppedDeletes?: true
 }
 

@@ -24,12 +24,14 @@ import type { BrokerContext } from '../broker/context.ts'
 import { sampleOf } from '../broker/message-sample.ts'
 import { findTopic } from '../broker/sql.ts'
 import { EARLIEST, LATEST, offsetsAt, placesOf, topicOf } from '../kafka/partitions.ts'
-import { hasDroppedDeletes } from './deletes.ts'
+import { areChanges, hasDroppedDeletes, hasStates } from './deletes.ts'
 import { examplesOf } from './examples.ts'
 
 export interface Definition {
   readonly plan: Plan
   readonly sources: readonly TopicRecord[]
+  /** The sources whose records are states of keys, or the changes of a database. */
+  readonly deleting: readonly TopicRecord[]
   readonly findings: Findings
   readonly warnings: string[]
 }
@@ -104,7 +106,9 @@ export async function define(job: Job, sql: string, context: BrokerContext): Pro
     warnings.push(
       `The times in ${inMicroseconds.join(', ')} have microseconds, although the query reads times with nanoseconds. A field keeps these only if the query passes it on unchanged.`,
     )
-  return { plan, sources: named.map(({ topic }) => topic), findings, warnings }
+  const topics = named.map(({ topic }) => topic)
+  const deleting = topics.filter((topic, at) => hasStates(topic, context.parts.broker.config) || areChanges(typed[at]!.fields))
+  return { plan, sources: topics, deleting, findings, warnings }
 }
 
 function timesIn(fields: readonly ValueField[], parent = ''): string[] {

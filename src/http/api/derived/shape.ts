@@ -13,7 +13,7 @@ import { keepsPartitions, passesBytes, planOf } from '../../../sql/derive/plan.t
 import type { Plan } from '../../../sql/derive/plan.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import type { Definition } from './define.ts'
-import { dropsDeletes, hasStates } from './deletes.ts'
+import { dropsDeletes, losesKeys } from './deletes.ts'
 import { compactionWarnings, isCompacted } from './rules.ts'
 
 export interface Shape {
@@ -99,7 +99,7 @@ function completed(
   mayDelete: boolean,
   config: Config,
 ): Shape {
-  const { plan, sources, findings } = definition
+  const { plan, sources, deleting, findings } = definition
   const { name } = topic
   const warnings = [...definition.warnings, ...compactionWarnings(plan, topic, config), ...typeWarnings(topic, definition)]
   const { retention } = logConfigOf(topic.configs, config)
@@ -110,14 +110,15 @@ function completed(
   const stateful = findings.readsChanges ? sources[0] : sources.find(source => isCompacted(source, config))
   const needsTombstones = stateful !== undefined && findings.mayDrop && !isCompacted(topic, config)
   const passesDeletes = needsTombstones && !findings.choosesDeletes && keepsPartitions(plan) && (mayDelete || findings.readsChanges)
-  const readsStates = findings.readsChanges || sources.some(source => hasStates(source, config))
+  const readsStates = findings.readsChanges || deleting.length > 0
   const shaped: Plan = { ...plan, mayDrop: findings.mayDrop, readsStates, ...(passesDeletes && { passesDeletes }) }
   const droppedDeletes = dropsDeletes(shaped, topic, sources, config)
-  const deleting = stateful ?? sources.find(source => hasStates(source, config))
+  const when = losesKeys(plan)
+    ? 'unless they have the fields that its keys come from, and the former key of a row stays'
+    : 'unless they yield a row, and a key that stops matching stays'
   if (passesDeletes)
     warnings.push(`A record of ${stateful.name} that yields no row becomes a tombstone, so that deleted keys leave ${name} too.`)
-  else if (droppedDeletes)
-    warnings.push(`The deletes of ${deleting!.name} do not reach ${name} unless they yield a row, and a key that stops matching stays.`)
+  else if (droppedDeletes) warnings.push(`The deletes of ${(stateful ?? deleting[0]!).name} do not reach ${name} ${when}.`)
   if (findings.readsChanges && !plan.sources[0]!.own.includes('value') && !plan.columns.some(column => column.name === 'op'))
     warnings.push(
       `The rows lack op, so the deletes and truncates of ${sources[0]!.name} look like other rows. Only its tombstones delete a key.`,

@@ -15,7 +15,7 @@ import { relationWith } from './readings.ts'
 import { over } from './relations.ts'
 import { Rewriter } from './rewrite.ts'
 import { isFurther } from './source-use.ts'
-import { nodesOf, refusal } from './tree.ts'
+import { aliasOf, namesIn, nodesOf, refusal } from './tree.ts'
 import type { Node } from './tree.ts'
 
 type Result = ReturnType<DeriveCalls['compile']>
@@ -53,6 +53,7 @@ async function compileTree(connection: DuckDBConnection, query: Node, given: rea
   const callsHash = nodesOf(query).some(node => folded(node.function_name ?? '') === 'hash')
   const listsMembers = nodesOf(query).some(node => LISTS_MEMBERS.test(folded(node.function_name ?? '')))
   const isOfOneTable = query.from_table?.type === 'BASE_TABLE' && query.cte_map?.map === undefined
+  const written = structuredClone(query)
   const rewriter = new Rewriter(query, sources, await functionsOf(connection))
   const sqlOf = (node: Node): Promise<string> =>
     textOf(connection, 'json_deserialize_sql($1::JSON)', JSON.stringify({ error: false, statements: [{ node }] }))
@@ -93,6 +94,7 @@ async function compileTree(connection: DuckDBConnection, query: Node, given: rea
   const texts = computed.map(at => parts.members[at]!.json)
   const value = !hasMembers ? parts.value : texts.length === 0 ? null : `concat_ws(${literal(separator)}, ${texts.join(', ')})`
   const key = rewriter.keepsKey ? null : parts.key
+  const keyPlace = outputs.findIndex(({ name }) => folded(name) === 'key')
   const others = [key, parts.timestamp, parts.headers]
   const statementWith = (message: string | null): string =>
     `SELECT ${[rowName, message, ...others].map(part => part ?? 'NULL').join(', ')} FROM (${rewritten}) ORDER BY ${rowName}, ${orderName}`
@@ -124,6 +126,7 @@ async function compileTree(connection: DuckDBConnection, query: Node, given: rea
     ...(onlyCopies && { onlyCopies }),
     columns: outputs.map(({ name, type }) => ({ name, type: type.alias ?? type.toString() })),
     sets: { key: key !== null, timestamp: parts.timestamp !== null, headers: parts.headers !== null },
+    ...(key !== null && mapsKeys(written, keyPlace) && { mapsKeys: true }),
     multiplies: rewriter.multiplies,
     sources: shapes,
     findings: {
@@ -140,6 +143,18 @@ async function compileTree(connection: DuckDBConnection, query: Node, given: rea
       callsHash,
     },
   }
+}
+
+/** Whether the column `key`, which is at `place`, is known to depend on nothing but the key of the record. */
+function mapsKeys(query: Node, place: number): boolean {
+  if (query.cte_map?.map !== undefined) return false
+  if (query.type === 'SET_OPERATION_NODE')
+    return !String(query['setop_type']).endsWith('BY_NAME') && query.children!.every(child => mapsKeys(child, place))
+  const [table, items] = [query.from_table!, query.select_list!]
+  // After a star, the place of an item is not that of its column.
+  const item = items.some(one => one.class === 'STAR') ? items.find(({ alias }) => folded(alias ?? '') === 'key') : items[place]
+  if (table.type !== 'BASE_TABLE' || item === undefined) return false
+  return namesIn([...nodesOf(item)]).every(path => ['key', `${folded(aliasOf(table))}.key`].includes(folded(path.join('.'))))
 }
 
 async function textOf(connection: DuckDBConnection, expression: string, argument: string): Promise<string> {
