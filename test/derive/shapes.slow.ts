@@ -199,6 +199,13 @@ test('the shapes of derived topics', async t => {
     }
   })
 
+  await t.test('a query that leaves out the mark of flattened deletes says so', async () => {
+    const said = async (items: string) =>
+      (await api.call('POST /derived-topic-trials', { sql: `SELECT ${items} FROM flattened` })).warnings.join()
+    assert.match(await said('land'), /The rows lack __deleted, so the deletes of flattened look like other rows/)
+    for (const items of ['*', 'land, __deleted', '* EXCLUDE (land)']) assert.doesNotMatch(await said(items), /The rows lack/)
+  })
+
   await t.test('a policy that is changed back leaves a warning if records were read meanwhile', async () => {
     await derive('flipped', 'SELECT id FROM staff WHERE id > 0')
     await send(api, 'staff', [{ id: 2 }], { key: 'bob' })
@@ -269,7 +276,7 @@ test('the shapes of derived topics', async t => {
     }
     await create(api, 'orders', [order], { ...auto, 'bayou.value.json.hints': 'price:decimal(9,2),ms:epoch-millis' })
     const computed = `id * 1.1 AS more, day::VARCHAR AS text, seen::TIMESTAMP AS local, encode(first_name) AS b, MAP {'k': id} AS m,
-      {'ids': [id], 'at': seen} AS s, rate::FLOAT AS f, to_days(id::INTEGER) AS span, NULL AS headers`
+      {'ids': [id], 'at': seen} AS s, rate::FLOAT AS f, to_days(id::INTEGER) AS span, NULL AS hidden, [] AS nothing, NULL AS headers`
     await derive('parent', `SELECT * EXCLUDE (email), ${computed} FROM orders`, { from: 'latest' })
     const chain = async (when: string) => {
       const used = `price + price AS sum, year(ms) AS year, day + 1 AS next, hour(local) AS hour, octet_length(b) AS bytes, m['k'] AS k,

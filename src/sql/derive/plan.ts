@@ -22,6 +22,7 @@ export interface Copy {
 
 /** The structure of a JSON value. A scalar is named by the type that its column gets without a hint. */
 export type Outline =
+  | 'null'
   | 'boolean'
   | 'long'
   | 'double'

@@ -14,7 +14,7 @@ import type { KnownSchema } from '../../../../storage/values/schema/schema-reade
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import type { Findings } from '../../../sql/derive/calls.ts'
-import { hasHadOtherKeys, planFormat, planText } from '../../../sql/derive/plan.ts'
+import { hasHadOtherKeys, passesBytes, planFormat, planText } from '../../../sql/derive/plan.ts'
 import type { Plan, SourcePlan } from '../../../sql/derive/plan.ts'
 import { valuesConfigOf } from '../../../sql/derive/source-schemas.ts'
 import { SqlError } from '../../../sql/errors.ts'
@@ -94,6 +94,9 @@ export async function define(job: Job, sql: string, context: BrokerContext): Pro
       warnings.push(
         `Expressions see only the members that ${typedObjects[at]!.slice(0, LISTED_MAX).join(', ')} of ${topic.name} had so far. New ones are left out until the query is set again. In JSON messages, json_each(decode(value), '$.field') finds all.`,
       )
+    const hasMark = (fields: readonly ValueField[]): boolean => fields.some(({ name }) => name === '__deleted')
+    if (hasMark(typed[at]!.fields) && !hasMark(sources[at]!.named ?? sources[at]!.fields) && !passesBytes(plan))
+      warnings.push(`The rows lack __deleted, so the deletes of ${topic.name} look like other rows. Only its tombstones delete a key.`)
     const times = typed[at]!.isTextInSql ? timesIn(sources[at]!.fields) : []
     if (times.length > 0)
       warnings.push(

@@ -9,6 +9,7 @@ import type { Outline, SourcePlan } from '../../../sql/derive/plan.ts'
 type IsConverted = (path: readonly string[]) => boolean
 
 const SCALARS: Readonly<Record<Extract<Outline, string>, string>> = {
+  null: 'null',
   boolean: 'true',
   long: '1',
   double: '0.5',
@@ -41,7 +42,7 @@ function convertedIn(outline: Outline, { configs, copies = [], schemaIds }: Sour
 function jsonOf(outline: Outline, path: readonly string[], hints: readonly Hint[], isConverted: IsConverted): string | null {
   const hint = path.length === 0 ? undefined : hintFor(hints, path.join('.'))
   if (typeof outline === 'string' && hint === undefined && isConverted(path)) return null
-  if (typeof outline === 'string') return hint === undefined || hint.type === 'map' ? SCALARS[outline] : fitting(hint)
+  if (typeof outline === 'string') return outline === 'null' || hint === undefined || hint.type === 'map' ? SCALARS[outline] : fitting(hint)
   if (outline.kind === 'object') {
     const members = outline.members.map(([name, inner]) => [
       name,

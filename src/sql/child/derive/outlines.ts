@@ -11,6 +11,7 @@ import { isFurther, writtenName } from './source-use.ts'
 const { DuckDBTypeId: ids } = duckdb
 const all = (outline: Outline, ...types: number[]) => types.map(type => [type, outline] as const)
 const SCALARS: ReadonlyMap<number, Outline> = new Map([
+  ...all('null', ids.SQLNULL),
   ...all('boolean', ids.BOOLEAN),
   ...all('long', ids.TINYINT, ids.SMALLINT, ids.INTEGER, ids.BIGINT, ids.HUGEINT),
   ...all('long', ids.UTINYINT, ids.USMALLINT, ids.UINTEGER, ids.UBIGINT, ids.UHUGEINT),
