@@ -304,7 +304,7 @@ test('the shapes of derived topics', async t => {
     const tried = (sql: string) => api.call('POST /derived-topic-trials', { sql })
     await derive('cast', 'SELECT amount::DECIMAL(9,2) AS amount FROM unused')
     assert.deepEqual((await tried('SELECT amount FROM "cast"')).columns, [{ name: 'amount', type: 'DECIMAL(9,2)' }])
-    for (const [name, item] of Object.entries({ json: 'extra::JSON AS extra', copy: 'amount AS text' })) {
+    for (const [name, item] of Object.entries({ json: 'extra::JSON AS extra', copy: 'amount AS text', wide: 'hash(amount) AS id' })) {
       await derive(`with_${name}`, `SELECT amount::DOUBLE AS d, ${item} FROM unused`)
       await assert.rejects(tried(`SELECT d FROM with_${name}`), /"d" not found/)
     }

@@ -13,8 +13,8 @@ const all = (outline: Outline, ...types: number[]) => types.map(type => [type, o
 const SCALARS: ReadonlyMap<number, Outline> = new Map([
   ...all('null', ids.SQLNULL),
   ...all('boolean', ids.BOOLEAN),
-  ...all('long', ids.TINYINT, ids.SMALLINT, ids.INTEGER, ids.BIGINT, ids.HUGEINT),
-  ...all('long', ids.UTINYINT, ids.USMALLINT, ids.UINTEGER, ids.UBIGINT, ids.UHUGEINT),
+  // The column of a wider integer, such as a hash, depends on its values.
+  ...all('long', ids.TINYINT, ids.SMALLINT, ids.INTEGER, ids.BIGINT, ids.UTINYINT, ids.USMALLINT, ids.UINTEGER),
   ...all('double', ids.FLOAT, ids.DOUBLE),
   ...all('date', ids.DATE),
   ...all('timestamp', ids.TIMESTAMP_TZ),
