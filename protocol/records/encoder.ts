@@ -144,6 +144,12 @@ export class BatchBuilder {
     this.#baseTimestamp = this.#maxTimestamp = NO_TIMESTAMP
   }
 
+  /** Lets go of the arrays from which the last key and value were copied. For a builder that outlives them. */
+  forgetSources(): void {
+    this.#keys.forget()
+    this.#values.forget()
+  }
+
   /** Bytes of the batch so far, before compression, header included. */
   get sizeSoFar(): number {
     return this.#length
@@ -151,7 +157,7 @@ export class BatchBuilder {
 
   /** Bytes of memory that it holds for a batch. */
   get capacity(): number {
-    return this.#bytes.length
+    return this.#bytes.length + this.#headers.length
   }
 
   get recordCount(): number {

@@ -24,7 +24,7 @@ export class StepMemory {
     try {
       return await work(memory)
     } finally {
-      memory.#buildersInUse = 0
+      while (memory.#buildersInUse > 0) memory.#builders[--memory.#buildersInUse]!.forgetSources()
       if (memory.#builders.reduce((sum, { capacity }) => sum + capacity, memory.#input.length) <= BYTES_KEPT) spare = memory
     }
   }
