@@ -17,6 +17,7 @@ interface Receipt {
   readonly step: string
   readonly condition: string
   readonly requestedAt: number
+  readonly endedAt: number | null
   readonly notReached: readonly string[]
 }
 
@@ -91,8 +92,12 @@ async function checkNamed(run: Run, { cluster, topic }: Held, one: Derived, reco
 function excuses({ atMs, followsLoss }: Pick<Request, 'atMs' | 'followsLoss'>, receipts: readonly Receipt[], one: Derived): boolean {
   const later = one.restored !== undefined && one.restored.atMs > atMs ? one.restored : null
   if (later?.misses === 'all' || (later?.misses === 'after a loss' && followsLoss)) return true
-  const names = new RegExp(`^(Rows of|The rows in the derived topic) (${one.name}|${later?.from ?? one.name})\\b`)
-  return receipts.some(({ notReached }) => notReached.some(text => names.test(text)))
+  return receipts.some(({ notReached, endedAt }) => {
+    // A receipt cannot name a topic that is derived after it. It must name one that the row has come through.
+    const names = [one.name, later?.from ?? [], endedAt !== null && endedAt <= one.createdMs ? one.ancestors : []].flat()
+    const pattern = new RegExp(`^(Rows of|The rows in the derived topic) (${names.join('|')})\\b`)
+    return notReached.some(text => pattern.test(text))
+  })
 }
 
 /** Null if the cluster does not know the erasure. */

@@ -40,6 +40,10 @@ export interface Derived {
   readonly name: string
   /** The derived topic that it reads, which may be purged; null if it reads the root. */
   readonly parent: string | null
+  /** The names of the derived topics above it. */
+  readonly ancestors: readonly string[]
+  /** When its creation was answered. */
+  createdMs: number
   query: string
   readonly isCompacted: boolean
   /** The identities of the topics that have been the root of its tree. */

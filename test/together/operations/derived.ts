@@ -45,6 +45,8 @@ export const derived: Operations = {
       const one: Derived = {
         name: `derived${run.nextNumber()}`,
         parent: parent?.name ?? null,
+        ancestors: parent === undefined ? [] : [parent.name, ...parent.ancestors],
+        createdMs: Infinity,
         query,
         isCompacted: policy === 'compact' && query !== 'keyed',
         roots: [...(parent?.roots ?? [topic.identity])],
@@ -55,6 +57,7 @@ export const derived: Operations = {
       const eager = { 'cleanup.policy': 'compact', 'segment.ms': '1000', 'min.cleanable.dirty.ratio': '0' }
       const configs = { 'cleanup.policy': 'delete', 'retention.ms': '-1', ...(one.isCompacted && eager) }
       const answer = await cluster.api('POST', '/derived-topics', { name: one.name, sql: sqlOf(topic, one), configs })
+      one.createdMs = run.nowMs
       if (run.isDone('derive', answer, 'TOPIC_ALREADY_EXISTS')) topic.derived = [...topic.derived, one]
     },
   },
