@@ -167,6 +167,11 @@ export function keepsPartitions({ sets, sources }: Plan): boolean {
   return !sets.key && sources.length === 1
 }
 
+/** Whether a source has Debezium's envelopes. `has` tells whether it has a top-level field. */
+export function hasEnvelopes(has: (name: string) => boolean): boolean {
+  return has('op') && (has('before') || has('after')) && (has('source') || has('ts_ms'))
+}
+
 /** Whether the derived messages are made of the bytes of the source messages, and not of fields. */
 export function passesBytes({ columns, sources }: Plan): boolean {
   return columns.some(({ name }) => name === 'value') && sources[0]!.own.includes('value')

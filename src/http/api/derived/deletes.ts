@@ -4,7 +4,7 @@ import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import type { Broker } from '../../../api/common/services.ts'
 import type { Config } from '../../../config/settings.ts'
-import { planOf } from '../../../sql/derive/plan.ts'
+import { hasEnvelopes, planOf } from '../../../sql/derive/plan.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
 import { isCompacted } from './rules.ts'
 
@@ -12,8 +12,8 @@ type Configured = Pick<TopicRecord, 'name' | 'configs'>
 
 /** Whether these are the fields of Debezium's events, with their envelope or flattened. */
 export function areChanges(fields: readonly ValueField[]): boolean {
-  const has = (...names: string[]): boolean => fields.some(({ name }) => names.includes(name))
-  return has('__deleted') || (has('op') && has('before', 'after') && has('source', 'ts_ms'))
+  const has = (name: string): boolean => fields.some(field => field.name === name)
+  return has('__deleted') || hasEnvelopes(has)
 }
 
 /**

@@ -4,7 +4,7 @@
  * number of the record, and `orderName`, a list that orders the rows of one record.
  */
 import type { QuerySource } from '../../derive/calls.ts'
-import { exactName, hiddenPrefix, orderName, rowName, sourceName } from '../../derive/plan.ts'
+import { hasEnvelopes, exactName, hiddenPrefix, orderName, rowName, sourceName } from '../../derive/plan.ts'
 import { folded } from '../../sql-text.ts'
 import { addPositions } from './joined-lists.ts'
 import type { Positioned } from './joined-lists.ts'
@@ -73,7 +73,7 @@ export class Rewriter {
     if (!this.#flows(query, new Map())) throw refusal('a query that reads no topic', 'Name a topic in its FROM.')
     this.bare = resolveRecordNames(query, this.uses)
     const tested = testedIn(query)
-    this.readsChanges = sources.length === 1 && hasChanges(this.uses[0]!)
+    this.readsChanges = sources.length === 1 && hasEnvelopes(name => this.uses[0]!.has(name))
     this.choosesDeletes = tested.has('value') || (this.readsChanges && tested.has('op'))
     this.passesTruncates = this.readsChanges && !this.choosesDeletes && keepsOp(query)
     if (this.passesTruncates) passTruncates(query)
@@ -319,11 +319,6 @@ export class Rewriter {
     const path = table.qualified_name!.path!.join('\0')
     return this.#sources.findIndex(({ paths }) => paths.some(other => other.join('\0') === path))
   }
-}
-
-/** Whether a source has Debezium's envelopes. */
-function hasChanges(use: SourceUse): boolean {
-  return use.has('op') && (use.has('after') || use.has('before')) && (use.has('source') || use.has('ts_ms'))
 }
 
 /** Returns the lower-case names of the columns that the WHERE clauses of a query use. */
