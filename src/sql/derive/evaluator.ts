@@ -48,8 +48,7 @@ export class Evaluator {
     for (await this.schemas.begin(); ;) {
       const options = serialize(this.schemas.options).toString('base64')
       const { wanted, output, ...result } = await run(async job => {
-        const file = await open(join(job.folder, files.input), 'w')
-        await writeFully(file.fd, input).finally(() => file.close())
+        await writePieces(join(job.folder, files.input), input)
         const answer = await job.derive('evaluate', { ...this.#fixed, ...limits, ...files, parts, options })
         return { ...answer, output: answer.batches.length === 0 ? null : await readFile(join(job.folder, files.output)) }
       })
@@ -58,6 +57,15 @@ export class Evaluator {
         return { ...result, batches: result.batches.map(([partition, size]) => [partition, output!.subarray(at, (at += size))]) }
       await this.schemas.find(wanted)
     }
+  }
+}
+
+async function writePieces(path: string, pieces: readonly Uint8Array[]): Promise<void> {
+  const file = await open(path, 'w')
+  try {
+    await writeFully(file.fd, pieces)
+  } finally {
+    await file.close()
   }
 }
 

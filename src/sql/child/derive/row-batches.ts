@@ -191,7 +191,7 @@ export class RowBatches {
     const { plan, target } = this.#step
     const { key, bytes, batch } = derived
     const partition =
-      key.bytes === null || keepsPartitions(plan) ? sourcePartition % target.partitions : partitionOfKey(key.view!, target.partitions)
+      key.bytes === null || keepsPartitions(plan) ? sourcePartition % target.partitions : partitionOfKey(key.view, target.partitions)
     let builder = this.#open.get(partition)
     if (builder === undefined) this.#open.set(partition, (builder = this.#memory.builder(this.#capacity)))
     else if (builder.recordCount > 0 && builder.sizeSoFar + bytes > Math.min(BATCH_BYTES, target.batchBytesMax)) {
