@@ -30,8 +30,10 @@ export async function checkDerived(run: Run, held: Held): Promise<void> {
   for (const one of topic.derived) {
     const { name } = one
     const chain = chainOf(topic, one)
-    // A compacted topic takes no row without a key.
-    const mayFail = one.isCompacted && (!one.isWhole || topic.records.some(({ key }) => key === null))
+    // A compacted topic takes no row without a key. Debezium's deletes lack the field from which a query above may compute keys.
+    const isKeyed = chain?.some(({ query }) => query === 'keyed') === true
+    const lacksKey = ({ key, value, fields }: Sent): boolean => key === null || (isKeyed && value !== null && fields === null)
+    const mayFail = one.isCompacted && (!one.isWhole || topic.records.some(lacksKey))
     if (chain !== null && (await caughtUp(run, cluster, name)).failed !== 0 && !mayFail)
       throw new Violation('records of a derived topic have failed', JSON.stringify(await cluster.get(`/derived-topics/${name}/errors`)))
     if (chain === null && one.restored === undefined) await run.eventually(20_000, () => checkWarned(cluster, name))
