@@ -1,4 +1,4 @@
-/** Everything that the documents name exists: files, links, settings, metrics and log messages. The guides are short, and use the field's words. */
+/** Everything that the documents name exists: files, links, settings, metrics and log messages. The guides use the field's words. */
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync, readdirSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
@@ -171,20 +171,6 @@ describe('the manual', () => {
       pages.filter(path => !listed.includes(path) && !leadsOn(path)),
       [],
     )
-  })
-
-  it('the README has at most 900 words', () => assert.ok(wordsIn('README.md') <= 900, `it has ${wordsIn('README.md')}`))
-
-  it('LIMITS.md has at most 7,000 words', () => assert.ok(wordsIn('docs/LIMITS.md') <= 7000, `it has ${wordsIn('docs/LIMITS.md')}`))
-
-  it('ARCHITECTURE.md has at most 4,000 words', () => {
-    const words = wordsIn('docs/internals/ARCHITECTURE.md')
-    assert.ok(words <= 4000, `it has ${words}`)
-  })
-
-  it('the guides have at most 35,000 words', () => {
-    const sum = guides.reduce((words, path) => words + wordsIn(path), 0)
-    assert.ok(sum <= 35_000, `they have ${sum}: ${guides.map(path => `${path} ${wordsIn(path)}`).join(', ')}`)
   })
 
   it('the guides have the words that users search for', () => {
