@@ -17,6 +17,7 @@ export const releases: readonly Release[] = [
   { commit: 'f8bfe548', format: 3 },
   { commit: '96f43f0b', format: 4 },
   { commit: 'c1908370', format: 5 },
+  { commit: 'c22eb015', format: 5 },
 ]
 
 export const lastRelease: Release = releases.at(-1)!
