@@ -26,7 +26,7 @@ module.exports = {
       '@docusaurus/plugin-content-docs',
       {
         path: '..',
-        include: ['{README,CHANGELOG,SECURITY}.md', 'docs/**/*.md', 'examples/*/README.md', 'bench/README.md'],
+        include: ['{README,CHANGELOG,CONTRIBUTING,SECURITY}.md', 'docs/**/*.md', 'examples/*/README.md', 'bench/README.md'],
         routeBasePath: '/',
         sidebarPath: './sidebars.js',
         numberPrefixParser: false,

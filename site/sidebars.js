@@ -25,6 +25,7 @@ module.exports = {
     folder('Internals', 'docs/internals'),
     'bench/README',
     'CHANGELOG',
+    'CONTRIBUTING',
     'SECURITY',
   ],
 }

@@ -4,6 +4,7 @@ import { existsSync, readFileSync, readdirSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
 import { describe, it } from 'node:test'
 import { parse } from 'yaml'
+import { adrIndex } from '../scripts/generate-adr-index.ts'
 import { settingNames } from '../src/config/settings.ts'
 import { releases } from './releases/releases.ts'
 import { root } from './support/source-scan.ts'
@@ -11,7 +12,14 @@ import { root } from './support/source-scan.ts'
 const folders = ['.', 'bin', 'protocol', 'storage', 'src', 'test', 'scripts', 'console', 'helm', 'docs', 'bench', 'examples']
 const files: ReadonlySet<string> = new Set(folders.flatMap(folder => filesIn(folder)))
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
-const documents = ['README.md', 'CHANGELOG.md', 'SECURITY.md', 'bench/README.md', ...[...files].filter(path => /^docs\/.*\.md$/.test(path))]
+const documents = [
+  'README.md',
+  'CHANGELOG.md',
+  'CONTRIBUTING.md',
+  'SECURITY.md',
+  'bench/README.md',
+  ...[...files].filter(path => /^docs\/.*\.md$/.test(path)),
+]
 
 const searchedWords = [
   'CDC',
@@ -171,6 +179,10 @@ describe('the manual', () => {
       pages.filter(path => !listed.includes(path) && !leadsOn(path)),
       [],
     )
+  })
+
+  it('the index of the decision records is up to date', () => {
+    assert.equal(read('docs/internals/adr/README.md'), adrIndex(), 'run: npm run docs:adr')
   })
 
   it('the guides have the words that users search for', () => {

@@ -15,7 +15,7 @@ export interface Block {
 
 const generated = new Set(['docs/CONFIG.md', 'docs/COMPATIBILITY.md'])
 export const manual: readonly string[] = globSync(
-  ['README.md', 'SECURITY.md', 'docs/*.md', 'docs/internals/*.md', 'bench/README.md', 'examples/*/README.md'],
+  ['README.md', 'CONTRIBUTING.md', 'SECURITY.md', 'docs/*.md', 'docs/internals/*.md', 'bench/README.md', 'examples/*/README.md'],
   { cwd: root },
 )
 export const pages: readonly string[] = manual.filter(page => !generated.has(page))

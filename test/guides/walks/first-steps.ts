@@ -9,7 +9,10 @@ const totals = /^country,total\r?\nde,2\r?\nfr,7\.5\r?$/m
 
 export const walks: Walks = {
   async 'README.md'(reader) {
-    await reader.block(serve)
+    // Without the block's `npm ci`, which would replace the packages of this checkout.
+    await reader.sh(/^npm start .*/m.exec(reader.text('npm start'))![0])
+    await reader.block("from 'kafkajs'", { until: /^\{"country":"fr","amount":3\.5\}$/m })
+    await reader.block('import DeltaTable', { soon: /^\[\{'offset': 0, 'country': 'fr', 'amount': 3\.5\}\]$/m })
     await reader.block('produce orders', { prints: totals })
   },
 
