@@ -34,7 +34,7 @@ export interface BrokerNode {
 
 export interface LeadersConfig {
   readonly journal: LeasedJournal
-  readonly bundles: Pick<LedBundles, 'statusOf' | 'watch'>
+  readonly bundles: Pick<LedBundles, 'statusOf' | 'watch' | 'servesAny'>
   readonly clock: Clock
   readonly self: LiveBroker
   /** A read-only broker is not in the journal. It presents itself as the only broker, which leads everything. */
@@ -48,6 +48,11 @@ export interface LeadersConfig {
 
 /** Requests wait for a bundle during this time after it began to arrive or leave. A stuck one must not delay the other topics of a client. */
 const TRANSIT_WAIT_MS = 2000
+/**
+ * While a broker serves no bundle, like a standby that takes over, waiting requests delay no other topic, and their retries would slow the
+ * take-over. They then wait up to this time, which is below the request timeouts of clients.
+ */
+const TRANSIT_WAIT_MS_MAX = 24_000
 /** Requests that arrive this soon after their bundle has left were sent before the move, so the journal is not read for them. */
 const JUST_LEFT_MS = 100
 /** While a coordinator drains, clients that look it up wait at most `DRAIN_WAIT_MS`, and the journal is read every `DRAIN_READ_MS`. */
@@ -222,7 +227,13 @@ export class Leaders {
       this.#transits.delete(bundle)
       resolve()
     }
-    const timer = this.#deps.clock.schedule(TRANSIT_WAIT_MS, end)
+    const { bundles, clock } = this.#deps
+    const untilMs = clock.monotonic() + TRANSIT_WAIT_MS_MAX
+    const check = (): void => {
+      if (bundles.servesAny || clock.monotonic() >= untilMs) end()
+      else timer = clock.schedule(TRANSIT_WAIT_MS, check)
+    }
+    let timer = clock.schedule(TRANSIT_WAIT_MS, check)
     this.#transits.set(bundle, { over, end })
   }
 }

@@ -60,6 +60,7 @@ export class LedBundles {
   readonly #deps: LedBundlesConfig
   readonly #bundles = new Map<BundleId, LedBundle>()
   readonly #listeners = new Set<BundleListener>()
+  readonly #served = new Set<BundleId>()
   #seen: JournalState['leaders'] | null = null
   #isStarted = false
   #isTakingOver = false
@@ -71,6 +72,11 @@ export class LedBundles {
   /** Logs accept records only while their bundle is `serving`. They can still be read while it is `leaving`. */
   statusOf(bundle: BundleId): BundleStatus {
     return this.#bundles.get(bundle)?.status ?? 'elsewhere'
+  }
+
+  /** Whether a bundle is `serving`. */
+  get servesAny(): boolean {
+    return this.#served.size > 0
   }
 
   /** The bundles that are not `elsewhere`. */
@@ -272,6 +278,10 @@ export class LedBundles {
   }
 
   #announce(changed: readonly LedBundle[]): void {
-    for (const { id, status } of changed) for (const listener of this.#listeners) listener(id, status)
+    for (const { id, status } of changed) {
+      if (status === 'serving') this.#served.add(id)
+      else this.#served.delete(id)
+      for (const listener of this.#listeners) listener(id, status)
+    }
   }
 }

@@ -254,6 +254,29 @@ test('a topic that cannot be recovered does not hold up the others', async t => 
   await a.engine.bundles.move([stuck.id], b.incarnation)
   const [refused] = await Promise.all([produce(atB, stuck, batchOf(['x'])), produceOk(atB, other, batchOf(['x']))])
   isError(refused.errorCode, 'NOT_LEADER_OR_FOLLOWER')
+  assert.equal(refused.currentLeader?.leaderId ?? -1, -1, 'a client would come back without a back-off')
+})
+
+test('a broker that serves nothing else holds requests during a long recovery, and keeps their order', async t => {
+  const topic = await topicOn(a)
+  const standby = await cluster.add(4)
+  t.after(() => standby.stop())
+  await standby.engine.bundles.move([...standby.engine.bundles.ids()], a.incarnation)
+  await a.engine.confirmLeadership()
+  t.mock.method(standby.engine.offers, 'take', () => null)
+  standby.store.rules = [{ prefix: 'lanes/', operations: ['get', 'getRange'], failBefore: 1 }]
+  await a.engine.bundles.move([topic.id], standby.incarnation)
+  const client = await standby.connect()
+  const responses = []
+  for (let n = 0; n < 6; n++) {
+    responses.push(produce(client, topic, batchOf(['x'])))
+    await standby.engine.env.clock.sleep(500)
+  }
+  standby.store.rules = []
+  assert.deepEqual(
+    (await Promise.all(responses)).map(({ baseOffset }) => baseOffset),
+    [0, 1, 2, 3, 4, 5],
+  )
 })
 
 test('a broker that only reads serves the topics of all brokers', async t => {

@@ -75,6 +75,8 @@ function hint(
   const nodes: BrokerNode[] = []
   const byBundle = Map.groupBy(partitions.filter(isMisdirected), one => bundleOf(topic, 'index' in one ? one.index : one.partitionIndex))
   for (const [bundle, misdirected] of byBundle) {
+    // The hint would name this broker, which still refuses. librdkafka follows a hint without a back-off.
+    if (['arriving', 'leaving'].includes(broker.engine.bundles.statusOf(bundle))) continue
     const leader = broker.leaders.of(bundle)
     const node = leader === null ? null : nodeOf(leader.broker, endpoint.name)
     if (leader === null || node === null) continue
