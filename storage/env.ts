@@ -10,6 +10,8 @@ export interface Env {
   uuid(): string
   /** The process's environment variables, from which bucket adapters read proxies and accounts. Absent in simulations. */
   readonly variables?: Variables
+  /** Returns the total time for which the event loop has waited for events. Absent in simulations. */
+  readonly idleMs?: () => number
 }
 
 export type Variables = Readonly<Record<string, string | undefined>>

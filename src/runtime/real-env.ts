@@ -47,6 +47,7 @@ export const realEnv: Env = {
   clock,
   random: Math.random,
   variables: process.env,
+  idleMs: () => performance.eventLoopUtilization().idle,
   uuid(): string {
     // Like Kafka, discard ids that begin with a dash: a command line would take them for an option.
     for (;;) {

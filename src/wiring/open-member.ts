@@ -53,6 +53,7 @@ export function openMember(
   providers: Providers,
   metrics: Metrics,
   peers: Peers,
+  areThreadsBusy: () => boolean,
 ): ClusterMember {
   const isForeign = ({ host, port }: BrokerEndpoint): boolean =>
     registration?.endpoints.some(own => own.host === host && own.port === port) !== true
@@ -61,6 +62,7 @@ export function openMember(
     store,
     journal,
     options: memberOptions(config, providers),
+    areThreadsBusy,
     observer: {
       ...observer,
       moved: (reason, bundles) => metrics.bundlesMoved(reason, bundles),

@@ -23,6 +23,7 @@ import { publishedHistory } from '../topics/published-topics.ts'
 import { logConfigOf, logConfigOfTopic } from '../topics/topic-log-config.ts'
 import type { LoadedConfig } from '../config/load.ts'
 import type { Config } from '../config/settings.ts'
+import { watchThreads } from '../runtime/busy-threads.ts'
 import { containedEnv } from '../runtime/contained-env.ts'
 import { homeDollars, writeBudget } from '../cost/budget.ts'
 import type { WriteBudget } from '../cost/budget.ts'
@@ -187,7 +188,7 @@ export async function openStorage(
       registry,
       release: packageVersion(),
     }
-    member = openMember(deps, config, providers, metrics, peers)
+    member = openMember(deps, config, providers, metrics, peers, watchThreads(env, workers))
     const engine =
       refusal === undefined
         ? await unlessRefused(watched, env, signal => member!.join(deps, host, signal))

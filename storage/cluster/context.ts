@@ -59,6 +59,8 @@ export interface MemberDependencies {
   readonly observer: MemberObserver
   /** Makes a possibly idle broker read the journal, by causing a call of its `ClusterMember.connected`. Must not throw. */
   readonly wake?: (broker: IncarnationRecord) => void
+  /** Returns whether the threads of the process have had no time to spare since the last call. */
+  readonly areThreadsBusy?: () => boolean
   /** Without it, a crash is noticed only as silence. */
   readonly network?: PeerNetwork
 }

@@ -12,6 +12,12 @@ export interface Traffic {
   readonly bundles: ReadonlyMap<BundleId, number>
   /** The sum over the bundles that are not listed. */
   readonly rest: number
+  /** The traffic that saturates the broker, if it knows that (`saturation.ts`). */
+  readonly capacity?: number | undefined
+}
+
+export function totalOf({ bundles, rest }: Traffic): number {
+  return bundles.values().reduce((sum, rate) => sum + rate, rest)
 }
 
 const LISTED_MAX = 64
@@ -36,7 +42,15 @@ export async function writeHeartbeat(
 ): Promise<void> {
   const bundles = Array.from(traffic.bundles, ([id, rate]) => ({ id, rate: Math.round(rate) })).sort((a, b) => b.rate - a.rate)
   const rest = bundles.splice(LISTED_MAX).reduce((sum, { rate }) => sum + rate, traffic.rest)
-  const text = JSON.stringify({ v: 1, n: count, bundles, rest, ...(lost.length > 0 && { lost }), ...(stuck !== null && { stuck }) })
+  const text = JSON.stringify({
+    v: 1,
+    n: count,
+    bundles,
+    rest,
+    capacity: traffic.capacity,
+    ...(lost.length > 0 && { lost }),
+    ...(stuck !== null && { stuck }),
+  })
   await store.put(heartbeatKey(incarnation), [new TextEncoder().encode(text)])
 }
 
@@ -69,6 +83,7 @@ export function trafficOf(heartbeat: string | null): Traffic {
   const traffic = decode(heartbeat, fields => ({
     bundles: new Map(fields.list('bundles', item => [item.string('id'), item.count('rate')] as const)),
     rest: fields.count('rest'),
+    ...(fields.has('capacity') && { capacity: fields.count('capacity') }),
   }))
   return traffic ?? { bundles: new Map(), rest: 0 }
 }

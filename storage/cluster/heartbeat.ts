@@ -30,6 +30,7 @@ export class Heartbeat {
   #inflight = 0
   #dueMs = Infinity
   #renewedMs = -Infinity
+  #tookMs = 0
   /** The time since which renewals have succeeded without a gap. */
   #steadySinceMs = 0
   /** The store accepts no write of the heartbeat object before this time. */
@@ -46,6 +47,12 @@ export class Heartbeat {
   /** Monotonic time at which the newest successful renewal began, or at which the first peer came. */
   get renewedMs(): number {
     return this.#renewedMs
+  }
+
+  /** The time that the last renewal took, or for which the next one is overdue if that is longer. */
+  get latencyMs(): number {
+    const { env, options } = this.#deps
+    return Math.max(this.#tookMs, env.clock.monotonic() - this.#renewedMs - options.session.intervalMs)
   }
 
   /** Whether the last heartbeat reported this process as stuck. */
@@ -103,6 +110,7 @@ export class Heartbeat {
     try {
       await writeHeartbeat(store, incarnation, ++this.#count, { traffic: traffic(), lost: lost(), stuck: this.#stuckBytes() })
       const nowMs = env.clock.monotonic()
+      this.#tookMs = nowMs - startedMs
       if (nowMs - this.#renewedMs > 2 * intervalMs) this.#steadySinceMs = nowMs
       this.#renewedMs = Math.max(this.#renewedMs, startedMs)
       if (!isLive(journal.state, incarnation)) await this.remove()

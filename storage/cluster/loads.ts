@@ -38,6 +38,8 @@ export interface BrokerLoad extends IncarnationRecord, Record<Measure, number> {
    * broker or a rack, and are not shards of a split topic.
    */
   free: number
+  /** The traffic that saturates it; Infinity if that is unknown. */
+  readonly capacity: number
 }
 
 export const weightless = { partitions: 0, traffic: 0, slots: 0, rack: undefined }
@@ -71,6 +73,7 @@ export class Loads {
       partitions: 0,
       slots: 0,
       free: 0,
+      capacity: reports.get(broker.incarnation)?.capacity ?? Infinity,
       traffic: reports.get(broker.incarnation)?.rest ?? 0,
     }))
     this.brokers = brokers

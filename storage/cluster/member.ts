@@ -17,6 +17,7 @@ import type { Lifeline, MemberContext, MemberDependencies } from './context.ts'
 import { CrashWatcher } from './crash-watcher.ts'
 import { drain, ledCount } from './drain.ts'
 import { Heartbeat } from './heartbeat.ts'
+import { totalOf } from './heartbeat-object.ts'
 import type { Traffic } from './heartbeat-object.ts'
 import { JournalFollower } from './journal-follower.ts'
 import { Loads } from './loads.ts'
@@ -29,6 +30,7 @@ import type { Leaders } from './placement.ts'
 import { Reach } from './reach.ts'
 import { Resharder } from './resharder.ts'
 import { confirmSameStore } from './same-store.ts'
+import { SAMPLE_MS, Saturation } from './saturation.ts'
 import { TrafficMeter } from './traffic-meter.ts'
 import { Watcher } from './watcher.ts'
 
@@ -41,6 +43,7 @@ interface Parts {
   readonly watcher: Watcher
   readonly crashes: CrashWatcher
   readonly reach: Reach
+  readonly saturation: Saturation
 }
 
 /** Interval of checks that make no request. */
@@ -93,6 +96,7 @@ export class ClusterMember {
     this.#engine.duties.include(() => resharder.heldUp())
     this.#mover = new Mover(moving)
     for (const loop of [this.#mover, resharder]) void loop.run()
+    if (this.#deps.options.packs === true) void this.#watchLoad(this.#engine, this.#mover)
     return this.#engine
   }
 
@@ -212,7 +216,9 @@ export class ClusterMember {
   #begin(incarnation: Incarnation, brokerId: number, pollMs: number): void {
     const { env, journal, options, observer, wake } = this.#deps
     const meter = new TrafficMeter(env.clock, () => this.#engine?.shards() ?? [], options.packs === true)
-    const context = { ...this.#deps, incarnation, signal: this.#stop.signal, traffic: () => meter.sample() }
+    const saturation = new Saturation({ ...this.#deps, latencyMs: () => heartbeat.latencyMs, rate: () => totalOf(meter.sample()) })
+    const traffic = (): Traffic => ({ ...meter.sample(), capacity: saturation.capacity })
+    const context = { ...this.#deps, incarnation, signal: this.#stop.signal, traffic }
     const clusterIntervalMs = (): number | null =>
       this.#peers.length === 0 ? null : Math.min(...[options, ...this.#peers].map(({ session }) => session?.intervalMs ?? Infinity))
     const follower = new JournalFollower({ ...context, pollMs, clusterIntervalMs })
@@ -223,7 +229,7 @@ export class ClusterMember {
     const unfit = (): Set<Incarnation> => this.#unfit()
     const watcher = new Watcher({ ...context, renew, unfit, isStuck: () => heartbeat.isStuck })
     const crashes = new CrashWatcher({ ...context, renew, unfit, onReached: () => this.#mover?.peerReached() })
-    this.#parts = { context, brokerId, follower, heartbeat, watcher, crashes, reach: new Reach(context, crashes.lifelines) }
+    this.#parts = { context, brokerId, follower, heartbeat, watcher, crashes, saturation, reach: new Reach(context, crashes.lifelines) }
     const unwatch = journal.watch(() => {
       if (isLive(journal.state, incarnation)) return this.#followPeers()
       unwatch()
@@ -242,6 +248,18 @@ export class ClusterMember {
       observer.info(`this process replaces the last one with node.id ${brokerId}; an additional broker needs another id`, {
         replaced: replaced.host,
       })
+  }
+
+  /** Looks for overload between the checks of the balance. Makes no request. */
+  async #watchLoad(engine: StorageEngine, mover: Mover): Promise<void> {
+    const { context, saturation } = this.#parts!
+    while (!context.signal.aborted) {
+      if (this.#peers.length > 0) {
+        saturation.sample(engine)
+        mover.checkLoad()
+      }
+      await context.env.clock.sleep(SAMPLE_MS, context.signal)
+    }
   }
 
   /** The brokers that must get no bundles. */

@@ -9,11 +9,11 @@ import { within } from '../tasks/timeout.ts'
 import type { Incarnation, TopicId } from '../types.ts'
 import { peersOf } from './context.ts'
 import type { MemberContext, MoveReason } from './context.ts'
-import { readPeerTraffic } from './heartbeat-object.ts'
+import { readPeerTraffic, totalOf } from './heartbeat-object.ts'
 import type { Traffic } from './heartbeat-object.ts'
 import { Loads, mayLeadMisplaced } from './loads.ts'
-import { dependsOnTraffic } from './packing.ts'
-import { BUSY_BROKER, balancingMoves, gatheringMoves, requiredMoves } from './plans.ts'
+import { dependsOnTraffic, trafficMaxOf } from './packing.ts'
+import { balancingMoves, busyFrom, gatheringMoves, requiredMoves } from './plans.ts'
 import type { Move } from './plans.ts'
 
 export interface MoverConfig extends MemberContext {
@@ -23,7 +23,7 @@ export interface MoverConfig extends MemberContext {
   readonly unfit: () => ReadonlySet<Incarnation>
 }
 
-/** A bundle that has arrived is not moved for balance during so many checks, unless a broker joins. */
+/** A bundle that has arrived is not moved for balance during so many checks, unless a broker joins or the cluster loses its home. */
 const RESTING_CHECKS = 10
 /**
  * Bundles move to the cluster's home broker when the load has been light for so many checks, so that a pause of the traffic moves nothing.
@@ -54,6 +54,9 @@ export class Mover {
   #reports: ReadonlyMap<Incarnation, Traffic> = new Map()
   /** The time since which all checks have found a light load on several brokers. */
   #lightSinceMs = Infinity
+  /** False if the last check has found that the cluster has no home. */
+  #mayHaveHome = true
+  #balancedMs = -Infinity
 
   constructor(deps: MoverConfig) {
     this.#deps = deps
@@ -68,6 +71,17 @@ export class Mover {
   /** To be called when a peer was reached for the first time. Only then does it count as joined. */
   peerReached(): void {
     this.#serving = []
+    this.#alarm.ring()
+  }
+
+  /** Brings the next check of the balance forward if this broker alone has too much traffic for a cluster with a home. */
+  checkLoad(): void {
+    const { options, traffic } = this.#deps
+    const soonestMs = this.#balancedMs + options.session.intervalMs
+    if (!this.#mayHaveHome || this.#balanceAtMs <= soonestMs) return
+    const own = traffic()
+    if (totalOf(own) < trafficMaxOf([own])) return
+    this.#balanceAtMs = soonestMs
     this.#alarm.ring()
   }
 
@@ -114,9 +128,12 @@ export class Mover {
   async #step(): Promise<void> {
     const { env, journal, incarnation, options, traffic, unfit } = this.#deps
     const balances = env.clock.monotonic() >= this.#balanceAtMs
-    if (balances) this.#balanceAtMs = env.clock.monotonic() + options.balanceIntervalMs! * (0.75 + env.random() / 2)
+    if (balances) {
+      this.#balancedMs = env.clock.monotonic()
+      this.#balanceAtMs = this.#balancedMs + options.balanceIntervalMs! * (0.75 + env.random() / 2)
+    }
     const own = traffic()
-    const isBusy = balances && own.bundles.values().reduce((sum, rate) => sum + rate, 0) >= BUSY_BROKER
+    const isBusy = balances && totalOf(own) >= busyFrom(own)
     const reports = new Map([[incarnation, own]])
     const mayGather = balances && options.packs === true && dependsOnTraffic(new Loads(journal.state, reports, unfit()))
     if (!isBusy && !mayGather && this.#plan(reports, balances).length === 0) return balances ? this.#saw(reports) : undefined
@@ -134,7 +151,10 @@ export class Mover {
     const { env, journal, options, unfit } = this.#deps
     if (options.packs !== true) return
     this.#reports = reports
-    const isLight = new Loads(journal.state, reports, unfit()).packing.kind === 'gathering'
+    const { packing } = new Loads(journal.state, reports, unfit())
+    if (this.#mayHaveHome && packing.kind === 'spread') this.#arrivedMs.clear()
+    this.#mayHaveHome = 'home' in packing
+    const isLight = packing.kind === 'gathering'
     this.#lightSinceMs = isLight ? Math.min(this.#lightSinceMs, env.clock.monotonic()) : Infinity
   }
 

@@ -8,7 +8,7 @@ import type { IncarnationRecord } from '../journal/cluster-state.ts'
 
 /**
  * A cluster is spread once a sum over all brokers reaches its limit here. The limits are a small part of what one broker can serve, and can
- * take over in a second or two.
+ * take over in a second or two. A broker that was saturated by less traffic lowers that limit to its capacity.
  */
 export const SPREAD_FROM = { traffic: 16 * 1024 * 1024, partitions: 8000 } as const
 /** Below this share of both limits, a cluster is packed. In between it stays as it is. */
@@ -20,7 +20,7 @@ const LIGHT_SHARE = 0.5
  */
 export const packsMark = { packs: 'true' } as const
 
-interface Member extends IncarnationRecord, Readonly<Record<'traffic' | 'partitions' | 'free', number>> {}
+interface Member extends IncarnationRecord, Readonly<Record<'traffic' | 'partitions' | 'free' | 'capacity', number>> {}
 
 /** `brokers`: all live brokers. `targets`: those that may be given bundles. */
 interface Members<Broker> {
@@ -31,23 +31,29 @@ interface Members<Broker> {
 export type Packing<Broker = Member> =
   /** The `refusing` brokers do not pack, and would take their share back. */
   | { readonly kind: 'off'; readonly refusing: readonly number[] }
-  | { readonly kind: 'spread' }
+  /** `trafficMax`: the present limit of the traffic. */
+  | { readonly kind: 'spread'; readonly trafficMax: number }
   /** `gathering`: other brokers still lead bundles that belong to the home. `standbys`: the number of other brokers that lead no topic. */
   | { readonly kind: 'packed' | 'gathering'; readonly home: Broker; readonly standbys: number }
 
 export function packingOf<Broker extends Member>(loads: Members<Broker>): Packing<Broker> {
   const refusing = loads.brokers.filter(broker => !packs(broker)).map(({ brokerId }) => brokerId)
   if (refusing.length > 0) return { kind: 'off', refusing }
-  const shareOf = (measure: keyof typeof SPREAD_FROM): number =>
-    loads.brokers.reduce((sum, broker) => sum + broker[measure], 0) / SPREAD_FROM[measure]
-  const share = Math.max(shareOf('traffic'), shareOf('partitions'))
+  const sumOf = (measure: keyof typeof SPREAD_FROM): number => loads.brokers.reduce((sum, broker) => sum + broker[measure], 0)
+  const trafficMax = trafficMaxOf(loads.brokers)
+  const share = Math.max(sumOf('traffic') / trafficMax, sumOf('partitions') / SPREAD_FROM.partitions)
   const isLight = share < LIGHT_SHARE
   const isPacked = !isScattered(loads)
   // Choosing the broker with the most bundles needs the fewest moves. Ties go to the newest one, which a rolling restart stops last.
   const [home] = loads.targets.toSorted((a, b) => b.free - a.free || b.partitions - a.partitions || b.incarnation - a.incarnation)
-  if (home === undefined || !(isLight || (isPacked && share < 1))) return { kind: 'spread' }
+  if (home === undefined || !(isLight || (isPacked && share < 1))) return { kind: 'spread', trafficMax }
   const standbys = loads.targets.filter(broker => broker !== home && broker.partitions + broker.free === 0).length
   return { kind: isPacked ? 'packed' : 'gathering', home, standbys }
+}
+
+/** The traffic from which a cluster with these brokers is spread. */
+export function trafficMaxOf(brokers: readonly { readonly capacity?: number | undefined }[]): number {
+  return Math.min(SPREAD_FROM.traffic, ...brokers.map(({ capacity = Infinity }) => capacity))
 }
 
 /** Whether the journal alone cannot tell that a cluster stays as it is: all brokers pack, and several lead free bundles. */

@@ -15,8 +15,7 @@ export interface Move {
   readonly reason: MoveReason
 }
 
-/** Bytes per second below which a broker gives nothing away because of traffic. */
-export const BUSY_BROKER = 1024 * 1024
+const BUSY_BROKER = 1024 * 1024
 /** Bytes per second below which a bundle counts by its partitions alone. */
 const BUSY_BUNDLE = 4 * 1024
 /** Differences between two brokers below this share of the mean are left as they are. */
@@ -31,6 +30,11 @@ const MOVES_MAX = 500
  * administrators.
  */
 const HOPS_MAX = { rack: 8, assignment: 128 }
+
+/** Bytes per second below which a broker gives nothing away because of traffic. */
+export function busyFrom({ capacity = Infinity }: { readonly capacity?: number | undefined }): number {
+  return Math.min(BUSY_BROKER, capacity)
+}
 
 /** Assigns a bundle to the home of a packed cluster if it belongs there, and otherwise like `spread`. */
 export function place(loads: Loads, bundle: BundleLoad, from?: BrokerLoad): BrokerLoad | undefined {
@@ -103,10 +107,11 @@ export function balancingMoves(loads: Loads, own: BrokerLoad, movable: readonly 
       moves.set(bundle.id, { bundle: bundle.id, to, reason: measure })
     }
   }
-  if (own.traffic >= BUSY_BROKER) shed('traffic', (_, { traffic }) => traffic >= BUSY_BUNDLE)
-  const trafficMax = Math.max(GAP_SHARE_MAX * BUSY_BROKER, loads.mean('traffic'))
+  if (own.traffic >= busyFrom(own)) shed('traffic', (_, { traffic }) => traffic >= BUSY_BUNDLE)
+  const meanTraffic = loads.mean('traffic')
+  const trafficMax = (to: BrokerLoad): number => Math.max(GAP_SHARE_MAX * busyFrom(to), meanTraffic)
   for (const measure of ['partitions', 'slots'] as const)
-    shed(measure, (to, { traffic }) => traffic < BUSY_BUNDLE || to.traffic + traffic <= trafficMax)
+    shed(measure, (to, { traffic }) => traffic < BUSY_BUNDLE || to.traffic + traffic <= trafficMax(to))
   return [...moves.values()]
 }
 

@@ -299,6 +299,10 @@ export class StorageEngine implements PartitionHost {
   get oldestInflightMs(): number {
     return this.#writer.oldestInflightMs
   }
+  /** All segments of the lane below this number are durable. */
+  get committedSeq(): LogVersion {
+    return this.#writer.committedSeq
+  }
   get maintenanceBacklog(): MaintenanceBacklog {
     return this.#services.maintenance.budget.backlog(this.env.clock.monotonic())
   }

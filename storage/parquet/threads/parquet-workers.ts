@@ -68,6 +68,8 @@ const chunkBytesMax = 4 * 1024 * 1024
  * thread requests them when it begins.
  */
 const promptBytesMax = 1024 * 1024
+/** A queue of smaller files resolves itself: flushes that have waited are fewer and larger. */
+const largeEncodeBytes = 256 * 1024
 
 export class ParquetWorkers extends JobRunner implements ParquetCodec {
   readonly #options: Required<Omit<ParquetWorkersOptions, 'clock' | 'onMetric' | 'workerUrl' | 'separatesForeignFiles'>> &
@@ -90,6 +92,12 @@ export class ParquetWorkers extends JobRunner implements ParquetCodec {
     }
     if (!(options.threads >= 1)) throw new RangeError('at least one thread')
     this.#foreign = options.separatesForeignFiles === true ? new ParquetWorkers({ ...options, separatesForeignFiles: false }) : null
+  }
+
+  /** The large files of flushes that are being encoded or wait for a thread. Such jobs need only processor time. */
+  get largeEncodes(): number {
+    const jobs = [...this.#waiting, ...this.#threads.values().flatMap(thread => thread.jobs)]
+    return jobs.filter(({ name, batches }) => name === 'encode' && bytesOf(batches) >= largeEncodeBytes).length
   }
 
   /** Starts a thread ahead of the first job, since a start takes longer than most jobs. */
@@ -225,6 +233,10 @@ class Thread {
 
   get running(): number {
     return this.#jobs.size
+  }
+
+  get jobs(): Iterable<Job> {
+    return this.#jobs.values()
   }
 
   run(job: Job): void {

@@ -2,19 +2,21 @@
 import assert from 'node:assert/strict'
 import { internalBundle } from '../../../storage/journal/cluster-changes.ts'
 import { shardIdsOf } from '../../../storage/journal/shards.ts'
-import { clusterTest } from './support.ts'
+import { away, clusterTest } from './support.ts'
 import type { Members, TestNode } from './support.ts'
 
 /** Topics go home after 150 s. */
 const options = { packs: true, balanceIntervalMs: 5000 }
+const defaults = { packs: true, balanceIntervalMs: 30_000 }
 const MiB = 1024 * 1024
 
 const countsOf = (nodes: readonly TestNode[]): number[] => nodes.map(node => node.topicCount)
 const kindsOf = (nodes: readonly TestNode[]): string[] => [...new Set(nodes.map(node => node.member.packing.kind))]
 
 /** Three brokers, and twelve topics that all of them have created. */
-async function packed(cluster: Members): Promise<{ nodes: TestNode[]; topics: string[] }> {
-  for (const id of [0, 1, 2]) await cluster.add(id, { ...options, rack: `rack-${id}` })
+async function packed(cluster: Members, settings = options): Promise<{ nodes: TestNode[]; topics: string[] }> {
+  cluster.lane = { lingerMs: 10, inflightMax: 4, segmentBytesMax: 8 * MiB, bufferBytesMax: 64 * MiB }
+  for (const id of [0, 1, 2]) await cluster.add(id, { ...settings, rack: `rack-${id}` })
   await cluster.pass(5000)
   const nodes = [...cluster.nodes]
   const topics = (await Promise.all(nodes.map(node => node.createTopics(4)))).flat()
@@ -29,6 +31,16 @@ async function load(cluster: Members, topics: readonly string[], rate: number, s
       const topic = cluster.leaderOf(id)?.broker.engine.shard(id)
       if (topic) topic[field] += rate / topics.length
     }
+    await cluster.pass(1000)
+  }
+}
+
+/** Produces 300 kB a second, without waiting for acknowledgements. */
+async function write(cluster: Members, topics: readonly string[], seconds: number): Promise<void> {
+  for (let n = 0; n < seconds; n++) {
+    const id = topics[n % topics.length]!
+    const outcome = cluster.leaderOf(id)?.broker.produce(id, Array<string>(350).fill('x'.repeat(800)))
+    void outcome?.then(kind => assert.equal(kind, 'durable'))
     await cluster.pass(1000)
   }
 }
@@ -74,6 +86,63 @@ clusterTest('topics spread as the load grows, and go home only after it has been
   await load(cluster, topics, 2 * MiB, 220)
   assert.deepEqual([countsOf(nodes), cluster.moves, kindsOf(nodes)], [[12, 0, 0], 16, ['packed']])
   await cluster.produce(topics)
+})
+
+clusterTest('a leader with busy threads gives its active topics away, and gets them back only after the load has fallen', async cluster => {
+  const { nodes, topics } = await packed(cluster, defaults)
+  const active = topics.slice(0, 3)
+  await load(cluster, active, MiB / 2, 60)
+  nodes[0].areThreadsBusy = true
+  await load(cluster, active, MiB / 2, 15)
+  nodes[0].areThreadsBusy = false
+  assert.equal(new Set(active.map(id => cluster.leaderOf(id))).size, 3)
+  const { moves } = cluster
+  await load(cluster, active, MiB / 2, 1200)
+  assert.deepEqual([cluster.moves, kindsOf(nodes)], [moves, ['spread']])
+  await load(cluster, active, MiB / 10, 1100)
+  assert.deepEqual(kindsOf(nodes), ['packed'])
+})
+
+clusterTest('a leader with a narrow line to the store gives topics away', async cluster => {
+  const { nodes, topics } = await packed(cluster, defaults)
+  nodes[0].bytesPerSecond = 150_000
+  await write(cluster, topics, 25)
+  assert.ok(Math.min(...countsOf(nodes)) > 0, String(countsOf(nodes)))
+})
+
+for (const cause of ['traffic', 'threads']) {
+  clusterTest(`topics that have just been taken over spread at once because of ${cause}`, async cluster => {
+    const { nodes, topics } = await packed(cluster, defaults)
+    cluster.crash(nodes[0])
+    await cluster.produce(topics)
+    nodes[2].areThreadsBusy = cause === 'threads'
+    await load(cluster, topics, cause === 'threads' ? MiB : 48 * MiB, 18)
+    assert.deepEqual(countsOf(nodes.slice(1)), [6, 6])
+  })
+}
+
+for (const fault of ['slow', 'away']) {
+  clusterTest(`a store that is ${fault} for all brokers moves nothing`, async cluster => {
+    const { nodes, topics } = await packed(cluster, defaults)
+    await write(cluster, topics, 5)
+    for (const node of nodes) node.gate = fault === 'away' ? away : () => cluster.pass(1500)
+    await write(cluster, topics, 30)
+    for (const node of nodes) node.gate = null
+    await write(cluster, topics, 15)
+    await cluster.pass(40_000)
+    assert.deepEqual([cluster.moves, kindsOf(nodes)], [0, ['packed']])
+  })
+}
+
+clusterTest('neither do threads that are busy without clients, or now and then', async cluster => {
+  const { nodes, topics } = await packed(cluster, defaults)
+  nodes[0].areThreadsBusy = true
+  await cluster.pass(60_000)
+  for (let turn = 0; turn < 20; turn++) {
+    nodes[0].areThreadsBusy = turn % 2 === 1
+    await load(cluster, topics, MiB, 5)
+  }
+  assert.deepEqual([cluster.moves, kindsOf(nodes)], [0, ['packed']])
 })
 
 clusterTest('the topics of a busy broker that dies are dealt out', async cluster => {

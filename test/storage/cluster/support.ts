@@ -7,6 +7,7 @@ import { liveIncarnations } from '../../../storage/journal/cluster-state.ts'
 import { Journal } from '../../../storage/journal/journal.ts'
 import { newLocation } from '../../../storage/journal/locations.ts'
 import type { JournalState } from '../../../storage/journal/state.ts'
+import type { LaneOptions } from '../../../storage/lane/types.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { MeteredStore } from '../../../storage/objects/metered-store.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
@@ -30,6 +31,7 @@ export class TestNode {
   gate: Gate | null = null
   /** For conditional writes, such as those of segments. */
   bytesPerSecond = Infinity
+  areThreadsBusy = false
   requests: StoreOperation[] = []
   /** The fields of the lines of level info. */
   readonly told: object[] = []
@@ -81,6 +83,7 @@ export class Members {
   crashVerdicts = 0
   /** For the brokers that start from now on; see `EngineOptions`. */
   flushedKeptMs = 0
+  lane: LaneOptions | undefined
 
   constructor(seed: number) {
     this.env = new SimulatedEnv(seed)
@@ -117,7 +120,13 @@ export class Members {
       ...(rack !== undefined && { rack }),
     }
     node.broker = await TestBroker.start({ clock: { ...clock, sleep }, random, uuid }, store, {
-      options: { nodeId, journalPollMs: 2000, checkpointIntervalMs: 3000, flushedKeptMs: this.flushedKeptMs },
+      options: {
+        nodeId,
+        journalPollMs: 2000,
+        checkpointIntervalMs: 3000,
+        flushedKeptMs: this.flushedKeptMs,
+        ...(this.lane && { lane: this.lane }),
+      },
       flushIntervalMs: 60_000,
       gate: async (operation, key) => {
         await sleep((operation.startsWith('put') ? 90 : 55) + 20 * random())
@@ -127,6 +136,7 @@ export class Members {
         node.member = new ClusterMember({
           ...deps,
           options: { session, balanceIntervalMs: 30_000, idleAfterMs: 30_000, ...options },
+          areThreadsBusy: () => node.areThreadsBusy,
           observer: {
             ...deps.observer,
             info: (_, fields) => void node.told.push(fields),

@@ -1,0 +1,89 @@
+/**
+ * Finds the *capacity* of a broker: the traffic at which its threads or its line to the store were saturated (ADR 111). Traffic alone does not
+ * show saturation, because it counts only the bytes that the broker achieves, and these as producers have compressed them.
+ */
+import type { MemberContext } from './context.ts'
+
+/** The part of `StorageEngine` that shows whether writes queue up. */
+export interface WriteQueues {
+  readonly appends: { readonly waiting: number }
+  readonly pendingBytes: number
+  readonly oldestInflightMs: number
+  readonly committedSeq: number
+}
+
+export interface SaturationConfig extends Pick<MemberContext, 'env' | 'observer' | 'areThreadsBusy'> {
+  /** The time that a small write takes at present. It grows during an outage. */
+  readonly latencyMs: () => number
+  /** The traffic of this broker, in bytes per second. */
+  readonly rate: () => number
+}
+
+export const SAMPLE_MS = 500
+/** The most that one sample counts, so that a pause of the process is not taken for pressure. */
+const SAMPLE_MS_MAX = 2000
+/** A broker is saturated after this time under pressure. Time without pressure is deducted `RELIEF` times. */
+const SATURATED_MS = 8000
+const RELIEF = 2
+/** A write to the lane waits for the line if it takes this much longer than two small ones, and at least so many bytes are pending. */
+const QUEUED = { ms: 500, bytes: 256 * 1024 } as const
+/** A store that needs this long for a small write is the cause of waiting appends, and would be for other brokers too. */
+const SLOW_STORE_MS = 2000
+/** Below this traffic, clients are not the cause of the pressure. */
+const RATE_MIN = 32 * 1024
+/** The capacity is this share of the traffic at saturation, so that a dip of the traffic does not revoke the verdict. */
+const CAPACITY_SHARE = 0.8
+/** The cause may pass, like a busy neighbour on the machine. */
+const REMEMBERED_MS = 24 * 3_600_000
+
+export class Saturation {
+  readonly #deps: SaturationConfig
+  #sampledMs: number
+  #committedSeq = 0
+  #pressedMs = 0
+  #found: { readonly capacity: number; readonly atMs: number } | null = null
+
+  constructor(deps: SaturationConfig) {
+    this.#deps = deps
+    this.#sampledMs = deps.env.clock.monotonic()
+  }
+
+  /** Bytes per second. Undefined unless this broker was saturated in the last day. */
+  get capacity(): number | undefined {
+    const found = this.#found
+    return found !== null && this.#deps.env.clock.monotonic() - found.atMs < REMEMBERED_MS ? found.capacity : undefined
+  }
+
+  /** To be called every `SAMPLE_MS`. */
+  sample(queues: WriteQueues): void {
+    const { env, areThreadsBusy } = this.#deps
+    const nowMs = env.clock.monotonic()
+    const elapsedMs = Math.min(nowMs - this.#sampledMs, SAMPLE_MS_MAX)
+    const cause = areThreadsBusy?.() === true ? 'threads' : this.#doWritesQueue(queues) ? 'writes' : null
+    // A lane that stands still is not saturated but broken, and a move could not end.
+    const isMoving = queues.committedSeq !== this.#committedSeq || queues.pendingBytes === 0
+    this.#sampledMs = nowMs
+    this.#committedSeq = queues.committedSeq
+    this.#pressedMs =
+      cause === null ? Math.max(0, this.#pressedMs - RELIEF * elapsedMs) : Math.min(SATURATED_MS, this.#pressedMs + elapsedMs)
+    if (cause !== null && isMoving && this.#pressedMs === SATURATED_MS) this.#saturated(cause, nowMs)
+  }
+
+  #doWritesQueue({ appends, pendingBytes, oldestInflightMs }: WriteQueues): boolean {
+    const latencyMs = this.#deps.latencyMs()
+    if (appends.waiting > 0 && latencyMs < SLOW_STORE_MS) return true
+    return pendingBytes >= QUEUED.bytes && oldestInflightMs > QUEUED.ms + 2 * latencyMs
+  }
+
+  #saturated(cause: 'threads' | 'writes', atMs: number): void {
+    const rate = this.#deps.rate()
+    if (rate < RATE_MIN) return
+    if (this.capacity === undefined)
+      this.#deps.observer.info('this broker is saturated; the cluster is not packed at this load', {
+        cause,
+        bytesPerSecond: Math.round(rate),
+      })
+    this.#found = { capacity: Math.round(CAPACITY_SHARE * rate), atMs }
+    this.#pressedMs = 0
+  }
+}
