@@ -1,6 +1,6 @@
 /** The limit on the memory of the container, and its use. */
 import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 
 /** Where cgroup v1 and v2 keep their memory figures. `entry` finds the cgroup's path in /proc/self/cgroup. */
 const VERSIONS = [
@@ -11,10 +11,20 @@ const VERSIONS = [
 /** Tells the brokers of `--processes` how many share the container. */
 export const BROKERS_VARIABLE = '_BAYOU_BROKERS'
 
-/** Returns the container's memory limit in bytes, or null if there is none, which Node reports as 0 or a huge number. */
-export function containerLimit(): number | null {
-  const bytes = process.constrainedMemory()
-  return bytes > 0 && bytes < 2 ** 53 ? bytes : null
+interface Cgroup {
+  /** The hard limit. Infinity if there is none. */
+  readonly limitBytes: number
+  readonly use: () => number
+}
+
+/**
+ * Returns the bytes at which the kernel kills: the smallest hard limit of this process's cgroup and its ancestors. Null if there is none.
+ * `process.constrainedMemory()` would take a reservation for a limit, and miss the ancestors.
+ */
+export function containerLimit(root = '/'): number | null {
+  const bytes = Math.min(...cgroupsIn(root).map(({ limitBytes }) => limitBytes))
+  // In v1, a cgroup without a limit has a huge one.
+  return bytes < 2 ** 53 ? bytes : null
 }
 
 /** The share of this broker in the limit. */
@@ -28,15 +38,29 @@ export function brokerLimit(): number | null {
  * cgroup of this process has the limit `limitBytes`.
  */
 export function containerUse(limitBytes: number, root = '/'): (() => number) | null {
+  // The outermost one also counts the other containers that share the limit.
+  return cgroupsIn(root).findLast(cgroup => cgroup.limitBytes === limitBytes)?.use ?? null
+}
+
+/**
+ * The cgroup of this process and its ancestors, innermost first. Without a cgroup namespace, a container sees the host's path, but has its
+ * own cgroup at the mount point, where the walk ends.
+ */
+function cgroupsIn(root: string): Cgroup[] {
   const entries = textOf(join(root, 'proc/self/cgroup'))
-  for (const { entry, mount, limit, fields } of VERSIONS) {
-    // Without a cgroup namespace, a container sees the host's path, but has its own cgroup at the mount point. So both are tried.
-    const folders = [entry.exec(entries)?.[1] ?? '', ''].map(path => join(root, 'sys/fs/cgroup', mount, path))
-    const folder = folders.find(one => Number(textOf(join(one, limit))) === limitBytes)
-    if (folder === undefined) continue
-    return () => Array.from(textOf(join(folder, 'memory.stat')).matchAll(fields)).reduce((sum, [, bytes]) => sum + Number(bytes), 0)
-  }
-  return null
+  return VERSIONS.flatMap(({ entry, mount, limit, fields }) =>
+    withAncestors(join('/', entry.exec(entries)?.[1] ?? '')).map(path => {
+      const read = (file: string): string => textOf(join(root, 'sys/fs/cgroup', mount, path, file))
+      // Only v1 tells the limit of an ancestor that the container cannot see.
+      const inherited = /^hierarchical_memory_limit (\d+)$/m.exec(read('memory.stat'))?.[1]
+      const use = (): number => Array.from(read('memory.stat').matchAll(fields)).reduce((sum, [, bytes]) => sum + Number(bytes), 0)
+      return { limitBytes: Number(inherited ?? read(limit)) || Infinity, use }
+    }),
+  )
+}
+
+function withAncestors(path: string): string[] {
+  return dirname(path) === path ? [path] : [path, ...withAncestors(dirname(path))]
 }
 
 /** The memory of a process without the files that it shares with others. 0 if it has ended, or the system is not Linux. */

@@ -4,17 +4,47 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
-import { containerUse } from '../../src/runtime/container-use.ts'
+import { containerLimit, containerUse } from '../../src/runtime/container-use.ts'
 
-function useIn(t, files) {
+function rootWith(t, files) {
   const root = mkdtempSync(join(tmpdir(), 'bayou-cgroup-'))
   t.after(() => rmSync(root, { recursive: true }))
   for (const [path, text] of Object.entries(files)) {
     mkdirSync(dirname(join(root, path)), { recursive: true })
     writeFileSync(join(root, path), text)
   }
-  return containerUse(4096, root)?.()
+  return root
 }
+
+const useIn = (t, files) => containerUse(4096, rootWith(t, files))?.()
+const limitIn = (t, files) => containerLimit(rootWith(t, files))
+const NO_LIMIT = '9223372036854771712'
+
+test('a reservation is no limit', t => {
+  const v1 = { 'proc/self/cgroup': '4:memory:/docker/abc\n', 'sys/fs/cgroup/memory/memory.soft_limit_in_bytes': '256\n' }
+  assert.equal(limitIn(t, { ...v1, 'sys/fs/cgroup/memory/memory.limit_in_bytes': '4096\n' }), 4096)
+  assert.equal(limitIn(t, { ...v1, 'sys/fs/cgroup/memory/memory.limit_in_bytes': NO_LIMIT }), null)
+  assert.equal(limitIn(t, { 'proc/self/cgroup': '0::/\n', 'sys/fs/cgroup/memory.max': 'max\n', 'sys/fs/cgroup/memory.low': '256\n' }), null)
+  assert.equal(limitIn(t, {}), null)
+})
+
+test('the limit of an ancestor counts, with the use of all that share it', t => {
+  const v2 = {
+    'proc/self/cgroup': '0::/slice/task/broker\n',
+    'sys/fs/cgroup/slice/memory.max': '4096\n',
+    'sys/fs/cgroup/slice/memory.stat': 'anon 300\n',
+    'sys/fs/cgroup/slice/task/memory.max': 'max\n',
+    'sys/fs/cgroup/slice/task/broker/memory.max': '8192\n',
+    'sys/fs/cgroup/slice/task/broker/memory.stat': 'anon 100\n',
+  }
+  assert.deepEqual([limitIn(t, v2), useIn(t, v2)], [4096, 300])
+  const v1 = {
+    'proc/self/cgroup': '4:memory:/task/broker\n',
+    'sys/fs/cgroup/memory/memory.limit_in_bytes': NO_LIMIT,
+    'sys/fs/cgroup/memory/memory.stat': 'hierarchical_memory_limit 4096\ntotal_rss 100\n',
+  }
+  assert.deepEqual([limitIn(t, v1), useIn(t, v1)], [4096, 100])
+})
 
 test('the use of a container is that of the cgroup with its limit, without the page cache', t => {
   const v2 = {

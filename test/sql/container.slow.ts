@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
+import fs, { writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { keepWithinContainer, noteResting } from '../../src/runtime/container-room.ts'
@@ -14,7 +15,15 @@ const MiB = 1024 * 1024
 /** Beside this process, the thread of the watch and the reserve. */
 function leaveFree(t, bytes) {
   const limitBytes = processUse(process.pid) + 128 * MiB + bytes
-  t.mock.method(process, 'constrainedMemory', () => limitBytes)
+  const { readFileSync } = fs
+  const mocked = t.mock.method(fs, 'readFileSync', (path, ...rest) =>
+    path === '/sys/fs/cgroup/memory.max' ? `${limitBytes}` : readFileSync(path, ...rest),
+  )
+  syncBuiltinESMExports()
+  t.after(() => {
+    mocked.mock.restore()
+    syncBuiltinESMExports()
+  })
 }
 
 test('a query that is within its own limit ends when the container is full, and a small one still runs', { skip: noProc }, async t => {
