@@ -1,11 +1,13 @@
 /** Sends the requests of one bucket: each one once, with current credentials (docs/internals/adr/0028-our-own-http-connections.md). */
 import type { Env } from '../../env.ts'
+import { Addresses } from '../http/addresses.ts'
 import { HttpPool, HttpTimeoutError, releasedError } from '../http/http-pool.ts'
 import type { HttpRequest } from '../http/http-pool.ts'
 import type { HttpResponse } from '../http/http-response.ts'
 import { Patience } from '../http/patience.ts'
 import { proxyFor } from '../http/route.ts'
 import type { Route } from '../http/route.ts'
+import { SilenceWatch } from '../http/silence-watch.ts'
 import { bodyBytes, joinBody } from '../keys.ts'
 import { StoreError } from '../object-store.ts'
 import type { StoreErrorKind } from '../object-store.ts'
@@ -72,9 +74,9 @@ export class BucketClient {
   /** Throws StoreError `invalid` if the environment names a proxy that cannot be used. */
   constructor(server: URL, { clock, variables }: BucketEnv, options: BucketOptions & Pick<Route, 'secureContext'>) {
     const { connectionsMax = 128, deadlineMs = usualDeadlineMs, secureContext } = options
-    const patience = new Patience(deadlineMs)
-    const pool = { origin: server.origin, clock, connectionsMax, patience, secureContext, proxy: proxyFor(server, variables) }
-    this.#pools = { urgent: new HttpPool(pool), objects: new HttpPool(pool), bucket: new HttpPool(pool) }
+    const shared = { patience: new Patience(deadlineMs), addresses: new Addresses(), silence: new SilenceWatch(clock) }
+    const pool = { origin: server.origin, clock, connectionsMax, ...shared, secureContext, proxy: proxyFor(server, variables) }
+    this.#pools = { urgent: new HttpPool(pool), objects: new HttpPool(pool), bucket: new HttpPool({ ...pool, hasSlowRequests: true }) }
   }
 
   /** Throws StoreError if there is no response, or if the store has refused credentials that have been replaced since. */

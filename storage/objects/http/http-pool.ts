@@ -2,13 +2,16 @@
  * Persistent HTTP/1.1 connections to one origin, with one request at a time on each. Most requests are one vectored write, and the body of
  * a response is read into its final place (docs/internals/adr/0028-our-own-http-connections.md). Nothing is repeated or redirected.
  */
-import type { Socket } from 'node:net'
+import type { OnReadOpts, Socket } from 'node:net'
 import type { Clock, Timer } from '../../env.ts'
 import { bodyBytes } from '../keys.ts'
+import { smallWriteBytes } from '../upload-window.ts'
+import type { Addresses } from './addresses.ts'
 import { ResponseReader } from './http-response.ts'
 import type { HttpResponse } from './http-response.ts'
 import type { Patience } from './patience.ts'
 import type { Route } from './route.ts'
+import type { SilenceWatch, WatchedConnection } from './silence-watch.ts'
 import { openSocket, openTunnel } from './sockets.ts'
 
 export interface HttpPoolOptions extends Route {
@@ -21,6 +24,11 @@ export interface HttpPoolOptions extends Route {
    * it.
    */
   readonly patience: Patience
+  /** Pools to the same server share these two. */
+  readonly addresses?: Addresses
+  readonly silence?: SilenceWatch
+  /** Set if the server may work on a request for seconds, as on a listing. A late response then says nothing about its connection. */
+  readonly hasSlowRequests?: boolean
 }
 
 export interface HttpRequest {
@@ -48,6 +56,8 @@ const IDLE_MS_MAX = 10_000
 const IDLE_MARGIN_MS = 2000
 /** How long an aborted request still waits for its response. */
 const GIVEN_UP_MS = 1000
+/** How often the connection of a late request is checked. */
+const LATE_CHECK_MS = 200
 /** A larger body is sent in several writes, one after the other: TLS copies and encrypts a whole write in one turn of the event loop. */
 const WRITE_BYTES_MAX = 2 * 1024 * 1024
 /** A response counts as stalled if fewer bytes than this arrive within the deadline, so that a trickle times out too. */
@@ -66,6 +76,8 @@ interface Exchange {
   /** When the request began or last made progress. `arrivedBytes` counts the bytes received since. */
   movedAtMs: number
   arrivedBytes: number
+  /** Whether its connection seemed dead at the last check. */
+  isSuspect: boolean
   readonly response: ResponseReader
   readonly resolve: (response: HttpResponse) => void
   readonly reject: (error: unknown) => void
@@ -73,7 +85,9 @@ interface Exchange {
   connection: Connection | null
 }
 
-interface Connection {
+interface Connection extends WatchedConnection {
+  address: string | undefined
+  heardMs: number
   /** With a proxy, it is replaced when the tunnel is open. */
   socket: Socket
   isTunneling: boolean
@@ -113,13 +127,14 @@ export class HttpPool {
         sentAtMs: nowMs,
         movedAtMs: nowMs,
         arrivedBytes: 0,
+        isSuspect: false,
         response,
         resolve,
         reject,
         timer: null,
         connection: null,
       }
-      this.#checkIn(exchange, this.#options.patience.deadlineMs)
+      this.#checkIn(exchange)
       signal?.addEventListener('abort', () => this.#giveUp(exchange), { once: true })
       this.#waiting.add(exchange)
       this.#proceed()
@@ -134,14 +149,20 @@ export class HttpPool {
     for (const connection of this.#connections) this.#drop(connection, closedError())
   }
 
-  #checkIn(exchange: Exchange, ms: number): void {
+  /** Null if the requests of this pool give no sign of dead connections. */
+  get #silence(): SilenceWatch | null {
+    return this.#options.hasSlowRequests === true ? null : (this.#options.silence ?? null)
+  }
+
+  #checkIn(exchange: Exchange, ms = this.#silence?.silenceMs ?? Infinity): void {
+    const { clock, patience } = this.#options
     exchange.timer?.cancel()
-    exchange.timer = this.#options.clock.schedule(ms, () => this.#check(exchange))
+    exchange.timer = clock.schedule(Math.min(ms, patience.deadlineMs), () => this.#check(exchange))
   }
 
   /** Ends a request that has stalled. Progress only updates fields that this check reads, which is cheaper than resetting a timer. */
   #check(exchange: Exchange): void {
-    const { clock, patience } = this.#options
+    const { clock, patience, addresses } = this.#options
     const nowMs = clock.monotonic()
     if (exchange.arrivedBytes >= MOVED_BYTES_MIN) {
       exchange.movedAtMs = nowMs
@@ -150,9 +171,21 @@ export class HttpPool {
     const { sentBytes, sentAtMs, movedAtMs, response, connection } = exchange
     const stillMs = patience.stillMs(response.status === 0 ? sentBytes : 0, movedAtMs - sentAtMs)
     const leftMs = movedAtMs + stillMs - nowMs
-    if (leftMs >= 1) return this.#checkIn(exchange, Math.min(leftMs, patience.deadlineMs))
-    if (connection !== null) patience.timedOut(sentBytes)
-    this.#end(exchange, timeoutError(stillMs))
+    if (leftMs < 1) {
+      if (connection !== null) patience.timedOut(sentBytes)
+      addresses?.failed(connection?.address)
+      return this.#end(exchange, timeoutError(stillMs))
+    }
+    const silence = this.#silence
+    if (silence === null || connection === null) return this.#checkIn(exchange, leftMs)
+    const silentMs = nowMs - Math.max(movedAtMs, sentAtMs)
+    const uploadMs = stillMs - patience.deadlineMs
+    const wasSuspect = exchange.isSuspect
+    exchange.isSuspect = silentMs >= silence.silenceMs + uploadMs && silence.isDead(connection)
+    // Two checks must agree: if this process has stood still, its timers fire before it reads what has arrived.
+    if (!wasSuspect || !exchange.isSuspect) return this.#checkIn(exchange, Math.min(leftMs, LATE_CHECK_MS))
+    addresses?.failed(connection.address)
+    silence.closeWith(connection, new HttpTimeoutError(`no answer within ${Math.round(silentMs)} ms, nor on other connections`))
   }
 
   #giveUp(exchange: Exchange): void {
@@ -218,20 +251,31 @@ export class HttpPool {
   #connect(): Connection {
     const connection = this.#options.proxy === undefined ? this.#connectDirectly() : this.#connectThrough(this.#options.proxy)
     this.#connections.add(connection)
+    this.#options.silence?.add(connection, error => this.#drop(connection, error))
     return connection
+  }
+
+  #connectionOn(socket: Socket, isTunneling: boolean): Connection {
+    const openedMs = this.#options.clock.monotonic()
+    return { socket, isTunneling, exchange: null, usableUntilMs: 0, address: undefined, openedMs, heardMs: -Infinity }
   }
 
   #connectDirectly(): Connection {
     let next: Uint8Array = scratch
-    const socket = openSocket(new URL(this.#options.origin), this.#options, {
+    const { origin, addresses } = this.#options
+    const onread: OnReadOpts = {
       buffer: () => next,
       callback: (bytes, space) => {
         this.#received(connection, space === scratch ? scratch.subarray(0, bytes) : bytes)
         next = connection.exchange?.response.space() ?? scratch
         return true
       },
-    })
-    const connection: Connection = { socket, isTunneling: false, exchange: null, usableUntilMs: 0 }
+    }
+    const socket = openSocket(new URL(origin), this.#options, { onread, lookup: addresses?.lookup })
+    const connection = this.#connectionOn(socket, false)
+    socket.on('connect', () => (connection.address = socket.remoteAddress))
+    socket.on('connectionAttemptTimeout', address => addresses?.failed(address))
+    socket.on('error', () => addresses?.failed(connection.address))
     this.#watch(connection)
     return connection
   }
@@ -249,7 +293,7 @@ export class HttpPool {
         else this.#drop(connection, releasedError())
       },
     })
-    const connection: Connection = { socket, isTunneling: true, exchange: null, usableUntilMs: 0 }
+    const connection: Connection = this.#connectionOn(socket, true)
     return connection
   }
 
@@ -270,17 +314,19 @@ export class HttpPool {
     if (exchange === null) return this.#remove(connection)
     const { response } = exchange
     const hadHead = response.status !== 0
+    connection.heardMs = this.#options.clock.monotonic()
     try {
       if (typeof bytes === 'number') response.written(bytes)
       else response.push(bytes)
     } catch (error) {
       return this.#drop(connection, error)
     }
+    if (!hadHead && exchange.bytes <= smallWriteBytes) this.#silence?.answered(connection.heardMs - exchange.sentAtMs)
     if (response.isComplete) return this.#complete(connection, exchange)
     if (hadHead) exchange.arrivedBytes += typeof bytes === 'number' ? bytes : bytes.length
     else if (response.status !== 0) {
       exchange.movedAtMs = this.#options.clock.monotonic()
-      this.#checkIn(exchange, this.#options.patience.deadlineMs)
+      this.#checkIn(exchange)
     }
   }
 
@@ -290,7 +336,10 @@ export class HttpPool {
     timer?.cancel()
     if (response.status < 300) this.#options.patience.answered(bytes, this.#options.clock.monotonic() - exchange.sentAtMs)
     connection.exchange = null
-    const idleMs = idleMsAfter(response)
+    // The next attempt goes to another host of the server, which may be well.
+    const leavesHost = response.status >= 500 && this.#options.addresses?.areSeveral === true
+    if (leavesHost) this.#options.addresses.failed(connection.address)
+    const idleMs = leavesHost ? 0 : idleMsAfter(response)
     // A server may refuse a request before it has read the body.
     if (response.keepsConnection && idleMs > 0 && isSent(exchange, connection)) {
       connection.usableUntilMs = this.#options.clock.monotonic() + idleMs
@@ -312,6 +361,7 @@ export class HttpPool {
 
   #remove(connection: Connection): void {
     if (!this.#connections.delete(connection)) return
+    this.#options.silence?.delete(connection)
     this.#idle = this.#idle.filter(other => other !== connection)
     connection.socket.destroy()
   }

@@ -1,6 +1,6 @@
 /** Opens the sockets of HTTP connections: to the server itself, or through a proxy (RFC 9110, 9.3.6). */
 import { connect, isIP } from 'node:net'
-import type { OnReadOpts, Socket } from 'node:net'
+import type { Socket, TcpNetConnectOpts } from 'node:net'
 import { unescape } from 'node:querystring'
 import { connect as connectTls } from 'node:tls'
 import type { ConnectionOptions } from 'node:tls'
@@ -8,8 +8,8 @@ import { ResponseReader } from './http-response.ts'
 import { hostOf, portOf } from './route.ts'
 import type { Route } from './route.ts'
 
-export function openSocket(server: URL, route: Route, onread?: OnReadOpts): Socket {
-  const options = { host: hostOf(server), port: portOf(server), ...(onread !== undefined && { onread }) }
+export function openSocket(server: URL, route: Route, more: Pick<TcpNetConnectOpts, 'onread' | 'lookup'> = {}): Socket {
+  const options = { host: hostOf(server), port: portOf(server), ...more }
   const socket = server.protocol === 'https:' ? connectTls({ ...options, ...tlsOptions(server, route) }) : connect(options)
   return socket.setNoDelay(true)
 }

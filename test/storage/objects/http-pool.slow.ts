@@ -15,10 +15,12 @@ import { setImmediate } from 'node:timers/promises'
 import { createServer as createTlsServer, setDefaultCACertificates } from 'node:tls'
 import type { TLSSocket } from 'node:tls'
 import type { Clock } from '../../../storage/env.ts'
+import { Addresses } from '../../../storage/objects/http/addresses.ts'
 import { HttpPool, HttpTimeoutError } from '../../../storage/objects/http/http-pool.ts'
 import { ResponseReader } from '../../../storage/objects/http/http-response.ts'
 import type { HttpResponse } from '../../../storage/objects/http/http-response.ts'
 import { Patience } from '../../../storage/objects/http/patience.ts'
+import { SilenceWatch } from '../../../storage/objects/http/silence-watch.ts'
 import { release } from '../../../storage/parquet/release.ts'
 import { createAuthority } from '../../support/certificates.ts'
 import type { Certificate } from '../../support/certificates.ts'
@@ -63,8 +65,9 @@ class Client {
   readonly clock = new ManualClock()
   readonly pool: HttpPool
 
-  constructor(t: TestContext, origin: string, connectionsMax = 1) {
-    this.pool = new HttpPool({ origin, clock: this.clock, connectionsMax, patience: new Patience(DEADLINE_MS) })
+  constructor(t: TestContext, origin: string, connectionsMax = 1, isWatched = false) {
+    const watch = isWatched && { addresses: new Addresses(), silence: new SilenceWatch(this.clock) }
+    this.pool = new HttpPool({ origin, clock: this.clock, connectionsMax, patience: new Patience(DEADLINE_MS), ...watch })
     t.after(() => this.pool.close())
   }
 
@@ -87,14 +90,14 @@ interface Arrival {
   readonly answer: (response: string) => void
 }
 
-async function listen(t: TestContext, server: Server): Promise<number> {
+async function listen(t: TestContext, server: Server, host = '127.0.0.1', port = 0): Promise<number> {
   server.on('connection', socket => t.after(() => socket.destroy()))
   t.after(() => server.close())
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await once(server.listen(port, host), 'listening')
   return (server.address() as AddressInfo).port
 }
 
-async function rawServer(t: TestContext, tls: Certificate | null): Promise<{ port: number; next: () => Promise<Arrival> }> {
+async function rawServer(t: TestContext, tls: Certificate | null, ...at): Promise<{ port: number; next: () => Promise<Arrival> }> {
   const events = new EventEmitter()
   const arrivals = on(events, 'request')
   let connections = 0
@@ -107,7 +110,7 @@ async function rawServer(t: TestContext, tls: Certificate | null): Promise<{ por
       if (path !== undefined) events.emit('request', { socket: socket.pause(), path, connection, closed, answer })
     })
   }
-  const port = await listen(t, tls === null ? createServer(accept) : createTlsServer(tls, accept))
+  const port = await listen(t, tls === null ? createServer(accept) : createTlsServer(tls, accept), ...at)
   return { port, next: async () => ((await arrivals.next()).value as [Arrival])[0] }
 }
 
@@ -326,6 +329,70 @@ for (const scheme of ['http', 'https'] as const) {
     })
   })
 }
+
+describe('connections that die in silence', { timeout: 60_000 }, () => {
+  /** A name with two hosts, and three idle connections to the first. */
+  const start = async t => {
+    const first = await rawServer(t, null)
+    const second = await rawServer(t, null, '127.0.0.2', first.port)
+    const addresses = ['127.0.0.1', '127.0.0.2'].map(address => ({ address, family: 4 }))
+    t.mock.method(dns, 'lookup', (_name, _options, done) => process.nextTick(done, null, addresses))
+    const client = new Client(t, `http://store.test:${first.port}`, 8, true)
+    const send = async server => ({ response: client.get(), ...(await server.next()) })
+    const finish = async ({ answer, response }) => {
+      answer(ok('fine'))
+      assert.equal(text((await response).body), 'fine')
+    }
+    const pass = ms => Array.from({ length: ms / 100 }, () => client.clock.advance(100))
+    const idle = [await send(first), await send(first), await send(first)]
+    await Promise.all(idle.map(finish))
+    return { client, first, second, idle, send, finish, pass }
+  }
+
+  it('are all closed after two seconds, and the next request goes to another host', async t => {
+    const { first, second, idle, send, finish, pass } = await start(t)
+    const early = await send(first)
+    pass(2000)
+    const late = await send(first)
+    pass(200)
+    await Promise.all([early, late].map(({ response }) => assert.rejects(response, HttpTimeoutError)))
+    await Promise.all(idle.map(({ socket, closed }) => socket.resume() && closed))
+    await finish(await send(second))
+  })
+
+  it('are not suspected while one of them answers, nor afterwards on a store that has been slow', async t => {
+    const { first, send, finish, pass } = await start(t)
+    const slow = await send(first)
+    for (let i = 0; i < 3; i++) {
+      pass(1500)
+      await finish(await send(first))
+    }
+    await finish(slow)
+    const alone = await send(first)
+    pass(4500)
+    await finish(alone)
+  })
+
+  it('are not suspected because this process has stood still', async t => {
+    const { client, first, send, finish } = await start(t)
+    const request = await send(first)
+    client.clock.advance(4000)
+    await finish(request)
+  })
+
+  it('a new connection has its whole timeout, unless another host answers meanwhile', async t => {
+    const { first, second, send, finish, pass } = await start(t)
+    pass(10_000)
+    const hanging = await send(first)
+    pass(3000)
+    const refused = await send(first)
+    refused.answer('HTTP/1.1 503 Unavailable\r\nContent-Length: 0\r\n\r\n')
+    assert.equal((await refused.response).status, 503)
+    await finish(await send(second))
+    pass(400)
+    await assert.rejects(hanging.response, /within 3400 ms/)
+  })
+})
 
 describe('names and certificates', { timeout: 60_000 }, () => {
   /** As with S3, a name has several addresses. The server does not listen on the first, so Node makes a second socket. */
