@@ -29,11 +29,6 @@ import { audit, clients } from './programs.ts'
 import { until } from './until.ts'
 
 const SHOWN_MAX = 20
-/**
- * Brokers up to 0.4.0 make kafkajs change the id of a node during a call (ADR 92). It then releases the lock of the new id: a TypeError if
- * there is none, and otherwise the waiting calls fail. No other lock of kafkajs lacks a description in its message.
- */
-const RENAMED_BY_OLD_BROKER = /^(idempotent|transactional) (TypeError: .*'release'|KafkaJSLockTimeout: .* waiting locks\)(?!:))/
 
 const { values: options } = parseArgs({
   options: {
@@ -86,7 +81,6 @@ const progress = (mute?: Mute): Promise<unknown> =>
   )
 let passed = 0
 let failed = 0
-let hasOldBrokers = options.upgrade
 
 try {
   await inject({ name: 'start', symptoms: ['first-join'], run: () => (minio === null || options.upgrade ? Promise.resolve() : spread()) })
@@ -118,7 +112,6 @@ async function inject({ name, symptoms, run }: Fault): Promise<void> {
   for (const history of histories) history.isInDanger &&= false
   const gaps = applications.map(one => `${one.history.name} ${(one.takeGapMs() / 1000).toFixed(1)} s`)
   report(`${name.padEnd(38)}${gaps.join(', ')}`, [], symptoms)
-  if (name === 'rolling restart') hasOldBrokers = false
 }
 
 function step(name: string): void {
@@ -158,9 +151,7 @@ function report(title: string, found: readonly string[], symptoms: readonly Symp
   const known: string[] = []
   for (const [i, { name, unhandled }] of chosenClients.entries()) {
     for (const error of new Set(histories[i]!.errors.splice(0))) {
-      const isOfOldBroker = hasOldBrokers && name === 'kafkajs-defaults' && RENAMED_BY_OLD_BROKER.test(error)
-      if (options.kafka || isOfOldBroker || symptoms.some(symptom => unhandled?.[symptom]?.test(error) === true))
-        known.push(`known: ${name} ${error}`)
+      if (options.kafka || symptoms.some(symptom => unhandled?.[symptom]?.test(error) === true)) known.push(`known: ${name} ${error}`)
       else problems.push(`${name} ${error}`)
     }
   }

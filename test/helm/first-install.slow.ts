@@ -9,7 +9,7 @@ import type { TestContext } from 'node:test'
 import { findMinio, startMinio } from '../../scripts/minio.ts'
 import { Reader } from '../guides/reader.ts'
 import { startTlsProxy, useTrial } from '../guides/walks/minio.ts'
-import { folderOf, lastRelease } from '../releases/releases.ts'
+import { folderOf, releases } from '../releases/releases.ts'
 import { noDeltaReaders } from '../support/delta-reader.ts'
 import { root } from '../support/source-scan.ts'
 import { unless } from '../support/tools.ts'
@@ -137,9 +137,9 @@ describe('a first install', { skip, concurrency: true, timeout: 600_000 }, () =>
     assert.equal(await store(), 's3://lake/prod')
   })
 
-  test('an earlier release keeps its ordered pods, until its StatefulSet is made anew', async () => {
+  test('a release of 0.4.0 keeps its ordered pods, until its StatefulSet is made anew', async () => {
     const { helm, policy } = await releaseIn('earlier')
-    await helm('install', {}, join(folderOf(lastRelease), 'helm', 'bayou'))
+    await helm('install', {}, join(folderOf(releases.find(({ commit }) => commit === 'c1908370')), 'helm', 'bayou'))
     await helm('upgrade', { replicas: 1 })
     assert.equal(await policy(), 'OrderedReady')
     await plane.kubectl('-n', 'earlier', 'delete', 'statefulset', 'events-bayou', '--cascade=orphan')

@@ -231,7 +231,7 @@ for (const release of testedReleases.filter(({ format }) => format >= 4)) {
             rows.map(([name, amount]) => JSON.stringify({ name, amount })),
           )
           const status = JSON.stringify(await api.call('GET /derived-topics/:topic', { topic }))
-          assert.equal(status.includes('0.4.0 has set its query'), age === 'new' && topic === 'large')
+          assert.equal(status.includes('0.4.0 has set its query'), release.commit === 'c1908370' && age === 'new' && topic === 'large')
         }
         assert.deepEqual(errors(), [])
         await kill()
