@@ -40,6 +40,7 @@ import { askCoordinator, mustAsk } from '../transactions/remote-admission.ts'
 import type { Admissions, FirstBatches } from '../transactions/remote-admission.ts'
 import type { Producer } from '../transactions/transaction.ts'
 import { missingLogError } from './routing/partition-leaders.ts'
+import { followsRefusal, refuseLaterRequests } from './common/produce-order.ts'
 import { compareWithStored, mayBeKafkajs, withoutProducer } from './common/reused-sequence.ts'
 import type { ApiHandler, Broker } from './common/services.ts'
 
@@ -78,6 +79,8 @@ export const produce: ApiHandler<ProduceRequest, ProduceResponse> = {
     if (request.transactionalId === null && hasTransactionalBatch(request)) {
       return allFailed(request, KafkaError.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, context, null)
     }
+    // With this error, a front of 0.5.0 also ends the connection of its client in the end.
+    if (followsRefusal(context)) return allFailed(request, KafkaError.NOT_LEADER_OR_FOLLOWER, context, null)
     const call = { request, broker, context }
     const timeoutMs = Math.max(request.timeoutMs, 0)
     return broker.engine.appends.isOpen ? appendAll(call, timeoutMs) : waitForRoom(call, timeoutMs)
@@ -99,8 +102,8 @@ function refuseEmpty(request: ProduceRequest, context: RequestContext): ProduceR
 
 /**
  * Overload slows producers down (P8): the request waits until the lane has space for its batches, at most for its own timeout. A request
- * that expects a response is appended only in the first half of its timeout. Under a lasting overload, every request would otherwise time
- * out during its write.
+ * that expects a response is refused if other requests have held it up for half of its timeout. Under a lasting overload, every request
+ * would otherwise time out during its write.
  */
 function waitForRoom(call: Call, timeoutMs: number): Promise<ProduceResponse | null> {
   const { request, context } = call
@@ -108,7 +111,8 @@ function waitForRoom(call: Call, timeoutMs: number): Promise<ProduceResponse | n
   const startedMs = env.clock.monotonic()
   const { promise, resolve, reject } = Promise.withResolvers<ProduceResponse | null>()
   engine.appends.wait(timeoutMs, context.signal, hasRoom => {
-    if (!hasRoom || (request.acks !== 0 && env.clock.monotonic() - startedMs > timeoutMs / 2)) {
+    if (!hasRoom || followsRefusal(context) || (request.acks !== 0 && engine.appends.queuedMs(startedMs) > timeoutMs / 2)) {
+      refuseLaterRequests(request, context)
       for (const { partitionData } of request.topicData)
         for (const { records } of partitionData) engine.refusedBatches.refused(records?.[0])
       return resolve(allFailed(request, KafkaError.REQUEST_TIMED_OUT, context, 'the broker waits for its object store'))

@@ -5,11 +5,10 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { ProduceRequest, ProduceResponse } from '../../protocol/messages/00-produce.ts'
-import { BATCH_HEADER_SIZE, producerId } from '../../protocol/records/batch.ts'
-import { isMessageSet } from '../../protocol/records/message-set.ts'
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import type { BatchMemory } from '../../storage/partition/batch-memory.ts'
+import { hasProducerIds, refuseLaterRequests } from '../api/common/produce-order.ts'
 import { mayBeKafkajs } from '../api/common/reused-sequence.ts'
 import { PeerError } from '../peers/peer-connection.ts'
 import type { Lease } from './budget.ts'
@@ -137,6 +136,7 @@ class Production {
         const leader = leaderOf(broker, bundle)
         const sent = stream.send<ProduceResponse>(leader, this.#call, request, options)
         const response = await (this.#canLeave ? unlessCutOff(broker, leader, sent) : sent)
+        if (hasError(response, isTimeout)) refuseLaterRequests(request, context)
         topics = this.#gathered.add(topics, response, bundle === null ? null : isBehind ? REFUSALS_BEHIND : REFUSALS)
       } catch (error) {
         if (!(error instanceof PeerError)) throw error
@@ -170,14 +170,12 @@ class Production {
   }
 }
 
-export function hasProducerIds(topics: Topics): boolean {
-  const hasId = (batch: Uint8Array | undefined): boolean =>
-    batch !== undefined && batch.length >= BATCH_HEADER_SIZE && !isMessageSet(batch) && producerId(batch, 0) >= 0
-  return topics.every(({ partitionData }) => partitionData.every(({ records }) => hasId(records?.[0])))
+function hasError({ responses }: ProduceResponse, matches = (errorCode: number): boolean => errorCode !== KafkaError.NONE): boolean {
+  return responses.some(({ partitionResponses }) => partitionResponses.some(({ errorCode }) => matches(errorCode ?? KafkaError.NONE)))
 }
 
-function hasError({ responses }: ProduceResponse): boolean {
-  return responses.some(({ partitionResponses }) => partitionResponses.some(({ errorCode }) => (errorCode ?? 0) !== 0))
+function isTimeout(errorCode: number): boolean {
+  return errorCode === KafkaError.REQUEST_TIMED_OUT
 }
 
 function throwIfRejected(outcomes: readonly PromiseSettledResult<unknown>[]): void {

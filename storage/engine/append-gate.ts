@@ -23,9 +23,11 @@ interface Waiter {
 
 /** The queue is cleared of settled waiters when it is longer than twice the number of waiting ones plus this. */
 const leftMax = 1024
+/** If appends wait and none is admitted for this long, the store is out rather than overloaded. */
+const OUTAGE_MS = 10_000
 
 export class AppendGate {
-  readonly #clock: Pick<Clock, 'schedule'>
+  readonly #clock: Pick<Clock, 'schedule' | 'monotonic'>
   readonly #lane: GatedLane
   /** The waiters of each connection in the order of arrival, by its signal. */
   readonly #connections = new Map<AbortSignal, Set<Waiter>>()
@@ -39,8 +41,11 @@ export class AppendGate {
   /** True while a callback is registered with the lane. */
   #asked = false
   #serving = false
+  /** When an append was last admitted, or began to wait alone. */
+  #movedMs = 0
+  #outageEndMs = -Infinity
 
-  constructor(clock: Pick<Clock, 'schedule'>, lane: GatedLane) {
+  constructor(clock: Pick<Clock, 'schedule' | 'monotonic'>, lane: GatedLane) {
     this.#clock = clock
     this.#lane = lane
   }
@@ -52,6 +57,11 @@ export class AppendGate {
 
   get waiting(): number {
     return this.#waiting
+  }
+
+  /** How long an append that arrived at `sinceMs` has waited for its turn. The time until the end of an outage does not count. */
+  queuedMs(sinceMs: number): number {
+    return this.#clock.monotonic() - Math.max(sinceMs, this.#outageEndMs)
   }
 
   /**
@@ -68,7 +78,7 @@ export class AppendGate {
     const own = this.#connections.get(signal) ?? new Set()
     if (own.size === 0) this.#queue.push(waiter)
     this.#connections.set(signal, own.add(waiter))
-    this.#waiting++
+    if (this.#waiting++ === 0) this.#movedMs = this.#clock.monotonic()
     this.#serve()
   }
 
@@ -82,6 +92,9 @@ export class AppendGate {
         this.#serve()
       })
       if (this.#asked) break
+      const nowMs = this.#clock.monotonic()
+      if (nowMs - this.#movedMs >= OUTAGE_MS) this.#outageEndMs = nowMs
+      this.#movedMs = nowMs
       while (this.#queue[this.#head]!.enter === null) this.#head++
       this.#settle(this.#queue[this.#head++]!, true)
     }

@@ -12,6 +12,8 @@ export interface Sent {
   readonly index: number
   readonly timestamp: number
   readonly idempotent: boolean
+  /** Its producer repeats what has failed before it sends anything new, so first copies must be in order. */
+  readonly isOrdered: boolean
   /** How often it was handed to a broker as a new batch (an idempotent retry is the same batch). */
   copies: number
 }
@@ -49,10 +51,10 @@ export class PartitionLedger {
     return `${this.topic.record.name}/${this.partition}`
   }
 
-  noteSent(producer: string, index: number, record: RecordToEncode, idempotent: boolean): void {
+  noteSent(producer: string, index: number, record: RecordToEncode, idempotent: boolean, isOrdered = idempotent): void {
     const identity = identityOf(record)
     const known = this.sent.get(identity)
-    if (known === undefined) this.sent.set(identity, { producer, index, timestamp: record.timestamp, idempotent, copies: 1 })
+    if (known === undefined) this.sent.set(identity, { producer, index, timestamp: record.timestamp, idempotent, isOrdered, copies: 1 })
     else known.copies++
   }
 

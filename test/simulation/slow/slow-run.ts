@@ -8,6 +8,7 @@ import { describe } from '../sim-broker.ts'
 import { produceOnce } from '../wide/producers.ts'
 import { beginLoad, comeToRest, start } from '../wide/wide-run.ts'
 import type { WideResult } from '../wide/wide-run.ts'
+import { pipeline } from './pipelining.ts'
 import { troubles } from './troubles.ts'
 import { SlowWorld } from './world.ts'
 import type { Machine } from './world.ts'
@@ -62,6 +63,7 @@ async function haveTroubles(world: SlowWorld): Promise<void> {
     world.count(`brokers ${machine.end}`)
     machine.broker.kill()
   }
+  world.clients.push({ done: pipeline(world, world.topics[0]!.partitions[0]!, Math.min(ms, 40_000)) })
   await Promise.all([...Array.from(names, have), env.oneIn(3) && die(world.pick(machines)!)])
   world.note('the trouble has ended')
 }

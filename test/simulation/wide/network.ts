@@ -26,7 +26,7 @@ export class SimConnection extends Guest {
   override readonly connection: ClientConnection = {
     idleMs: 0,
     lacksMemory: false,
-    end: () => this.close(),
+    end: () => this.#endAfterAnswers(),
     stopSending: () => this.close(),
   }
   readonly #env: SimEnv
@@ -34,6 +34,9 @@ export class SimConnection extends Guest {
   /** The same for all its frames, which keeps them in order. */
   readonly #delayMs: number
   readonly #pending = new Set<(response: null) => void>()
+  /** Requests that the broker has started and not answered. */
+  #running = 0
+  #isEnding = false
 
   constructor(env: SimEnv, host: AnyHost, principal: Principal) {
     const endpoint = host.running.addresses.endpoints[0]!
@@ -66,9 +69,15 @@ export class SimConnection extends Guest {
       const answer = exchange.answer && broker.process.alive ? Buffer.concat(exchange.answer) : null
       exchange.sent?.()
       this.#env.setTimer(this.#delayMs, () => (answer === null ? this.close() : resolve(answer)))
+      this.#running--
+      if (this.#isEnding) this.#endAfterAnswers()
     }
     this.#pending.add(resolve)
-    this.#arrive(() => this.start(exchange, dispatch, respond))
+    this.#arrive(() => {
+      if (this.#isEnding) return
+      this.#running++
+      this.start(exchange, dispatch, respond)
+    })
     const timer = this.#env.setTimer(timeoutMs, () => this.close())
     const response = await promise
     timer.cancel()
@@ -80,6 +89,13 @@ export class SimConnection extends Guest {
     if (!this.#host.connections.delete(this)) return
     for (const resolve of this.#pending) resolve(null)
     this.#arrive(() => this.end())
+  }
+
+  /** As a real connection does, it takes no more requests, and answers those in flight. */
+  #endAfterAnswers(): void {
+    this.#isEnding = true
+    this.end()
+    if (this.#running === 0) this.#env.setTimer(this.#delayMs + 1, () => this.close())
   }
 
   #arrive(task: () => void): void {

@@ -28,6 +28,8 @@ export class WideWorld extends ClusterWorld {
   readonly hosts: Host[] = []
   /** Connections between brokers end now and then, with a request on its way. */
   breaksConnections = false
+  /** For the brokers that start from now on. */
+  flags: Record<string, string> = {}
   /** By incarnations. */
   areApart: Route = () => false
   /** Java's `delivery.timeout.ms`. */
@@ -42,7 +44,10 @@ export class WideWorld extends ClusterWorld {
   }
 
   override join(nodeId: number | 'auto' = ++this.#nodeIdMax): SimBroker {
-    const loaded = loadConfig({ flags: { ...FLAGS, '--node-id': `${nodeId}`, '--listen': `127.0.0.1:${nodeId}` }, environment: {} })
+    const loaded = loadConfig({
+      flags: { ...FLAGS, ...this.flags, '--node-id': `${nodeId}`, '--listen': `127.0.0.1:${nodeId}` },
+      environment: {},
+    })
     const settings = { engine: engineOptions(loaded.config), clocksDiffer: false, networkMs: 0 } as BrokerSettings
     const broker = new SimBroker(this, `broker${this.brokers.length + 1}`, settings, this.rules, own => this.#start(own, loaded))
     this.brokers.push(broker)

@@ -1,0 +1,53 @@
+/** A producer without idempotence keeps its order while the store is out or overloaded, also through a front. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { compareAll } from '../cluster/finale.ts'
+import { beginLoad, comeToRest, start } from '../wide/wide-run.ts'
+import { Line } from './line.ts'
+import { pipeline } from './pipelining.ts'
+import { SlowWorld } from './world.ts'
+
+/** Returns the counts of a run in which `trouble` hits the only broker. */
+async function countsWith(hasFront, trouble) {
+  const world = new SlowWorld(1, undefined, true)
+  if (hasFront) {
+    world.flags = { '--one-address': '127.0.0.1:1' }
+    // The balancer.
+    world.at = () => world.hosts[0] ?? null
+  }
+  world.replaceOutside()
+  const run = async () => {
+    await start(world, 1)
+    await beginLoad(world, { topics: 1, partitionsPerTopic: 1, groups: 0, transactionalTopics: 0, pauseMs: 6000 })
+    await Promise.all([pipeline(world, world.topics[0].partitions[0], 120_000), trouble(world.machines.get(1), world.env)])
+    await comeToRest(world, 0)
+    await compareAll(world)
+  }
+  await world.env.run(run()).finally(() => world.brokers.forEach(broker => broker.kill()))
+  assert.deepEqual(world.violations, [])
+  return { acknowledged: world.counts['pipelined requests acknowledged'], failed: world.counts['pipelined requests failed'] ?? 0 }
+}
+
+const outage = ms => (machine, env) => machine.addRule({ failBefore: 1, error: 'throttled', untilMs: env.nowMs + ms })
+
+for (const hasFront of [false, true]) {
+  const how = hasFront ? 'through a front' : 'directly'
+
+  test(`an outage within the timeout only makes requests wait, ${how}`, async () => {
+    assert.equal((await countsWith(hasFront, outage(25_000))).failed, 0)
+  })
+
+  test(`a longer outage fails requests, and no later one overtakes them, ${how}`, async () => {
+    assert.ok((await countsWith(hasFront, outage(38_000))).failed > 0)
+  })
+
+  test(`nor does one under a lasting overload, in which records are still acknowledged, ${how}`, async () => {
+    const { acknowledged, failed } = await countsWith(hasFront, async (machine, env) => {
+      outage(5000)(machine, env)
+      machine.line = new Line(env, 45_000)
+      await env.clock.sleep(120_000)
+      machine.line.widen()
+    })
+    assert.ok(acknowledged > 100 && failed > 0, `${acknowledged} acknowledged, ${failed} failed`)
+  })
+}
