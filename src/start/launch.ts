@@ -3,6 +3,7 @@
  * after a fence or a refused segment and when a store that refused writes accepts them, and stops it.
  * Signals, exit codes and the tuning of the process are left to the caller.
  */
+import { once } from 'node:events'
 import type { ObjectStore, StoreError } from '../../storage/objects/object-store.ts'
 import { openStoreAtStart } from '../../storage/objects/open-store.ts'
 import { probeStore } from '../../storage/objects/probe.ts'
@@ -94,10 +95,12 @@ export class LaunchedBroker {
   /** Resolves when the broker has stopped, for whatever reason. */
   readonly ended: Promise<Ending>
   readonly #host: Host
-  readonly #stop = Promise.withResolvers<{ readonly signal: string | undefined }>()
   readonly #stopping = new AbortController()
   readonly #pauses = new Pauses()
   readonly #stopMs: number
+  #stopSignal: string | undefined
+  #settings: Settings
+  #roomBytes = ROOM_BYTES
   /** Null while the broker starts again. */
   #started: Started | null
 
@@ -106,7 +109,8 @@ export class LaunchedBroker {
     this.#host = host
     this.#stopMs = loaded.config['shutdown.timeout.ms']
     this.#started = started
-    this.ended = this.#run(started, { ...loaded, config: withPortsOf(started.broker, loaded.config) })
+    this.#settings = { ...loaded, config: withPortsOf(started.broker, loaded.config) }
+    this.ended = this.#run()
   }
 
   get isStarting(): boolean {
@@ -115,54 +119,64 @@ export class LaunchedBroker {
 
   /** Can be called any number of times. `signal` is for the log. */
   async stop(signal?: string): Promise<Ending> {
-    this.#stop.resolve({ signal })
+    this.#stopSignal ??= signal
     this.#stopping.abort()
     if (!this.isStarting) return await this.ended
     // A start waits for as long as the store is unavailable, so the wait for it needs a time limit.
     return (await withTimeout(realEnv.clock, this.#stopMs, this.ended)) ?? { error: null, isInTime: false }
   }
 
-  async #run(first: Started, loaded: Settings): Promise<Ending> {
-    const { log } = this.#host
-    const { signal } = this.#stopping
-    for (let started = first, roomBytes = ROOM_BYTES; ;) {
-      const end = await this.#serve(started, loaded.config, roomBytes)
-      const done = started.broker.stop().then(() => true)
-      const isInTime = (await withTimeout(realEnv.clock, this.#stopMs, done)) ?? false
-      await started.store.close().catch((error: unknown) => log.warn({ err: error }, 'closing the store failed'))
-      const mayGoOn = end === 'writable' || endsOnlyIncarnation(end)
-      if (!mayGoOn || signal.aborted) {
-        if (isInTime) log.info('stopped')
-        else log.error({ setting: 'shutdown.timeout.ms' }, 'not everything was written in time; the next start recovers it')
-        return { error: mayGoOn ? null : end, isInTime }
-      }
-      if (end === 'writable') roomBytes *= 2
-      if (end instanceof SegmentRefusedError)
-        loaded = { ...loaded, refusedSegmentBytes: Math.min(end.bytes, loaded.refusedSegmentBytes ?? Infinity) }
-      this.#started = null
-      try {
-        this.#started = await (end === 'writable'
-          ? openOrRejoin(loaded, this.#host)
-          : rejoin(loaded, this.#host, { reason: end, pauses: this.#pauses, check: new NodeIdCheck(started.broker), signal }))
-      } catch (error) {
-        return { error: failed(error, loaded.config, this.#host), isInTime }
-      }
-      if (this.#started === null) return { error: null, isInTime: true }
-      started = this.#started
+  /** A function that waits keeps its variables. This one lasts as long as the process, so it must have none that lead to a broker. */
+  async #run(): Promise<Ending> {
+    for (;;) {
+      const ending = await this.#runIncarnation()
+      if (ending !== null) return ending
     }
   }
 
+  /** Serves until the broker stops. Resolves to null if it has then started again. */
+  async #runIncarnation(): Promise<Ending | null> {
+    const { log } = this.#host
+    const { signal } = this.#stopping
+    const started = this.#started!
+    const end = await this.#serve(started)
+    const done = started.broker.stop().then(() => true)
+    const isInTime = (await withTimeout(realEnv.clock, this.#stopMs, done)) ?? false
+    await started.store.close().catch((error: unknown) => log.warn({ err: error }, 'closing the store failed'))
+    const mayGoOn = end === 'writable' || endsOnlyIncarnation(end)
+    if (!mayGoOn || signal.aborted) {
+      if (isInTime) log.info('stopped')
+      else log.error({ setting: 'shutdown.timeout.ms' }, 'not everything was written in time; the next start recovers it')
+      return { error: mayGoOn ? null : end, isInTime }
+    }
+    if (end === 'writable') this.#roomBytes *= 2
+    if (end instanceof SegmentRefusedError)
+      this.#settings = { ...this.#settings, refusedSegmentBytes: Math.min(end.bytes, this.#settings.refusedSegmentBytes ?? Infinity) }
+    this.#started = null
+    try {
+      this.#started = await (end === 'writable'
+        ? openOrRejoin(this.#settings, this.#host)
+        : rejoin(this.#settings, this.#host, { reason: end, pauses: this.#pauses, check: new NodeIdCheck(started.broker), signal }))
+    } catch (error) {
+      return { error: failed(error, this.#settings.config, this.#host), isInTime }
+    }
+    return this.#started === null ? { error: null, isInTime: true } : null
+  }
+
   /** Resolves when the broker must stop: on request, when another broker took over, or when the store accepts writes again. */
-  async #serve(started: Started, config: Config, roomBytes: number): Promise<Error | 'writable' | null> {
+  async #serve(started: Started): Promise<Error | 'writable' | null> {
     const { broker, store, refusal } = started
     const { log, onStarted } = this.#host
     onStarted?.(refusal === null)
-    const fields = fieldsOf(started, config)
+    const fields = fieldsOf(started, this.#settings.config)
     if (refusal === null) log.info(fields, 'ready')
     else log.error({ ...fields, reason: refusal.message }, 'the store takes no writes: only reads are served until it does')
     const over = new AbortController()
-    const writable = refusal === null ? [] : [untilWritable(store, refusal, roomBytes, over.signal)]
-    const end = await Promise.race([this.#stop.promise, broker.fatal, ...writable])
+    const writable = refusal === null ? [] : [untilWritable(store, refusal, this.#roomBytes, over.signal)]
+    // A promise that outlives this incarnation would keep the result of the race, and through an error's stack the whole broker.
+    const { signal } = this.#stopping
+    const stopped = signal.aborted ? Promise.resolve() : once(signal, 'abort', { signal: over.signal })
+    const end = await Promise.race([stopped, broker.fatal, ...writable])
     over.abort()
     if (end instanceof Error) {
       if (!endsOnlyIncarnation(end)) log.fatal({ reason: end.message }, 'cannot go on: stopping')
@@ -172,7 +186,7 @@ export class LaunchedBroker {
       log.info('the store takes writes again: starting anew')
       return 'writable'
     }
-    log.info(end, 'stopping')
+    log.info({ signal: this.#stopSignal }, 'stopping')
     return null
   }
 }
