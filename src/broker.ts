@@ -46,7 +46,7 @@ import { warnOfIdleAcls } from './security/acl-warnings.ts'
 import type { Acl } from './security/acls.ts'
 import type { Dispatcher } from './server/dispatch.ts'
 import { openHttp } from './wiring/open-http.ts'
-import { FoundSilentError, drainBeforeStop } from './wiring/open-member.ts'
+import { FoundSilentError, NetworkHealedError, drainBeforeStop } from './wiring/open-member.ts'
 import { openLaneStores } from './runtime/open-lane-stores.ts'
 import { openListener } from './wiring/open-listener.ts'
 import type { OpenListener } from './wiring/open-listener.ts'
@@ -73,7 +73,7 @@ export interface RunningBroker {
   readonly dispatcher: Dispatcher
   /** What its HTTP port serves. */
   readonly httpServices: readonly Service[]
-  /** Resolves when the broker cannot go on: another one took over, or the store refuses a segment. Never rejects. */
+  /** Resolves when the broker cannot go on: another one took over, the store refuses a segment, or a cut has healed. Never rejects. */
   readonly fatal: Promise<Error>
   /** Moves the broker's topics to others, answers requests in flight, writes the lane and flushes. Does not reject if the store fails. */
   stop(): Promise<void>
@@ -186,6 +186,11 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   warnOfIdleAcls(broker.acls.all(), broker.authorizer !== null, log)
   const front = new Front(broker)
   const { server, dispatcher } = startServer(broker, front, admin, listeners, storage.identity, member)
+  member.serves({
+    idleMs: () => server.clientsIdleMs,
+    sendAway: () => front.parting.begin(),
+    rejoin: () => fatal.resolve(new NetworkHealedError()),
+  })
   const derived = new DerivedTopics({ broker, dispatcher })
   watchClusterGauges(metrics, engine, journal)
   metrics.watch({ unserved: () => unserved().length })
@@ -244,7 +249,9 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     dispatcher,
     httpServices: http?.services ?? [],
     fatal: fatal.promise.then(async error =>
-      !(error instanceof SegmentRefusedError) && (await member.wasFoundSilent()) ? new FoundSilentError() : error,
+      !(error instanceof SegmentRefusedError || error instanceof NetworkHealedError) && (await member.wasFoundSilent())
+        ? new FoundSilentError()
+        : error,
     ),
     async stop() {
       state.notReady = 'stopping'

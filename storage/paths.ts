@@ -85,6 +85,11 @@ export function laneTrialKey(brokerId: number, incarnation: Incarnation, id: Uui
   return `${laneTransferPrefix(brokerId, incarnation)}trial-${id}`
 }
 
+/** A message for the broker `to`, which deletes it. It is among the transfers for the same reason. */
+export function laneMessageKey(brokerId: number, incarnation: Incarnation, to: Incarnation, number: number): string {
+  return `${laneTransferPrefix(brokerId, incarnation)}message-${to}-${number}`
+}
+
 /** Overwritten while its broker process lives; a hint. */
 export function heartbeatKey(incarnation: Incarnation): string {
   return `${heartbeatPrefix}${incarnation}`

@@ -1,6 +1,7 @@
 /** A client connection to a Kafka port, used between brokers, by links and by the command line. Requests are pipelined. */
 import { connect, isIP } from 'node:net'
 import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import { connect as connectWithTls } from 'node:tls'
 import type { ConnectionOptions as TlsOptions, TLSSocket } from 'node:tls'
 import { decodeResponseFrame, encodeRequestFrame } from '../../protocol/messages/header.ts'
@@ -45,6 +46,8 @@ export interface ConnectionOptions {
   readonly addresses: readonly Address[]
   /** Null for plain text. */
   readonly tls: TlsOptions | null
+  /** Carries the bytes in place of a socket. Needs `tls`, and a single address. */
+  readonly carrier?: Duplex | undefined
   /** Checks the peer's identity after the TLS handshake. No request is sent before this check. */
   readonly isWanted?: (socket: TLSSocket) => boolean
   readonly clientId: string
@@ -93,6 +96,7 @@ export class Connection {
   #socket: Socket | null = null
   #nextId = 0
   #isClosed = false
+  #receivedMs = -Infinity
   #cause: Error | undefined
   /** Whether the current address has accepted the connection. */
   #isAccepted = false
@@ -108,6 +112,11 @@ export class Connection {
 
   get isClosed(): boolean {
     return this.#isClosed
+  }
+
+  /** The time since bytes last arrived. */
+  get silentMs(): number {
+    return this.#options.clock.monotonic() - this.#receivedMs
   }
 
   get hasPending(): boolean {
@@ -184,16 +193,17 @@ export class Connection {
   }
 
   #connect(index: number): void {
-    const { addresses, tls, isWanted, connectMs, clock } = this.#options
+    const { addresses, tls, carrier, isWanted, connectMs, clock } = this.#options
     const { host, port } = addresses[index]!
     const onread = {
       buffer: () => this.#frames.space() ?? scratch,
       callback: (bytes: number, space: Uint8Array) => this.#received(bytes, space),
     }
     // Node documents the option for TLS, but its types lack it.
-    const to = { host, port, onread }
+    const to = carrier === undefined ? { host, port, onread } : { host, port, socket: carrier }
     const socket = tls === null ? connect(to) : connectWithTls({ ...to, ...tls, ...(isIP(host) === 0 && { servername: host }) })
     this.#socket = socket
+    if (carrier !== undefined) socket.on('data', (chunk: Buffer) => this.#receivedChunk(chunk))
     const isLast = index + 1 === addresses.length
     let cause: Error | undefined
     let kind: PeerFailure | undefined
@@ -234,10 +244,21 @@ export class Connection {
     })
   }
 
+  /** A carrier does not read into the buffers of `onread`. */
+  #receivedChunk(chunk: Buffer): void {
+    for (let at = 0; at < chunk.length && !this.#isClosed;) {
+      const space = this.#frames.space() ?? scratch
+      const bytes = chunk.copy(space, 0, at)
+      at += bytes
+      this.#received(bytes, space)
+    }
+  }
+
   /** Returns true, so that the socket goes on reading. */
   #received(bytes: number, space: Uint8Array): true {
     if (this.#queue === null) this.close('bytes before the handshake was checked')
     if (this.#isClosed) return true
+    this.#receivedMs = this.#options.clock.monotonic()
     this.#options.traffic?.(bytes)
     if (space === scratch) this.#frames.push(scratch.subarray(0, bytes), true)
     else this.#frames.written(bytes)

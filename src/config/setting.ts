@@ -200,3 +200,8 @@ const addressText = z.string().transform((value, context): Address => {
   }
   return { host: (match[1] ?? match[2])!, port }
 })
+
+/** Returns the loopback address in place of one that stands for all interfaces. */
+export function localAddress({ host, port }: Address): Address {
+  return { host: host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host, port }
+}

@@ -27,6 +27,7 @@ export interface GaugeSource {
   readonly storeSilentSeconds: () => number
   readonly liveBrokers: () => number
   readonly lifelines: () => number
+  readonly cutPeers: () => number
   readonly isCoordinator: () => number
   readonly coordinatorSlots: () => number
   readonly bundlesLed: () => number
@@ -80,6 +81,7 @@ const gauges: Readonly<Record<keyof GaugeSource, readonly [name: string, help: s
     'Time for which requests to the object store have failed or waited without any answer',
   ],
   liveBrokers: ['bayou_cluster_brokers', 'Brokers that are not fenced, as this one knows them'],
+  cutPeers: ['bayou_cluster_cut_peers', 'Other brokers that run, but that this one reaches only through the store'],
   lifelines: ['bayou_cluster_lifelines', 'Other brokers whose crash this one would notice at once'],
   isCoordinator: ['bayou_cluster_coordinator', '1 if this broker is the first coordinator, else 0'],
   coordinatorSlots: [

@@ -5,7 +5,7 @@
 import { isIP } from 'node:net'
 import { connect as connectWithTls } from 'node:tls'
 import type { TLSSocket } from 'node:tls'
-import type { Lifeline, LifelineEnd } from '../../storage/cluster/context.ts'
+import type { Lifeline, LifelineEnd, Pulse } from '../../storage/cluster/context.ts'
 import type { Clock, Timer } from '../../storage/env.ts'
 import type { Address } from '../config/setting.ts'
 import { addresseeOf, lifelineProtocol, peerProtocol, provenKey } from './identity.ts'
@@ -25,6 +25,7 @@ export interface LifelineOptions extends Target {
 
 const HERE = 0
 const LEAVING = 1
+const PULSES: Readonly<Record<Pulse, number>> = { hearing: 2, deaf: 3 }
 /** Proxies close connections without traffic. */
 const KEEP_ALIVE_MS = 20_000
 const CONNECT_MS = 3000
@@ -121,7 +122,12 @@ function connectTo({ address: { host, port }, key, identity }: Target, protocols
 function lifelineOf(socket: TLSSocket): Lifeline {
   const { promise: ended, resolve } = Promise.withResolvers<LifelineEnd>()
   socket.unref()
-  socket.on('data', (bytes: Buffer) => bytes.includes(LEAVING) && resolve('left'))
+  let arrived: Pulse | null = null
+  socket.on('data', (bytes: Buffer) => {
+    if (bytes.includes(LEAVING)) resolve('left')
+    if (bytes.includes(PULSES.hearing)) arrived = 'hearing'
+    if (bytes.includes(PULSES.deaf)) arrived ??= 'deaf'
+  })
   socket.on('error', () => resolve('broken'))
   socket.on('end', () => {
     resolve('closed')
@@ -130,6 +136,14 @@ function lifelineOf(socket: TLSSocket): Lifeline {
   socket.on('close', () => resolve('broken'))
   return {
     ended,
+    sendPulse(pulse) {
+      if (socket.writable) socket.write(Uint8Array.of(PULSES[pulse]))
+    },
+    takePulse() {
+      const pulse = arrived
+      arrived = null
+      return pulse
+    },
     close(isLeaving) {
       if (isLeaving && socket.writable) socket.write(Uint8Array.of(LEAVING), () => socket.destroy())
       else socket.destroy()

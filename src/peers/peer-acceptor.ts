@@ -96,6 +96,11 @@ export class PeerAcceptor implements PeerEntrance {
     this.#queue.add({ ip: socket.remoteAddress ?? '', start, evict: refuse })
   }
 
+  /** Closes the connections for requests that a broker has opened. */
+  disconnect(from: Incarnation): void {
+    for (const [socket, incarnation] of this.#accepted) if (incarnation === from) socket.destroy()
+  }
+
   close(): void {
     this.#unwatch()
     for (const refuse of this.#handshakes) refuse()

@@ -9,7 +9,7 @@ import type { PeerIdentity } from './identity.ts'
 export { PeerError, pendingMax, unanswered } from '../client/connection.ts'
 export type { PeerFailure } from '../client/connection.ts'
 
-export interface PeerConnectionOptions extends Pick<ConnectionOptions, 'addresses' | 'clock' | 'isForwarding' | 'traffic'> {
+export interface PeerConnectionOptions extends Pick<ConnectionOptions, 'addresses' | 'carrier' | 'clock' | 'isForwarding' | 'traffic'> {
   readonly key: string
   readonly identity: PeerIdentity
 }
@@ -18,6 +18,8 @@ const responseBytesMax = 64 * 1024 * 1024
 /** The response to a forwarded fetch is limited by the leader's `fetch.max.bytes`, which may be as high as this. */
 const forwardedResponseBytesMax = 0x7fff_ffff
 const connectMs = 3000
+/** Through a tunnel, the handshake counts too. */
+const carriedConnectMs = 10_000
 
 export class PeerConnection extends Connection {
   constructor({ key, identity, ...options }: PeerConnectionOptions) {
@@ -29,7 +31,7 @@ export class PeerConnection extends Connection {
       tls: { secureContext: identity.secureContext, rejectUnauthorized: false, ALPNProtocols },
       isWanted: socket => provenKey(socket) === key,
       clientId: 'bayou-broker',
-      connectMs,
+      connectMs: options.carrier === undefined ? connectMs : carriedConnectMs,
       responseBytesMax: isForwarding ? forwardedResponseBytesMax : responseBytesMax,
     })
   }

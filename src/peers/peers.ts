@@ -1,6 +1,6 @@
 /** Sends Kafka requests to other brokers (ADR 26). The receiver applies neither ACLs nor quotas to them. */
 import type { Api } from '../../protocol/schema/api.ts'
-import type { Lifeline } from '../../storage/cluster/context.ts'
+import type { Lifeline, PeerRoute } from '../../storage/cluster/context.ts'
 import type { Clock, Timer } from '../../storage/env.ts'
 import { isLive } from '../../storage/journal/cluster-state.ts'
 import type { IncarnationRecord } from '../../storage/journal/cluster-state.ts'
@@ -13,6 +13,7 @@ import type { Logger } from '../logging/logging.ts'
 import type { PeerIdentity } from './identity.ts'
 import { isRefused, openLifeline } from './lifeline.ts'
 import { PeerConnection, PeerError } from './peer-connection.ts'
+import type { Tunnels } from './tunnels.ts'
 
 export interface PeersOptions {
   readonly identity: PeerIdentity
@@ -30,8 +31,12 @@ const defaultTimeoutMs = 10_000
 const forwardingName = 'forwarding'
 /** A connection without requests is closed after one or two of these intervals. */
 const idleMs = 30_000
+/** When lifelines fall silent, a connection is kept if bytes have arrived within this time: the network may only be congested. */
+const flowingMs = 3000
 
 export class Peers {
+  /** Set when this broker accepts connections. */
+  tunnels: Tunnels | null = null
   readonly #options: PeersOptions
   /** By API key and channel: responses come in order, and a slow API must not delay the others. */
   readonly #connections = new Map<Incarnation, Map<string, PeerConnection>>()
@@ -146,11 +151,25 @@ export class Peers {
     return refusals.length > 0 && !refusals.includes(false)
   }
 
+  /** Fails the requests that wait on the old route to a broker, so that their senders repeat them on the new one (`PeerNetwork.route`). */
+  route(to: IncarnationRecord, route: PeerRoute): void {
+    if (this.#isClosed) return
+    const reason = 'the network to the broker is cut'
+    if (route === 'reconnecting') {
+      for (const connection of this.#connections.get(to.incarnation)?.values() ?? [])
+        if (connection.silentMs > flowingMs) connection.close(reason)
+    } else if (route === 'store') {
+      this.tunnels?.open(to)
+      this.#disconnect(to.incarnation, reason)
+    } else if (this.tunnels?.shut(to.incarnation) === true) this.#disconnect(to.incarnation, 'the network to the broker is back')
+  }
+
   /** Fails all requests, also later ones. */
   close(): void {
     this.#isClosed = true
     this.#unwatch()
     this.#sweep?.cancel()
+    this.tunnels?.close()
     for (const to of this.#connections.keys()) this.#disconnect(to, 'this broker stops')
   }
 
@@ -192,6 +211,8 @@ export class Peers {
     const { identity, clock, trafficOf } = this.#options
     if (this.#isClosed) throw new PeerError('this broker stops', 'broken', false)
     if (key === undefined || endpoints.length === 0) throw new PeerError('the broker has registered no key or no address', 'broken', false)
+    const carrier = this.tunnels?.connect(to.incarnation)
+    if (carrier !== undefined) return new PeerConnection({ addresses: endpoints.slice(0, 1), carrier, key, identity, clock, isForwarding })
     return new PeerConnection({ addresses: this.#addressesOf(to), key, identity, clock, isForwarding, traffic: trafficOf?.(to) })
   }
 

@@ -26,6 +26,8 @@ import { Pipeline } from './pipeline.ts'
 import { SendQueue } from './send-queue.ts'
 
 export interface ConnectionDeps {
+  /** Called with the monotonic time of each request that does not come from a broker. */
+  readonly requested?: (nowMs: number) => void
   readonly limits: ConnectionLimits
   readonly dispatcher: Dispatcher
   readonly budget: MemoryBudget
@@ -445,6 +447,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
   #start(frame: Buffer): void {
     const { dispatcher, budget, clock } = this.#deps
     this.#activeMs = clock.monotonic()
+    if (this.#certified.type !== 'Broker') this.#deps.requested?.(this.#activeMs)
     const exchange = new Exchange(this, frame.length + 4)
     if (budget.hasOverdraft(this)) {
       exchange.overdraft = true

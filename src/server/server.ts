@@ -147,6 +147,7 @@ export class KafkaServer {
   readonly #deps: ConnectionDeps
   readonly #listeners: { readonly listener: Listener; readonly tls: TlsAcceptor | null }[] = []
   #nextId = 0
+  #requestedMs = -Infinity
   #sweeper: Timer | null = null
   #onEmpty: (() => void) | null = null
   #stopping = false
@@ -159,11 +160,25 @@ export class KafkaServer {
     this.#peerBudget = new MemoryBudget(peerBudgetBytes, clock)
     this.forwardedBudget = new MemoryBudget(forwardingBytes(limits.budgetBytes), clock)
     this.#overflow = new Overflow(clock)
-    this.#deps = { limits, dispatcher, budget: this.budget, clock, log, logLimiter, closed: (...args) => this.#closed(...args) }
+    this.#deps = {
+      limits,
+      dispatcher,
+      budget: this.budget,
+      clock,
+      log,
+      logLimiter,
+      requested: nowMs => (this.#requestedMs = nowMs),
+      closed: (...args) => this.#closed(...args),
+    }
   }
 
   get connections(): number {
     return this.#connections.size
+  }
+
+  /** The time since the last request of a client. */
+  get clientsIdleMs(): number {
+    return this.#options.clock.monotonic() - this.#requestedMs
   }
 
   /** Connections of clients together with those that wait or whose TLS handshake is in progress. The limits count all. */

@@ -26,7 +26,7 @@ import type { Logger } from '../logging/logging.ts'
 import { Metrics } from '../metrics/metrics.ts'
 import { brokerLimit } from '../runtime/container-use.ts'
 import { realEnv } from '../runtime/real-env.ts'
-import { FoundSilentError } from '../wiring/open-member.ts'
+import { FoundSilentError, NetworkHealedError } from '../wiring/open-member.ts'
 import { SegmentRefusedError } from '../wiring/open-storage.ts'
 import { httpUrl } from './reachable.ts'
 import { NodeIdCheck, Pauses, openWaitingPort } from './rejoin.ts'
@@ -192,7 +192,7 @@ export class LaunchedBroker {
 }
 
 function endsOnlyIncarnation(end: unknown): end is Absence['reason'] {
-  return end instanceof FoundSilentError || end instanceof SegmentRefusedError
+  return end instanceof FoundSilentError || end instanceof NetworkHealedError || end instanceof SegmentRefusedError
 }
 
 /** Starts the broker, and joins again if it is fenced during that start. */
@@ -206,7 +206,7 @@ async function openOrRejoin(settings: Settings, host: Host): Promise<Started> {
 }
 
 interface Absence {
-  readonly reason: FoundSilentError | SegmentRefusedError
+  readonly reason: FoundSilentError | NetworkHealedError | SegmentRefusedError
   readonly pauses: Pauses
   /** Null for a broker that was fenced during its first start. */
   readonly check: NodeIdCheck | null

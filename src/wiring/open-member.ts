@@ -32,6 +32,15 @@ export class FoundSilentError extends Error {
   }
 }
 
+/** The broker has withdrawn because the network was cut, and that has healed. Only a new incarnation can get topics again. */
+export class NetworkHealedError extends Error {
+  override readonly name = 'NetworkHealedError'
+
+  constructor() {
+    super('joining the cluster again after a cut of the network')
+  }
+}
+
 /** The settings of the broker as the member needs them. */
 export function memberOptions(config: Config, { main }: Providers = noProviders): MemberOptions {
   const limitsOverwrites = schemeOf(config.store) === 'gs' || main?.name === 'GCS' || main?.name === 'R2'
@@ -72,7 +81,11 @@ export function openMember(
       },
       fencedCrashed: () => metrics.brokerFenced(),
     },
-    network: { connect: (to, signal) => peers.openLifeline(to, signal), refuses: broker => peers.isRefusedBy(broker) },
+    network: {
+      connect: (to, signal) => peers.openLifeline(to, signal),
+      refuses: broker => peers.isRefusedBy(broker),
+      route: (to, route) => peers.route(to, route),
+    },
     // A broker with another id may be running at an address that this one advertises, too.
     wake: ({ brokerId, endpoints }) => void wake(brokerId === config['node.id'] ? endpoints.filter(isForeign) : endpoints),
   })

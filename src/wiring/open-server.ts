@@ -9,12 +9,14 @@ import { peerHandlers } from '../api/own/peer-handlers.ts'
 import { registry } from '../api/registry.ts'
 import type { Broker } from '../api/common/services.ts'
 import { verdictsOf } from '../api/routing/verdicts.ts'
+import { localAddress } from '../config/setting.ts'
 import type { Front } from '../front/front.ts'
 import { forwardingHandlers } from '../front/guests.ts'
 import { RateLimiter } from '../logging/logging.ts'
 import { CutOffGate } from '../peers/cut-off-gate.ts'
 import type { PeerIdentity } from '../peers/identity.ts'
 import { PeerAcceptor } from '../peers/peer-acceptor.ts'
+import { Tunnels } from '../peers/tunnels.ts'
 import { AddressQuotas } from '../quotas/address-quotas.ts'
 import { Dispatcher } from '../server/dispatch.ts'
 import { LargeRequests } from '../server/large-requests.ts'
@@ -64,6 +66,17 @@ export function startServer(
   const addressQuotas = new AddressQuotas({ clock, table: () => broker.quotaStore.all(), windows: rateWindows })
   const limits = serverLimits(config, broker.configOrigins)
   const peers = new PeerAcceptor({ identity, journal, clock, onLifeline: (from, lifeline) => member.acceptLifeline(from, lifeline) })
+  const address = localAddress(listeners[0]!.endpoint.address)
+  const tunnels = (broker.peers.tunnels = new Tunnels({
+    store: engine.store,
+    clock,
+    journal,
+    own: engine.lane,
+    address,
+    acceptor: peers,
+    log,
+  }))
+  metrics.watch({ cutPeers: () => tunnels.nodeIds.length })
   const server = new KafkaServer({
     onAccept: () => member.connected(),
     peers,

@@ -37,9 +37,19 @@ export interface MemberObserver extends Pick<EngineObserver, 'info' | 'warn'> {
  */
 export type LifelineEnd = 'closed' | 'broken' | 'left'
 
-/** A connection with a peer that only shows whether its process exists. */
+/** A sign of life on a lifeline. It says whether its sender gets the pulses of the receiver. */
+export type Pulse = 'hearing' | 'deaf'
+
+/** How requests reach a peer. `reconnecting`: over the network, but the present connections may be dead. */
+export type PeerRoute = 'direct' | 'reconnecting' | 'store'
+
+/** A connection with a peer that only shows whether its process exists, and whether the network reaches it. */
 export interface Lifeline {
   readonly ended: Promise<LifelineEnd>
+  /** Only for the end that has opened the lifeline. */
+  sendPulse(pulse: Pulse): void
+  /** Returns the pulse that has arrived since the last call, if any. Among several, `hearing` counts. */
+  takePulse(): Pulse | null
   close(isLeaving: boolean): void
 }
 
@@ -49,6 +59,8 @@ export interface PeerNetwork {
   connect(to: IncarnationRecord, signal: AbortSignal): Promise<Lifeline | null>
   /** Whether all addresses that peers use for a broker refuse a connection, or have a proxy that closes it before the handshake. */
   refuses(broker: IncarnationRecord): Promise<boolean>
+  /** Called when the route to a peer changes. It is `direct` at first. */
+  route(to: IncarnationRecord, route: PeerRoute): void
 }
 
 export interface MemberDependencies {

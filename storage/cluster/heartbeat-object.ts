@@ -24,6 +24,13 @@ const LISTED_MAX = 64
 const BYTES_MAX = 64 * 1024
 const READS_AT_ONCE = 16
 
+/** What a broker reports while the pulses of some peers do not reach it (`cuts.ts`). */
+export interface Hearing {
+  readonly unheard: readonly Incarnation[]
+  /** Whether a client has reached the broker since then. */
+  readonly hasClients: boolean
+}
+
 /** What a broker reports about itself. */
 export interface Report {
   readonly traffic: Traffic
@@ -31,6 +38,7 @@ export interface Report {
   readonly lost: readonly Incarnation[]
   /** If the broker cannot write its lane or read the journal: the bytes that wait for the lane. Otherwise null. */
   readonly stuck: number | null
+  readonly hearing: Hearing | null
 }
 
 /** Lists only the busiest bundles. Throws StoreErrors. */
@@ -38,7 +46,7 @@ export async function writeHeartbeat(
   store: ObjectStore,
   incarnation: Incarnation,
   count: number,
-  { traffic, lost, stuck }: Report,
+  { traffic, lost, stuck, hearing }: Report,
 ): Promise<void> {
   const bundles = Array.from(traffic.bundles, ([id, rate]) => ({ id, rate: Math.round(rate) })).sort((a, b) => b.rate - a.rate)
   const rest = bundles.splice(LISTED_MAX).reduce((sum, { rate }) => sum + rate, traffic.rest)
@@ -50,6 +58,7 @@ export async function writeHeartbeat(
     capacity: traffic.capacity,
     ...(lost.length > 0 && { lost }),
     ...(stuck !== null && { stuck }),
+    ...hearing,
   })
   await store.put(heartbeatKey(incarnation), [new TextEncoder().encode(text)])
 }
@@ -77,6 +86,10 @@ export function lostIn(heartbeat: string | null): Report['lost'] {
 
 export function stuckIn(heartbeat: string | null): Report['stuck'] {
   return decode(heartbeat, fields => (fields.has('stuck') ? fields.count('stuck') : null))
+}
+
+export function hearingIn(heartbeat: string | null): Report['hearing'] {
+  return decode(heartbeat, fields => ({ unheard: fields.countList('unheard'), hasClients: fields.boolean('hasClients') }))
 }
 
 export function trafficOf(heartbeat: string | null): Traffic {

@@ -8,7 +8,7 @@ import { Alarm } from '../tasks/alarm.ts'
 import type { Incarnation } from '../types.ts'
 import type { MemberContext } from './context.ts'
 import { writeHeartbeat } from './heartbeat-object.ts'
-import type { Traffic } from './heartbeat-object.ts'
+import type { Hearing, Traffic } from './heartbeat-object.ts'
 
 export interface HeartbeatConfig extends MemberContext {
   /** For how long a write to the lane or a read of the journal has been overdue, milliseconds. */
@@ -17,6 +17,7 @@ export interface HeartbeatConfig extends MemberContext {
   readonly pendingBytes: () => number
   readonly traffic: () => Traffic
   readonly lost: () => readonly Incarnation[]
+  readonly hearing: () => Hearing | null
 }
 
 /** A renewal does not wait for the one before it, because one request that hangs must not end a session. */
@@ -99,7 +100,7 @@ export class Heartbeat {
   }
 
   async #write(): Promise<boolean> {
-    const { env, store, journal, incarnation, options, traffic, lost, observer, signal } = this.#deps
+    const { env, store, journal, incarnation, options, traffic, lost, hearing, observer, signal } = this.#deps
     const { intervalMs } = options.session
     if (this.#inflight >= INFLIGHT_MAX || signal.aborted) return false
     const startedMs = env.clock.monotonic()
@@ -108,7 +109,12 @@ export class Heartbeat {
     if (this.#dueMs !== Infinity) this.#dueMs = startedMs + intervalMs
     this.#inflight++
     try {
-      await writeHeartbeat(store, incarnation, ++this.#count, { traffic: traffic(), lost: lost(), stuck: this.#stuckBytes() })
+      await writeHeartbeat(store, incarnation, ++this.#count, {
+        traffic: traffic(),
+        lost: lost(),
+        hearing: hearing(),
+        stuck: this.#stuckBytes(),
+      })
       const nowMs = env.clock.monotonic()
       this.#tookMs = nowMs - startedMs
       if (nowMs - this.#renewedMs > 2 * intervalMs) this.#steadySinceMs = nowMs

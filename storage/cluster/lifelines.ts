@@ -6,7 +6,7 @@ import { isLive } from '../journal/cluster-state.ts'
 import type { ClusterState, IncarnationRecord } from '../journal/cluster-state.ts'
 import type { Incarnation } from '../types.ts'
 import { peersOf } from './context.ts'
-import type { Lifeline, LifelineEnd, MemberContext } from './context.ts'
+import type { Lifeline, LifelineEnd, MemberContext, Pulse } from './context.ts'
 
 export interface LifelinesConfig extends MemberContext {
   /** Called after a lifeline has ended, unless its peer has said that it leaves. */
@@ -34,6 +34,8 @@ class Pair {
   /** A lifeline has ended, and the two have not both been open since. */
   isLost = false
   wasIntact = false
+  /** The two have become open since the last `takePulse`, which proves as much as a pulse. */
+  isFresh = false
   isConnecting = false
   /** Whether an outgoing lifeline was ever open. Null until the first attempt has ended. */
   hasReached: boolean | null = null
@@ -87,6 +89,40 @@ export class Lifelines {
 
   isIntact(peer: Incarnation): boolean {
     return this.#pairs.get(peer)?.isIntact === true
+  }
+
+  wasIntact(peer: Incarnation): boolean {
+    return this.#pairs.get(peer)?.wasIntact === true
+  }
+
+  /** Whether no lifeline with the peer was ever open. */
+  isStranger(peer: Incarnation): boolean {
+    const pair = this.#pairs.get(peer)
+    return pair?.hasReached !== true && pair?.incoming === null && pair.end === null
+  }
+
+  /** Whether this broker's lifeline to the peer is open. */
+  reaches(peer: Incarnation): boolean {
+    return (this.#pairs.get(peer)?.outgoing ?? null) !== null
+  }
+
+  sendPulse(peer: Incarnation, pulse: Pulse): void {
+    this.#pairs.get(peer)?.outgoing?.sendPulse(pulse)
+  }
+
+  /** Returns the peer's pulse since the last call, if there was one and both lifelines are open. */
+  takePulse(peer: Incarnation): Pulse | null {
+    const pair = this.#pairs.get(peer)
+    if (pair?.isIntact !== true) return null
+    const [pulse, isFresh] = [pair.incoming!.takePulse(), pair.isFresh]
+    pair.isFresh = false
+    return isFresh ? 'hearing' : pulse
+  }
+
+  /** Closes the lifelines with a peer, which are then opened again. */
+  reopen(peer: Incarnation): void {
+    const pair = this.#pairs.get(peer)
+    for (const lifeline of [pair?.incoming, pair?.outgoing]) lifeline?.close(false)
   }
 
   /**
@@ -151,7 +187,9 @@ export class Lifelines {
   /** Resolves when the lifeline has ended. */
   async #hold(peer: Incarnation, pair: Pair, side: 'incoming' | 'outgoing', lifeline: Lifeline): Promise<void> {
     pair[side]?.close(false)
+    const wasOpen = pair[side] !== null
     pair[side] = lifeline
+    pair.isFresh ||= pair.isIntact && !wasOpen
     pair.wasIntact ||= pair.isIntact
     if (pair.isLost && pair.isIntact) {
       pair.isLost = false

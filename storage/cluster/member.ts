@@ -15,6 +15,7 @@ import type { Incarnation } from '../types.ts'
 import { peersOf } from './context.ts'
 import type { Lifeline, MemberContext, MemberDependencies } from './context.ts'
 import { CrashWatcher } from './crash-watcher.ts'
+import { Cuts, pulsesMark } from './cuts.ts'
 import { drain, ledCount } from './drain.ts'
 import { Heartbeat } from './heartbeat.ts'
 import { totalOf } from './heartbeat-object.ts'
@@ -33,6 +34,8 @@ import { confirmSameStore } from './same-store.ts'
 import { SAMPLE_MS, Saturation } from './saturation.ts'
 import { TrafficMeter } from './traffic-meter.ts'
 import { Watcher } from './watcher.ts'
+import { Withdrawal } from './withdrawal.ts'
+import type { ClientSide } from './withdrawal.ts'
 
 /** The components that exist once the process has an incarnation. */
 interface Parts {
@@ -44,6 +47,8 @@ interface Parts {
   readonly crashes: CrashWatcher
   readonly reach: Reach
   readonly saturation: Saturation
+  readonly cuts: Cuts
+  readonly withdrawal: Withdrawal
 }
 
 /** Interval of checks that make no request. */
@@ -59,6 +64,7 @@ export class ClusterMember {
   #parts: Parts | null = null
   #engine: StorageEngine | null = null
   #mover: Mover | null = null
+  #clients: ClientSide | null = null
   #packing: { readonly state: object; readonly reports: object; readonly verdict: Packing } | null = null
   #peers: readonly IncarnationRecord[] = []
 
@@ -83,7 +89,8 @@ export class ClusterMember {
       },
     }
     try {
-      this.#engine = await StorageEngine.start(joining, { ...host, ...(this.#deps.options.packs === true && packsMark) }, signal)
+      const marks = { ...(this.#deps.options.packs === true && packsMark), ...(this.#deps.network !== undefined && pulsesMark) }
+      this.#engine = await StorageEngine.start(joining, { ...host, ...marks }, signal)
     } catch (error) {
       this.close()
       throw error
@@ -114,6 +121,16 @@ export class ClusterMember {
   admit(nowMs: number): Promise<boolean> | null {
     const resuming = this.#parts?.follower.requested(nowMs) ?? null
     return this.isCutOff ? this.#reconnecting.run(this.#reconnect.bind(this)) : resuming
+  }
+
+  /** To be called before the broker accepts connections. */
+  serves(clients: ClientSide): void {
+    this.#clients = clients
+  }
+
+  /** Whether this broker has given up its topics and clients, because the network does not connect it with the serving brokers. */
+  get isWithdrawn(): boolean {
+    return this.#parts?.withdrawal.isOn ?? false
   }
 
   /** To be called when the broker accepts connections. Resolves when `isAwaited` is false, or after a moment. */
@@ -224,12 +241,22 @@ export class ClusterMember {
     const follower = new JournalFollower({ ...context, pollMs, clusterIntervalMs })
     const stalledMs = (): number => Math.max(this.#engine?.oldestInflightMs ?? 0, env.clock.monotonic() - follower.readMs)
     const pendingBytes = (): number => this.#engine?.pendingBytes ?? 0
-    const heartbeat: Heartbeat = new Heartbeat({ ...context, stalledMs, pendingBytes, lost: () => crashes.lifelines.lost() })
+    const heartbeat: Heartbeat = new Heartbeat({
+      ...context,
+      stalledMs,
+      pendingBytes,
+      lost: () => crashes.lifelines.lost(),
+      hearing: () => cuts.hearing,
+    })
     const renew = (): Promise<boolean> => heartbeat.renew()
     const unfit = (): Set<Incarnation> => this.#unfit()
     const watcher = new Watcher({ ...context, renew, unfit, isStuck: () => heartbeat.isStuck })
     const crashes = new CrashWatcher({ ...context, renew, unfit, onReached: () => this.#mover?.peerReached() })
-    this.#parts = { context, brokerId, follower, heartbeat, watcher, crashes, saturation, reach: new Reach(context, crashes.lifelines) }
+    const { lifelines } = crashes
+    const clientsIdleMs = (): number => this.#clients?.idleMs() ?? Infinity
+    const cuts: Cuts = new Cuts({ ...context, lifelines, renew, clientsIdleMs, onPulse: () => withdrawal.check() })
+    const withdrawal = new Withdrawal({ ...context, lifelines, cuts, clients: () => this.#clients })
+    this.#parts = { context, brokerId, follower, heartbeat, watcher, crashes, saturation, cuts, withdrawal, reach: new Reach(context, lifelines) }
     const unwatch = journal.watch(() => {
       if (isLive(journal.state, incarnation)) return this.#followPeers()
       unwatch()
@@ -237,7 +264,7 @@ export class ClusterMember {
       void heartbeat.remove()
     })
     this.#followPeers()
-    for (const loop of [follower, heartbeat, watcher]) void loop.run()
+    for (const loop of [follower, heartbeat, watcher, cuts]) void loop.run()
     // Only a broker that was alone can be idle: the oldest peer, or the one that this process replaces.
     const replaced = [...journal.state.incarnations.values()].findLast(
       other => other.brokerId === brokerId && other.incarnation < incarnation,
@@ -287,8 +314,9 @@ export class ClusterMember {
 
   #followPeers(): void {
     const { journal, observer } = this.#deps
-    const { context, follower, heartbeat, watcher, crashes } = this.#parts!
+    const { context, follower, heartbeat, watcher, crashes, cuts } = this.#parts!
     crashes.lifelines.sync()
+    cuts.sync()
     const before = this.#peers
     const peers = (this.#peers = peersOf(journal.state, context.incarnation))
     const known = new Set(before.map(({ incarnation }) => incarnation))

@@ -1,5 +1,5 @@
 /** Lifelines and ports in virtual time, and what proxies and firewalls do to them. */
-import type { Lifeline, LifelineEnd, PeerNetwork } from '../../../storage/cluster/context.ts'
+import type { Lifeline, LifelineEnd, PeerNetwork, PeerRoute, Pulse } from '../../../storage/cluster/context.ts'
 import type { ClusterMember } from '../../../storage/cluster/member.ts'
 import type { Clock } from '../../../storage/env.ts'
 
@@ -9,6 +9,8 @@ export interface Host {
   readonly member: () => ClusterMember
   /** Runs the task when the process runs. */
   readonly step: (task: () => void) => void
+  /** The routes that its member has chosen, oldest first. */
+  readonly routes?: PeerRoute[]
 }
 
 /** Which connections a fault meets, by the incarnations of the broker that opens them and of the one that accepts them. */
@@ -18,9 +20,13 @@ interface Line {
   readonly from: Host
   readonly to: Host
   readonly ends: Map<Host, (end: LifelineEnd) => void>
+  /** The pulse that has arrived and was not taken. */
+  pulse: Pulse | null
+  isForgotten: boolean
 }
 
 const DELAY_MS = 1
+const CONNECT_MS = 3000
 /** Until a broker sends something on a connection that is reset at the other end only. */
 const UNAWARE_MS = 8000
 
@@ -29,6 +35,7 @@ export class VirtualNetwork {
   readonly #hosts = new Set<Host>()
   readonly #lines = new Set<Line>()
   #isRefused: Route = () => false
+  #isDropped: Route = () => false
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -39,20 +46,23 @@ export class VirtualNetwork {
     const reached = (incarnation: number): Host | undefined =>
       this.#isRefused(from.incarnation() ?? -1, incarnation) ? undefined : [...this.#hosts].find(host => host.incarnation() === incarnation)
     return {
+      route: (_, route) => void from.routes?.push(route),
       refuses: ({ incarnation }) => new Promise(resolve => this.#send(from, () => resolve(reached(incarnation) === undefined))),
       connect: ({ incarnation }) =>
         new Promise(resolve => {
           const fail = (): void => this.#send(from, () => resolve(null))
           const accept = (to: Host): void => {
             if (reached(incarnation) !== to || !this.#hosts.has(from) || from.incarnation() === undefined) return fail()
-            const line = { from, to, ends: new Map() }
+            const line = { from, to, ends: new Map(), pulse: null, isForgotten: false }
+            if (this.#isSilent(line)) return fail()
             const [outgoing, incoming] = [this.#endOf(line, from), this.#endOf(line, to)]
             this.#lines.add(line)
             to.member().acceptLifeline(from.incarnation()!, incoming)
             this.#send(from, () => resolve(outgoing))
           }
           const to = reached(incarnation)
-          if (to === undefined) fail()
+          if (this.#isDropped(from.incarnation() ?? -1, incarnation)) this.#send(from, () => resolve(null), CONNECT_MS)
+          else if (to === undefined) fail()
           else this.#send(to, () => accept(to))
         }),
     }
@@ -70,8 +80,23 @@ export class VirtualNetwork {
     for (const line of this.#lines) if (route(line.from.incarnation()!, line.to.incarnation()!)) this.#end(line, end, unaware)
   }
 
+  /** Drops the packets of the route's connections in silence, until the next call. */
+  drop(route: Route): void {
+    this.#isDropped = route
+  }
+
+  /** Drops the packets of the present connections for good, like a gateway that has lost its table. */
+  forget(): void {
+    for (const line of this.#lines) line.isForgotten = true
+  }
+
   heal(): void {
     this.cut(() => false)
+    this.drop(() => false)
+  }
+
+  #isSilent({ from, to, isForgotten }: Line): boolean {
+    return isForgotten || this.#isDropped(from.incarnation()!, to.incarnation()!)
   }
 
   #endOf(line: Line, host: Host): Lifeline {
@@ -81,11 +106,19 @@ export class VirtualNetwork {
       resolve('broken')
       this.#end(line, isLeaving ? 'left' : 'closed')
     }
-    return { ended, close }
+    const sendPulse = (pulse: Pulse): void => {
+      if (this.#lines.has(line) && !this.#isSilent(line) && line.pulse !== 'hearing') line.pulse = pulse
+    }
+    const takePulse = (): Pulse | null => {
+      const { pulse } = line
+      line.pulse = null
+      return pulse
+    }
+    return { ended, close, sendPulse, takePulse }
   }
 
   #end(line: Line, end: LifelineEnd, unaware?: number): void {
-    if (!this.#lines.delete(line)) return
+    if (!this.#lines.delete(line) || this.#isSilent(line)) return
     for (const [host, tell] of line.ends) this.#send(host, () => tell(end), host.incarnation() === unaware ? UNAWARE_MS : DELAY_MS)
   }
 

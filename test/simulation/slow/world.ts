@@ -2,7 +2,7 @@
 import type { BrokerParts, RunningBroker } from '../../../src/broker.ts'
 import { Peers } from '../../../src/peers/peers.ts'
 import { Pauses } from '../../../src/start/rejoin.ts'
-import { FoundSilentError } from '../../../src/wiring/open-member.ts'
+import { FoundSilentError, NetworkHealedError } from '../../../src/wiring/open-member.ts'
 import type { PeerNetwork } from '../../../storage/cluster/context.ts'
 import { ClusterMember } from '../../../storage/cluster/member.ts'
 import type { Env } from '../../../storage/env.ts'
@@ -109,7 +109,8 @@ export class SlowWorld extends WideWorld {
     process.whenStopped(how => how === 'kill' && this.machines.get(nodeId)!.end !== 'lost' && this.lifelines.remove(host))
     const error = await running.fatal
     broker.fenced = true
-    if (!(error instanceof FoundSilentError)) return this.fail(`the process of node ${nodeId} ends: ${error.message}`)
+    if (!(error instanceof FoundSilentError || error instanceof NetworkHealedError))
+      return this.fail(`the process of node ${nodeId} ends: ${error.message}`)
     await withTimeout(process.clock, services.config['shutdown.timeout.ms'], running.stop())
     broker.kill()
     await this.#rejoin(nodeId)

@@ -38,9 +38,14 @@ export class TestNode {
   /** While it is set, neither sleeps nor requests of the process end. */
   paused: Promise<void> | null = null
 
+  hasClients = false
+  /** What its member has asked of the part that faces clients. */
+  readonly asked: string[] = []
+
   readonly host: Host = {
     incarnation: () => this.broker?.engine.incarnation,
     member: () => this.member,
+    routes: [],
     step: task => void Promise.resolve(this.paused).then(task),
   }
 
@@ -145,6 +150,11 @@ export class Members {
           },
           ...(hasLifelines && { network: this.network.add(node.host) }),
           wake: ({ endpoints }) => this.nodes[endpoints[0]!.port]!.member.connected(),
+        })
+        node.member.serves({
+          idleMs: () => (node.hasClients ? 0 : Infinity),
+          sendAway: () => void node.asked.push('send away'),
+          rejoin: () => void node.asked.push('rejoin'),
         })
         return node.member.join({ ...deps, registration }, {})
       },

@@ -1,0 +1,140 @@
+/**
+ * Of two brokers that cannot reach each other, one *withdraws*: it drains, and joins again as a new incarnation when the network has healed
+ * (docs/internals/CLUSTER.md, "Cuts"). The journal orders the withdrawals, and each needs another serving broker, so one always stays.
+ */
+import type { IncarnationRecord } from '../journal/cluster-state.ts'
+import type { JournalChange } from '../journal/entries.ts'
+import type { JournalState } from '../journal/state.ts'
+import { SingleFlight } from '../tasks/single-flight.ts'
+import type { Incarnation } from '../types.ts'
+import { peersOf } from './context.ts'
+import type { MemberContext } from './context.ts'
+import { PULSE_MS } from './cuts.ts'
+import type { Cuts } from './cuts.ts'
+import { hasSuccessor, ledCount } from './drain.ts'
+import type { Hearing } from './heartbeat-object.ts'
+import type { Lifelines } from './lifelines.ts'
+
+/** The part of a broker that faces its clients. */
+export interface ClientSide {
+  /** The time since a client last sent a request to this broker's own port. */
+  idleMs(): number
+  /** The broker has withdrawn, and must send its clients to the others. */
+  sendAway(): void
+  /** The broker must stop, and join again. */
+  rejoin(): void
+}
+
+export interface WithdrawalConfig extends MemberContext {
+  readonly cuts: Cuts
+  readonly lifelines: Lifelines
+  readonly clients: () => ClientSide | null
+}
+
+interface Side extends Hearing {
+  readonly incarnation: Incarnation
+}
+
+/** A broker joins again when it has heard all serving peers for so long. */
+const HEALED_PULSES = 60
+/** Or when it has reached them for so long, because its own name may resolve only while it is ready. */
+const REACHING_PULSES = 600
+/** A heartbeat that has not changed for so many of its intervals may be that of a dead broker. */
+const FRESH_INTERVALS = 1.5
+
+export class Withdrawal {
+  readonly #deps: WithdrawalConfig
+  readonly #appending = new SingleFlight()
+  #stage: 'serving' | 'proposed' | 'withdrawn' | 'returning' = 'serving'
+  #healedPulses = 0
+  #reachingPulses = 0
+
+  constructor(deps: WithdrawalConfig) {
+    this.#deps = deps
+  }
+
+  /** False while no other broker serves: this one then leads and serves again. */
+  get isOn(): boolean {
+    const { journal, incarnation } = this.#deps
+    return (this.#stage === 'withdrawn' || this.#stage === 'returning') && hasSuccessor(journal.state, incarnation)
+  }
+
+  /** To be called at each pulse. */
+  check(): void {
+    this.#noteEntry()
+    if (this.#stage === 'withdrawn') this.#checkHealing()
+    else if (this.#isDue(this.#deps.journal.state)) void this.#appending.run(() => this.#withdraw())
+  }
+
+  #isDue(state: JournalState): boolean {
+    const { env, incarnation: own, options, cuts } = this.#deps
+    if (cuts.hearing === null || state.incarnations.get(own)?.status !== 'serving') return false
+    const sides: Side[] = [{ incarnation: own, ...cuts.hearing }]
+    const lasting = new Set<Incarnation>()
+    for (const { incarnation, session = options.session } of servingPeers(state, own)) {
+      const { read, route, missed = 0 } = cuts.contactWith(incarnation) ?? {}
+      // A peer of an earlier release, or a silent one, may be on either side.
+      if (!read || env.clock.monotonic() - read.renewedMs > FRESH_INTERVALS * session.intervalMs + PULSE_MS) return false
+      sides.push({ incarnation, unheard: [], hasClients: false, ...read.hearing })
+      if (route === 'store' && missed * PULSE_MS >= options.session.timeoutMs) lasting.add(incarnation)
+    }
+    return lasting.size > 0 && yields(sides[0]!, sides, state)
+  }
+
+  async #withdraw(): Promise<void> {
+    const { journal, incarnation, observer, signal } = this.#deps
+    const changes = (state: JournalState): JournalChange[] => (this.#isDue(state) ? [{ type: 'incarnation-draining', incarnation }] : [])
+    try {
+      this.#stage = 'proposed'
+      await journal.append(changes, { signal })
+      this.#noteEntry()
+      if (this.#stage === 'proposed') this.#stage = 'serving'
+    } catch (err) {
+      if (!signal.aborted) observer.warn('topics could not be moved to another broker yet', { err })
+    }
+  }
+
+  /** An append that has failed may still take effect. */
+  #noteEntry(): void {
+    const { journal, incarnation, cuts, clients, observer } = this.#deps
+    if (this.#stage !== 'proposed' || journal.state.incarnations.get(incarnation)?.status !== 'draining') return
+    this.#stage = 'withdrawn'
+    observer.warn('this broker is cut off from other brokers, and gives up its topics and clients until the network has healed', {
+      nodeIds: cuts.peers.map(({ brokerId }) => brokerId),
+    })
+    clients()?.sendAway()
+  }
+
+  #checkHealing(): void {
+    const { journal, incarnation, cuts, lifelines, clients, observer } = this.#deps
+    const peers = servingPeers(journal.state, incarnation).map(peer => peer.incarnation)
+    const reachesAll = peers.length > 0 && peers.every(peer => lifelines.reaches(peer))
+    const hearsAll = reachesAll && peers.every(peer => cuts.contactWith(peer)?.isHeard !== false)
+    this.#reachingPulses = reachesAll ? this.#reachingPulses + 1 : 0
+    this.#healedPulses = hearsAll ? this.#healedPulses + 1 : 0
+    if (this.#healedPulses < HEALED_PULSES && this.#reachingPulses < REACHING_PULSES) return
+    this.#stage = 'returning'
+    observer.info('this broker reaches the others again, and joins the cluster anew', {})
+    clients()?.rejoin()
+  }
+}
+
+function servingPeers(state: JournalState, own: Incarnation): IncarnationRecord[] {
+  return peersOf(state, own).filter(({ status }) => status === 'serving')
+}
+
+/**
+ * Whether `own` must give way to all brokers from which it is cut. The one with more cuts does; among equals the one without clients, then
+ * the one that leads less, then the newer. A broker with clients stays until another one has some too, because they may reach no other.
+ */
+function yields(own: Side, sides: readonly Side[], state: JournalState): boolean {
+  const cutFrom = (one: Side): Side[] =>
+    sides.filter(other => one.unheard.includes(other.incarnation) && other.unheard.includes(one.incarnation))
+  const rivals = cutFrom(own)
+  const lead = (rival: Side): number =>
+    rivals.length - cutFrom(rival).length ||
+    Number(rival.hasClients) - Number(own.hasClients) ||
+    ledCount(state, rival.incarnation) - ledCount(state, own.incarnation) ||
+    own.incarnation - rival.incarnation
+  return rivals.length > 0 && rivals.every(rival => lead(rival) > 0) && (!own.hasClients || rivals.some(({ hasClients }) => hasClients))
+}
