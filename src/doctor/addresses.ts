@@ -59,3 +59,11 @@ function whyUnreachable({ host, port }: Address): Promise<string | null> {
     socket.on('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message))
   }).finally(() => socket.destroy())
 }
+
+/** `cutFrom` has the ids of the brokers that the broker `nodeId` reaches only through the store. */
+export function checkCuts(nodeId: number, cutFrom: readonly number[]): Finding[] {
+  if (cutFrom.length === 0) return []
+  const message = `The network does not connect it with broker ${cutFrom.join(', ')}. Requests between them go through the store, which is slow.`
+  const advice = 'Check the firewalls, network policies and routes between their advertised addresses, in both directions.'
+  return [{ id: 'cluster.cut', severity: 'error', subject: `broker ${nodeId}`, message, advice }]
+}

@@ -256,7 +256,18 @@ export class ClusterMember {
     const clientsIdleMs = (): number => this.#clients?.idleMs() ?? Infinity
     const cuts: Cuts = new Cuts({ ...context, lifelines, renew, clientsIdleMs, onPulse: () => withdrawal.check() })
     const withdrawal = new Withdrawal({ ...context, lifelines, cuts, clients: () => this.#clients })
-    this.#parts = { context, brokerId, follower, heartbeat, watcher, crashes, saturation, cuts, withdrawal, reach: new Reach(context, lifelines) }
+    this.#parts = {
+      context,
+      brokerId,
+      follower,
+      heartbeat,
+      watcher,
+      crashes,
+      saturation,
+      cuts,
+      withdrawal,
+      reach: new Reach(context, lifelines),
+    }
     const unwatch = journal.watch(() => {
       if (isLive(journal.state, incarnation)) return this.#followPeers()
       unwatch()

@@ -73,6 +73,7 @@ test('each alert fires for its fault, and not for a moment of it or for a health
     BayouAbsent: { up: '_x40' },
     BayouStoreUnreachable: { bayou_store_silent_seconds: '6+60x40' },
     BayouNotReady: { bayou_ready: '0x40' },
+    BayouNetworkCut: { bayou_cluster_cut_peers: '1x40' },
     BayouStateUnreadable: { bayou_unserved: '1x40' },
     BayouNoCoordinator: { bayou_cluster_coordinator: '0x40' },
     BayouQuarantine: { bayou_quarantined_batches_total: '0x5 1x35' },

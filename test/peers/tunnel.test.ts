@@ -19,7 +19,12 @@ function open(t: TestContext) {
   const store = new FaultyStore(new MemoryStore(), realEnv)
   const lanes = [1, 2].map(id => ({ brokerId: id, incarnation: id }))
   const failures: unknown[] = []
-  const shared = { store, clock: realEnv.clock, connectHere: () => new PassThrough(), failed: (error: unknown) => void failures.push(error) }
+  const shared = {
+    store,
+    clock: realEnv.clock,
+    connectHere: () => new PassThrough(),
+    failed: (error: unknown) => void failures.push(error),
+  }
   const [a, b] = lanes.map((own, i) => new Tunnel({ ...shared, own, peer: lanes[1 - i] }))
   for (const end of [a, b]) {
     end.setOpen(true)

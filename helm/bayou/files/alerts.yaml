@@ -38,6 +38,15 @@ groups:
           summary: A broker cannot serve clients.
           description: /health/ready of {{ $labels.instance }} has the reason.
 
+      - alert: BayouNetworkCut
+        expr: bayou_cluster_cut_peers{job="bayou"} > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Brokers run, but do not reach each other.
+          description: '{{ $labels.instance }} reaches {{ $value }} other brokers only through the store. bayou doctor names them.'
+
       - alert: BayouStateUnreadable
         expr: bayou_unserved{job="bayou"} > 0
         for: 5m

@@ -1,7 +1,7 @@
 /** What one broker adds to the findings of the doctor. */
 import { within } from '../../../../storage/tasks/timeout.ts'
 import { unservedBy } from '../../../api/common/unserved.ts'
-import { checkAdvertised } from '../../../doctor/addresses.ts'
+import { checkAdvertised, checkCuts } from '../../../doctor/addresses.ts'
 import { checkHeldBack } from '../../../doctor/clients.ts'
 import { checkDuties } from '../../../doctor/duties.ts'
 import { ordered, sentence } from '../../../doctor/finding.ts'
@@ -34,6 +34,7 @@ export async function doctorReport({ broker, source }: AdminParts): Promise<Doct
         advice: 'bayou doctor --store STORE --verify names the objects that are lost.',
       })),
       ...checkAdvertised(endpoints),
+      ...checkCuts(broker.node.id, broker.peers.tunnels?.nodeIds ?? []),
       ...checkSecurity(config, name => (configOrigins[name] ?? 'default') !== 'default', clock.now()),
       ...checkTables(source.topics()),
       ...checkHeldBack(broker.waitingClients.heldBack()),
