@@ -152,7 +152,8 @@ export class Cuts {
   #reroute(contact: Contact): void {
     const { lifelines, observer } = this.#deps
     const { incarnation, brokerId, endpoints } = contact.peer
-    if (!this.#isMutual(contact) || contact.read!.renewedMs <= contact.routed.atMs) return
+    // Each step needs a sign of life that was written after the one before it.
+    if (!this.#isMutual(contact) || contact.read!.renewedMs <= contact.routed.atMs + 2 * PULSE_MS) return
     if (contact.route === 'direct') {
       lifelines.reopen(incarnation)
       this.#setRoute(contact, 'reconnecting')

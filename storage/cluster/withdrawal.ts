@@ -70,15 +70,15 @@ export class Withdrawal {
     const { env, incarnation: own, options, cuts } = this.#deps
     if (cuts.hearing === null || state.incarnations.get(own)?.status !== 'serving') return false
     const sides: Side[] = [{ incarnation: own, ...cuts.hearing }]
-    const lasting = new Set<Incarnation>()
+    let hasLasted = false
     for (const { incarnation, session = options.session } of servingPeers(state, own)) {
       const { read, route, missed = 0 } = cuts.contactWith(incarnation) ?? {}
       // A peer of an earlier release, or a silent one, may be on either side.
       if (!read || env.clock.monotonic() - read.renewedMs > FRESH_INTERVALS * session.intervalMs + PULSE_MS) return false
       sides.push({ incarnation, unheard: [], hasClients: false, ...read.hearing })
-      if (route === 'store' && missed * PULSE_MS >= options.session.timeoutMs) lasting.add(incarnation)
+      hasLasted ||= route === 'store' && missed * PULSE_MS >= options.session.timeoutMs
     }
-    return lasting.size > 0 && yields(sides[0]!, sides, state)
+    return hasLasted && yields(sides[0]!, sides, state)
   }
 
   async #withdraw(): Promise<void> {
