@@ -29,6 +29,10 @@ export interface MinioOptions {
   readonly port?: number
   /** Where the data is kept. Default: `minio/data` in the cache. */
   readonly dir?: string | undefined
+  /** Folders in `dir`, each of which becomes a pool of four drives. Default: `dir` is the only drive. */
+  readonly pools?: readonly string[]
+  /** Further variables for the server. */
+  readonly env?: Readonly<Record<string, string>>
   /** In a process group of its own. */
   readonly detached?: boolean
 }
@@ -84,11 +88,18 @@ export async function startMinio(options: MinioOptions = {}): Promise<RunningMin
   const dir = options.dir ?? join(cacheFolder(), 'data')
   await mkdir(dir, { recursive: true })
   const address = `127.0.0.1:${port}`
-  const child = spawn(binary, ['server', '--quiet', '--address', address, '--console-address', `127.0.0.1:${await freePort()}`, dir], {
-    env: { ...process.env, MINIO_ROOT_USER: user, MINIO_ROOT_PASSWORD: password, MINIO_BROWSER: 'off', MINIO_UPDATE: 'off' },
-    stdio: ['ignore', 'pipe', 'pipe'],
-    detached: options.detached ?? false,
-  })
+  const drives = options.pools?.map(pool => join(dir, pool, 'drive{1...4}')) ?? [dir]
+  // Without MINIO_CI_CD, a pool refuses drives that share the disk of the system.
+  const more = { ...(options.pools && { MINIO_CI_CD: 'on' }), ...options.env }
+  const child = spawn(
+    binary,
+    ['server', '--quiet', '--address', address, '--console-address', `127.0.0.1:${await freePort()}`, ...drives],
+    {
+      env: { ...process.env, MINIO_ROOT_USER: user, MINIO_ROOT_PASSWORD: password, MINIO_BROWSER: 'off', MINIO_UPDATE: 'off', ...more },
+      stdio: ['ignore', 'pipe', 'pipe'],
+      detached: options.detached ?? false,
+    },
+  )
   let output = ''
   const keep = (chunk: Buffer): void => void (output = (output + chunk.toString()).slice(-4000))
   child.stdout.on('data', keep)

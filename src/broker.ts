@@ -13,6 +13,7 @@ import { History } from './http/api/broker/history.ts'
 import type { BoundEndpoint, Broker } from './api/common/services.ts'
 import { configuredAcls } from './metadata/acl-store.ts'
 import { startErasures } from './wiring/start-erasures.ts'
+import { startStoreMonitor } from './wiring/start-store-monitor.ts'
 import { discoverTables } from './topics/table-discovery.ts'
 import { declareTopics } from './topics/declared-topics.ts'
 import { topicDeclarations } from './topics/topic-declarations.ts'
@@ -61,6 +62,8 @@ export type { BrokerParts } from './wiring/open-storage.ts'
 
 /** The longest time for which declared topics keep a broker from being ready. */
 const DECLARATIONS_WAIT_MS = 10_000
+/** A halted broker shows signs of life for this long, so that others find the same fault before they take over on an unsafe store. */
+const HALT_LINGER_MS = 15_000
 
 /** A started broker. */
 export interface RunningBroker {
@@ -205,7 +208,19 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   const background = new Scope(env.clock)
   const stopping = background.signal
   const scheduledBackups = backups?.scheduledBackups(broker, storage.store, stopping) ?? null
+  const checks = startStoreMonitor(parts, storage, lanes, ({ id: code, message: reason }) => {
+    state.notReady = `halted: ${reason}`
+    log.error({ code, reason }, 'halted: the store is not safe; nothing is acknowledged until the broker is restarted')
+    // The HTTP port stays open, so that the doctor, the console and the metrics tell why.
+    engine.halt()
+    background.spawn(() => Promise.all([journal.close(), derived.close(), broker.links.close()]))
+    background.schedule(HALT_LINGER_MS, () => {
+      member.close()
+      void server.stop(0)
+    })
+  })
   admin.started = {
+    storeMonitor: checks.monitor,
     broker,
     dispatcher,
     source,
@@ -258,16 +273,17 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
       background.cancel()
       const startedMs = env.clock.monotonic()
       const leftMs = (): number => Math.max(1000, config['shutdown.timeout.ms'] - (env.clock.monotonic() - startedMs) - 1000)
+      const lastCheck = checks.close(leftMs() / 4)
       await within(env.clock, leftMs() / 8, derived.close())
       front.parting.begin()
-      await drainBeforeStop(member, env.clock, config)
+      if (!checks.monitor.hasHalted) await drainBeforeStop(member, env.clock, config)
       broker.coordinators.stop()
       await within(env.clock, leftMs() / 4, engine.flushShards())
       await front.parting.finish(leftMs() / 2, () => server.closeListeners())
       await server.stop(leftMs() / 2)
       broker.peers.close()
       await within(env.clock, leftMs() / 4, broker.links.close())
-      await Promise.all([engine.close(leftMs()), within(env.clock, leftMs(), background.close())])
+      await Promise.all([lastCheck, engine.close(leftMs()), within(env.clock, leftMs(), background.close())])
       member.close()
       await Promise.allSettled([currentTables.close(), storage.close(), http?.close(), started.catalog?.close()])
       reader.close()

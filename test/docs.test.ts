@@ -6,6 +6,7 @@ import { describe, it } from 'node:test'
 import { parse } from 'yaml'
 import { adrIndex } from '../scripts/generate-adr-index.ts'
 import { settingNames } from '../src/config/settings.ts'
+import { storeFindings } from '../src/doctor/monitor/checks.ts'
 import { releases } from './releases/releases.ts'
 import { root } from './support/source-scan.ts'
 
@@ -91,7 +92,7 @@ describe('documents', () => {
           /`((?:lane|table|store|http|log|queued|cache|cold|shutdown|socket|num|auto|group|offsets)\.[a-z.]+)(?:: [^`]*)?`/g,
         ),
       ]
-      const names = named.map(([, name]) => name ?? '').filter(name => !/\.(ts|json|yaml|md)$/.test(name))
+      const names = named.map(([, name]) => name ?? '').filter(name => !/\.(ts|json|yaml|md)$/.test(name) && !(name in storeFindings))
       assert.deepEqual(
         names.filter(name => !(settingNames as readonly string[]).includes(name) && !(path === 'docs/KUBERNETES.md' && isChartValue(name))),
         [],

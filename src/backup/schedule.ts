@@ -8,6 +8,7 @@ import { listBackupNotes } from '../../storage/backup/notes.ts'
 import type { LaneStoreAddress } from '../../storage/journal/cluster-changes.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { fullAddress } from '../../storage/objects/open-store.ts'
+import { isInFuture } from '../../storage/tasks/in-future.ts'
 import { messageOf } from '../../storage/tasks/message-of.ts'
 import type { Broker } from '../api/common/services.ts'
 import type { Config } from '../config/settings.ts'
@@ -61,7 +62,7 @@ export function scheduledBackups(broker: Broker, store: ObjectStore, stopping: A
     registers,
     collect() {
       age.reset()
-      if (last?.term.isClosed === false) age.set({ target: config['backup.target'] }, (clock.now() - last.atMs) / 1000)
+      if (last?.term.isClosed === false) age.set({ target: config['backup.target'] }, Math.max(0, clock.now() - last.atMs) / 1000)
     },
   })
   new Gauge({ name: 'bayou_backup_interval_seconds', help: 'backup.interval.ms', registers }).set(intervalMs / 1000)
@@ -73,7 +74,8 @@ export function scheduledBackups(broker: Broker, store: ObjectStore, stopping: A
     subject: config['backup.target'],
     retryMs: Math.min(RETRY_MS, intervalMs / 30),
     begin: term => async () => {
-      if (last?.term !== term) last = { ...(await lastBackup(store, config['backup.target'], clock.now())), term }
+      if (last?.term !== term || isInFuture((last.partial ?? last).atMs, clock.now()))
+        last = { ...(await lastBackup(store, config['backup.target'], clock.now())), term }
       if (clock.now() >= dueMs(last)) {
         const atMs = clock.now()
         const reply = await inChild(broker, stopping)
@@ -94,7 +96,9 @@ export function scheduledBackups(broker: Broker, store: ObjectStore, stopping: A
 }
 
 async function lastBackup(store: ObjectStore, target: string, nowMs: number): Promise<{ atMs: number; isBackup: boolean }> {
-  const notes = (await listBackupNotes(store)).filter(note => fullAddress(note.target) === fullAddress(target))
+  const notes = (await listBackupNotes(store)).filter(
+    note => fullAddress(note.target) === fullAddress(target) && !isInFuture(note.startedMs, nowMs),
+  )
   const complete = notes.findLast(({ isComplete }) => isComplete)
   return { atMs: (complete ?? notes[0])?.startedMs ?? nowMs, isBackup: complete !== undefined }
 }

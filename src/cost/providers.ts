@@ -75,7 +75,7 @@ async function hostOf(address: string, options: OpenStoreOptions, variables: Var
   switch (schemeOf(address)) {
     case 's3': {
       const { findEndpoint } = await import('../../storage/objects/s3/endpoint.ts')
-      return (await findEndpoint(parseBucketAddress(address).bucket, options.s3 ?? {})).server.hostname
+      return (await findEndpoint(parseBucketAddress(address).bucket, options.s3 ?? {}, variables)).server.hostname
     }
     case 'gs':
       return variables['STORAGE_EMULATOR_HOST'] ? '' : 'storage.googleapis.com'

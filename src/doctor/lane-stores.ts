@@ -4,14 +4,15 @@ import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import type { OpenStoreOptions } from '../../storage/objects/open-store.ts'
 import { LaneStoreError } from '../../storage/recovery/lane-store-label.ts'
 import { withLaneStores } from '../runtime/open-lane-stores.ts'
+import { checkBucket } from './bucket.ts'
 import { sentence } from './finding.ts'
 import type { Finding } from './finding.ts'
-import { checkStore, checkVersions } from './store.ts'
+import { checkStore } from './store.ts'
 
 /** Finds nothing if all lanes are in the main store. Throws StoreErrors of the main store. */
 export async function checkLaneStores(main: ObjectStore, url: string, env: Env, options: OpenStoreOptions): Promise<Finding[]> {
   const check = async (store: ObjectStore): Promise<Finding[]> =>
-    [...(await checkStore(store, env)), ...(await checkVersions(store))].map(finding => ({
+    [...(await checkStore(store, env)), ...(await checkBucket(store, env))].map(finding => ({
       ...finding,
       subject: `lane store ${store.description}`,
     }))

@@ -2,11 +2,9 @@
 import type { Env } from '../../storage/env.ts'
 import { schemeOf } from '../../storage/objects/bucket/address.ts'
 import type { BucketScheme } from '../../storage/objects/bucket/address.ts'
-import { BucketStore } from '../../storage/objects/bucket/bucket-store.ts'
 import { lacksFolderSync } from '../../storage/objects/durable-folders.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
-import { RetryingStore } from '../../storage/objects/retrying-store.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import { ok, sentence } from './finding.ts'
 import type { Finding } from './finding.ts'
@@ -68,33 +66,6 @@ export async function checkFolderSync({ url }: Pick<ObjectStore, 'url'>): Promis
   const message = `The file system of ${url} cannot sync folders, so a power failure can lose the newest acknowledged records.`
   const advice = 'Except for trials, use a bucket, or a local disk under Linux or macOS.'
   return [{ id: 'store.sync', severity: 'warning', subject: 'store', message, advice }]
-}
-
-/**
- * Checks that old object versions expire. Without such rules, a versioned bucket keeps every segment and heartbeat, and charges for them.
- */
-export async function checkVersions(store: ObjectStore): Promise<Finding[]> {
-  const bucket = store instanceof RetryingStore ? store.inner : store
-  if (!(bucket instanceof BucketStore)) return []
-  const [id, subject] = ['store.versions', 'store']
-  const advice = 'Let life-cycle rules expire noncurrent versions and delete markers: see docs/STORES.md.'
-  try {
-    const lasting = await bucket.foldersWithLastingVersions(['lanes/', 'meta/'])
-    if (lasting === null) return []
-    if (lasting.length === 0) return [ok(id, subject, 'The bucket has versions, and those of lanes/ and meta/ expire.')]
-    return [{ id, severity: 'warning', subject, message: `The bucket keeps all versions of ${lasting.join(' and ')} for good.`, advice }]
-  } catch (error) {
-    if (!(error instanceof StoreError)) throw error
-    return [
-      {
-        id,
-        severity: 'info',
-        subject,
-        message: sentence(`It is not known whether the bucket keeps old versions: ${error.message}`),
-        advice,
-      },
-    ]
-  }
 }
 
 function latency(writeMs: number, readMs: number): Finding {

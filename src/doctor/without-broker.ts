@@ -18,13 +18,14 @@ import type { OpenStoreOptions } from '../../storage/objects/open-store.ts'
 import { probeStore } from '../../storage/objects/probe.ts'
 import { journalPrefix } from '../../storage/paths.ts'
 import { withLanes } from '../runtime/open-lane-stores.ts'
+import { checkBucket } from './bucket.ts'
 import { ok, orFine, ordered, sentence } from './finding.ts'
 import type { Finding } from './finding.ts'
 import { checkLaneStores } from './lane-stores.ts'
 import { remakeAdvice } from './lanes.ts'
 import { checkSchemas } from './schemas.ts'
 import { checkContract } from './store-contract.ts'
-import { checkStore, checkVersions, storeFailure } from './store.ts'
+import { checkStore, storeFailure } from './store.ts'
 import { verifyStore } from './verify.ts'
 
 const TABLES_AT_ONCE = 32
@@ -52,7 +53,7 @@ export async function examineStore(
       onProgress('Checking conditional writes')
       await probeStore(store, env)
       findings.push(ok('store.guarantees', 'store', 'Conditional writes are atomic, and listings are consistent and ordered.'))
-      findings.push(...(await checkVersions(store)))
+      findings.push(...(await checkBucket(store, env)))
       if (options.withContract === true) findings.push(...(await checkContract(store, env, onProgress)))
       for (const finding of await checkContent(store, env, onProgress, options.files === 'repair')) findings.push(finding)
       if (findings.some(({ id, severity }) => id === 'store.journal' && severity === 'ok')) {

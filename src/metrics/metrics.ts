@@ -430,6 +430,14 @@ export class Metrics implements RequestObserver, ConnectionObserver, LaneObserve
     if (bytes > 0) this.#storeBytes.labels(cause, operation).inc(bytes)
   }
 
+  readonly #certificateExpiry = new Gauge({
+    name: 'bayou_certificate_expiry_timestamp_seconds',
+    help: 'Unix time at which the first certificate of a port with TLS expires',
+    labelNames: ['listener'],
+    registers: [this.registry],
+  })
+  readonly certificateExpiry = (listener: string, atMs: number): void => this.#certificateExpiry.set({ listener }, atMs / 1000)
+
   /** Registers values that are sampled at each scrape. Each may be given once. */
   watch(source: Partial<GaugeSource>): void {
     for (const [key, sample] of Object.entries(source) as [keyof GaugeSource, () => number][]) {

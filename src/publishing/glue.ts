@@ -12,6 +12,7 @@ import type { Table, TableInput } from '@aws-sdk/client-glue'
 import type { DeltaType } from '../../storage/delta/schema.ts'
 import type { Variables } from '../../storage/env.ts'
 import { awsRequestHandler, defaultChain, trustedAuthorities } from '../../storage/objects/s3/credentials.ts'
+import { regionIn } from '../../storage/objects/s3/region.ts'
 import { CatalogError, REQUEST_TIMEOUT_MS } from './catalog.ts'
 import type { Catalog, Entry, FoundEntry, TableEntry } from './catalog.ts'
 import { sqlType } from './entries.ts'
@@ -26,7 +27,9 @@ export class GlueCatalog implements Catalog {
 
   constructor(database: string, variables: Variables | undefined, signal: AbortSignal) {
     const authorities = trustedAuthorities(variables)
+    const region = regionIn(variables)
     this.#client = new GlueClient({
+      ...(region !== undefined && { region }),
       credentials: async () => {
         const lookUp = defaultChain(await this.#client.config.region(), REQUEST_TIMEOUT_MS, variables, authorities)
         const { accessKeyId, secretAccessKey, sessionToken, expiration } = await lookUp()

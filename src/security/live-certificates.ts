@@ -17,18 +17,24 @@ export interface LiveCertificatesOptions {
   readonly clock: Clock
   readonly log: Logger
   readonly logLimiter: RateLimiter
+  /** Gets the time at which the first of the certificates in use expires. */
+  readonly onExpiry?: (listener: string, atMs: number) => void
 }
 
 /** How often the files are compared with what is in use. */
 const filesReadEveryMs = 5000
 /** The log warns if a certificate expires within this time. */
 const expiryWarningMs = 14 * 86_400_000
+/** How often the expiry is checked while the files stay the same. */
+const expiryCheckedEveryMs = 86_400_000
 
 export class LiveCertificates {
   readonly #options: LiveCertificatesOptions
   #files: TlsFiles
   #identities: readonly TlsIdentity[]
   #timer: Timer
+  /** Monotonic. */
+  #expiryCheckedMs = 0
   /** Called when there are new certificates. */
   onChange: (usual: TlsIdentity) => void = () => undefined
   /** Called after an authority was removed from the trust store. */
@@ -88,11 +94,14 @@ export class LiveCertificates {
     return this.#options.clock.schedule(filesReadEveryMs, () => {
       this.#timer = this.#scheduleReading()
       this.readFiles()
+      if (this.#options.clock.monotonic() - this.#expiryCheckedMs >= expiryCheckedEveryMs) this.#warnOfExpiry()
     })
   }
 
   #warnOfExpiry(): void {
-    const { clock, log, listener } = this.#options
+    const { clock, log, listener, onExpiry } = this.#options
+    this.#expiryCheckedMs = clock.monotonic()
+    onExpiry?.(listener, Math.min(...this.#identities.map(({ certificate }) => certificate.validToDate.getTime())))
     for (const { certificate } of this.#identities) {
       const leftMs = certificate.validToDate.getTime() - clock.now()
       if (leftMs < expiryWarningMs)

@@ -6,11 +6,10 @@ import { constants } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { createServer } from 'node:tls'
 import type { SecureContextOptions, Server, TLSSocket } from 'node:tls'
-import type { Clock } from '../../storage/env.ts'
 import type { Config } from '../config/settings.ts'
-import type { Logger, RateLimiter } from '../logging/logging.ts'
 import { distinguishedName } from '../security/distinguished-name.ts'
 import { LiveCertificates } from '../security/live-certificates.ts'
+import type { LiveCertificatesOptions } from '../security/live-certificates.ts'
 import { anonymous } from '../security/principal.ts'
 import type { Principal } from '../security/principal.ts'
 import { parsePrincipalRules } from '../security/principal-rules.ts'
@@ -20,13 +19,8 @@ import type { TlsSettings } from '../security/tls-material.ts'
 
 export type TlsListenerSettings = TlsSettings & Pick<Config, 'ssl.client.auth' | 'ssl.principal.mapping.rules'>
 
-export interface TlsAcceptorOptions {
-  /** The name of the listener, for the log. */
-  readonly listener: string
+export interface TlsAcceptorOptions extends LiveCertificatesOptions {
   readonly settings: TlsListenerSettings
-  readonly clock: Clock
-  readonly log: Logger
-  readonly logLimiter: RateLimiter
 }
 
 /** Called when the handshake is complete. The principal is anonymous if the client has no certificate. */

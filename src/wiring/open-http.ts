@@ -38,7 +38,9 @@ export async function openHttp(parts: HttpParts): Promise<HttpServer | null> {
   const { http: address } = config
   if (address === null) return null
   const logLimiter = new RateLimiter(clock)
-  const certificates = config['http.tls'] ? new LiveCertificates({ listener: 'http', settings: config, clock, log, logLimiter }) : null
+  const certificates = config['http.tls']
+    ? new LiveCertificates({ listener: 'http', settings: config, clock, log, logLimiter, onExpiry: metrics.certificateExpiry })
+    : null
   try {
     const verify = portTokenVerifier(config, clock, log)
     const authentication = new Authentication({ config, clock, log, accounts: broker, verify })

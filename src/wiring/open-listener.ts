@@ -55,7 +55,10 @@ export async function openListener(
     if (admitted !== null) log.warn({ listener: name, client, user, mechanism, reason, ...admitted }, 'a client could not be authenticated')
   }
   const saslFor = protocol === 'SASL_PLAINTEXT' || protocol === 'SASL_SSL' ? await saslOptions(settings, clock, log, ended) : null
-  const tls = protocol === 'SSL' || protocol === 'SASL_SSL' ? new TlsAcceptor({ listener: name, settings, clock, log, logLimiter }) : null
+  const tls =
+    protocol === 'SSL' || protocol === 'SASL_SSL'
+      ? new TlsAcceptor({ listener: name, settings, clock, log, logLimiter, onExpiry: metrics.certificateExpiry })
+      : null
   try {
     const opened = await Listener.bind(address)
     const bound = opened.address

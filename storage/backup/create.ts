@@ -56,6 +56,11 @@ export async function createBackup(source: CutSource, target: BackupTarget, opti
     },
   )
   const copy = async (): Promise<Manifest> => {
+    for (const other of await target.redate(id)) {
+      options.warn(`the backup ${other.id} was made by a clock that was ahead; its time is now ${new Date(other.atMs).toISOString()}`)
+      const times = { startedMs: other.startedMs, expiresMs: other.expiresMs }
+      if (isNoted) await writeBackupNote(store, { ...note, ...times, id: other.id, isComplete: !lacksFiles(other), isRedated: true })
+    }
     const copier = await Copier.open(store, target, options)
     const attempt = async (): Promise<Manifest> => {
       options.onProgress({ step: 'Taking a cut', bytes: 0, bytesTotal: 0 })

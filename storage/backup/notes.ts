@@ -12,6 +12,8 @@ export interface BackupNote {
   readonly expiresMs: number | null
   /** False while the backup runs, if it was interrupted, and if it lacks files that the store has lost. */
   readonly isComplete: boolean
+  /** The time in its id is wrong, and a later backup has corrected `startedMs`. */
+  readonly isRedated?: true
 }
 
 const noteKey = (id: string): string => `${backupNotePrefix}${id}.json`
@@ -41,7 +43,7 @@ export async function newestBackupNote(store: ObjectStore): Promise<BackupNote |
   // The id of a backup begins with its time, so the listing has the newest note last.
   for (const { key } of (await listAll(store, backupNotePrefix)).toReversed()) {
     const note = decodeNote(await store.get(key))
-    if (note?.isComplete === true) return note
+    if (note?.isComplete === true && note.isRedated !== true) return note
   }
   return null
 }

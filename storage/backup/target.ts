@@ -16,6 +16,7 @@ import type { Cut } from './cut.ts'
 import { BackupError } from './errors.ts'
 import { checksumOf, eachObject, listAll, readObject, sizeOf, sizesOf } from './objects.ts'
 import type { OnProgress } from './objects.ts'
+import { isInFuture } from '../tasks/in-future.ts'
 
 const FORMAT = 1
 const LABEL_KEY = 'bayou-backups.json'
@@ -168,6 +169,30 @@ export class BackupTarget {
   /** The ids of all backups, including damaged ones. */
   async ids(): Promise<string[]> {
     return [...(await this.#manifestSizes()).keys()]
+  }
+
+  /**
+   * Corrects the times of backups that were made by a clock that was ahead. They would count as newer than later backups and erasures. A
+   * time is wrong if it is in the future both for this machine and for the target. Returns the corrected backups. Must be called within
+   * `whileWriting(id)`.
+   */
+  async redate(id: string): Promise<Manifest[]> {
+    const ahead = (await this.ids()).filter(other => isInFuture(startOf(other), this.#env.clock.now()))
+    if (ahead.length === 0) return []
+    const nowMs = Math.max(this.#env.clock.now(), (await this.store.head(`${chainPrefix}${id}`))?.modifiedMs ?? Infinity)
+    const wrong = (await this.#manifests(ahead)).backups.filter(({ atMs }) => isInFuture(atMs, nowMs))
+    const corrected: Manifest[] = []
+    // The oldest comes first, so that the order is right after each step.
+    for (const [at, backup] of wrong.entries()) {
+      const writtenMs = Math.floor((await this.store.head(manifestKey(backup.id)))?.modifiedMs ?? Infinity)
+      const atMs = Math.min(Math.max(writtenMs, corrected.at(-1)?.atMs ?? 0), startOf(id) - wrong.length + at)
+      const errorMs = backup.atMs - atMs
+      const manifest = { ...backup, atMs, startedMs: backup.startedMs - errorMs, expiresMs: backup.expiresMs && backup.expiresMs - errorMs }
+      await this.store.delete((await listAll(this.store, `${chainPrefix}${backup.id}`)).map(({ key }) => key))
+      await this.store.put(manifestKey(backup.id), [encode(manifest)])
+      corrected.push(manifest)
+    }
+    return corrected
   }
 
   /** The newest backup whose contents can be read. */

@@ -10,6 +10,7 @@ import { parsedLack } from '../values/lack-marks.ts'
 import type { Lack } from '../values/lack-marks.ts'
 import type { AddFile, Metadata } from './actions.ts'
 import type { TableFile } from './table-file.ts'
+import { isInFuture } from '../tasks/in-future.ts'
 
 export interface Typing {
   /** A hash of the topic's format configs, or `bytes` if it has no typed columns. Configs that yield the same rows have the same hash. */
@@ -94,8 +95,12 @@ export function wasTyped(typing: Pick<Typing, 'isComplete' | 'wasTyped'>): boole
 }
 
 export function isClosing(metadata: Metadata, nowMs: number): boolean {
-  return nowMs < (typingOf(metadata)?.swap?.closingUntilMs ?? 0)
+  const untilMs = typingOf(metadata)?.swap?.closingUntilMs ?? 0
+  return nowMs < untilMs && !isInFuture(untilMs - CLOSING_MS, nowMs)
 }
+
+/** How long a swap stays closing. */
+export const CLOSING_MS = 60_000
 
 /** Most files of a table have the same marks, and share their text. */
 const texts = new Map<string, string>()

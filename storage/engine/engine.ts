@@ -545,6 +545,13 @@ export class StorageEngine implements PartitionHost {
     this.#onFenced('another broker reports that it saw no heartbeat of this one')
   }
 
+  /** Ends this incarnation as a fence does, but without a call of `onFenced`: the store can no longer be trusted. */
+  halt(): void {
+    if (this.#fenced) return
+    this.#fenced = true
+    this.#end()
+  }
+
   #followJournal(): void {
     const { journal, options } = this.#deps
     journal.watch(() => this.syncTopics())

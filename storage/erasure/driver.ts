@@ -108,6 +108,8 @@ class Drive {
   #isFlushed = false
   #followed: Followed | null = null
   #reported: string | null = null
+  /** The monotonic time at which the step that began at `stepMs` was first seen. */
+  #seen = { stepMs: NaN, atMs: 0 }
 
   constructor(parts: ErasureDriverParts, id: Uuid, signal: AbortSignal) {
     this.#parts = parts
@@ -137,9 +139,16 @@ class Drive {
     return waitsFor
   }
 
+  /** The clock that has dated the step may have been ahead, so the time for which it was watched counts too. */
+  #ageOfStep({ stepMs }: RunningErasure): number {
+    const { clock } = this.#parts.env
+    if (this.#seen.stepMs !== stepMs) this.#seen = { stepMs, atMs: clock.monotonic() }
+    return Math.max(clock.now() - stepMs, clock.monotonic() - this.#seen.atMs)
+  }
+
   /** Returns whether the next step can follow at once. */
   async #step(erasure: RunningErasure): Promise<boolean> {
-    const { env, journal, shardsOf } = this.#parts
+    const { journal, shardsOf } = this.#parts
     const { id, topicId, step, tableVersion, currentVersion = 0 } = erasure
     const topic = storedTopic(journal.state, topicId) ?? journal.state.deletedTopics.get(topicId)
     this.#shardIds = topic === undefined ? this.#shardIds : possibleShardIds(topic)
@@ -150,7 +159,7 @@ class Drive {
     if (step === 'lanes' && this.#followed === null) return false
     if (step === 'lanes' && erasure.lanes.some(incarnation => journal.state.incarnations.has(incarnation))) return false
     if (topic === undefined) return await (step === 'lanes' ? this.#end(erasure, 0) : this.#advance(erasure, { step: 'lanes' }))
-    if (step === 'history' && env.clock.now() < erasure.stepMs + REPLACEABLE_MS) return false
+    if (step === 'history' && this.#ageOfStep(erasure) < REPLACEABLE_MS) return false
     const shards = shardsOf(topicId)
     const first = firstShardId(topicId)
     const forgetRows = (): Promise<unknown> => Promise.all(shards.ids.map(shardId => shards.call(shardId, 'forgetRows', null)))
@@ -164,7 +173,7 @@ class Drive {
       return await this.#advance(erasure, { step: 'history', ...(await shards.call(first, 'markErased', null)) })
     }
     const marks = { tableVersion, currentVersion }
-    const isOld = env.clock.now() >= erasure.stepMs + OUTDATED_MS
+    const isOld = this.#ageOfStep(erasure) >= OUTDATED_MS
     const erased = await shards.call(first, 'eraseHistory', { id, isOld, ...marks })
     if (erased === null) return false
     await forgetRows()

@@ -98,6 +98,7 @@ export class Journal {
   readonly #snapshot = new SingleFlight()
   #state: JournalState
   #newestEntries: readonly NumberedEntry[] = []
+  #roots: readonly string[] = []
   #queue: Pending[] = []
   #pump: Promise<void> | null = null
   #changesSinceSnapshot = 0
@@ -132,6 +133,11 @@ export class Journal {
   /** Everything that has been read so far. Immutable. */
   get state(): JournalState {
     return this.#state
+  }
+
+  /** The keys of the oldest objects that the last load has needed. */
+  get roots(): readonly string[] {
+    return this.#roots
   }
 
   /** Monotonic time at which the newest successful poll began. */
@@ -241,7 +247,8 @@ export class Journal {
   /** Reads the journal anew from a snapshot. */
   async #load(): Promise<void> {
     const began = this.#floor.now()
-    const { state, changesSinceSnapshot } = await loadJournal(this.#store, this.#log, this.#floor)
+    const { state, roots, changesSinceSnapshot } = await loadJournal(this.#store, this.#log, this.#floor)
+    this.#roots = roots
     this.#floor.noteCurrent(began)
     if (state.version <= this.#state.version) return
     this.#newestEntries = []

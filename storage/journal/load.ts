@@ -8,39 +8,41 @@ import type { JournalEntry } from './entries.ts'
 import type { JournalFloor } from './floor.ts'
 import { listBases } from './floor.ts'
 import { newestUsable } from './snapshots.ts'
-import type { JournalState } from './state.ts'
+import type { JournalStart } from './snapshots.ts'
 import { JournalFold } from './state.ts'
 
 /** Entries that are asked for at once after the snapshot. A read that finds nothing costs less than another round trip. */
 const ENTRIES_EXPECTED = 16
 
-export interface LoadedJournal {
-  readonly state: JournalState
+export interface LoadedJournal extends JournalStart {
   readonly changesSinceSnapshot: number
 }
+
+/** Objects of the journal are missing. */
+export class JournalLostError extends StoreError {}
 
 /** Throws StoreError; `invalid` if objects are missing or damaged. */
 export async function loadJournal(store: ObjectStore, log: PutIfAbsentLog<JournalEntry>, floor: JournalFloor): Promise<LoadedJournal> {
   let start = await newestUsable(store, await store.list(journalSnapshotPrefix))
   for (let knownFloor = 0; ;) {
-    const fold = new JournalFold(start)
+    const fold = new JournalFold(start.state)
     let changesSinceSnapshot = 0
-    for await (const { version, entry } of log.entriesAfter(start.version, ENTRIES_EXPECTED)) {
+    for await (const { version, entry } of log.entriesAfter(start.state.version, ENTRIES_EXPECTED)) {
       fold.entry(version, entry)
       changesSinceSnapshot += entry.changes.length
     }
     const state = fold.seal()
     const gap = await findGap(store, state.version)
     const lowest = state.keptUpTo === null ? 0 : await floor.read()
-    if (Math.max(start.version, state.keptUpTo ?? 0) + 1 >= lowest) {
+    if (Math.max(start.state.version, state.keptUpTo ?? 0) + 1 >= lowest) {
       if (gap !== null) throw gap
-      return { state, changesSinceSnapshot }
+      return { state, roots: start.roots, changesSinceSnapshot }
     }
     // The floor is the number below which entries may have been deleted, and a base is the snapshot that a trim writes before it deletes
     // them. While the floor rises, a trim may have deleted the base that was chosen, so fail only if the floor is unchanged.
     if (lowest === knownFloor) {
       const problem = `the journal is trimmed below entry ${lowest}, and no object in ${journalBasePrefix} can be used`
-      throw new StoreError('invalid', `${problem}: they or their entries were damaged or deleted, restore meta/ from a copy`)
+      throw new JournalLostError('invalid', `${problem}: they or their entries were damaged or deleted, restore meta/ from a copy`)
     }
     knownFloor = lowest
     start = await newestUsable(store, await listBases(store))
@@ -59,12 +61,12 @@ async function findGap(store: ObjectStore, version: LogVersion): Promise<StoreEr
   const [later] = await store.list(journalPrefix, { after: journalKey(version), limit: 1 })
   // The next entry itself may have been appended meanwhile, also during the listing.
   if (later !== undefined && later.key > journalKey(version + 1) && (await store.head(journalKey(version + 1))) === null)
-    return new StoreError('invalid', `${journalKey(version + 1)} is missing: it was deleted, restore it from a copy`)
+    return new JournalLostError('invalid', `${journalKey(version + 1)} is missing: it was deleted, restore it from a copy`)
   if (!hasLanes || later !== undefined) return null
   if ((await store.head(laneStoreLabelKey)) !== null)
     return new StoreError(
       'invalid',
       `it is a lane store, for the setting lane.store. Its main store is the "store" in ${laneStoreLabelKey}`,
     )
-  return new StoreError('invalid', `${journalPrefix} is empty although lanes/ is not: it was deleted, restore it from a copy`)
+  return new JournalLostError('invalid', `${journalPrefix} is empty although lanes/ is not: it was deleted, restore it from a copy`)
 }

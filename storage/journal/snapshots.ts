@@ -9,17 +9,24 @@ import { decodeSnapshot, emptyJournalState, encodeSnapshot } from './state.ts'
 
 const snapshotsKept = 2
 
+export interface JournalStart {
+  readonly state: JournalState
+  /** The oldest objects that a start needs: the snapshot and its entry, or else the first entry. */
+  readonly roots: readonly string[]
+}
+
 /** The last of these snapshots that can be read and that belongs to this journal; the empty state when there is none. */
-export async function newestUsable(store: ObjectStore, snapshots: readonly { readonly key: string }[]): Promise<JournalState> {
+export async function newestUsable(store: ObjectStore, snapshots: readonly { readonly key: string }[]): Promise<JournalStart> {
   for (const { key } of snapshots.toReversed()) {
     const bytes = await store.get(key)
     if (bytes === null) continue
     const state = readable(bytes)
     if (state === null) continue
     const entry = await store.get(journalKey(state.version))
-    if (entry !== null && readableCommitId(entry, state.version) === state.commitId) return state
+    if (entry !== null && readableCommitId(entry, state.version) === state.commitId)
+      return { state, roots: [journalKey(state.version), key] }
   }
-  return emptyJournalState
+  return { state: emptyJournalState, roots: [journalKey(1)] }
 }
 
 function readable(bytes: Uint8Array): JournalState | null {

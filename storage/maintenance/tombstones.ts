@@ -55,8 +55,9 @@ const retries = new WeakMap<DeltaTable, { readonly endMs: number; readonly restM
 /** Whether tombstones have to wait for the next attempt. */
 export function isResting(table: DeltaTable, deleteRetentionMs: number, nowMs: number): boolean {
   const [search, retry] = [searches.get(table), retries.get(table)]
-  if (retry !== undefined && nowMs - retry.endMs < retry.restMs) return true
-  return search !== undefined && nowMs - search.endMs < Math.max(deleteRetentionMs * REST_SHARE, search.tookMs * REST_FACTOR)
+  // A clock that is set back must not make a rest much longer.
+  if (retry !== undefined && Math.abs(nowMs - retry.endMs) < retry.restMs) return true
+  return search !== undefined && Math.abs(nowMs - search.endMs) < Math.max(deleteRetentionMs * REST_SHARE, search.tookMs * REST_FACTOR)
 }
 
 /**

@@ -10,6 +10,7 @@ import { retry } from '../tasks/retry.ts'
 import { compareKeys } from './keys.ts'
 import type { ListOptions, ObjectStore } from './object-store.ts'
 import { StoreError } from './object-store.ts'
+import { poolsHint } from './race-probe.ts'
 import { RetryingStore, startRetries } from './retrying-store.ts'
 
 /**
@@ -22,6 +23,8 @@ const writersPerRace = 6
 /** The name of the object that is overwritten. */
 const plainName = 'put'
 const notListed = 'does not list objects right after they were written'
+const severalWinners = 'let several concurrent writers create the same key (conditional writes are ignored or not atomic)'
+const lateWinner = 'creates a key with If-None-Match although an object is there (conditional writes are ignored)'
 const readOfWinner = 'a read of the object that a concurrent create has won'
 /** Maximum number of inconclusive rounds. */
 const roundsMax = 3
@@ -94,7 +97,7 @@ class Round {
     const winners: string[] = []
     const write = async (body: string): Promise<void> => {
       if (!(await this.#create(name, body, true)) || winners.push(body) === 1) return
-      throw this.#violation('let several concurrent writers create the same key (conditional writes are ignored or not atomic)')
+      throw this.#violation(severalWinners)
     }
     await all(bodies.map(write))
     // A proxy may have repeated the write of the winner.
@@ -105,8 +108,7 @@ class Round {
   async #staysWon(name: string, body: string): Promise<void> {
     await this.#expect(name, body, readOfWinner)
     if (name !== firstWave[0]) return
-    if (await this.#create(name, 'late'))
-      throw this.#violation('creates a key with If-None-Match although an object is there (conditional writes are ignored)')
+    if (await this.#create(name, 'late')) throw this.#violation(lateWinner)
     await this.#expect(name, body, 'a read after a refused create')
   }
 
@@ -207,9 +209,10 @@ class Round {
   }
 
   #violation(what: string, isProven = true): StoreError {
-    const { description } = this.#once
+    const { description, url } = this.#once
+    const hint = url.startsWith('s3://') && [severalWinners, lateWinner].includes(what) ? `. ${poolsHint}` : ''
     return isProven
-      ? new StoreError('unsupported', `${description} cannot be used: it ${what}`)
+      ? new StoreError('unsupported', `${description} cannot be used: it ${what}${hint}`)
       : new Inconclusive('unavailable', `${description} did not pass its test in ${roundsMax} rounds: it ${what}`)
   }
 }

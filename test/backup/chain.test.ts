@@ -7,6 +7,7 @@ import { forgetBackups } from '../../storage/backup/create.ts'
 import { listBackupNotes, writeBackupNote } from '../../storage/backup/notes.ts'
 import { listAll, sizesOf } from '../../storage/backup/objects.ts'
 import { BackupTarget, backupId, keysIn } from '../../storage/backup/target.ts'
+import type { Env } from '../../storage/env.ts'
 import { emptyJournalState } from '../../storage/journal/state.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import { SimulatedEnv, seededRandom } from '../support/env.ts'
@@ -14,8 +15,8 @@ import { SimulatedEnv, seededRandom } from '../support/env.ts'
 const HOUR_MS = 3_600_000
 const options = { isFull: false, onProgress: () => {}, warn: assert.fail }
 
-async function worldOf(env: SimulatedEnv) {
-  const [source, store] = [new MemoryStore(), new MemoryStore()]
+async function worldOf(env: Env, store = new MemoryStore()) {
+  const source = new MemoryStore()
   const target = await BackupTarget.open(store, env, { clusterId: 'c', store: source.url, wasAt: async () => true })
   const cutOf = (files: number[]) => {
     const objects = files.map(file => ({ key: `topics/t/${file}`, bytes: 1, stamp: 0, body: Buffer.from('x') }))
@@ -29,6 +30,7 @@ async function worldOf(env: SimulatedEnv) {
     const expiresMs = keepHours === Infinity ? null : startedMs + (keepHours * HOUR_MS) / 1000
     await writeBackupNote(source, { id, target: store.url, startedMs, expiresMs, isComplete: true })
     await target.whileWriting(id, async () => {
+      await target.redate(id)
       const copier = await Copier.open(source, target, options)
       for (const files of cuts.slice(0, -1)) await copier.copy(id, cutOf(files))
       const contents = await copier.copy(id, cutOf(cuts.at(-1)!))
@@ -51,7 +53,7 @@ async function worldOf(env: SimulatedEnv) {
   }
   /** Of a release without the chain. */
   const dropChain = async () => await store.delete(await keysUnder(chainPrefix))
-  return { source, store, backUp, expire, assertExact, dropChain }
+  return { source, store, target, backUp, expire, assertExact, dropChain }
 }
 
 test('the target has exactly what its backups need, whatever they reuse and however they end', async () => {
@@ -123,3 +125,32 @@ test('sizes are found without a listing of the objects between them', async () =
   const wanted = many.map(([, key]) => key)
   assert.deepEqual(await sizesOf(store, 'objects/', wanted), new Map(many.map(([i, key]) => [key, i % 7])))
 })
+
+for (const sharesClock of [false, true])
+  test(`backups keep their order when a clock that was ahead is corrected, ${sharesClock ? 'also' : 'not'} that of the target`, async () => {
+    const env = new SimulatedEnv(1)
+    let aheadMs = 0
+    const clock = { ...env.clock, now: () => env.clock.now() + aheadMs }
+    const run = async (): Promise<void> => {
+      const world = await worldOf(
+        { clock, random: env.random, uuid: env.uuid },
+        new MemoryStore({ clock: sharesClock ? clock : env.clock }),
+      )
+      for (const [file, hours] of [0, 9, 9, 0, 0].entries()) {
+        aheadMs = hours * HOUR_MS
+        await world.backUp([[file]], 100_000)
+        await world.expire()
+      }
+      const { backups } = await world.target.list()
+      const files = await Promise.all(backups.map(async one => (await world.target.contentsOf(one)).objects[0]!.key.at(-1)))
+      assert.equal(files.join(''), '01234')
+      assert.equal((await world.target.newest())!.backup.id, backups.at(-1)!.id)
+      await world.assertExact()
+      if (sharesClock) return
+      // A clock that is behind changes no other backup.
+      aheadMs = -9 * HOUR_MS
+      await world.backUp([[5]], 100)
+      assert.deepEqual((await world.target.list()).backups.slice(1), backups)
+    }
+    await env.run(run())
+  })

@@ -6,6 +6,8 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { ENTRY_START_BYTES } from '../../storage/journal/audit.ts'
+import { journalPrefix } from '../../storage/paths.ts'
 import { Bucket, longestChain } from './bucket.ts'
 import { scenes } from './scenes.ts'
 
@@ -27,20 +29,25 @@ const budgets: Record<keyof typeof scenes, readonly [Budget, Budget]> = {
   'replay of 100,000 records, by partitions': [[5, 8, 27, 5900], [50, 8, 27, 5900]],
   'sum of a column, by records': [[10000, 7, 34, 150], [100000, 9, 60, 2000]],
   'findings of the doctor, by topics whose records are only in their tables': [[3, 9, 20, 12], [30, 16, 75, 72]],
-  'an idle hour of three brokers, by topics, with a tenth as many groups': [[20, 30500, 30500, 600], [200, 53500, 53500, 650]],
+  'an idle hour of three brokers, by topics, with a tenth as many groups': [[20, 31500, 31500, 630], [200, 54500, 54500, 680]],
 }
 
 for (const [name, scene] of Object.entries(scenes))
   for (const [size, ...budget] of budgets[name as keyof typeof scenes])
     test(`${name}: ${size}`, async t => {
       const bucket = new Bucket()
-      const requests = await bucket.run(async () => {
+      const all = await bucket.run(async () => {
         try {
           return await scene(bucket, size)
         } finally {
           await bucket.cluster.end()
         }
       })
+      // No user waits for the two reads that check the journal every 25 seconds, so they count only in the idle hour.
+      const requests = all.filter(
+        ({ kind, key, readBytes }) =>
+          name.includes('idle') || !(key.startsWith(journalPrefix) && (kind === 'HEAD' || readBytes === ENTRY_START_BYTES)),
+      )
       const chain = longestChain(requests)
       const counts = [chain.length, requests.length, Math.ceil(requests.reduce((sum, { readBytes }) => sum + readBytes, 0) / 1000)]
       t.diagnostic(`${counts[0]} in a row, ${counts[1]} requests, ${counts[2]} kB read`)

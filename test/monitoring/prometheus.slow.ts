@@ -45,6 +45,7 @@ test('each alert fires for its fault, and not for a moment of it or for a health
   const healthy: Record<string, string> = {
     up: '1x40',
     bayou_ready: '1x40',
+    bayou_certificate_expiry_timestamp_seconds: '2000000x40',
     bayou_store_silent_seconds: '0x40',
     bayou_cluster_coordinator: '1x40',
     bayou_quarantined_batches_total: '0x40',
@@ -72,6 +73,9 @@ test('each alert fires for its fault, and not for a moment of it or for a health
     BayouDown: { up: '0x40' },
     BayouAbsent: { up: '_x40' },
     BayouStoreUnreachable: { bayou_store_silent_seconds: '6+60x40' },
+    BayouStoreUnsafe: { 'bayou_store_findings{code="store.expiry",severity="error"}': '1x40' },
+    BayouStoreMisconfigured: { 'bayou_store_findings{code="store.clock",severity="warning"}': '1x40' },
+    BayouCertificateExpires: { bayou_certificate_expiry_timestamp_seconds: '1000000x40' },
     BayouNotReady: { bayou_ready: '0x40' },
     BayouNetworkCut: { bayou_cluster_cut_peers: '1x40' },
     BayouStateUnreadable: { bayou_unserved: '1x40' },
@@ -215,9 +219,9 @@ test('every panel has data, and an alert fires when the store of an idle broker 
       return await sleep(200, false)
     })
   }
-  // A lone broker has no failed requests to others, and so no such series.
+  // A lone broker has no failed requests to others, and one without TLS no certificate, and so no such series.
   const selectors = groups.flatMap(({ rules }) => rules.flatMap(({ expr }) => expr.match(/\w+\{.*?\}/g)!))
-  for (const selector of selectors.filter(text => !text.startsWith('bayou_cluster_request_failures_total')))
+  for (const selector of selectors.filter(text => !/^bayou_(cluster_request_failures|certificate_expiry)_/.test(text)))
     await until(selector, async () => (await query(selector)).length > 0)
 
   await hasBecomeIdle

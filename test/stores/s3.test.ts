@@ -174,3 +174,11 @@ test('the doctor finds versions that never expire', async t => {
     assert.match(`${found?.severity} ${found?.message}`, expected)
   }
 })
+
+test('AWS_DEFAULT_REGION names the region unless AWS_REGION or an option does', async () => {
+  const regionOf = async (variables: Record<string, string>, options = {}): Promise<string> =>
+    (await findEndpoint('bucket', { endpoint: 'http://127.0.0.1:1', ...options }, variables)).region
+  assert.equal(await regionOf({ AWS_DEFAULT_REGION: 'eu-west-1', AWS_REGION: '' }), 'eu-west-1')
+  assert.equal(await regionOf({ AWS_DEFAULT_REGION: 'eu-west-1', AWS_REGION: 'eu-west-2' }), 'eu-west-2')
+  assert.equal(await regionOf({ AWS_DEFAULT_REGION: 'eu-west-1' }, { region }), region)
+})

@@ -29,6 +29,33 @@ groups:
           summary: The object store does not answer.
           description: '{{ $labels.instance }} has had no answer for {{ $value | humanizeDuration }}, and producers wait. Its log has the error.'
 
+      - alert: BayouStoreUnsafe
+        expr: max by (job, namespace, code) (bayou_store_findings{job="bayou", severity="error"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The object store endangers records, or takes none.
+          description: The check {{ $labels.code }} fails. Run bayou doctor for the reason and the cure.
+
+      - alert: BayouStoreMisconfigured
+        expr: max by (job, namespace, code) (bayou_store_findings{job="bayou", severity="warning"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A setting or the clock of the object store needs attention.
+          description: The check {{ $labels.code }} warns. Run bayou doctor for the reason and the cure.
+
+      - alert: BayouCertificateExpires
+        expr: bayou_certificate_expiry_timestamp_seconds{job="bayou"} - time() < 14 * 86400
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A certificate of a broker expires within 14 days.
+          description: The listener {{ $labels.listener }} of {{ $labels.instance }} has {{ $value | humanizeDuration }} left. Replace its files; no restart is needed.
+
       - alert: BayouNotReady
         expr: bayou_ready{job="bayou"} == 0
         for: 5m

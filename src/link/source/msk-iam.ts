@@ -8,6 +8,7 @@ import type { Issuer } from './issued-credentials.ts'
 import { jaasOptions } from './properties-file.ts'
 import type { Environment, Property } from './properties-file.ts'
 import { SourceError } from './source-error.ts'
+import { regionIn } from '../../../storage/objects/s3/region.ts'
 
 export interface IamClient {
   /** Throws SourceError. */
@@ -23,7 +24,7 @@ export function iamClientOf(property: Property, environment: Environment): IamCl
   return {
     regionOf(host) {
       const named = /\.kafka(?:-serverless)?\.([a-z\d-]+)\.amazonaws\.com(?:\.cn)?$/.exec(host)?.[1]
-      const region = named ?? (environment['AWS_REGION'] || environment['AWS_DEFAULT_REGION'])
+      const region = named ?? regionIn(environment)
       if (!region) throw new SourceError(`the name ${host} does not tell its region: give the brokers the variable AWS_REGION`)
       return region
     },

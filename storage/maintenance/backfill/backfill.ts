@@ -17,6 +17,7 @@ import { newestRecordMs } from '../../delta/snapshot.ts'
 import type { SnapshotView, TableFile } from '../../delta/snapshot.ts'
 import {
   allChecked,
+  CLOSING_MS,
   isClosing,
   isSameTyping,
   isTyped,
@@ -54,7 +55,6 @@ const ADVANCE_MAX = { bytes: 32 * 1024 * 1024, files: 256 } as const
 const READER_BYTES_MAX = 16 * 1024 * 1024
 /** Times that a swap stages the files of later flushes before it asks flushes to write no typed columns. */
 const CATCH_UPS_MAX = 2
-const CLOSING_MS = 60_000
 /** Times that all files are staged for a swap. Each pass can find values that need a wider type. */
 const PASSES_MAX = 4
 /** The table property shows the progress of a swap in this many steps. */

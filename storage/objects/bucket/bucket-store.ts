@@ -16,6 +16,16 @@ import type { BucketEnv, Sending } from './bucket-client.ts'
 import { NoCredentialsError } from './credential-cache.ts'
 import { PAGE_OBJECTS } from './listing.ts'
 import type { Listing } from './listing.ts'
+import { ServerSigns } from './server-signs.ts'
+
+/** What an enabled life-cycle rule does to current objects without tags, or to some of them. */
+export interface LifeCycleAction {
+  readonly rule: string
+  readonly prefix: string
+  readonly when: { readonly days: number } | { readonly atMs: number }
+  /** Where the objects are moved. Without it they are deleted. */
+  readonly storageClass?: string
+}
 
 /** The requests of one service. Names are those in the bucket, with the prefix of the store. Methods throw only StoreErrors. */
 export interface BucketService {
@@ -30,6 +40,7 @@ export interface BucketService {
   errorOf(response: HttpResponse, doing: string): StoreError
   list(listing: Listing): Promise<ObjectMeta[]>
   delete(names: readonly string[]): Promise<void>
+  lifeCycleActions?(): Promise<LifeCycleAction[]>
   /** Null if the bucket keeps no versions of deleted objects; else the prefixes below which such versions expire. */
   expiringPrefixes?(): Promise<string[] | null>
   /**
@@ -72,6 +83,7 @@ export class BucketStore implements ObjectStore {
   readonly description: string
   readonly url: string
   readonly endpoint: string | null
+  readonly signs: ServerSigns
   readonly #service: BucketService
   readonly #prefix: string
   readonly #clock: Clock
@@ -82,6 +94,7 @@ export class BucketStore implements ObjectStore {
     this.description = description ?? `${root} at ${endpoint}`
     this.url = root.replace(/\/$/, '')
     this.endpoint = endpoint
+    this.signs = new ServerSigns(clock)
     this.#service = service
     this.#prefix = prefix
     this.#clock = clock
@@ -90,7 +103,7 @@ export class BucketStore implements ObjectStore {
   async get(key: string, bytesMax?: number): Promise<Uint8Array | null> {
     if (bytesMax !== undefined) return await this.getRange(key, 0, bytesMax)
     const sending = reading('get', key)
-    const response = await this.#service.get(this.#prefix + key, sending)
+    const response = await this.signs.watch(key, this.#service.get(this.#prefix + key, sending))
     return response.status === 200 ? response.body : this.#absent(response, sending)
   }
 
@@ -108,14 +121,14 @@ export class BucketStore implements ObjectStore {
 
   async head(key: string): Promise<ObjectMeta | null> {
     const sending = reading('head', key)
-    const response = await this.#service.head(this.#prefix + key, sending)
+    const response = await this.signs.watch(key, this.#service.head(this.#prefix + key, sending))
     return response.status === 200 ? { key, ...this.#service.metaOf(response) } : this.#absent(response, sending)
   }
 
   async putIfAbsent(key: string, body: readonly Uint8Array[], signal?: AbortSignal): Promise<PutOutcome> {
     const sending = writing('create', key, body, signal)
     try {
-      const response = await this.#service.put(this.#prefix + key, sending, true)
+      const response = await this.signs.watch(key, this.#service.put(this.#prefix + key, sending, true), signal)
       if (this.#service.isTaken(response)) return { kind: 'exists' }
       this.#checkWritten(response, sending)
       return { kind: 'created' }
@@ -127,7 +140,7 @@ export class BucketStore implements ObjectStore {
 
   async put(key: string, body: readonly Uint8Array[]): Promise<void> {
     const sending = writing('put', key, body)
-    this.#checkWritten(await this.#service.put(this.#prefix + key, sending, false), sending)
+    this.#checkWritten(await this.signs.watch(key, this.#service.put(this.#prefix + key, sending, false)), sending)
   }
 
   async list(prefix: string, { after, limit = PAGE_OBJECTS, takesMore = false }: ListOptions = {}): Promise<readonly ObjectMeta[]> {
@@ -163,6 +176,14 @@ export class BucketStore implements ObjectStore {
   async foldersWithLastingVersions(folders: readonly string[]): Promise<string[] | null> {
     const expiring = (await this.#service.expiringPrefixes?.()) ?? null
     return expiring && folders.filter(folder => !expiring.some(prefix => (this.#prefix + folder).startsWith(prefix)))
+  }
+
+  /** The actions that reach this store, with prefixes relative to its root. Throws StoreError, such as `denied`. */
+  async lifeCycleActions(): Promise<LifeCycleAction[]> {
+    const root = this.#prefix
+    return ((await this.#service.lifeCycleActions?.()) ?? [])
+      .filter(({ prefix }) => root.startsWith(prefix) || prefix.startsWith(root))
+      .map(action => ({ ...action, prefix: action.prefix.slice(root.length) }))
   }
 
   async deletionRules(folders: readonly string[]): Promise<readonly DeletionRules[]> {

@@ -3,7 +3,7 @@ import { atOnce } from '../../tasks/at-once.ts'
 import { BucketClient, encodeName, encodeQuery, kindOfStatus, parseEndpoint, usualDeadlineMs } from '../bucket/bucket-client.ts'
 import type { Authentication, BucketEnv, BucketOptions, BucketRequest, Sending } from '../bucket/bucket-client.ts'
 import { openBucketStore } from '../bucket/bucket-store.ts'
-import type { BucketService, BucketStore } from '../bucket/bucket-store.ts'
+import type { BucketService, BucketStore, LifeCycleAction } from '../bucket/bucket-store.ts'
 import { CredentialCache } from '../bucket/credential-cache.ts'
 import type { Token } from '../bucket/credential-cache.ts'
 import { collectPages, PAGE_OBJECTS, showsVersions } from '../bucket/listing.ts'
@@ -111,13 +111,23 @@ class GcsService implements BucketService {
     })
   }
 
-  async deletionRules(prefix: string, folders: readonly string[]): Promise<BucketRules> {
+  async #settings(): Promise<Fields> {
     const doing = 'read the settings of the bucket, with the permission storage.buckets.get'
     const query = { fields: 'name,versioning,lifecycle,softDeletePolicy,retentionPolicy' }
     const response = await this.#send({ doing, method: 'GET', path: `/storage/v1/b/${this.#bucket}`, query })
     if (response.status !== 200) throw this.errorOf(response, doing)
-    const { name, versioning, lifecycle, softDeletePolicy, retentionPolicy } = jsonOf(response)
-    if (name === undefined) throw new StoreError('unavailable', `${doing}: the response describes no bucket of GCS`)
+    const settings = jsonOf(response)
+    if (settings['name'] === undefined) throw new StoreError('unavailable', `${doing}: the response describes no bucket of GCS`)
+    return settings
+  }
+
+  async lifeCycleActions(): Promise<LifeCycleAction[]> {
+    const rules = fieldsOf((await this.#settings())['lifecycle'])['rule']
+    return Array.isArray(rules) ? rules.flatMap(deletionsOf) : []
+  }
+
+  async deletionRules(prefix: string, folders: readonly string[]): Promise<BucketRules> {
+    const { versioning, lifecycle, softDeletePolicy, retentionPolicy } = await this.#settings()
     const softDeleteMs = Number(fieldsOf(softDeletePolicy)['retentionDurationSeconds'] ?? 0) * 1000
     if (fieldsOf(versioning)['enabled'] !== true && !(await this.#hasNoncurrent(prefix, folders))) return { softDeleteMs }
     const condition = { daysSinceNoncurrentTime: SUGGESTED_DAYS, ...(prefix !== '' && { matchesPrefix: [prefix] }) }
@@ -187,6 +197,15 @@ function expiriesOf(rule: unknown): VersionExpiry[] {
   if (fieldsOf(action)['type'] !== 'Delete' || isLive === true || Object.keys(others).length > 0) return []
   const days = Math.max(Number(age), Number(daysSinceNoncurrentTime))
   return (Array.isArray(matchesPrefix) ? matchesPrefix : ['']).map(prefix => ({ prefix: String(prefix), days }))
+}
+
+/** Returns what a life-cycle rule deletes by age alone. Rules of GCS have no names, so they are numbered. */
+function deletionsOf(rule: unknown, index: number): LifeCycleAction[] {
+  const { action, condition } = fieldsOf(rule)
+  const { age = 0, isLive, matchesPrefix, ...others } = fieldsOf(condition)
+  if (fieldsOf(action)['type'] !== 'Delete' || isLive === false || Object.keys(others).length > 0) return []
+  const prefixes = Array.isArray(matchesPrefix) ? matchesPrefix : ['']
+  return prefixes.map(prefix => ({ rule: String(index + 1), prefix: String(prefix), when: { days: Number(age) } }))
 }
 
 function fieldsOf(value: unknown): Fields {

@@ -1,4 +1,5 @@
 /** Parses the XML documents in S3's responses. */
+import type { LifeCycleAction } from '../bucket/bucket-store.ts'
 import type { Page } from '../bucket/listing.ts'
 import { elementsOf, rootOf, textOf } from '../bucket/xml.ts'
 import type { VersionExpiry, VersionLock } from '../deletion-rules.ts'
@@ -39,6 +40,20 @@ export function versionExpiriesOf(xml: string): VersionExpiry[] {
       const [expiration = ''] = elementsOf(rule, 'NoncurrentVersionExpiration')
       return { prefix: textOf(rule, 'Prefix') ?? '', days: Number(textOf(expiration, 'NoncurrentDays')) }
     })
+}
+
+/** What a life-cycle configuration does to current objects. Bayou sets no tags, so a rule for a tag does not reach its objects. */
+export function lifeCycleActionsOf(xml: string): LifeCycleAction[] {
+  const rules = [...elementsOf(xml, 'Rule')].filter(rule => textOf(rule, 'Status') === 'Enabled' && !textOf(rule, 'Key'))
+  return rules.flatMap(rule =>
+    [...elementsOf(rule, 'Expiration'), ...elementsOf(rule, 'Transition')].flatMap(action => {
+      const [days, date, storageClass] = ['Days', 'Date', 'StorageClass'].map(name => textOf(action, name))
+      // An expiration without a time removes only delete markers. A transition without one is made at once.
+      if (!Number(days) && !date && !storageClass) return []
+      const when = date ? { atMs: Date.parse(date) } : { days: Number(days) }
+      return [{ rule: textOf(rule, 'ID') ?? '', prefix: textOf(rule, 'Prefix') ?? '', when, ...(storageClass && { storageClass }) }]
+    }),
+  )
 }
 
 /** The result of GetObjectLockConfiguration. Null if Object Lock is off. */

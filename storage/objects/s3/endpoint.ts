@@ -1,8 +1,10 @@
 /** Finds the address of a bucket. This uses the SDK, because only the SDK knows all endpoints, AWS partitions and profiles. */
 import type { S3ClientConfig } from '@aws-sdk/client-s3'
 import { HeadBucketCommand, S3Client } from '@aws-sdk/client-s3'
+import type { Variables } from '../../env.ts'
 import { connectionError } from '../bucket/bucket-client.ts'
 import { StoreError } from '../object-store.ts'
+import { regionIn } from './region.ts'
 
 /** Whether the bucket is named in the path or in the host. `auto`: in the host at AWS and Tigris, else in the path. */
 export type S3Addressing = 'auto' | 'path' | 'virtual'
@@ -10,7 +12,7 @@ export type S3Addressing = 'auto' | 'path' | 'virtual'
 export interface EndpointOptions {
   /** Default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, the profile, then AWS. */
   readonly endpoint?: string
-  /** Default: AWS_REGION, the profile, then us-east-1. */
+  /** Default: AWS_REGION, AWS_DEFAULT_REGION, the profile, then us-east-1. */
   readonly region?: string
   readonly addressing?: S3Addressing
 }
@@ -28,8 +30,12 @@ const awsHost = /(^|\.)amazonaws\.com(\.cn)?$/
 const tigrisHost = /(^|\.)(storage\.dev|tigris\.dev)$/
 
 /** Sends nothing. Throws StoreError. */
-export async function findEndpoint(bucket: string, { endpoint, region: given, addressing = 'auto' }: EndpointOptions): Promise<S3Endpoint> {
-  const config: S3ClientConfig = { ...(endpoint !== undefined && { endpoint }), region: given ?? (await regionOf()) }
+export async function findEndpoint(
+  bucket: string,
+  { endpoint, region: given, addressing = 'auto' }: EndpointOptions,
+  variables?: Variables,
+): Promise<S3Endpoint> {
+  const config: S3ClientConfig = { ...(endpoint !== undefined && { endpoint }), region: given ?? regionIn(variables) ?? (await regionOf()) }
   try {
     const usual = await addressOf(config, bucket)
     const { hostname } = usual.server

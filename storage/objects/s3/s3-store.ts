@@ -8,7 +8,7 @@ import type { Clock } from '../../env.ts'
 import { BucketClient, encodePath, usualDeadlineMs } from '../bucket/bucket-client.ts'
 import type { Authentication, BucketEnv, BucketOptions, BucketRequest, Query, Sending } from '../bucket/bucket-client.ts'
 import { metaOfHeaders, openBucketStore } from '../bucket/bucket-store.ts'
-import type { BucketService, BucketStore } from '../bucket/bucket-store.ts'
+import type { BucketService, BucketStore, LifeCycleAction } from '../bucket/bucket-store.ts'
 import { CredentialCache } from '../bucket/credential-cache.ts'
 import { collectPages, walkFolders } from '../bucket/listing.ts'
 import type { Listing, Page } from '../bucket/listing.ts'
@@ -22,7 +22,7 @@ import { checksumHeaders, demandedChecksum } from './checksums.ts'
 import type { Checksum } from './checksums.ts'
 import { defaultChain, trustedAuthorities } from './credentials.ts'
 import type { S3Credentials } from './credentials.ts'
-import { expiringPrefixesOf, lockOf, pageOf, sessionOf, versionExpiriesOf } from './documents.ts'
+import { expiringPrefixesOf, lifeCycleActionsOf, lockOf, pageOf, sessionOf, versionExpiriesOf } from './documents.ts'
 import { findEndpoint } from './endpoint.ts'
 import type { EndpointOptions, S3Endpoint } from './endpoint.ts'
 import { codeOf, describeError, kindOf, refusesCredentials } from './errors.ts'
@@ -41,7 +41,7 @@ const DELETES_AT_ONCE = 4
 
 /** Throws as `openBucketStore` does. */
 export async function openS3Store(bucket: string, prefix: string, env: BucketEnv, options: S3Options = {}): Promise<BucketStore> {
-  const endpoint = await findEndpoint(bucket, options)
+  const endpoint = await findEndpoint(bucket, options, env.variables)
   const root = `s3://${bucket}/${prefix}`
   const { basePath } = endpoint
   const ownPath = basePath.endsWith(`/${bucket}`) ? basePath.slice(0, -bucket.length - 1) : basePath
@@ -147,6 +147,11 @@ class S3Service implements BucketService {
     const batches: string[][] = []
     for (let i = 0; i < names.length; i += DELETE_BATCH) batches.push(names.slice(i, i + DELETE_BATCH))
     await atOnce(DELETES_AT_ONCE, batches, batch => this.#deleteBatch(batch))
+  }
+
+  async lifeCycleActions(): Promise<LifeCycleAction[]> {
+    if (this.#isDirectoryBucket) throw new StoreError('unsupported', 'a directory bucket has its life-cycle rules at another endpoint')
+    return lifeCycleActionsOf(await this.#lifeCycle())
   }
 
   async expiringPrefixes(): Promise<string[] | null> {

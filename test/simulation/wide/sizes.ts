@@ -18,8 +18,8 @@ export function wide(brokers: number): Size {
   return { brokers, brokersAtFirst: brokers, ...load, pauseMs: 15_000 }
 }
 
-/** docs/STORES.md: one PUT and four GETs for each heartbeat, and a little for the cluster as a whole. */
-const IDLE_REQUESTS_MAX = 155
+/** docs/STORES.md: one PUT and four GETs for each heartbeat, five reads that check the journal, and a little for the cluster as a whole. */
+const IDLE_REQUESTS_MAX = 160
 
 /** Returns the broken promises of a run, with those about brokers at rest. */
 export function problemsOf({ violations, idle }: WideResult): string[] {

@@ -19,11 +19,11 @@ export interface DoctorReport {
   readonly clients: readonly ClientUse[]
 }
 
-export async function doctorReport({ broker, source }: AdminParts): Promise<DoctorReport> {
+export async function doctorReport({ broker, source, storeMonitor }: AdminParts): Promise<DoctorReport> {
   const { config, configOrigins, endpoints, metrics } = broker
   const { clock } = broker.env
   // The schema registry and the group offsets are loaded on first use, which may not have happened yet.
-  await within(clock, LOAD_WAIT_MS, Promise.all([broker.schemas.check(), broker.groups.offsets.loadAll()]))
+  await within(clock, LOAD_WAIT_MS, Promise.all([broker.schemas.check(), broker.groups.offsets.loadAll(), storeMonitor.refresh()]))
   return {
     findings: ordered([
       ...unservedBy(broker).map(({ reason }): Finding => ({
@@ -33,6 +33,7 @@ export async function doctorReport({ broker, source }: AdminParts): Promise<Doct
         message: sentence(`It cannot serve ${reason}`),
         advice: 'bayou doctor --store STORE --verify names the objects that are lost.',
       })),
+      ...storeMonitor.findings,
       ...checkAdvertised(endpoints),
       ...checkCuts(broker.node.id, broker.peers.tunnels?.nodeIds ?? []),
       ...checkSecurity(config, name => (configOrigins[name] ?? 'default') !== 'default', clock.now()),

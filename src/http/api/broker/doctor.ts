@@ -14,7 +14,8 @@ import { problemsOf, visibleDerived } from '../derived/status.ts'
 
 export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
   const { parts } = context
-  const overview = overviewOf(parts)
+  // The reports have the errors of the store as findings, with their advice.
+  const overview = overviewOf(parts, { withStoreErrors: false })
   const [{ health }, store, answers, formats] = await Promise.all([
     overview,
     overview.then(known => parts.storeCheck.findings(known.health.status === 'ok')),
@@ -35,6 +36,7 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
   return ordered([
     ...orFine([...about('cluster'), ...cluster], ok('cluster.health', 'cluster', 'All brokers are ready.')),
     ...store,
+    ...about('store'),
     ...about('address'),
     ...orFine(
       about('security'),

@@ -8,7 +8,7 @@ import type { AdminParts } from './parts.ts'
 import { placementOf } from './placement.ts'
 import { askAll } from './reports.ts'
 
-export async function overviewOf(parts: AdminParts): Promise<Overview> {
+export async function overviewOf(parts: AdminParts, { withStoreErrors = true } = {}): Promise<Overview> {
   const { broker } = parts
   const answers = await askAll(parts, 'status')
   const reports = answers.flatMap(({ report }) => report ?? [])
@@ -21,6 +21,7 @@ export async function overviewOf(parts: AdminParts): Promise<Overview> {
       ...(troubledTables === 0 ? [] : [`broker ${id} cannot keep ${troubledTables} of its tables up to date`]),
     ]
   })
+  if (withStoreErrors) reasons.push(...new Set(reports.flatMap(({ storeErrors = [] }) => storeErrors.map(text => text.replace(/\.$/, '')))))
   const isServing = reports.some(({ status }) => status.notReady === null)
   const topics = [...broker.topics.all()].filter(({ internal }) => !internal)
   return {

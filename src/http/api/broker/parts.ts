@@ -8,6 +8,7 @@ import type { Broker } from '../../../api/common/services.ts'
 import { LatestNote } from '../../../backup/latest-note.ts'
 import type { ScheduledBackups } from '../../../backup/schedule.ts'
 import { RecentUsage } from '../../../cost/recent-usage.ts'
+import type { StoreMonitor } from '../../../doctor/monitor/store-monitor.ts'
 import { RecentStoreCheck } from '../../../doctor/recent-store-check.ts'
 import { FairSlots } from '../../../quotas/fair-slots.ts'
 import type { Dispatcher } from '../../../server/dispatch.ts'
@@ -27,6 +28,7 @@ export interface BrokerParts {
   readonly currentRows: CurrentRows
   readonly parquet: Pick<ParquetCodec, 'findRows'>
   readonly history: History
+  readonly storeMonitor: Pick<StoreMonitor, 'findings' | 'refresh'>
   /** What holds up each derived topic that runs on this broker, by topic id. */
   readonly derivedProblems: () => Record<string, string>
   /**

@@ -17,6 +17,8 @@ export interface StatusReport {
   readonly troubledTables: number
   /** What the broker cannot serve (groups, share groups, transactions or schemas), and why. Brokers of release 0.2.0 do not send it. */
   readonly unserved?: readonly string[]
+  /** The errors that the checks of the store have found. Brokers before release 0.6.0 do not send it. */
+  readonly storeErrors?: readonly string[]
   readonly usage: Usage
 }
 
@@ -48,6 +50,7 @@ export async function statusReport(parts: AdminParts): Promise<StatusReport> {
     groups: broker.groups.groupCount,
     troubledTables: tables.filter(({ trouble }) => trouble !== null).length,
     unserved: unservedBy(broker).map(({ reason }) => reason),
+    storeErrors: parts.storeMonitor.findings.flatMap(({ severity, message }) => (severity === 'error' ? [message] : [])),
     usage: await recentUsage(parts),
   }
 }

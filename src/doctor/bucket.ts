@@ -1,0 +1,133 @@
+/** Checks what the administrator of a bucket can change: life-cycle rules, versioning, and the clock of its server. */
+import type { Env } from '../../storage/env.ts'
+import { BucketStore } from '../../storage/objects/bucket/bucket-store.ts'
+import type { LifeCycleAction } from '../../storage/objects/bucket/bucket-store.ts'
+import { StoreError } from '../../storage/objects/object-store.ts'
+import type { ObjectMeta, ObjectStore } from '../../storage/objects/object-store.ts'
+import { RetryingStore } from '../../storage/objects/retrying-store.ts'
+import { journalKey, laneStoreLabelKey, ownFolders } from '../../storage/paths.ts'
+import { retry } from '../../storage/tasks/retry.ts'
+import { ok, sentence } from './finding.ts'
+import type { Finding } from './finding.ts'
+
+const DAY_MS = 86_400_000
+/** Well below the minutes after which the age of an object makes a lease or a pin lapse. */
+const CLOCK_TOLERANCE_MS = 30_000
+/** Bayou needs no object of the other folders after a day. */
+const lastingFolders = [...ownFolders].filter(name => !['probe', 'parcels', 'quarantine'].includes(name)).map(name => `${name}/`)
+/** Objects of these storage classes of S3 cannot be read before they are restored. */
+const archiveClasses: ReadonlySet<string> = new Set(['GLACIER', 'DEEP_ARCHIVE'])
+const EXPIRY_ADVICE = 'Remove the rule, or limit it to noncurrent versions: see docs/STORES.md. Bayou deletes what it no longer needs.'
+
+/** Null for a directory. */
+export function bucketOf(store: ObjectStore): BucketStore | null {
+  const inner = store instanceof RetryingStore ? store.inner : store
+  return inner instanceof BucketStore ? inner : null
+}
+
+/** All checks of this file, for a single run. */
+export async function checkBucket(store: ObjectStore, env: Env): Promise<Finding[]> {
+  const rules = await retry(env, () => checkRules(store), { attempts: 3 }).catch((error: unknown): Finding[] => {
+    if (!(error instanceof StoreError)) throw error
+    const message = sentence(`The rules of the bucket are not known: ${error.message}`)
+    return [{ id: 'store.expiry', severity: 'info', subject: 'store', message, advice: null }]
+  })
+  return [...rules, ...checkClock(store)]
+}
+
+/** Throws StoreError. */
+export async function checkRules(store: ObjectStore): Promise<Finding[]> {
+  const bucket = bucketOf(store)
+  return bucket === null ? [] : (await Promise.all([checkLifeCycle(bucket), checkVersions(bucket)])).flat()
+}
+
+/** Makes no request. */
+export function checkClock(store: ObjectStore): Finding[] {
+  const aheadMs = bucketOf(store)?.signs.clockAheadMs ?? 0
+  if (Math.abs(aheadMs) < CLOCK_TOLERANCE_MS) return []
+  const [minutes, side] = [Math.round(Math.abs(aheadMs) / 60_000), aheadMs > 0 ? 'ahead of' : 'behind']
+  const message = `The clock of this machine is about ${minutes} min ${side} that of the store.`
+  const advice = 'Synchronize both clocks. Retention, backups and the deletion of unused files depend on them.'
+  return [{ id: 'store.clock', severity: 'warning', subject: 'store', message, advice }]
+}
+
+async function checkLifeCycle(bucket: BucketStore): Promise<Finding[]> {
+  const actions = await bucket.lifeCycleActions().catch(refusalOf)
+  if (actions instanceof StoreError) return await announcedExpiries(bucket)
+  const harmful = actions.filter(
+    ({ prefix, storageClass }) =>
+      (storageClass === undefined || archiveClasses.has(storageClass)) &&
+      lastingFolders.some(folder => folder.startsWith(prefix) || prefix.startsWith(folder)),
+  )
+  const oldest = harmful.length === 0 ? null : await oldestObject(bucket)
+  return harmful.map(action => {
+    const { rule, prefix, storageClass } = action
+    const what = `${storageClass === undefined ? 'deletes' : `moves to ${storageClass}`} the objects below ${bucket.url}/${prefix}`
+    return expiry(`The life-cycle rule "${rule}" ${what} ${whenOf(action, oldest)}. Topics and records are then lost.`)
+  })
+}
+
+function whenOf({ prefix, when }: LifeCycleAction, oldest: ObjectMeta | null): string {
+  if ('atMs' in when) return `from ${dayOf(when.atMs)} on`
+  // S3 rounds up to the next midnight in UTC.
+  const first = oldest?.key.startsWith(prefix) === true ? `, the first on ${dayOf(oldest.modifiedMs + (when.days + 1) * DAY_MS)}` : ''
+  return `${when.days} days after they were written${first}`
+}
+
+/** For credentials that may not read the rules. */
+async function announcedExpiries(bucket: BucketStore): Promise<Finding[]> {
+  const { expiries } = bucket.signs
+  // In a store that no broker has used, only the objects of the tests can show a rule.
+  const folders = (await oldestObject(bucket)) === null ? [...lastingFolders, 'probe/'] : lastingFolders
+  const standing = await Promise.all(
+    folders.map(async folder => {
+      const announced = expiries.get(folder)
+      if (announced === undefined) return []
+      if ((await bucket.head(announced.key)) !== null) return expiries.has(folder) ? [announced] : []
+      // An object that is gone cannot show whether the rule still holds, so it counts only this once.
+      if (expiries.get(folder) === announced) expiries.delete(folder)
+      return [announced]
+    }),
+  )
+  return Array.from(
+    Map.groupBy(standing.flat(), ({ rule }) => rule),
+    ([rule, objects]) => {
+      const { key, atMs } = objects.reduce((a, b) => (b.atMs < a.atMs ? b : a))
+      const where = `${bucket.url}/${key.split('/')[0]}/`
+      return expiry(`The life-cycle rule "${rule}" deletes objects below ${where} by ${dayOf(atMs)}. Topics and records are then lost.`)
+    },
+  )
+}
+
+async function oldestObject(bucket: BucketStore): Promise<ObjectMeta | null> {
+  return (await bucket.head(journalKey(1))) ?? (await bucket.head(laneStoreLabelKey))
+}
+
+function expiry(message: string): Finding {
+  return { id: 'store.expiry', severity: 'error', subject: 'store', message, advice: EXPIRY_ADVICE }
+}
+
+function dayOf(ms: number): string {
+  const date = new Date(ms)
+  return Number.isNaN(date.getTime()) ? 'an unknown day' : date.toISOString().split('T')[0]!
+}
+
+/** Without rules for old versions, a versioned bucket keeps every segment and heartbeat, and charges for them. */
+async function checkVersions(bucket: BucketStore): Promise<Finding[]> {
+  const [id, subject] = ['store.versions', 'store']
+  const advice = 'Let life-cycle rules expire noncurrent versions and delete markers: see docs/STORES.md.'
+  const lasting = await bucket.foldersWithLastingVersions(['lanes/', 'meta/']).catch(refusalOf)
+  if (lasting === null) return []
+  if (lasting instanceof StoreError) {
+    const message = sentence(`It is not known whether the bucket keeps old versions: ${lasting.message}`)
+    return [{ id, severity: 'info', subject, message, advice }]
+  }
+  if (lasting.length === 0) return [ok(id, subject, 'The bucket has versions, and those of lanes/ and meta/ expire.')]
+  return [{ id, severity: 'warning', subject, message: `The bucket keeps all versions of ${lasting.join(' and ')} for good.`, advice }]
+}
+
+/** Returns the error if the credentials may not read a setting of the bucket, or if its server has no such setting. */
+function refusalOf(error: unknown): StoreError {
+  if (error instanceof StoreError && !error.retriable) return error
+  throw error
+}

@@ -1,0 +1,135 @@
+/** The checks that `StoreMonitor` repeats, and how often. */
+import type { Clock, Env } from '../../../storage/env.ts'
+import type { JournalAudit } from '../../../storage/journal/audit.ts'
+import type { ObjectStore } from '../../../storage/objects/object-store.ts'
+import { RaceProbe, poolsHint } from '../../../storage/objects/race-probe.ts'
+import type { Incarnation } from '../../../storage/types.ts'
+import { checkClock, checkRules } from '../bucket.ts'
+import { sentence } from '../finding.ts'
+import type { StoreCheck, StoreFinding } from './store-monitor.ts'
+
+/** The severity of each finding, by its code. */
+export const storeFindings = {
+  'store.journal': 'error',
+  'store.guarantees': 'error',
+  'store.expiry': 'error',
+  'store.versions': 'warning',
+  'store.clock': 'warning',
+}
+
+const MINUTE_MS = 60_000
+/** Checks keep out of the first seconds of a start or a failover. */
+const SETTLED_MS = 5000
+const JOURNAL_MS = 25_000
+const WHOLE_JOURNAL_MS = 360 * MINUTE_MS
+/** For this long, a deletion of the journal stays a finding although it was repaired. */
+const REWRITTEN_MS = 1440 * MINUTE_MS
+const RULES_MS = 30 * MINUTE_MS
+/** The average time between two probes in a cluster, whatever its size. */
+const PROBE_MS = 30 * MINUTE_MS
+/** The pause after a probe. It doubles while failures of the store ask for one probe after the other. */
+const PROBE_PAUSE_MS = 10_000
+const PROBE_PAUSE_MS_MAX = 5 * MINUTE_MS
+/** Rounds in which a violation must show again. Releases of MinIO skip the condition for a moment while they lack a quorum. */
+const CONFIRMING_ROUNDS = 8
+const CONFIRMING_PAUSE_MS = 1000
+
+export function journalCheck(audit: JournalAudit, clock: Clock): StoreCheck {
+  let wholeMs = clock.monotonic()
+  let rewrittenMs = -Infinity
+  const finding = (text: string, advice: string): StoreFinding => ({
+    id: 'store.journal',
+    severity: 'error',
+    subject: 'store',
+    message: sentence(text),
+    advice: `${advice}: see docs/DISASTER-RECOVERY.md.`,
+  })
+  return {
+    freshMs: 5000,
+    isDue: sinceMs => sinceMs >= JOURNAL_MS,
+    async run() {
+      const isThorough = clock.monotonic() - wholeMs >= WHOLE_JOURNAL_MS
+      const verdict = await audit.check(isThorough)
+      if (isThorough) wholeMs = clock.monotonic()
+      if (verdict.kind === 'untrusted') return [{ ...finding(verdict.reason, 'Restore the store, and restart the broker'), halts: true }]
+      if (verdict.kind === 'unreadable')
+        return [finding(`No broker could start, because the journal cannot be read: ${verdict.reason}`, 'Keep the brokers running')]
+      if (verdict.kind === 'rewritten') rewrittenMs = clock.monotonic()
+      if (clock.monotonic() - rewrittenMs >= REWRITTEN_MS) return []
+      const advice = 'Find the rule or the program that deletes objects. Before any restart, run bayou doctor --store STORE --verify'
+      return [finding('Objects of the journal were deleted, and were written again from memory. Schemas and records may be lost', advice)]
+    },
+  }
+}
+
+export function rulesCheck(store: ObjectStore, subject: string): StoreCheck {
+  let hasRun = false
+  return {
+    freshMs: 10_000,
+    isDue: sinceMs => sinceMs >= (hasRun ? RULES_MS : SETTLED_MS),
+    async run() {
+      const findings = await checkRules(store)
+      hasRun = true
+      return findings.map(finding => ({ ...finding, subject }))
+    },
+  }
+}
+
+export function clockCheck(store: ObjectStore, subject: string): StoreCheck {
+  return { freshMs: 0, isDue: sinceMs => sinceMs >= JOURNAL_MS, run: async () => checkClock(store).map(one => ({ ...one, subject })) }
+}
+
+export interface GuaranteesParts {
+  readonly store: ObjectStore
+  readonly subject: string
+  readonly env: Env
+  /** A count that grows at the end of an outage, after which the server may be another. */
+  readonly recoveries: () => number
+  /** The live brokers. One that has left may have found a violation. */
+  readonly brokers: () => ReadonlySet<Incarnation>
+}
+
+export function guaranteesCheck({ store, subject, env, recoveries, brokers }: GuaranteesParts): StoreCheck {
+  const { clock } = env
+  const probe = new RaceProbe(store, env)
+  const known = { recoveries: recoveries(), brokers: brokers() }
+  let [share, pauseMs, ranMs] = [0.5 + env.random(), 0, -Infinity]
+  /** When a broker has left since the last run. */
+  let leftMs = Infinity
+  const finding = (message: string): StoreFinding => ({
+    id: 'store.guarantees',
+    severity: 'error',
+    subject,
+    message,
+    advice: `${poolsHint}.`,
+  })
+  const examine = async (): Promise<StoreFinding[]> => {
+    if (await probe.holds()) return []
+    const violation = `${store.description} has let several writers create the same key`
+    for (let round = 0; round < CONFIRMING_ROUNDS; round++) {
+      await clock.sleep(CONFIRMING_PAUSE_MS)
+      if (!(await probe.holds())) return [{ ...finding(`${violation}, so conditional writes no longer protect records.`), halts: true }]
+    }
+    return [finding(`${violation}, but not again in ${CONFIRMING_ROUNDS} further tests.`)]
+  }
+  return {
+    isDue(sinceMs) {
+      const live = brokers()
+      if (known.brokers.values().some(one => !live.has(one))) leftMs = Math.min(leftMs, clock.monotonic())
+      known.brokers = live
+      const isSuspect = recoveries() > known.recoveries || clock.monotonic() - leftMs >= SETTLED_MS
+      return sinceMs >= (isSuspect ? pauseMs : share * PROBE_MS * Math.max(1, live.size))
+    },
+    async run() {
+      const recoveriesBefore = recoveries()
+      const wasCalm = clock.monotonic() - ranMs > 2 * pauseMs
+      const findings = await examine()
+      pauseMs = wasCalm ? PROBE_PAUSE_MS : Math.min(2 * pauseMs, PROBE_PAUSE_MS_MAX)
+      ranMs = clock.monotonic()
+      share = 0.5 + env.random()
+      known.recoveries = recoveriesBefore
+      leftMs = Infinity
+      return findings
+    },
+  }
+}

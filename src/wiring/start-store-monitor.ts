@@ -1,0 +1,73 @@
+/** Starts the checks of the stores that a broker writes to. */
+import { Gauge } from 'prom-client'
+import { JournalAudit } from '../../storage/journal/audit.ts'
+import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
+import { MeteredStore } from '../../storage/objects/metered-store.ts'
+import type { ObjectStore } from '../../storage/objects/object-store.ts'
+import { laneCheckpointPrefix } from '../../storage/paths.ts'
+import type { LaneStores } from '../../storage/recovery/lane-stores.ts'
+import { Scope } from '../../storage/tasks/scope.ts'
+import { within } from '../../storage/tasks/timeout.ts'
+import { bucketOf } from '../doctor/bucket.ts'
+import type { Finding } from '../doctor/finding.ts'
+import { clockCheck, guaranteesCheck, journalCheck, rulesCheck, storeFindings } from '../doctor/monitor/checks.ts'
+import { StoreMonitor } from '../doctor/monitor/store-monitor.ts'
+import type { StoreCheck } from '../doctor/monitor/store-monitor.ts'
+import type { BrokerParts, Storage } from './open-storage.ts'
+
+export interface RunningStoreMonitor {
+  readonly monitor: StoreMonitor
+  /** Checks the journal once more, for at most `timeoutMs`, because this process may have its last copy. Never rejects. */
+  close(timeoutMs: number): Promise<void>
+}
+
+export function startStoreMonitor(
+  { env, log, metrics, store: main }: BrokerParts,
+  { engine, journal, store }: Storage,
+  lanes: LaneStores,
+  halt: (finding: Finding) => void,
+): RunningStoreMonitor {
+  const { clock } = env
+  const scope = new Scope(clock)
+  const monitor = new StoreMonitor({ clock, log, scope, halt: finding => engine.isFenced || halt(finding) })
+  const { brokerId, incarnation } = engine.lane
+  const hasLane = async (): Promise<boolean> => (await store.list(laneCheckpointPrefix(brokerId, incarnation), { limit: 1 })).length > 0
+  const ofJournal = journalCheck(new JournalAudit({ store, env, journal, hasLane, signal: scope.signal }), clock)
+  const guaranteesOf = (one: ObjectStore, subject: string): StoreCheck =>
+    guaranteesCheck({
+      store: new MeteredStore(one, clock, metrics.storeOperation, 'metadata'),
+      subject,
+      env,
+      recoveries: () => bucketOf(one)?.signs.recoveries ?? 0,
+      brokers: () => new Set(liveIncarnations(journal.state).map(live => live.incarnation)),
+    })
+  const ownLanes = lanes.opened.filter(({ description }) => description === lanes.own?.description)
+  const stores: (readonly [ObjectStore, string])[] = [
+    [main, 'store'],
+    ...ownLanes.map(one => [one, `lane store ${one.description}`] as const),
+  ]
+  monitor.start([
+    clockCheck(main, `broker ${brokerId}`),
+    ...stores.map(named => rulesCheck(...named)),
+    ...(engine.isReadOnly ? [] : [ofJournal, ...stores.map(named => guaranteesOf(...named))]),
+  ])
+  const gauge: Gauge<'code' | 'severity'> = new Gauge({
+    name: 'bayou_store_findings',
+    help: 'Problems that the checks of the store have found. bayou doctor describes them',
+    labelNames: ['code', 'severity'],
+    registers: [metrics.registry],
+    collect() {
+      gauge.reset()
+      // A series that begins at 0 shows that the checks run.
+      for (const [code, severity] of Object.entries(storeFindings)) gauge.set({ code, severity }, 0)
+      for (const { id, severity } of monitor.findings) gauge.inc({ code: id, severity })
+    },
+  })
+  return {
+    monitor,
+    async close(timeoutMs) {
+      if (!engine.isFenced) await within(clock, timeoutMs, monitor.run(ofJournal))
+      scope.cancel()
+    },
+  }
+}

@@ -1,0 +1,63 @@
+/** What the responses to ordinary requests tell about the server of a bucket. It costs no request and needs no permission. */
+import type { Clock } from '../../env.ts'
+import type { HttpResponse } from '../http/http-response.ts'
+
+/** From the header `x-amz-expiration`: a life-cycle rule will delete this object. */
+export interface AnnouncedExpiry {
+  readonly rule: string
+  readonly key: string
+  readonly atMs: number
+}
+
+/** The header `Date` is rounded down to this. */
+const DATE_STEP_MS = 1000
+
+export class ServerSigns {
+  /** How often the server has answered again after a request had got no response, or the status of an outage. */
+  recoveries = 0
+  /** By how much the clock of this machine is at least ahead of the server's; negative if it is behind. */
+  clockAheadMs = 0
+  /** The last announcement in each top folder of the store. A later response for its key without the header takes it back. */
+  readonly expiries = new Map<string, AnnouncedExpiry>()
+  readonly #clock: Clock
+  #isDown = false
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Settles as `request` does, which must have been sent just now. A request that `signal` has aborted is no failure. */
+  async watch(key: string, request: Promise<HttpResponse>, signal?: AbortSignal): Promise<HttpResponse> {
+    const sentMs = this.#clock.monotonic()
+    let response: HttpResponse
+    try {
+      response = await request
+    } catch (error) {
+      if (signal?.aborted !== true) this.#isDown = true
+      throw error
+    }
+    if (response.status >= 502 && response.status <= 504) this.#isDown = true
+    else if (this.#isDown) {
+      this.#isDown = false
+      this.recoveries++
+    }
+    if (response.status === 200) {
+      this.#noteDate(Date.parse(response.header('date') ?? ''), this.#clock.monotonic() - sentMs)
+      this.#noteExpiry(key, response.header('x-amz-expiration'))
+    }
+    return response
+  }
+
+  #noteDate(theirsMs: number, tookMs: number): void {
+    const aheadMs = this.#clock.now() - theirsMs
+    if (!Number.isNaN(aheadMs)) this.clockAheadMs = aheadMs < 0 ? aheadMs : Math.max(0, aheadMs - tookMs - DATE_STEP_MS)
+  }
+
+  #noteExpiry(key: string, header: string | undefined): void {
+    if (header === undefined && this.expiries.size === 0) return
+    const folder = key.slice(0, key.indexOf('/') + 1)
+    const atMs = Date.parse(/expiry-date="([^"]*)"/.exec(header ?? '')?.[1] ?? '')
+    if (!Number.isNaN(atMs)) this.expiries.set(folder, { key, atMs, rule: /rule-id="([^"]{0,255})/.exec(header!)?.[1] ?? '' })
+    else if (this.expiries.get(folder)?.key === key) this.expiries.delete(folder)
+  }
+}

@@ -1,0 +1,79 @@
+/** What the doctor concludes from the rules of a bucket, and from the headers of its responses. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { TestContext } from 'node:test'
+import { credentials } from '../../scripts/s3-bucket.ts'
+import { checkBucket } from '../../src/doctor/bucket.ts'
+import { openBucket } from '../../storage/objects/open-store.ts'
+import { journalKey } from '../../storage/paths.ts'
+import { s3Error, startS3Mock } from '../stores/mocks/s3.ts'
+import { testEnv } from '../support/env.ts'
+
+async function open(t: TestContext) {
+  const [mock, env] = [await startS3Mock(), testEnv()]
+  t.after(() => mock.close())
+  const store = await openBucket('s3://bayou/data/prod', env, { s3: { endpoint: mock.endpoint, region: 'us-east-1', credentials } })
+  t.after(() => store.close())
+  mock.objects.set(`data/prod/${journalKey(1)}`, { body: Buffer.from('{}'), at: new Date('2026-01-01T10:00Z') })
+  const found = async (): Promise<string> =>
+    (await checkBucket(store, env)).map(one => `${one.id} ${one.severity}: ${one.message}`).join('\n')
+  return { mock, store, found }
+}
+
+test('only rules that take current objects of the store away are errors', async t => {
+  const { mock, found } = await open(t)
+  const expiry = '<Expiration><Days>30</Days></Expiration>'
+  const below = (prefix: string): string => `<Filter><Prefix>${prefix}</Prefix></Filter>`
+  const moves = (to: string): string => `<Transition><Days>0</Days><StorageClass>${to}</StorageClass></Transition>`
+  const rules: [string, RegExp][] = [
+    [`<Filter/>${expiry}`, /^store.expiry error: .*"tidy" deletes .* 30 days after they were written, the first on 2026-02-01\./],
+    [`<Prefix>da</Prefix>${expiry}`, /the first on/],
+    [below('data/prod/topics/a') + expiry, /below s3:\/\/bayou\/data\/prod\/topics\/a 30 days after they were written\./],
+    [`<Filter><ObjectSizeGreaterThan>9</ObjectSizeGreaterThan></Filter>${expiry}`, /deletes/],
+    ['<Expiration><Date>2030-05-01T00:00:00Z</Date></Expiration>', /from 2030-05-01 on/],
+    ['<Expiration><Days>1e99</Days></Expiration>', /an unknown day/],
+    [moves('DEEP_ARCHIVE'), /moves to DEEP_ARCHIVE/],
+    [moves('STANDARD_IA'), /^$/],
+    [below('data/production/') + expiry, /^$/],
+    [below('data/prod/parcels/') + expiry, /^$/],
+    [`<Filter><Tag><Key>a</Key><Value>b</Value></Tag></Filter>${expiry}`, /^$/],
+    [`<Status>Disabled</Status>${expiry}`, /^$/],
+    ['<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>', /^$/],
+    ['<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>', /^$/],
+  ]
+  for (const [rule, expected] of rules) {
+    const xml = `<LifecycleConfiguration><Rule><ID>tidy</ID>${rule}<Status>Enabled</Status></Rule></LifecycleConfiguration>`
+    mock.rule = ({ query }) => (query.has('lifecycle') ? [200, xml] : undefined)
+    assert.match(await found(), expected, rule)
+  }
+})
+
+test('without the permission to read rules, the header of an object names the rule until it is removed', async t => {
+  const { mock, store, found } = await open(t)
+  let headers: Record<string, string> = { 'x-amz-expiration': 'expiry-date="Sun, 01 Feb 2026 00:00:00 GMT", rule-id="tidy"' }
+  mock.rule = ({ query, path }) =>
+    query.has('lifecycle') ? s3Error(403, 'AccessDenied') : path.includes('/topics/') ? [200, '', headers] : undefined
+  await store.put('topics/a/file', [])
+  for (let i = 0; i < 2; i++) assert.match(await found(), /^store.expiry error: .*"tidy" deletes objects below \S+\/topics\/ by 2026-02-01/)
+  headers = {}
+  assert.equal(await found(), '')
+})
+
+test('a clock that differs from that of the store is a warning, and the end of an outage is counted', async t => {
+  const { mock, store, found } = await open(t)
+  for (const [hours, expected] of [
+    [9, /^store.clock warning: .* 540 min behind/],
+    [-1, / 60 min ahead/],
+    [0, /^$/],
+  ] as const) {
+    mock.rule = () => [200, '', { date: new Date(Date.now() + hours * 3_600_000).toUTCString() }]
+    await store.put('a', [])
+    assert.match(await found(), expected)
+  }
+  mock.rule = () => [502]
+  await assert.rejects(store.get('a'))
+  assert.equal(store.signs.recoveries, 0)
+  mock.rule = () => undefined
+  await store.get('a')
+  assert.equal(store.signs.recoveries, 1)
+})
