@@ -13,13 +13,13 @@ import { RawClient } from '../support/raw-client.ts'
 const count = ({ log }: TestBroker, text: string): number => log.filter(({ msg }) => String(msg).includes(text)).length
 
 /** Broker 1 is the one with a short session. */
-async function scene(t: TestContext) {
+async function scene(t: TestContext, env = {}) {
   const store = mkdtempSync(join(tmpdir(), 'bayou-rejoin-'))
   const started: TestBroker[] = []
   t.after(() => Promise.all(started.map(broker => broker.kill())).then(() => rmSync(store, { recursive: true })))
   const start = async (id: number, sessionMs = 600_000): Promise<TestBroker> => {
     const args = [`--node-id=${id}`, '--broker-heartbeat-interval-ms=300', `--broker-session-timeout-ms=${sessionMs}`]
-    started.push(await startTestBroker({ store, args }))
+    started.push(await startTestBroker({ store, args, env }))
     return started.at(-1)!
   }
   const [other, broker] = [await start(0), await start(1, 8000)]
@@ -58,6 +58,27 @@ test('a fenced broker serves again on its ports, each time as a new incarnation'
   t.after(() => client.close())
   await eventually('a record', async () => (await produce(client, topic, batchOf(['a']))).errorCode === 0)
   assert.deepEqual([await broker.stop(), count(broker, 'a bug')], [0, 0])
+})
+
+test('the earlier incarnations of a broker are freed', async t => {
+  const { broker, fence } = await scene(t, { NODE_OPTIONS: `--expose-gc --import=${import.meta.resolve('./count-engines.ts')}` })
+  const post = (path, body) =>
+    fetch(`${broker.http}/api/v1${path}`, { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) })
+  for (const round of [1, 2]) {
+    // Code that is loaded on first use must not keep the broker that has loaded it.
+    for (const topic of ['a', 'b']) assert.ok((await post(`/topics/${topic}/records`, { records: [{ value: '{}' }] })).ok)
+    assert.match(await (await post('/sql', { sql: 'SELECT count(*) AS records FROM a' })).text(), /records/)
+    for (const path of ['/metrics', '/subjects', '/iceberg/v1/config']) assert.ok((await fetch(`${broker.http}${path}`)).ok)
+    await fence()
+    broker.process.kill('SIGCONT')
+    await eventually('its return', () => count(broker, 'ready') > round)
+  }
+  await eventually('one engine', async () => {
+    const before = count(broker, 'engines')
+    broker.process.kill('SIGUSR2')
+    await eventually('the count', () => count(broker, 'engines') > before)
+    return broker.log.some(({ started, held }) => Number(started) >= 3 && held === 1)
+  })
 })
 
 test('while it cannot join, it is live and not ready, and it does not replace a process that takes its node id meanwhile', async t => {

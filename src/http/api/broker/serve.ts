@@ -16,7 +16,8 @@ import type { AdminParts } from './parts.ts'
 import { decodingOf } from './registry-reader.ts'
 import { ruleOf } from './rules.ts'
 
-const stoppingError = new ApiError(503, 'NOT_READY', 'the broker is stopping', 'Ask another broker.')
+/** Not a constant: the stack of an error that lasts would keep the broker whose request has loaded this module. */
+const stoppingError = (): ApiError => new ApiError(503, 'NOT_READY', 'the broker is stopping', 'Ask another broker.')
 
 export function apiRoutes(parts: AdminParts): Routes {
   let document: Buffer | null = null
@@ -45,7 +46,7 @@ export function apiRoutes(parts: AdminParts): Routes {
 
 async function run(key: RouteKey, input: unknown, { caller, hold, signal }: Call, parts: AdminParts): Promise<Answer> {
   const { broker, stopping } = parts
-  if (stopping.aborted) throw stoppingError
+  if (stopping.aborted) throw stoppingError()
   signal.throwIfAborted()
   const kafka = new LocalConnection(parts, caller)
   const end = (): void => kafka.end()
@@ -78,7 +79,7 @@ async function* eventsFrom(first: IteratorResult<object>, events: AsyncIterator<
 
 /** Maps any error to NOT_READY while the broker stops. Otherwise the error is unexpected and is rethrown. */
 function apiErrorOf(error: unknown, stopping: AbortSignal): ApiError {
-  if (stopping.aborted) return stoppingError
+  if (stopping.aborted) return stoppingError()
   throw error
 }
 
