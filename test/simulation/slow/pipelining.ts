@@ -30,6 +30,7 @@ export async function pipeline(world: WideWorld, ledger: PartitionLedger, ms: nu
     const request = { transactionalId: null, acks: -1, timeoutMs: 30_000, topicData: [{ name: ledger.topic.record.name, partitionData }] }
     const result = (await connection.send(Produce, 10, request, 60_000))?.responses[0]!.partitionResponses[0]
     world.count(`pipelined requests ${result?.errorCode === 0 ? 'acknowledged' : 'failed'}`)
+    world.trace(`pipelined record ${index}: ${JSON.stringify(result)}`)
     if (result?.errorCode !== 0) return void (hasFailed = true)
     unacknowledged.delete(index)
     ledger.noteAcked(result.baseOffset, [record], 'its leader')

@@ -64,13 +64,17 @@ export class SimConnection extends Guest {
     const { broker, running } = this.#host
     const { promise, resolve } = Promise.withResolvers<Buffer | null>()
     const exchange = new Exchange(this, frame.length)
-    const dispatch = (): void => running.dispatcher.dispatch(frame.subarray(LENGTH_BYTES), exchange, broker.process.clock.monotonic())
+    // A real connection does not start the requests behind one that ends it.
+    const dispatch = (): void =>
+      this.#isEnding
+        ? exchange.abandon('it ends')
+        : running.dispatcher.dispatch(frame.subarray(LENGTH_BYTES), exchange, broker.process.clock.monotonic())
     const respond = (): void => {
       const answer = exchange.answer && broker.process.alive ? Buffer.concat(exchange.answer) : null
       exchange.sent?.()
-      this.#env.setTimer(this.#delayMs, () => (answer === null ? this.close() : resolve(answer)))
+      this.#env.setTimer(this.#delayMs, () => (answer === null && !this.#isEnding ? this.close() : resolve(answer)))
       this.#running--
-      if (this.#isEnding) this.#endAfterAnswers()
+      if (this.#isEnding || exchange.closing) this.#endAfterAnswers()
     }
     this.#pending.add(resolve)
     this.#arrive(() => {
