@@ -16,14 +16,14 @@ export interface WatchedConnection {
 const SILENCE_MS_MIN = 2000
 /** A silence must be this many times as long as the slowest recent response. */
 const SLACK = 3
-/** A slow response counts with 1/e of its time after this long. */
-const RECENT_MS = 60_000
+/** With each response, earlier ones count this much less. */
+const FADING = 0.97
 
 export class SilenceWatch {
   readonly #clock: Pick<Clock, 'monotonic'>
   /** The connections of all pools to one server, each with the function that closes it. */
   readonly #connections = new Map<WatchedConnection, (error: Error) => void>()
-  #slowest = { ms: 0, atMs: 0 }
+  #slowestMs = 0
 
   constructor(clock: Pick<Clock, 'monotonic'>) {
     this.#clock = clock
@@ -32,10 +32,6 @@ export class SilenceWatch {
   /** How long connections may be silent. It grows on a slow store, until only the timeouts of requests apply. */
   get silenceMs(): number {
     return Math.max(SILENCE_MS_MIN, SLACK * this.#slowestMs)
-  }
-
-  get #slowestMs(): number {
-    return this.#slowest.ms * Math.exp((this.#slowest.atMs - this.#clock.monotonic()) / RECENT_MS)
   }
 
   add(connection: WatchedConnection, close: (error: Error) => void): void {
@@ -48,7 +44,7 @@ export class SilenceWatch {
 
   /** Reports the time that a small request has taken. */
   answered(ms: number): void {
-    if (ms > this.#slowestMs) this.#slowest = { ms, atMs: this.#clock.monotonic() }
+    this.#slowestMs = Math.max(ms, this.#slowestMs * FADING)
   }
 
   /** Whether the connection of a late request seems dead. */
@@ -60,9 +56,14 @@ export class SilenceWatch {
     return !alive.some(other => diesWith(connection, other))
   }
 
-  /** Closes a dead connection, and those that have died with it. */
+  /** Closes a dead connection, and all others to its address that have been silent as long. */
   closeWith(dead: WatchedConnection, error: Error): void {
-    for (const [, close] of [...this.#connections].filter(([other]) => diesWith(dead, other))) close(error)
+    const sinceMs = this.#clock.monotonic() - this.silenceMs
+    // The request may be of a kind that is slow at every address, so its repetition gets more time.
+    if (dead.heardMs === -Infinity) this.#slowestMs = this.silenceMs
+    const isSilent = ({ address, openedMs, heardMs }: WatchedConnection): boolean =>
+      address === dead.address && Math.max(openedMs, heardMs) <= sinceMs
+    for (const [, close] of [...this.#connections].filter(([other]) => other === dead || isSilent(other))) close(error)
   }
 }
 
