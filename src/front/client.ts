@@ -1,9 +1,11 @@
 /** What a front keeps for one connection of a client. */
+import type { Incarnation } from '../../storage/types.ts'
 import type { Broker } from '../api/common/services.ts'
 import { parkedBytes } from '../server/exchange.ts'
 import type { ClientConnection, RequestContext } from '../server/handler.ts'
 import type { BackOff } from './back-off.ts'
 import type { ForwardingBudget, Lease } from './budget.ts'
+import type { Leading } from './leading.ts'
 import { Lines } from './lines.ts'
 import type { ServedEpochs } from './lines.ts'
 import type { ParcelSender } from './parcels/sender.ts'
@@ -17,6 +19,7 @@ export interface Shared {
   readonly served: ServedEpochs
   readonly parcels: ParcelSender
   readonly places: PlaceReads
+  readonly leading: Leading
 }
 
 export class Client {
@@ -28,6 +31,7 @@ export class Client {
   readonly sinceMs: number
   readonly budget: ForwardingBudget
   readonly places: PlaceReads
+  readonly leading: Leading
   readonly stream: Stream
   readonly lines: Lines
   /**
@@ -47,6 +51,8 @@ export class Client {
   isProducer = false
   /** Whether the client may be kafkajs, and has asked for a transaction coordinator or sent a transactional request. */
   isTransactional = false
+  /** Whether such a client has begun a transaction on this connection, and has not ended it. */
+  isInTransaction = false
   /** Whether the last Metadata response has named other brokers. */
   knowsOthers = false
   /** Whether a kafkajs consumer sends the requests for its group on this connection. */
@@ -55,6 +61,8 @@ export class Client {
   usesNoAcks = false
   /** The client is assumed to know of all brokers that left before this time. */
   remindedMs: number
+  /** The last try to send the client to another front: the brokers that were leading, and when the refusals end. */
+  move: { readonly brokers: ReadonlySet<Incarnation>; readonly untilMs: number } | null = null
   /** Whether the front has closed its direction of the connection. */
   isSentAway = false
   /** Set when the front is stopping and has begun to refuse this client's Produce requests. */
@@ -75,6 +83,7 @@ export class Client {
     this.budget = budget
     this.stream = new Stream(broker, parcels)
     this.places = shared.places
+    this.leading = shared.leading
     this.lines = new Lines(broker, served)
     this.#shared = shared
     this.#gone = gone

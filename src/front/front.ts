@@ -23,6 +23,7 @@ import { isNeverRepeatedByKafkajs, toCoordinator } from './coordinator.ts'
 import { forwardFetch } from './fetch.ts'
 import { KafkajsDetector } from './kafkajs.ts'
 import { takesForwardedRequests } from './leader-lookup.ts'
+import { Leading } from './leading.ts'
 import { Members } from './members.ts'
 import type { Forwarder } from './members.ts'
 import { noteForwarded } from './one-node.ts'
@@ -87,7 +88,8 @@ export class Front {
     this.places = new PlaceReads(broker)
     this.#staleCoordinators = new StaleCoordinators(broker)
     this.parting = new Parting(broker, () => this.#clients.values())
-    this.#shared = { broker, budget, served: new Map(), places: this.places, parcels: new ParcelSender(broker, budget) }
+    const leading = new Leading(broker)
+    this.#shared = { broker, budget, leading, served: new Map(), places: this.places, parcels: new ParcelSender(broker, budget) }
     const check = (): void => {
       const peers = engine.isReadOnly ? [] : liveIncarnations(journal.state).filter(({ incarnation }) => incarnation !== engine.incarnation)
       this.#hasHadPeers ||= peers.length > 0

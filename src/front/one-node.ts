@@ -3,7 +3,7 @@
  *
  * kafkajs uses its first connection for whichever node has that address. If the id of that node changes, calls in progress fail. So a
  * broker does not change its role for a connection unless it must, and is not listed under its own id while calls may go to it (ADR 92). A
- * consumer is told of no other node (ADR 95).
+ * consumer or a transaction is told of no other node (ADR 95 and 114). Brokers that lead something are preferred (ADR 113).
  *
  * `Client.role` is what the client takes this broker for: the one node (`one`), another node (`other`), or the broker under its real id
  * (`real`). `Client.use` is `forwarding` once the client has sent a request to forward, and `beside` if it may know this broker by its real
@@ -19,6 +19,7 @@ import { PeerError } from '../peers/peer-connection.ts'
 import type { Endpoint, RequestContext } from '../server/handler.ts'
 import type { Client } from './client.ts'
 import { EndStream } from './envelope.ts'
+import type { Leading } from './leading.ts'
 import type { Call } from './stream.ts'
 
 /** The id of the one node. Automatic broker ids are above it, and fixed ones usually below. */
@@ -28,6 +29,13 @@ const PROBE_MS = 250
 /** A leader is probed when a request has waited this long for it. */
 const SUSPECT_MS = 2000
 const WEIGHT_MAX = 2 ** 48
+/** Whether a transaction is open after a request. */
+const OPENS_TRANSACTION: Readonly<Record<string, boolean>> = {
+  AddPartitionsToTxn: true,
+  AddOffsetsToTxn: true,
+  EndTxn: false,
+  InitProducerId: false,
+}
 
 interface Candidate {
   readonly incarnation: Incarnation
@@ -38,10 +46,14 @@ interface Asker {
   readonly endpoint: Endpoint
   readonly name: string
   readonly zone: string | null
+  readonly leading: Leading
 }
 
-/** Whether the broker that is asked ranks first or last: among all, or within its zone. */
-type Bias = 'first' | 'last' | 'first of zone' | 'last of zone' | null
+/**
+ * How the broker that is asked ranks: first of all, or first or last of its equals in zone and leadership. With `last`, its zone does not
+ * count either.
+ */
+type Bias = 'first' | 'last' | 'first of equals' | 'last of equals' | null
 
 /**
  * Returns the node for a FindCoordinator response. That is a node that the client knows, except for a group member that must leave this
@@ -50,7 +62,7 @@ type Bias = 'first' | 'last' | 'first of zone' | 'last of zone' | null
 export function coordinatorFor(call: Call, client: Client): BrokerNode {
   if (client.role === null) noteUse('beside', call, client)
   if (client.role === 'real') return ownNode(call)
-  const [first] = candidatesOf(call.broker, askerOf(call), biasOf(client, false))
+  const [first] = candidatesOf(call.broker, askerOf(call, client), biasOf(client, false))
   const mustLeave = client.isMember && client.role === 'one' && first !== undefined && first.incarnation !== call.broker.engine.incarnation
   return mustLeave ? first.node : oneNode(first, call)
 }
@@ -61,26 +73,28 @@ export function coordinatorFor(call: Call, client: Client): BrokerNode {
  *
  * `leaderIds` are the leaders of the topics that the request names; null if it names none. If this broker cannot reach one of them, that
  * leader becomes the one node, because the client may reach it. Other serving brokers follow, as fallbacks for when the one node has gone,
- * unless the client may be a consumer.
+ * unless the client may be a consumer or has transactions.
  */
 export async function nodesFor(call: Call, client: Client, leaderIds: ReadonlySet<number> | null): Promise<BrokerNode[]> {
   const { broker } = call
   const bias = biasOf(client, leaderIds !== null)
-  const candidates = candidatesOf(broker, askerOf(call), bias)
+  const candidates = candidatesOf(broker, askerOf(call, client), bias)
   while (candidates.length > 1 && (await isAbsent(broker, candidates[0]!.incarnation))) candidates.shift()
   const first = candidates.find(({ incarnation, node }) => leaderIds?.has(node.nodeId) && isCutOff(broker, incarnation)) ?? candidates[0]
   const isHere = first === undefined || first.incarnation === broker.engine.incarnation
   if (isHere && client.role === 'real') return [ownNode(call)]
-  // A transaction fails if no listed broker names its coordinator, so this one stays listed unless calls may go to it.
-  const listsItself = client.isProducer ? client.role === 'real' : client.isTransactional && client.use === 'beside'
+  // Each step of a transaction asks a random listed broker for the coordinator, and would wait for one that is silent.
+  const listsOthers = client.isProducer && !client.isTransactional
+  const listsItself = client.isProducer && client.role === 'real'
   const isListed = ({ incarnation }: Candidate): boolean =>
-    leaderIds === null || (incarnation === broker.engine.incarnation ? listsItself : client.isProducer)
+    leaderIds === null || (incarnation === broker.engine.incarnation ? listsItself : listsOthers)
   const others = candidates.filter(other => other !== first && other.node.nodeId !== ONE_NODE_ID && isListed(other))
   client.knowsOthers = others.length > 0
   // An admin client also begins connections with Metadata, whose nodes it does not adopt.
-  if (bias !== 'first of zone' || !isHere) client.role = isHere ? 'one' : 'other'
+  const mayBeAdmin = isHere && client.role === null && bias === 'first of equals'
   // kafkajs may know this broker under its own id, and then closes the connection at once; see `noteUse`.
-  else if (!client.hasOneAddress) client.connection.staysHalfOpen = () => true
+  if (!client.hasOneAddress && (mayBeAdmin || (isHere && client.role === 'other'))) client.connection.staysHalfOpen = () => true
+  if (!mayBeAdmin) client.role = isHere ? 'one' : 'other'
   if (!isHere && client.use === 'forwarding') client.connection.staysHalfOpen = () => true
   else if (!isHere) noteUse('beside', call, client)
   return [oneNode(first, call), ...others.map(({ node }) => node)]
@@ -89,13 +103,24 @@ export async function nodesFor(call: Call, client: Client, leaderIds: ReadonlySe
 /**
  * Decides how this broker ranks as a candidate. A client that is told of one node falls back on its first connection, so on that connection
  * the one node should be another broker. kafkajs begins a later connection with Metadata if the connection is to its one node, or if it has
- * no other. A transaction asks several brokers at once, whose answers must agree, so it gets no bias.
+ * no other. A transaction may ask several brokers at once, whose answers must agree, so it gets no bias.
  */
-function biasOf({ role, use, isFirst, isTransactional }: Client, namesTopics: boolean): Bias {
+function biasOf({ role, use, isFirst, isTransactional, leading, sinceMs }: Client, namesTopics: boolean): Bias {
   if (isTransactional && role !== 'real') return null
-  if (role !== null) return role === 'one' ? 'first' : 'last'
+  if (role === 'one') {
+    const reason = leading.reasonToMove(sinceMs)
+    return reason === null ? 'first' : reason === 'standby' ? 'first of equals' : null
+  }
+  if (role !== null) return 'last'
   if (use !== null || !namesTopics) return null
-  return isFirst ? 'last of zone' : 'first of zone'
+  return isFirst ? 'last of equals' : 'first of equals'
+}
+
+/** Whether Metadata would name another broker. False for the clients of a zone, whose stand-in this broker may be. */
+export function belongsElsewhere(call: Call, client: Client): boolean {
+  const asker = askerOf(call, client)
+  const [first] = candidatesOf(call.broker, asker, biasOf(client, true))
+  return asker.zone === null && first !== undefined && first.incarnation !== call.broker.engine.incarnation
 }
 
 /**
@@ -128,6 +153,7 @@ export function noteForwarded(request: unknown, call: Call, client: Client): voi
   client.role ??= 'one'
   const { transactionalId } = request as { transactionalId?: unknown }
   client.isTransactional ||= typeof transactionalId === 'string' && call.context.clientSoftware.name === ''
+  if (client.isTransactional) client.isInTransaction = OPENS_TRANSACTION[call.handler.api.name] ?? client.isInTransaction
   if (client.use !== 'forwarding') noteUse('forwarding', call, client)
 }
 
@@ -139,16 +165,17 @@ export function noteForwarded(request: unknown, call: Call, client: Client): voi
 function noteUse(use: 'beside' | 'forwarding', call: Call, client: Client): void {
   client.use = use
   if (client.hasOneAddress || call.context.clientSoftware.name !== '') return
-  const [{ broker }, asker] = [call, askerOf(call)]
+  const [{ broker }, asker] = [call, askerOf(call, client)]
   const here = broker.engine.incarnation
   const chosen = (): Incarnation | undefined => candidatesOf(broker, asker, null)[0]?.incarnation
   const isServing = ({ incarnation }: Candidate): boolean => broker.journal.state.incarnations.get(incarnation)?.status === 'serving'
   const before = chosen()
   if (use === 'beside') {
     // On a client's first connection, another broker may be named although this one ranks first (see `biasOf`). This broker then becomes
-    // the one node only when another one leaves.
+    // the one node only when another one leaves, or other brokers lead.
     const others = client.isFirst && before === here ? candidatesOf(broker, asker, null) : null
-    client.connection.staysHalfOpen = () => chosen() === here && others?.every(isServing) !== true
+    const { brokers } = client.leading
+    client.connection.staysHalfOpen = () => chosen() === here && (others?.every(isServing) !== true || client.leading.brokers !== brokers)
     return
   }
   // This broker may be the one node without ranking first. A transactional client also connects to the other listed brokers, whose next
@@ -157,17 +184,18 @@ function noteUse(use: 'beside' | 'forwarding', call: Call, client: Client): void
 }
 
 /**
- * Ranks the serving brokers: those of the client's zone first, then by rendezvous hash. So all brokers name the same one node, and few
- * clients move when brokers come and go.
+ * Ranks the serving brokers: those of the client's zone first, then those that lead something, then by rendezvous hash. So all brokers
+ * name the same one node, and few clients move when brokers come and go.
  */
-function candidatesOf({ leaders, journal, engine }: Broker, { endpoint, name, zone }: Asker, bias: Bias): Candidate[] {
+function candidatesOf({ leaders, journal, engine }: Broker, { endpoint, name, zone, leading }: Asker, bias: Bias): Candidate[] {
   if (endpoint.oneAddress !== undefined) return []
   const weightOf = ({ incarnation, node: { host, port, rack } }: Candidate): number => {
     const own = incarnation === engine.incarnation ? bias : null
-    if (own === 'first' || own === 'last') return own === 'first' ? Infinity : -1
-    const ofZone = zone !== null && rack === zone ? WEIGHT_MAX + 1 : 0
-    if (own !== null) return ofZone + (own === 'first of zone' ? WEIGHT_MAX : 0)
-    return ofZone + hash('sha256', `${name} ${host}:${port}`, 'buffer').readUIntBE(0, 6)
+    if (own === 'first') return Infinity
+    const tier = (zone !== null && rack === zone && own !== 'last' ? 2 : 0) + (leading.brokers.has(incarnation) ? 1 : 0)
+    const ofTier = tier * (WEIGHT_MAX + 1)
+    if (own !== null) return ofTier + (own === 'first of equals' ? WEIGHT_MAX : 0)
+    return ofTier + hash('sha256', `${name} ${host}:${port}`, 'buffer').readUIntBE(0, 6)
   }
   const serving = leaders.brokers().flatMap(live => {
     const { incarnation } = live
@@ -178,8 +206,8 @@ function candidatesOf({ leaders, journal, engine }: Broker, { endpoint, name, zo
   return serving.sort((a, b) => b.weight - a.weight)
 }
 
-function askerOf({ broker: { zones }, context }: Call): Asker {
-  return { endpoint: context.endpoint, name: nameOf(context), zone: zones.isRouting ? zones.ofClient(context) : null }
+function askerOf({ broker: { zones }, context }: Call, { leading }: Client): Asker {
+  return { endpoint: context.endpoint, name: nameOf(context), zone: zones.isRouting ? zones.ofClient(context) : null, leading }
 }
 
 /** What the connections of a client have in common. Several clients may have the same name. */

@@ -16,13 +16,14 @@ import { BackOff } from './back-off.ts'
 import type { Client } from './client.ts'
 import { notCoordinator } from './coordinator.ts'
 import { refusedFetch } from './fetch.ts'
+import { mustMove } from './moving.ts'
 import type { Call } from './stream.ts'
 
 /** A client without a request for this time is probably not about to send one. */
 const IDLE_MS = 1000
 /**
  * The idle time for group members and transactional clients. A member without partitions sends only a heartbeat every 5 s, and must get its
- * refusal. A kafkajs transaction fails if the connection closes during one of its steps, or if it knows no other broker at its end.
+ * refusal. A kafkajs transaction fails if the connection closes during one of its steps.
  */
 const LONG_IDLE_MS = 6000
 /**
@@ -33,6 +34,8 @@ const NEW_CLIENT_MS = 2000
 const RETURN_MS = 500
 /** The last part of the timeout of `finish`. It is reserved for clients that leave only when they cannot reconnect. */
 const LAST_MS = 3000
+/** A broker that leads everything keeps its clients until another one leads, but at most this long. They then need to move only once. */
+const SUCCESSOR_MS = 5000
 const CHECK_MS = 50
 const STEPS_OF_TRANSACTIONS = new Set(['AddPartitionsToTxn', 'AddOffsetsToTxn', 'TxnOffsetCommit'])
 
@@ -72,7 +75,8 @@ export class Parting {
    * forwarded.
    */
   answer(request: unknown, call: Call, client: Client): unknown {
-    if (!client.isSentAway && !this.isOn) return this.#remind(request, call, client)
+    if (!client.isSentAway && !this.isOn)
+      return mustMove(request, call, client) ? refusal(request, call) : this.#remind(request, call, client)
     const { handler, broker, context } = call
     const { name } = handler.api
     client.backOff?.saw(name)
@@ -88,10 +92,8 @@ export class Parting {
       context.closeConnection()
       return null
     }
-    // After these errors kafkajs asks for metadata, which names another broker, and for its coordinator.
-    if (name === 'Produce') return refusedProduce(request, call)
-    if (name === 'Fetch') return refusedFetch(request as FetchRequest)
-    return name === 'Heartbeat' ? notCoordinator(request, call) : undefined
+    const awaitsSuccessor = client.leading.isOnlyHere && broker.env.clock.monotonic() - this.#beganMs < SUCCESSOR_MS
+    return awaitsSuccessor ? undefined : refusal(request, call)
   }
 
   /** Resolves when the clients have left and their last requests are forwarded, or after `timeoutMs`. */
@@ -110,6 +112,7 @@ export class Parting {
   /**
    * kafkajs asks a random broker from its metadata for the coordinator, twice in each transaction, and refreshes that metadata only after a
    * Produce error. Without an error it would keep trying brokers that have gone. So it gets one refusal after each departure of a broker.
+   * It knows several brokers if an earlier release has listed them, or if it has sent records before its first transaction.
    */
   #remind(request: unknown, call: Call, client: Client): unknown {
     if (client.hasOneAddress || client.remindedMs >= this.#departureMs || call.handler.api.name !== 'Produce') return undefined
@@ -128,6 +131,8 @@ export class Parting {
         // A client that was sent away and stays silent without closing its side has nothing more to send.
         if (client.isSentAway && idleMs >= 2 * IDLE_MS) continue
         seenMs = clock.monotonic()
+        // kafkajs knows no other broker at which it could end its transaction.
+        if (client.isInTransaction && !client.hasOneAddress) continue
         const needsTime = client.isMember || (client.isTransactional && client.use === 'forwarding')
         if (client.usesNoAcks || idleMs >= (needsTime ? LONG_IDLE_MS : IDLE_MS)) client.sendAway()
       }
@@ -146,6 +151,14 @@ export class Parting {
  */
 function isRepeated(api: string, { clientSoftware }: RequestContext): boolean {
   return api === 'Produce' || api === 'Fetch' || (clientSoftware.name !== '' && STEPS_OF_TRANSACTIONS.has(api))
+}
+
+/** After these errors kafkajs asks for metadata, which names another broker, and for its coordinator. Undefined for other requests. */
+function refusal(request: unknown, call: Call): unknown {
+  const { name } = call.handler.api
+  if (name === 'Produce') return refusedProduce(request, call)
+  if (name === 'Fetch') return refusedFetch(request as FetchRequest)
+  return name === 'Heartbeat' ? notCoordinator(request, call) : undefined
 }
 
 function refusedProduce(request: unknown, { handler, broker, context }: Call): unknown {

@@ -31,6 +31,7 @@ import { packageVersion } from '../config/package-version.ts'
 import { noProviders } from '../cost/providers.ts'
 import type { Providers } from '../cost/providers.ts'
 import { checkFolderSync } from '../doctor/store.ts'
+import { frontsMark } from '../front/leading.ts'
 import type { Logger } from '../logging/logging.ts'
 import { watchCostGauges } from '../metrics/cost-gauges.ts'
 import type { Metrics } from '../metrics/metrics.ts'
@@ -182,6 +183,7 @@ export async function openStorage(
     const registry = config['schema.registry.url'].replace(/\/+$/, '')
     // `store` includes the host name, because the same path on another machine may be a copy of the volume.
     const host = {
+      ...frontsMark,
       host: hostname(),
       pid: String(process.pid),
       store: `${store.url} at ${store.endpoint ?? hostname()}`,

@@ -89,7 +89,7 @@ test('overlapping calls of transactions go on when brokers join, and the first c
       }),
     )
   for (let n = 0; n < 2; n++) await commit([topic.name])
-  for (const id of [2, 3]) await cluster.add(id)
+  for (const id of [2, 3]) await cluster.createTopic(`at-${id}`, await cluster.add(id))
   // A new topic makes kafkajs ask for metadata.
   for (const name of later) await commit([topic.name, topic.name, topic.name, name])
   assert.equal((await valuesOf(topic)).filter(value => value === 'x').length, 11 * producers.length)

@@ -123,6 +123,7 @@ for (const end of ['stops', 'crashes'])
     const door = await startBalancer(() => targets)
     t.after(() => door.close())
     targets.push(await cluster.add(1, { '--advertise': door.address }))
+    await topicAt(cluster, targets[0]!)
     const [upsets, read, nodes]: [string[], string[], Set<string>] = [[], [], new Set()]
     // One that has no partition notices only a stop.
     const consumers = await Promise.all(
@@ -183,14 +184,10 @@ test('a transaction goes on when a broker that has returned becomes the one node
   const transaction = await producer.transaction()
   const sent: string[] = []
   const send = () => transaction.send({ topic: topic.name, messages: [{ value: `value-${sent.push(`value-${sent.length}`) - 1}` }] })
-  // The news may come from either broker. kafkajs connects to the other one when it looks for a coordinator.
-  await eventually('a connection beside the one node', async () => {
-    await send()
-    await transaction.sendOffsets({ consumerGroupId: 'g', topics: [{ topic: topic.name, partitions: [{ partition: 0, offset: '0' }] }] })
-    return !newest.get(beside.address)!.writableEnded
-  })
+  await send()
+  await transaction.sendOffsets({ consumerGroupId: 'g', topics: [{ topic: topic.name, partitions: [{ partition: 0, offset: '0' }] }] })
   errors.length = 0
-  await cluster.add(2, { '--listen': away!.address })
+  await topicAt(cluster, await cluster.add(2, { '--listen': away!.address }))
   await eventually('the returned broker serves', () => isSentTo(away!, beside, clientId))
   const toStandIn = newest.get(standIn.address)!
   const keepSending = async (): Promise<void> => {
@@ -206,7 +203,7 @@ test('a transaction goes on when a broker that has returned becomes the one node
 })
 
 test('a transaction that knows only its one node commits after a pause in which that broker stops', async t => {
-  const { cluster, topics, kafka, connect, valuesOf } = await scene(t, false, 2)
+  const { cluster, topics, kafka, connect, valuesOf } = await scene(t, false, 2, { '--shutdown-timeout-ms': '120000' })
   const [staying, leaving] = cluster.brokers
   const topic = topics[0]!
   const producer = await connect(kafka('app', { brokers: [staying!.address] }).producer({ transactionalId: 'app', createPartitioner }))
@@ -215,7 +212,7 @@ test('a transaction that knows only its one node commits after a pause in which 
   const transaction = await producer.transaction()
   await transaction.send({ topic: topic.name, messages: [{ value: 'value-1' }] })
   const stopped = leaving!.stop()
-  await Promise.race([stopped, new Promise(resolve => setTimeout(resolve, 2500))])
+  await Promise.race([stopped, new Promise(resolve => setTimeout(resolve, 8000))])
   await transaction.commit()
   await stopped
   assert.deepEqual(

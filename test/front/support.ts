@@ -46,9 +46,15 @@ export function holdWrites(t: TestContext, { store }: ClusterBroker): () => void
   return release
 }
 
-/** Gives each connection to the next of the brokers that `targets` returns. `cut` closes all, as the end of a process does. */
-export async function startBalancer(targets: () => readonly ClusterBroker[]): Promise<{ address: string; close(): void; cut(): void }> {
+/**
+ * Gives each connection to the next of the brokers that `targets` returns. `cut` closes all, as the end of a process does. After `freeze`
+ * it accepts connections and passes nothing on, like a process that hangs.
+ */
+export async function startBalancer(
+  targets: () => readonly ClusterBroker[],
+): Promise<{ address: string; close(): void; cut(): void; freeze(): void }> {
   let turn = 0
+  let isFrozen = false
   const sockets: Socket[] = []
   const server = createServer({ noDelay: true, allowHalfOpen: true }, near => {
     const far = new Socket({ allowHalfOpen: true }).setNoDelay()
@@ -57,7 +63,7 @@ export async function startBalancer(targets: () => readonly ClusterBroker[]): Pr
     sockets.push(near, far)
     // Peers connect to an advertised address before the start of its broker has resolved.
     void eventually('a broker behind the balancer', () => near.destroyed || targets().length > 0).then(() => {
-      if (near.destroyed) return
+      if (near.destroyed || isFrozen) return
       const brokers = targets()
       far.connect(brokers[turn++ % brokers.length]!.addresses.endpoints[0]!.address.port, '127.0.0.1')
       near.pipe(far).pipe(near)
@@ -68,5 +74,9 @@ export async function startBalancer(targets: () => readonly ClusterBroker[]): Pr
     address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
     close: () => void server.close(),
     cut: () => sockets.forEach(socket => socket.destroy()),
+    freeze() {
+      isFrozen = true
+      for (const socket of sockets) socket.unpipe()
+    },
   }
 }

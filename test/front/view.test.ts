@@ -29,6 +29,8 @@ const cluster = await TestCluster.start(3, {
 after(() => cluster.stop())
 const { brokers } = cluster
 const topic = await topicAt(cluster, brokers[1]!, 2)
+// Only a broker that leads something becomes the node of kafkajs.
+await topicAt(cluster, brokers[2]!)
 const portOf = (id: number, listener = 0): number => brokers[id]!.addresses.endpoints[listener]!.address.port
 
 async function at(t: test.TestContext, id: number, listener: number, clientId = 'raw'): Promise<RawClient> {
@@ -156,23 +158,17 @@ async function staysHalfOpen(t: test.TestContext, client: RawClient, id: number)
   return client.isOpen
 }
 
-test('a broker that a transaction has asked for its coordinator stays listed beside the one node', async t => {
+test('a broker that a transaction has asked for its coordinator lists only the one node', async t => {
   const beside = await at(t, 1, 0, await idAtHome(t, 'asking'))
   await beside.send(FindCoordinator, 2, { key: 'x', keyType: 1 })
-  assert.deepEqual(await nodesOf(beside), [
-    [1000, portOf(0)],
-    [1, portOf(1)],
-  ])
+  assert.deepEqual(await nodesOf(beside), [[1000, portOf(0)]])
 })
 
 test('a broker that has served a transaction names the same node as the others, and stays half open', async t => {
   const late = await at(t, 1, 0, await idAtHome(t, 'late'))
   await late.send(EndTxn, 1, { transactionalId: 'x', producerId: 0, producerEpoch: 0, committed: false })
   await produce(late, topic, batchOf(['a']), { version: 7, transactionalId: 'x' })
-  assert.deepEqual(await nodesOf(late), [
-    [1000, portOf(0)],
-    [2, portOf(2)],
-  ])
+  assert.deepEqual(await nodesOf(late), [[1000, portOf(0)]])
   assert.ok(await staysHalfOpen(t, late, 1))
 })
 
@@ -203,6 +199,8 @@ test('a single broker shows itself to kafkajs, and keeps its role for each conne
   const [early, idle] = [await first.connect(), await first.connect()]
   for (const client of [early, idle]) assert.deepEqual(await nodes(client), [`0 at ${first.address}`])
   const second = await own.add(1)
+  assert.deepEqual(await nodes(early), [`0 at ${first.address}`])
+  await topicAt(own, second)
   assert.equal((await early.send(FindCoordinator, 2, { key: 'g' })).nodeId, 0)
   assert.deepEqual(await nodes(early), [`1000 at ${second.address}`, `0 at ${first.address}`])
   early.close()
