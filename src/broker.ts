@@ -192,7 +192,8 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   member.serves({
     idleMs: () => server.clientsIdleMs,
     sendAway: () => front.parting.begin(),
-    rejoin: () => fatal.resolve(new NetworkHealedError()),
+    rejoin: cuts => fatal.resolve(new NetworkHealedError(cuts)),
+    earlierCuts: parts.earlierCuts ?? 0,
   })
   const derived = new DerivedTopics({ broker, dispatcher })
   watchClusterGauges(metrics, engine, journal)

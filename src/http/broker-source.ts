@@ -147,7 +147,7 @@ export function brokerSource({ store, clock, troubles, state, unserved, started 
         return `the object store takes no writes: ${refusal.error.message}`
       if (engine.oldestInflightMs > LANE_STUCK_MS) return 'the object store does not take writes'
       if (started.member?.isCutOff === true) return 'cut off from the object store: other brokers may have taken over'
-      if (started.member?.isWithdrawn === true) return 'cut off from other brokers: it joins again a minute after the network has healed'
+      if (started.member?.isWithdrawn === true) return 'cut off from other brokers: it joins again when the network has healed'
       if (started.member?.isAwaited === true) return 'no other broker has reached this one at its advertised address yet'
       return null
     },

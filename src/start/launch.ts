@@ -60,6 +60,8 @@ interface Settings extends LoadedConfig {
   readonly providers: Providers
   /** The size of the smallest segment that the store has refused, in an earlier incarnation of this broker. */
   readonly refusedSegmentBytes?: number
+  /** The `cuts` of the last NetworkHealedError of this process. */
+  readonly earlierCuts?: number
 }
 
 interface Started {
@@ -150,6 +152,7 @@ export class LaunchedBroker {
       return { error: mayGoOn ? null : end, isInTime }
     }
     if (end === 'writable') this.#roomBytes *= 2
+    if (end instanceof NetworkHealedError) this.#settings = { ...this.#settings, earlierCuts: end.cuts }
     if (end instanceof SegmentRefusedError)
       this.#settings = { ...this.#settings, refusedSegmentBytes: Math.min(end.bytes, this.#settings.refusedSegmentBytes ?? Infinity) }
     this.#started = null
@@ -250,7 +253,7 @@ async function rejoin(settings: Settings, host: Host, { reason, pauses, check, s
  * port is opened.
  */
 async function open(settings: Settings, host: Host, beforeStart?: (store: ObjectStore) => Promise<void>): Promise<Started> {
-  const { config, origins, providers, refusedSegmentBytes = Infinity } = settings
+  const { config, origins, providers, refusedSegmentBytes = Infinity, earlierCuts = 0 } = settings
   const { log, hasProcessMetrics, beforeJoin } = host
   const onWait = (err: unknown): void => log.warn({ err }, 'the start waits for credentials for the store')
   const store = await openStoreAtStart(config.store, realEnv, storeOptions(config), onWait)
@@ -260,6 +263,7 @@ async function open(settings: Settings, host: Host, beforeStart?: (store: Object
       origins,
       providers,
       refusedSegmentBytes,
+      earlierCuts,
       env: realEnv,
       log,
       store,

@@ -35,9 +35,12 @@ export class FoundSilentError extends Error {
 /** The broker has withdrawn because the network was cut, and that has healed. Only a new incarnation can get topics again. */
 export class NetworkHealedError extends Error {
   override readonly name = 'NetworkHealedError'
+  /** The number of cuts in close succession, including this one. */
+  readonly cuts: number
 
-  constructor() {
+  constructor(cuts: number) {
     super('joining the cluster again after a cut of the network')
+    this.cuts = cuts
   }
 }
 

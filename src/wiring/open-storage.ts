@@ -58,6 +58,8 @@ export interface BrokerParts {
   readonly refusal?: StoreError
   /** The size of the smallest segment that the store has refused to an earlier incarnation of this process. */
   readonly refusedSegmentBytes?: number
+  /** The `cuts` of the last NetworkHealedError of this process. */
+  readonly earlierCuts?: number
   /** Tests the store while the journal is read. Nothing else is written until it resolves. If it rejects, the start fails. */
   readonly probe?: () => Promise<void>
 }

@@ -21,8 +21,10 @@ export interface ClientSide {
   idleMs(): number
   /** The broker has withdrawn, and must send its clients to the others. */
   sendAway(): void
-  /** The broker must stop, and join again. */
-  rejoin(): void
+  /** The broker must stop, and join again with this number as its `earlierCuts`. */
+  rejoin(cuts: number): void
+  /** The number of cuts in close succession that earlier incarnations of this process have had. */
+  readonly earlierCuts: number
 }
 
 export interface WithdrawalConfig extends MemberContext {
@@ -35,9 +37,12 @@ interface Side extends Hearing {
   readonly incarnation: Incarnation
 }
 
-/** A broker joins again when it has heard all serving peers for so long. */
-const HEALED_PULSES = 60
-/** Or when it has reached them for so long, because its own name may resolve only while it is ready. */
+/** A broker joins again when it has heard all serving peers for so long. Each earlier cut multiplies that time. */
+const HEALED_PULSES = 15
+const RELAPSE_FACTOR = 4
+/** Earlier cuts do not count when a broker has served for so long. */
+const CALM_MS = 900_000
+/** A broker also joins again when it has only reached them for so long, because its own name may resolve only while it is ready. */
 const REACHING_PULSES = 600
 /** A heartbeat that has not changed for so many of its intervals may be that of a dead broker. */
 const FRESH_INTERVALS = 1.5
@@ -46,11 +51,14 @@ export class Withdrawal {
   readonly #deps: WithdrawalConfig
   readonly #appending = new SingleFlight()
   #stage: 'serving' | 'proposed' | 'withdrawn' | 'returning' = 'serving'
+  readonly #startedMs: number
+  #earlierCuts = 0
   #healedPulses = 0
   #reachingPulses = 0
 
   constructor(deps: WithdrawalConfig) {
     this.#deps = deps
+    this.#startedMs = deps.env.clock.monotonic()
   }
 
   /** False while no other broker serves: this one then leads and serves again. */
@@ -96,9 +104,10 @@ export class Withdrawal {
 
   /** An append that has failed may still take effect. */
   #noteEntry(): void {
-    const { journal, incarnation, cuts, clients, observer } = this.#deps
+    const { env, journal, incarnation, cuts, clients, observer } = this.#deps
     if (this.#stage !== 'proposed' || journal.state.incarnations.get(incarnation)?.status !== 'draining') return
     this.#stage = 'withdrawn'
+    if (env.clock.monotonic() - this.#startedMs < CALM_MS) this.#earlierCuts = clients()?.earlierCuts ?? 0
     observer.warn('this broker is cut off from other brokers, and gives up its topics and clients until the network has healed', {
       nodeIds: cuts.peers.map(({ brokerId }) => brokerId),
     })
@@ -107,15 +116,16 @@ export class Withdrawal {
 
   #checkHealing(): void {
     const { journal, incarnation, cuts, lifelines, clients, observer } = this.#deps
-    const peers = servingPeers(journal.state, incarnation).map(peer => peer.incarnation)
-    const reachesAll = peers.length > 0 && peers.every(peer => lifelines.reaches(peer))
+    const relevant = hasSuccessor(journal.state, incarnation) ? servingPeers : peersOf
+    const peers = relevant(journal.state, incarnation).map(peer => peer.incarnation)
+    const reachesAll = peers.every(peer => lifelines.reaches(peer))
     const hearsAll = reachesAll && peers.every(peer => cuts.contactWith(peer)?.isHeard !== false)
     this.#reachingPulses = reachesAll ? this.#reachingPulses + 1 : 0
     this.#healedPulses = hearsAll ? this.#healedPulses + 1 : 0
-    if (this.#healedPulses < HEALED_PULSES && this.#reachingPulses < REACHING_PULSES) return
+    if (this.#healedPulses < HEALED_PULSES * RELAPSE_FACTOR ** this.#earlierCuts && this.#reachingPulses < REACHING_PULSES) return
     this.#stage = 'returning'
     observer.info('this broker reaches the others again, and joins the cluster anew', {})
-    clients()?.rejoin()
+    clients()?.rejoin(this.#earlierCuts + 1)
   }
 }
 

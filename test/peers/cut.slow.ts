@@ -49,7 +49,8 @@ test(
     const cluster = await TestCluster.start(0)
     const firewall = { isCut: false }
     const producers = []
-    t.after(() => Promise.all(producers.map(producer => producer.disconnect())).finally(() => cluster.stop()))
+    t.after(() => Promise.all(producers.map(producer => producer.disconnect())))
+    t.after(() => cluster.stop())
     const brokers = [await addBehind(t, cluster, 0, firewall), await addBehind(t, cluster, 1, firewall)]
     const shows = async (line: string): Promise<boolean> =>
       (await Promise.all(cluster.brokers.map(broker => get(broker, '/metrics')))).every(text => text.includes(`\n${line}\n`))

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { liveIncarnations } from '../../../storage/journal/cluster-state.ts'
 import type { Route } from '../../simulation/cluster/lifelines.ts'
-import { away, clusterTest, lowCost } from './support.ts'
-import type { Members, TestNode } from './support.ts'
+import { TestNode, away, clusterTest, lowCost } from './support.ts'
+import type { Members } from './support.ts'
 
 const idOf = ({ broker }: TestNode): number => broker.engine.incarnation
 const around =
@@ -53,7 +53,7 @@ for (const [fault, begin] of Object.entries(faults))
       for (const id of topics) assert.equal(cluster.leaderOf(id)!.broker.log(id).highWatermark, 2)
       assert.deepEqual(await cluster.liveIds(), [0, 1, 2])
       cluster.network.heal()
-      assert.ok((await cluster.until(() => node.asked.includes('rejoin'), 72_000)) >= 59_000)
+      assert.ok((await cluster.until(() => node.asked.includes('rejoin'), 25_000)) >= 14_000)
       assert.deepEqual(node.host.routes!.slice(-4), ['store', 'store', 'direct', 'direct'])
     })
 
@@ -64,8 +64,8 @@ clusterTest('of two brokers, the one that leads less withdraws, and takes over w
   await withdraws(cluster, standby)
   leader.kill()
   assert.ok((await cluster.produce(topics)) < 12_000)
-  await cluster.pass(90_000)
   assert.deepEqual([standby.member.isWithdrawn, standby.asked], [false, ['send away']])
+  await cluster.until(() => standby.asked.includes('rejoin'), 20_000)
 })
 
 clusterTest('of two brokers, one that has lost its clients withdraws, although it leads all', async cluster => {
@@ -99,7 +99,7 @@ clusterTest(
     assert.ok(serving.length >= Math.max(1, nodes.length - dropped.size))
     for (const a of serving) for (const b of serving) assert.ok(!dropped.has(`${idOf(a)} ${idOf(b)}`))
     await cluster.produce(topics)
-    for (const id of topics) assert.ok(serving.includes(cluster.leaderOf(id)!))
+    for (const id of topics) assert.ok(serving.includes(cluster.leaderOf(id)))
   },
   12,
 )
@@ -122,9 +122,28 @@ clusterTest('a broker does not join again while the network flaps', async cluste
     cluster.network.drop(around(a))
     await cluster.pass(downMs)
     cluster.network.heal()
-    await cluster.pass(40_000)
+    await cluster.pass(10_000)
   }
   assert.deepEqual([a.asked, await servingIds(cluster)], [['send away'], [1, 2]])
+})
+
+clusterTest('it waits longer after each cut, until it has served for a while', async cluster => {
+  await cluster.start(2)
+  let earlierCuts = 0
+  for (const [calmMs, waitMs] of [
+    [10_000, 15_000],
+    [10_000, 60_000],
+    [900_000, 15_000],
+  ]) {
+    const node = await cluster.add(2, {}, Object.assign(new TestNode(), { earlierCuts }))
+    await cluster.pass(calmMs)
+    cluster.network.drop(around(node))
+    await cluster.until(() => node.member.isWithdrawn)
+    cluster.network.heal()
+    assert.ok((await cluster.until(() => node.asked.includes('rejoin'), waitMs + 10_000)) >= waitMs - 1000)
+    earlierCuts = node.earlierCuts
+    await node.stop()
+  }
 })
 
 clusterTest('a broker whose name resolves only while it is ready joins again after ten minutes', async cluster => {

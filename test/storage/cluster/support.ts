@@ -39,6 +39,7 @@ export class TestNode {
   paused: Promise<void> | null = null
 
   hasClients = false
+  earlierCuts = 0
   /** What its member has asked of the part that faces clients. */
   readonly asked: string[] = []
 
@@ -154,7 +155,11 @@ export class Members {
         node.member.serves({
           idleMs: () => (node.hasClients ? 0 : Infinity),
           sendAway: () => void node.asked.push('send away'),
-          rejoin: () => void node.asked.push('rejoin'),
+          rejoin: cuts => {
+            node.asked.push('rejoin')
+            node.earlierCuts = cuts
+          },
+          earlierCuts: node.earlierCuts,
         })
         return node.member.join({ ...deps, registration }, {})
       },
