@@ -66,7 +66,7 @@ export class Cuts {
   readonly #alarm: Alarm
   #contacts = new Map<Incarnation, Contact>()
   #hearing: Hearing | null = null
-  #isAlone = true
+  #isResting = true
 
   constructor(deps: CutsConfig) {
     this.#deps = deps
@@ -96,7 +96,7 @@ export class Cuts {
     const peers = listeningPeers(journal.state, incarnation).filter(({ host }) => host['pulses'] === pulsesMark.pulses)
     this.#contacts = new Map(peers.map(peer => [peer.incarnation, before.get(peer.incarnation) ?? new Contact(peer)]))
     for (const peer of peers) this.#contacts.get(peer.incarnation)!.peer = peer
-    if (this.#isAlone) this.#alarm.ring()
+    if (this.#isResting) this.#alarm.ring()
   }
 
   /** Runs until the signal aborts. It never waits for the store, and makes no request while all peers are heard. */
@@ -111,8 +111,10 @@ export class Cuts {
       if (contacts.every(({ isHeard }) => isHeard)) for (const contact of contacts) contact.read = null
       for (const contact of this.#dueReads(contacts)) void contact.reading.run(() => this.#read(contact))
       onPulse()
-      this.#isAlone = listeningPeers(journal.state, incarnation).length === 0
-      await this.#alarm.wait(this.#isAlone ? Infinity : PULSE_MS)
+      // A broker that has withdrawn counts the pulses until its return, also without peers.
+      const { state } = journal
+      this.#isResting = listeningPeers(state, incarnation).length === 0 && state.incarnations.get(incarnation)?.status !== 'draining'
+      await this.#alarm.wait(this.#isResting ? Infinity : PULSE_MS)
     }
   }
 
