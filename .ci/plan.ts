@@ -2,7 +2,7 @@
 import type { Mode, Stage, Suite } from './stages.ts'
 
 /** What the plan of a turn may take, by the figures of its stages. A test checks it: a run drops no stage, however late it is. */
-export const PLAN_SECONDS = 42 * 60
+export const PLAN_SECONDS = 44 * 60
 /** Each long stage runs once in this many successive turns. */
 export const ROUNDS = 10
 /** How many shared suites run at a time. Most of them wait for a part of their time, so three fill two cores. */

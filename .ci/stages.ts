@@ -54,6 +54,7 @@ const thirds = (name: string, seconds: number, files: readonly string[]): Stage[
 const robustness = (...parts: string[]): string => `node test/robustness/slow/main.ts '${parts.join("' '")}'`
 const failover = (faults: string, ...flags: string[]): string =>
   ['node test/failover/main.ts --fault-seconds 20', ...flags, `--only '${faults}'`].join(' ')
+const reference = (scenes: string): string => `node test/reference/main.ts --only '${scenes}'`
 const living = (cases: string): string => `node test/living/main.ts --only '${cases}'`
 const databases = ['mysql', 'postgresql', 'mariadb']
 const equality = (database: string, ...flags: string[]): string =>
@@ -328,6 +329,18 @@ export const suites: readonly Suite[] = [
     more: [
       stage('helm-upgrades', 230, 'test/helm/upgrades.sh'),
       stage('monitoring', 120, `BAYOU_TEST_HELM=$(test/helm/helm.sh) ${tests(...matching('test/monitoring/*.slow.ts'))}`),
+    ],
+  },
+  {
+    name: 'reference',
+    mode: 'shared',
+    always: [stage('reference-short', 120, reference('gateway-forgets|rolling-restart'))],
+    more: [
+      stage('reference-kills', 240, reference('^kill-')),
+      stage('reference-machines', 240, reference('machine-vanishes|^standby-')),
+      stage('reference-apart', 120, reference('brokers-apart')),
+      stage('reference-store', 220, reference('^minio-|store-outage')),
+      stage('reference-load', 180, reference('^saturated-|overload')),
     ],
   },
   {

@@ -8,6 +8,7 @@ import { everything } from '../../.ci/plan.ts'
 import { notInCi, root, suites } from '../../.ci/stages.ts'
 import { bayouFaults, processFaults } from '../failover/faults.ts'
 import { cases, isAppendVariant } from '../living/cases.ts'
+import { scenes } from '../reference/scenes.ts'
 import { isSystematic, modes } from '../simulation/runs.ts'
 
 const read = (file: string): string => readFileSync(join(root, file), 'utf8')
@@ -63,6 +64,14 @@ test('faults', () => {
   const patterns = patternsOf('test/failover/main.ts')
   assertCovered(
     [...processFaults, ...bayouFaults].map(({ name }) => name),
+    name => patterns.some(pattern => pattern.test(name)),
+  )
+})
+
+test('scenes of the reference deployment', () => {
+  const patterns = patternsOf('test/reference/main.ts')
+  assertCovered(
+    scenes.map(({ name }) => name),
     name => patterns.some(pattern => pattern.test(name)),
   )
 })

@@ -34,7 +34,12 @@ export interface Container {
   })[]
   readonly volumeMounts: readonly (Named & { readonly mountPath: string })[]
   readonly securityContext: Readonly<Record<string, unknown>>
-  readonly [probe: `${string}Probe`]: { readonly httpGet: { readonly path: string; readonly port: string; readonly scheme?: string } }
+  readonly [probe: `${string}Probe`]: {
+    readonly httpGet: { readonly path: string; readonly port: string; readonly scheme?: string }
+    readonly periodSeconds: number
+    readonly timeoutSeconds: number
+    readonly failureThreshold: number
+  }
 }
 interface Manifest {
   readonly kind: string
@@ -49,7 +54,13 @@ interface Manifest {
     readonly trafficDistribution?: string
     readonly selector: Readonly<Record<string, unknown>> & { readonly matchLabels?: Readonly<Record<string, string>> }
     readonly ports: readonly (Named & { readonly port: number; readonly targetPort: string; readonly nodePort?: number })[]
-    readonly endpoints: readonly { readonly port: string; readonly scheme?: string }[]
+    readonly endpoints: readonly {
+      readonly port: string
+      readonly path: string
+      readonly scheme?: string
+      readonly interval: string
+      readonly scrapeTimeout: string
+    }[]
     readonly ingress: readonly { readonly ports: readonly { readonly port: string }[]; readonly from?: readonly object[] }[]
     readonly podSelector: { readonly matchLabels: Readonly<Record<string, string>> }
     readonly minAvailable?: number
@@ -62,7 +73,7 @@ interface Manifest {
         readonly terminationGracePeriodSeconds: number
         readonly securityContext: Readonly<Record<string, unknown>>
         readonly containers: readonly [Container]
-        readonly volumes: readonly (Named & { readonly configMap?: Named })[]
+        readonly volumes: readonly (Named & { readonly configMap?: Named; readonly secret?: { readonly secretName: string } })[]
       }
     }
   }

@@ -1,0 +1,208 @@
+/** The faults. Each scene gets a new deployment, in which all clients are at work. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Deployment } from './deployment.ts'
+import type { Heal } from './network.ts'
+import { PlainWriter } from './plain-writer.ts'
+import type { Pod } from './pod.ts'
+import { noErrors, pauseAtMost, pauseNear, pauseNearStore, spreadsSoon } from './targets.ts'
+import type { Target } from './targets.ts'
+import { holdsWithin, nextBeat, note } from './time.ts'
+import { LEDGERS, bulk, group, numbered, producers, wide } from './workloads.ts'
+import type { Client } from './workloads.ts'
+
+export interface Measures {
+  readonly storePauseSeconds?: number
+  /** Absent if the cluster stayed packed. */
+  readonly spreadSeconds?: number
+}
+
+export interface Cast {
+  /** The broker that leads the most partitions. */
+  readonly leader: Pod
+  /** Of the other brokers, the one with the most connections of kafkajs. */
+  readonly other: Pod
+}
+
+export interface Scene {
+  readonly name: string
+  readonly about: string
+  /** The scene begins when one broker leads all topics. Otherwise each broker must lead some. */
+  readonly isPacked?: boolean
+  /** For helm's `--set`. */
+  readonly values?: readonly string[]
+  /** Besides the usual ones. */
+  readonly clients?: readonly Client[]
+  /** Its pauses are so short that the start of another deployment would distort them. */
+  readonly isAlone?: boolean
+  readonly targets: readonly Target[]
+  /** Makes the fault and ends it. */
+  play(deployment: Deployment, cast: Cast): Promise<Measures | void>
+}
+
+/** Longer than any target, and than the request timeout of any client. */
+const FAULT_SECONDS_MAX = 70
+const STARVED_CORES = 0.15
+const UPLINK_BYTES_PER_SECOND = 1_000_000
+const BULK = numbered('bulk', 6)
+/** On MinIO the default profile is `low-latency`, which does not pack. */
+const packed = { isPacked: true, values: ['config.profile=balanced'] }
+const spread = { values: [...packed.values, 'config.auto\\.leader\\.rebalance\\.enable=false'] }
+
+/** Lets a fault last for at least this long, and then until all clients go on in spite of it. */
+async function endure({ applications }: Deployment, seconds: number, ...heals: Heal[]): Promise<void> {
+  await sleep(seconds * 1000)
+  await applications.catchUp(FAULT_SECONDS_MAX - seconds)
+  for (const heal of heals) heal()
+}
+
+function kills(suffix: string, cores: number | null): Scene[] {
+  const play: Scene['play'] = async (deployment, { leader }) => {
+    const heals = cores === null ? [] : deployment.brokers.pods.filter(pod => pod !== leader).map(pod => pod.limitCpu(cores))
+    await leader.kill()
+    await endure(deployment, 2, ...heals)
+    await leader.start()
+  }
+  const about = `kill -9 of a leader, with 48 topics and 15 groups${cores === null ? '' : `; the others have ${cores} cores each`}`
+  const common = { about, clients: wide, isAlone: cores === null, play }
+  return [
+    { ...common, ...spread, name: `kill-spread${suffix}`, targets: [] },
+    { ...common, ...packed, name: `kill-packed${suffix}`, targets: [pauseNear(`kill-spread${suffix}`)] },
+  ]
+}
+
+function saturation(resource: string, limit: (pod: Pod) => Heal, load: Client): Scene {
+  return {
+    ...packed,
+    name: `saturated-${resource}`,
+    about: `a packed leader gets more than its ${resource} can take`,
+    targets: [spreadsSoon],
+    async play({ brokers, applications }) {
+      await brokers.createTopics(load.topics)
+      const heals = brokers.pods.map(limit)
+      await applications.start([load])
+      const beganMs = performance.now()
+      const isSpread = await holdsWithin(40, async () => (await brokers.leadersOf(load.topics)).length > 1)
+      for (const heal of heals) heal()
+      return isSpread ? { spreadSeconds: (performance.now() - beganMs) / 1000 } : {}
+    },
+  }
+}
+
+function storeFault(name: string, about: string, fault: (deployment: Deployment) => Promise<void>): Scene {
+  return {
+    name,
+    about,
+    targets: [pauseNearStore],
+    async play(deployment) {
+      const writer = new PlainWriter(deployment.store)
+      await fault(deployment)
+      return { storePauseSeconds: writer.stop() }
+    },
+  }
+}
+
+/** The longest come first, so that a run of several at a time ends soon. */
+export const scenes: readonly Scene[] = [
+  {
+    name: 'machine-vanishes',
+    about: "a broker's machine vanishes without a word",
+    targets: [pauseAtMost(40)],
+    async play(deployment, { leader }) {
+      const heal = deployment.network.cut([leader.host])
+      await leader.powerOff()
+      await endure(deployment, 10, heal)
+      await leader.start()
+    },
+  },
+  {
+    ...packed,
+    name: 'standby-freezes',
+    about: 'a standby freezes, with 16 more clients of kafkajs',
+    clients: numbered('app', 8).flatMap(name => [
+      ...producers(1, 'kafkajs', 'plain', ['apps'], name),
+      ...group(1, 'kafkajs', ['apps'], name),
+    ]),
+    targets: [pauseAtMost(40)],
+    play: (deployment, { other }) => endure(deployment, 15, other.freeze()),
+  },
+  {
+    name: 'brokers-apart',
+    about: 'one broker reaches the store and the clients, but no other broker',
+    targets: [noErrors, pauseAtMost(20)],
+    play: (deployment, { leader }) => endure(deployment, 30, deployment.network.cut([leader.host], deployment.brokers.hosts)),
+  },
+  storeFault('minio-vanishes', 'the MinIO host with the most connections of brokers vanishes', async deployment => {
+    const { network, store, brokers } = deployment
+    const connections = brokers.hosts.map(host => host.sh('ss -Htn')).join('')
+    const [host] = store.hosts.slice(0, -1).sort((a, b) => connections.split(`${b.ip}:`).length - connections.split(`${a.ip}:`).length)
+    note(`${host!.name} vanishes`)
+    await endure(deployment, 10, network.cut([host!]))
+  }),
+  storeFault('minio-restarts', 'two of the four MinIO servers are killed, and start again after 20 s', async deployment => {
+    const { store } = deployment
+    const two = store.hosts.slice(0, 2)
+    await Promise.all(two.map(host => store.killServer(host)))
+    await sleep(20_000)
+    for (const host of two) store.startServer(host)
+    await endure(deployment, 0)
+  }),
+  saturation('network', ({ host }) => host.limitUplink(UPLINK_BYTES_PER_SECOND), bulk(BULK, 60, 20_000)),
+  saturation('cpu', pod => pod.limitCpu(0.1), bulk(BULK, 1000, 1000)),
+  ...kills('-starved', STARVED_CORES),
+  {
+    name: 'store-outage',
+    about: 'the store refuses the brokers for 22 s, while a producer without idempotence sends 200 records a second',
+    targets: [pauseAtMost(32)],
+    async play({ network, brokers, store, applications }) {
+      await brokers.createTopics(['ordered'])
+      await applications.start([bulk(['ordered'], 200, 1000)])
+      await applications.catchUp(FAULT_SECONDS_MAX)
+      await nextBeat()
+      const heal = network.refuse(brokers.hosts, store.hosts)
+      await sleep(22_000)
+      heal()
+    },
+  },
+  {
+    name: 'overload',
+    about: 'for 20 s, producers send twice what the uplinks of all brokers carry',
+    targets: [noErrors],
+    async play({ brokers, applications }) {
+      await brokers.createTopics(BULK)
+      const heals = brokers.hosts.map(host => host.limitUplink(UPLINK_BYTES_PER_SECOND / 2))
+      await applications.start([bulk(BULK, 30, 100_000)])
+      await sleep(20_000)
+      for (const heal of heals) heal()
+    },
+  },
+  {
+    name: 'rolling-restart',
+    about: 'each pod is drained, stopped and started',
+    targets: [noErrors],
+    play: ({ brokers }) => brokers.rollOut(),
+  },
+  {
+    name: 'gateway-forgets',
+    about: 'a gateway forgets the connections of the brokers to the store',
+    targets: [pauseAtMost(4)],
+    async play(deployment) {
+      deployment.network.forget(deployment.brokers.hosts, deployment.store.hosts)
+      await endure(deployment, 12)
+    },
+  },
+  {
+    ...packed,
+    name: 'standby-dies',
+    about: 'a broker that leads nothing hangs while 18 transactions of kafkajs commit, and is killed 2 s later',
+    clients: producers(15, 'kafkajs', 'transactional', LEDGERS, 'payments'),
+    targets: [noErrors],
+    async play(deployment, { other }) {
+      other.freeze()
+      await sleep(2000)
+      await other.kill()
+      await endure(deployment, 0)
+      await other.start()
+    },
+  },
+  ...kills('', null),
+]
