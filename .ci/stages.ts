@@ -110,7 +110,10 @@ export const featureTests = matching(
   'test/!(budgets|clients|console|guides|helm|hostile|monitoring|package|releases|simulation)/**/*.slow.ts',
 )
 const longDerived = matching('test/derive/{cluster,commands,erasures,idle,shapes}.slow.ts')
-const slowTests = featureTests.filter(file => ![priorityTests, longDerived, searches, shortReaders, longReaders].flat().includes(file))
+const administered = matching('test/stores/administered.slow.ts')
+const slowTests = featureTests.filter(
+  file => ![priorityTests, longDerived, administered, searches, shortReaders, longReaders].flat().includes(file),
+)
 
 /** Precedes all others, also those that are asked for by name. */
 export const install = stage('install', 10, '.ci/install.sh')
@@ -241,6 +244,7 @@ export const suites: readonly Suite[] = [
     mode: 'shared',
     always: [
       stage('minio-contract', 45, onMinio('test/storage/objects/s3-store.test.ts', ...matching('test/broker/kafkajs*.{test,slow}.ts'))),
+      stage('minio-administered', 130, tests(...administered)),
     ],
     more: [
       stage('minio-1', 120, onMinio('test/broker/behind.slow.ts', 'test/readers/kill.slow.ts', 'test/readers/appended-rows.slow.ts')),

@@ -90,6 +90,16 @@ export function laneMessageKey(brokerId: number, incarnation: Incarnation, to: I
   return `${laneTransferPrefix(brokerId, incarnation)}message-${to}-${number}`
 }
 
+/** The mark of a lane (`lane/mark.ts`); a hint. It is among the transfers for the same reason. */
+export function laneMarkKey(brokerId: number, incarnation: Incarnation): string {
+  return `${laneTransferPrefix(brokerId, incarnation)}mark`
+}
+
+/** Whether a key is overwritten again and again, and only its newest content matters. `running/` is in the target of backups. */
+export function isOverwritten(key: string): boolean {
+  return /^(meta\/(brokers|state|pins|followers)|running)\/|^meta\/tables$|\/(_delta_log\/_last_checkpoint|transfers\/mark)$/.test(key)
+}
+
 /** Overwritten while its broker process lives; a hint. */
 export function heartbeatKey(incarnation: Incarnation): string {
   return `${heartbeatPrefix}${incarnation}`

@@ -62,12 +62,13 @@ store:
   # Keys instead of an identity. If both are empty, the identity of the node is used.
   credentials:
     # A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, if needed, AWS_SESSION_TOKEN; for az://, AZURE_STORAGE_ACCOUNT_KEY.
+    # New keys for S3 need no restart.
     existingSecret: ""
     # Or the values for S3, from which the chart creates a Secret.
     accessKeyId: ""
     secretAccessKey: ""
     sessionToken: ""
-  # A private authority that has signed the certificate of the endpoint, in a Secret or a ConfigMap. A change needs a restart.
+  # A private authority that has signed the certificate of the endpoint, in a Secret or a ConfigMap. A change needs no restart.
   ca:
     existingSecret: ""
     existingConfigMap: ""

@@ -1,5 +1,6 @@
 /** `bayou topics`: list, create, describe, alter, trim, delete and undelete. */
 import type { Command } from 'commander'
+import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Output } from '../http/api/contract/routes.ts'
 import { pairs, repeated, wholeNumber } from './arguments.ts'
 import type { Pair } from './arguments.ts'
@@ -202,12 +203,27 @@ async function remove(
     `Delete ${names.join(', ')} with ${records === null ? 'all records' : counted(records, 'record')}${isForGood ? ', for good' : ''}?`,
   )
   for (const { name: topic, id } of details) {
-    await api.call('DELETE /topics/:topic', { topic })
-    if (isForGood && (await api.call('GET /deleted-topics', {})).topics.some(kept => kept.id === id))
-      await api.call('DELETE /deleted-topics/:topic', { topic, id })
+    if (isForGood) for (const warning of await deleteForGood(api, topic, id)) terminal.warn(warning)
+    else await api.call('DELETE /topics/:topic', { topic })
     if (!json) terminal.line(`Deleted the topic ${topic}.`)
   }
   show({ deleted: names }, () => undefined)
+}
+
+/** Returns the warnings of the broker. */
+async function deleteForGood(api: Session['api'], topic: string, id: string): Promise<readonly string[]> {
+  try {
+    await api.call('DELETE /topics/:topic', { topic })
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.code !== 'REQUEST_TIMED_OUT') throw error
+    // The store may be full. Brokers before 0.6.0 refuse `force`.
+    const forced = await api.call('DELETE /deleted-topics/:topic', { topic, id, force: true }).catch((later: unknown) => {
+      throw later instanceof ApiError && [400, 404].includes(later.status) ? error : later
+    })
+    return forced.warnings ?? []
+  }
+  if (!(await api.call('GET /deleted-topics', {})).topics.some(kept => kept.id === id)) return []
+  return (await api.call('DELETE /deleted-topics/:topic', { topic, id })).warnings ?? []
 }
 
 async function undelete({ api, terminal, show }: Session, { as, id }: Options, topic: string): Promise<void> {
@@ -219,6 +235,7 @@ async function undelete({ api, terminal, show }: Session, { as, id }: Options, t
 
 async function purge({ api, terminal, show, confirm }: Session, { id }: Options, topic: string): Promise<void> {
   await confirm(`Remove the deleted topic ${topic} for good?`)
-  await api.call('DELETE /deleted-topics/:topic', { topic, id })
+  const { warnings = [] } = await api.call('DELETE /deleted-topics/:topic', { topic, id })
+  for (const warning of warnings) terminal.warn(warning)
   show({ purged: topic }, () => terminal.line(`Purged the deleted topic ${topic}.`))
 }

@@ -1,10 +1,9 @@
 /** Checks what the administrator of a bucket can change: life-cycle rules, versioning, and the clock of its server. */
 import type { Env } from '../../storage/env.ts'
-import { BucketStore } from '../../storage/objects/bucket/bucket-store.ts'
-import type { LifeCycleAction } from '../../storage/objects/bucket/bucket-store.ts'
+import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
+import type { BucketStore, LifeCycleAction } from '../../storage/objects/bucket/bucket-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectMeta, ObjectStore } from '../../storage/objects/object-store.ts'
-import { RetryingStore } from '../../storage/objects/retrying-store.ts'
 import { journalKey, laneStoreLabelKey, ownFolders } from '../../storage/paths.ts'
 import { retry } from '../../storage/tasks/retry.ts'
 import { ok, sentence } from './finding.ts'
@@ -19,13 +18,7 @@ const lastingFolders = [...ownFolders].filter(name => !['probe', 'parcels', 'qua
 const archiveClasses: ReadonlySet<string> = new Set(['GLACIER', 'DEEP_ARCHIVE'])
 const EXPIRY_ADVICE = 'Remove the rule, or limit it to noncurrent versions: see docs/STORES.md. Bayou deletes what it no longer needs.'
 
-/** Null for a directory. */
-export function bucketOf(store: ObjectStore): BucketStore | null {
-  const inner = store instanceof RetryingStore ? store.inner : store
-  return inner instanceof BucketStore ? inner : null
-}
-
-/** All checks of this file, for a single run. */
+/** The rules and the clock, for a single run. */
 export async function checkBucket(store: ObjectStore, env: Env): Promise<Finding[]> {
   const rules = await retry(env, () => checkRules(store), { attempts: 3 }).catch((error: unknown): Finding[] => {
     if (!(error instanceof StoreError)) throw error
@@ -38,7 +31,7 @@ export async function checkBucket(store: ObjectStore, env: Env): Promise<Finding
 /** Throws StoreError. */
 export async function checkRules(store: ObjectStore): Promise<Finding[]> {
   const bucket = bucketOf(store)
-  return bucket === null ? [] : (await Promise.all([checkLifeCycle(bucket), checkVersions(bucket)])).flat()
+  return bucket === null ? [] : (await Promise.all([checkLifeCycle(bucket), checkVersions(bucket), checkPruning(bucket)])).flat()
 }
 
 /** Makes no request. */
@@ -49,6 +42,20 @@ export function checkClock(store: ObjectStore): Finding[] {
   const message = `The clock of this machine is about ${minutes} min ${side} that of the store.`
   const advice = 'Synchronize both clocks. Retention, backups and the deletion of unused files depend on them.'
   return [{ id: 'store.clock', severity: 'warning', subject: 'store', message, advice }]
+}
+
+/** Judges by the objects that were read and written so far. */
+export function checkReplication(store: ObjectStore): Finding[] {
+  const [id, subject, role] = ['store.replication', 'store', bucketOf(store)?.signs.replication ?? null]
+  if (role === null) return []
+  if (role === 'source') {
+    const message = 'The bucket is replicated. Conditional writes do not hold across sites, and a replica is no backup.'
+    return [{ id, severity: 'info', subject, message, advice: 'Let all brokers use one site, without a load balancer that fails over.' }]
+  }
+  const message =
+    'The store has objects that were replicated from another site. It may lack the newest, and brokers at both sites would lose records.'
+  const advice = 'Before you start a broker here, stop those at the other site, let the replication finish, and run this with --verify.'
+  return [{ id, severity: 'warning', subject, message, advice }]
 }
 
 async function checkLifeCycle(bucket: BucketStore): Promise<Finding[]> {
@@ -124,6 +131,14 @@ async function checkVersions(bucket: BucketStore): Promise<Finding[]> {
   }
   if (lasting.length === 0) return [ok(id, subject, 'The bucket has versions, and those of lanes/ and meta/ expire.')]
   return [{ id, severity: 'warning', subject, message: `The bucket keeps all versions of ${lasting.join(' and ')} for good.`, advice }]
+}
+
+/** MinIO rewrites the list of all versions of a key with each write. AWS does not. */
+async function checkPruning({ pruningRefusal: refusal, endpoint }: BucketStore): Promise<Finding[]> {
+  if (refusal === null || /\.amazonaws\.com(\.cn)?$/.test(endpoint ?? '')) return []
+  const message = sentence(`Heartbeats and other hints collect versions, which slows MinIO down: ${refusal.message}`)
+  const advice = 'Allow s3:ListBucketVersions and s3:DeleteObjectVersion, and use a bucket without a default retention of Object Lock.'
+  return [{ id: 'store.versions', severity: 'warning', subject: 'store', message, advice }]
 }
 
 /** Returns the error if the credentials may not read a setting of the bucket, or if its server has no such setting. */

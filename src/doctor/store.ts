@@ -6,6 +6,7 @@ import { lacksFolderSync } from '../../storage/objects/durable-folders.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
+import { FULL_STORE_ADVICE } from '../metadata/change.ts'
 import { ok, sentence } from './finding.ts'
 import type { Finding } from './finding.ts'
 import { endpointRemedy, storeAdvice } from './store-advice.ts'
@@ -96,7 +97,7 @@ function remedy(error: StoreError, scheme: BucketScheme | null, step: StoreCheck
       return `Check ${credentials}, and allow them ${needed}.`
     }
     case 'full':
-      return 'Free some space.'
+      return FULL_STORE_ADVICE
     case 'too-large':
       return SIZE_ADVICE
     case 'missing-bucket':

@@ -18,7 +18,7 @@ import type { OpenStoreOptions } from '../../storage/objects/open-store.ts'
 import { probeStore } from '../../storage/objects/probe.ts'
 import { journalPrefix } from '../../storage/paths.ts'
 import { withLanes } from '../runtime/open-lane-stores.ts'
-import { checkBucket } from './bucket.ts'
+import { checkBucket, checkReplication } from './bucket.ts'
 import { ok, orFine, ordered, sentence } from './finding.ts'
 import type { Finding } from './finding.ts'
 import { checkLaneStores } from './lane-stores.ts'
@@ -56,6 +56,7 @@ export async function examineStore(
       findings.push(...(await checkBucket(store, env)))
       if (options.withContract === true) findings.push(...(await checkContract(store, env, onProgress)))
       for (const finding of await checkContent(store, env, onProgress, options.files === 'repair')) findings.push(finding)
+      findings.push(...checkReplication(store))
       if (findings.some(({ id, severity }) => id === 'store.journal' && severity === 'ok')) {
         findings.push(...(await checkLaneStores(store, url, env, options)))
         const has = (failed: string): boolean => findings.some(({ id }) => id === failed)

@@ -8,6 +8,11 @@ import type { JournalState } from '../../storage/journal/state.ts'
  * clients send 0. Requests without a timeout get this limit, too.
  */
 const CHANGE_MIN_MS = 10_000
+/** The time limit while the store is full, so that the client gets the reason before its own timeout. */
+const FULL_MS = 3000
+
+export const FULL_STORE_ADVICE =
+  'The object store is full. Add space, raise its quota, or free space with bayou topics purge or bayou topics delete --purge.'
 
 /**
  * Like `Journal.append`, but with a time limit. After it, `aborted` means that nothing was written, and `unknown` that the change may still
@@ -18,19 +23,21 @@ export async function appendChange<R>(
   clock: Clock,
   build: (state: JournalState) => JournalProposal<R>,
   timeoutMs = 0,
-): Promise<JournalAppendOutcome<R>> {
+): Promise<JournalAppendOutcome<R> & { readonly isStoreFull?: true }> {
   const giveUp = new AbortController()
   const timer = clock.schedule(Math.max(timeoutMs, CHANGE_MIN_MS), () => giveUp.abort())
+  const early = clock.schedule(FULL_MS, () => journal.isStoreFull && giveUp.abort())
   try {
-    return await journal.append(build, { signal: giveUp.signal })
+    const outcome = await journal.append(build, { signal: giveUp.signal })
+    return (outcome.kind === 'aborted' || outcome.kind === 'unknown') && journal.isStoreFull ? { ...outcome, isStoreFull: true } : outcome
   } finally {
     timer.cancel()
+    early.cancel()
   }
 }
 
 /** The message for a client whose change has exceeded its time limit. */
-export function givenUp({ kind }: { readonly kind: 'aborted' | 'unknown' }): string {
-  return kind === 'aborted'
-    ? 'The object store did not answer in time; nothing was changed.'
-    : 'The object store did not answer in time; the change may be in force or come into force later.'
+export function givenUp({ kind, isStoreFull }: { readonly kind: 'aborted' | 'unknown'; readonly isStoreFull?: true }): string {
+  const cause = isStoreFull === true ? 'The object store is full' : 'The object store did not answer in time'
+  return `${cause}; ${kind === 'aborted' ? 'nothing was changed' : 'the change may be in force or come into force later'}.`
 }

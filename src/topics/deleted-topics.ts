@@ -9,6 +9,8 @@ import type { JournalState } from '../../storage/journal/state.ts'
 import type { Config } from '../config/settings.ts'
 import { appendChange, givenUp } from '../metadata/change.ts'
 import { CHANGES_PER_REQUEST_MAX, CONFIGS_LENGTH_MAX, configsGrowthProblem, partitionCountProblem } from '../metadata/metadata-limits.ts'
+import { purgeFromFullStore } from './full-store.ts'
+import type { PurgeParts } from './full-store.ts'
 import { isInternalTopic, reservedNameProblem, topicNameProblem } from './topic-names.ts'
 import { errorOf, topicError } from './topic-outcome.ts'
 import type { TopicError, TopicOutcome } from './topic-outcome.ts'
@@ -33,9 +35,9 @@ export function keepMsOf({ configs }: TopicRecord, config: Config): number {
 }
 
 export class DeletedTopics {
-  readonly #deps: TopicsDependencies
+  readonly #deps: TopicsDependencies & PurgeParts
 
-  constructor(deps: TopicsDependencies) {
+  constructor(deps: TopicsDependencies & PurgeParts) {
     this.#deps = deps
   }
 
@@ -61,6 +63,11 @@ export class DeletedTopics {
     const outcome = await this.#change('purge', id, () => [{ type: 'topic-deleted', id }])
     if (outcome.kind === 'ok') this.#deps.log.info({ topic: outcome.topic.name, id }, 'deleted topic purged')
     return outcome
+  }
+
+  /** For a topic whose deletion or purge has failed because the store is full. Returns warnings for the user. Throws StoreError. */
+  purgeFromFullStore(topic: TopicRecord, signal: AbortSignal): Promise<string[]> {
+    return purgeFromFullStore(this.#deps, topic, signal)
   }
 
   /** The duty that purges expired topics. It makes no request to the store until one has expired. */

@@ -41,7 +41,7 @@ const COLD_BYTES_PER_FETCH = 16 * 1024 * 1024
 
 /** Makes the services that handlers use, and starts the coordinators of groups and transactions. */
 export function startCoordinators(
-  { config, origins, env, log, metrics, providers = noProviders }: BrokerParts,
+  { config, origins, env, log, metrics, store: main, providers = noProviders }: BrokerParts,
   { store, engine, journal, peers, watched, attached, member, schemas, budget }: Storage,
   loggers: Loggers,
   endpoints: readonly BoundEndpoint[],
@@ -105,7 +105,7 @@ export function startCoordinators(
     engine,
     journal,
     topics,
-    deletedTopics: new DeletedTopics({ journal, engine, attached, config, env, log }),
+    deletedTopics: new DeletedTopics({ store: main, journal, engine, attached, config, env, log }),
     links,
     schemas,
     resourceConfigs,

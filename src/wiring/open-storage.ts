@@ -129,7 +129,9 @@ export async function openStorage(
     clusterId: () => journal.state.clusterId,
     journalState: () => journal.state,
   })
-  const journal: Journal = await besideProbe(probe, signal => Journal.open(store, env, { isReadOnly }, signal))
+  const journal: Journal = await besideProbe(probe, signal =>
+    Journal.open(store, env, { isReadOnly, isStoreFull: refusal?.kind === 'full' }, signal),
+  )
   const workers = new ParquetWorkers({ threads: config['table.worker.threads'], separatesForeignFiles: true, clock: env.clock })
   const checkpoints = new ThreadedCheckpointEngine(env.clock)
   const recordJobs = new ThreadedRecordJobs(env.clock)

@@ -2,15 +2,15 @@
 import { Gauge } from 'prom-client'
 import { JournalAudit } from '../../storage/journal/audit.ts'
 import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
+import { checkpointSeqs } from '../../storage/lane/checkpoint-store.ts'
+import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
 import { MeteredStore } from '../../storage/objects/metered-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
-import { laneCheckpointPrefix } from '../../storage/paths.ts'
 import type { LaneStores } from '../../storage/recovery/lane-stores.ts'
 import { Scope } from '../../storage/tasks/scope.ts'
 import { within } from '../../storage/tasks/timeout.ts'
-import { bucketOf } from '../doctor/bucket.ts'
 import type { Finding } from '../doctor/finding.ts'
-import { clockCheck, guaranteesCheck, journalCheck, rulesCheck, storeFindings } from '../doctor/monitor/checks.ts'
+import { clockCheck, guaranteesCheck, journalCheck, rulesCheck, spaceCheck, storeFindings } from '../doctor/monitor/checks.ts'
 import { StoreMonitor } from '../doctor/monitor/store-monitor.ts'
 import type { StoreCheck } from '../doctor/monitor/store-monitor.ts'
 import type { BrokerParts, Storage } from './open-storage.ts'
@@ -23,15 +23,15 @@ export interface RunningStoreMonitor {
 
 export function startStoreMonitor(
   { env, log, metrics, store: main }: BrokerParts,
-  { engine, journal, store }: Storage,
+  { engine, journal, store, watched }: Storage,
   lanes: LaneStores,
   halt: (finding: Finding) => void,
 ): RunningStoreMonitor {
   const { clock } = env
   const scope = new Scope(clock)
   const monitor = new StoreMonitor({ clock, log, scope, halt: finding => engine.isFenced || halt(finding) })
-  const { brokerId, incarnation } = engine.lane
-  const hasLane = async (): Promise<boolean> => (await store.list(laneCheckpointPrefix(brokerId, incarnation), { limit: 1 })).length > 0
+  const { brokerId } = engine.lane
+  const hasLane = async (): Promise<boolean> => (await checkpointSeqs(store, engine.lane)).length > 0
   const ofJournal = journalCheck(new JournalAudit({ store, env, journal, hasLane, signal: scope.signal }), clock)
   const guaranteesOf = (one: ObjectStore, subject: string): StoreCheck =>
     guaranteesCheck({
@@ -47,6 +47,7 @@ export function startStoreMonitor(
     ...ownLanes.map(one => [one, `lane store ${one.description}`] as const),
   ]
   monitor.start([
+    spaceCheck(() => journal.isStoreFull || watched.refusal?.error.kind === 'full', clock),
     clockCheck(main, `broker ${brokerId}`),
     ...stores.map(named => rulesCheck(...named)),
     ...(engine.isReadOnly ? [] : [ofJournal, ...stores.map(named => guaranteesOf(...named))]),

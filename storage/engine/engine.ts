@@ -18,7 +18,7 @@ import type { BatchRef } from '../lane/read-batches.ts'
 import type { LaneId } from '../lane/types.ts'
 import { Retention } from '../maintenance/retention.ts'
 import type { MaintenanceBacklog } from '../maintenance/scheduler.ts'
-import { StoreError, isTooLarge } from '../objects/object-store.ts'
+import { StoreError, isFull, isTooLarge } from '../objects/object-store.ts'
 import { QueuedStore } from '../objects/queued-store.ts'
 import { Uplink } from '../objects/uplink.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
@@ -627,10 +627,6 @@ export class StorageEngine implements PartitionHost {
       timer.cancel()
     }
   }
-}
-
-function isFull(error: unknown): boolean {
-  return error instanceof StoreError && error.kind === 'full'
 }
 
 function aborted(signal: AbortSignal): Promise<void> {

@@ -11,7 +11,7 @@ import type { CreateOnceOptions } from '../log/create-once.ts'
 import type { LogAppendOutcome } from '../log/put-if-absent-log.ts'
 import { PutIfAbsentLog } from '../log/put-if-absent-log.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
-import { StoreError } from '../objects/object-store.ts'
+import { StoreError, isFull } from '../objects/object-store.ts'
 import { journalKey } from '../paths.ts'
 import { backoffMs, retry } from '../tasks/retry.ts'
 import { SingleFlight } from '../tasks/single-flight.ts'
@@ -36,7 +36,9 @@ export interface JournalOptions {
   readonly trustMs?: number
   /** If set, every append returns `aborted` at once. */
   readonly isReadOnly?: boolean
-  readonly createOnce?: Omit<CreateOnceOptions, 'signal' | 'winnerBytesMax'>
+  /** The reason for `isReadOnly` is a full store. */
+  readonly isStoreFull?: boolean
+  readonly createOnce?: Omit<CreateOnceOptions, 'signal' | 'onRetry' | 'winnerBytesMax'>
 }
 
 /** The result of a builder: changes to append (none if there is nothing to do), or a refusal. */
@@ -99,6 +101,7 @@ export class Journal {
   #state: JournalState
   #newestEntries: readonly NumberedEntry[] = []
   #roots: readonly string[] = []
+  #isStoreFull = false
   #queue: Pending[] = []
   #pump: Promise<void> | null = null
   #changesSinceSnapshot = 0
@@ -133,6 +136,11 @@ export class Journal {
   /** Everything that has been read so far. Immutable. */
   get state(): JournalState {
     return this.#state
+  }
+
+  /** Whether appends wait or fail because the store is full. */
+  get isStoreFull(): boolean {
+    return this.#isStoreFull || this.#options.isStoreFull === true
   }
 
   /** The keys of the oldest objects that the last load has needed. */
@@ -283,7 +291,13 @@ export class Journal {
   async #write(batch: readonly Pending[], version: LogVersion, entry: JournalEntry): Promise<LogAppendOutcome<JournalEntry>> {
     const began = this.#floor.now()
     const known = this.#known()
-    const outcome = await this.#log.append(version, entry, { ...this.#options.createOnce, signal: this.#closing.signal })
+    const onRetry: CreateOnceOptions['onRetry'] = ({ cause }) => void (this.#isStoreFull = isFull(cause))
+    let outcome: LogAppendOutcome<JournalEntry>
+    try {
+      outcome = await this.#log.append(version, entry, { ...this.#options.createOnce, onRetry, signal: this.#closing.signal })
+    } finally {
+      this.#isStoreFull = false
+    }
     if (outcome.kind === 'aborted' || !this.#mayBeTrimmed(version)) return outcome
     let isTrimmed = null as boolean | null
     await this.#readFor(batch, async () => (isTrimmed = await this.#isTrimmed(version, known)))

@@ -23,12 +23,13 @@ import type { Env } from '../env.ts'
 import { createOnce } from '../log/create-once.ts'
 import type { CreateOnceOptions } from '../log/create-once.ts'
 import { listPages } from '../objects/list-pages.ts'
-import type { ObjectStore } from '../objects/object-store.ts'
+import type { ListOptions, ObjectStore } from '../objects/object-store.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { laneCheckpointKey, laneCheckpointPrefix, laneTransferKey } from '../paths.ts'
 import type { LogVersion } from '../types.ts'
 import { checkpointBytesMax } from './limits.ts'
 import { seqOf } from './listing.ts'
+import { keyBefore, readMark } from './mark.ts'
 import type { LaneId } from './types.ts'
 
 /** Checkpoints of a lane that are kept; the older one is the fallback if the newer one is damaged. */
@@ -133,8 +134,15 @@ export async function readTransfer(store: ObjectStore, lane: LaneId, number: num
 /** Seqs of all checkpoint objects of the lane, intact or not, ascending. */
 export async function checkpointSeqs(store: ObjectStore, lane: LaneId): Promise<LogVersion[]> {
   const prefix = laneCheckpointPrefix(lane.brokerId, lane.incarnation)
+  let mark = 0
+  const seqs = await listSeqs(store, prefix, async () => keyBefore(prefix, (mark = await readMark(store, lane, 'checkpoints'))))
+  // A bucket that was restored in part may have a mark that is newer than its checkpoints.
+  return seqs.length === 0 && mark > 0 ? await listSeqs(store, prefix) : seqs
+}
+
+async function listSeqs(store: ObjectStore, prefix: string, deletedUpTo?: ListOptions['deletedUpTo']): Promise<LogVersion[]> {
   const seqs: LogVersion[] = []
-  for await (const page of listPages(store, prefix)) {
+  for await (const page of listPages(store, prefix, { deletedUpTo })) {
     for (const { key } of page) {
       const seq = seqOf(key.slice(prefix.length))
       if (seq !== null) seqs.push(seq)

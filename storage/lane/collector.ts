@@ -12,13 +12,16 @@ import type { ObjectStore } from '../objects/object-store.ts'
 import { lanePrefix, laneSegmentKey } from '../paths.ts'
 import type { LogVersion } from '../types.ts'
 import { listSegments } from './listing.ts'
+import { keyBefore, writeMark } from './mark.ts'
 import { deleteStrays } from './strays.ts'
 import type { LaneId } from './types.ts'
 
 /** Most keys in one delete call. */
 const deleteBatch = 500
 /** Deleted segments between two searches for *strays*: segments that a late write has created again after their deletion. */
-const sweepEvery = 4096
+const sweepEvery = 1024
+/** Most collections between two marks (`mark.ts`). About one checkpoint is deleted before each. */
+const markEvery = 100
 
 export interface CollectionRequest {
   /**
@@ -68,6 +71,11 @@ export class LaneCollector {
   #seenTo: LogVersion | null
   #running = false
   #deletedSinceSweep = 0
+  /** Whether a listing of the store has to pass deleted keys. Each number is then searched for strays only twice. */
+  #keepsDeleted = false
+  /** The numbers below which sweeps have searched. */
+  #swept = { once: 0, twice: 0 }
+  #runsUntilMark = 0
 
   constructor(config: LaneCollectorConfig) {
     this.#store = config.store
@@ -104,6 +112,7 @@ export class LaneCollector {
       }
       this.#deletedSinceSweep += deleted.length
       if (this.#deletedSinceSweep >= sweepEvery && this.#fenceSeq === Infinity) await this.#sweep()
+      if (this.#keepsDeleted && --this.#runsUntilMark <= 0) await this.#mark(request.belowSeq)
       return deleted.length
     } finally {
       this.#running = false
@@ -112,14 +121,28 @@ export class LaneCollector {
 
   async #sweep(): Promise<void> {
     const clearBelow = this.#held.reduce((first, seq) => Math.min(first, seq), this.#seenTo!)
-    await deleteStrays(this.#store, lanePrefix(this.#lane.brokerId, this.#lane.incarnation), clearBelow)
+    const folder = lanePrefix(this.#lane.brokerId, this.#lane.incarnation)
+    // A held segment may keep the range empty for days.
+    if (!this.#keepsDeleted || this.#swept.twice < clearBelow)
+      await deleteStrays(this.#store, folder, clearBelow, async () => {
+        this.#keepsDeleted = true
+        return keyBefore(folder, this.#swept.twice)
+      })
+    this.#swept = { once: clearBelow, twice: this.#swept.once }
     this.#deletedSinceSweep = 0
+    this.#runsUntilMark = 0
+  }
+
+  async #mark(checkpoints: LogVersion): Promise<void> {
+    // This comes first, so that a full store fails only one collection.
+    this.#runsUntilMark = markEvery
+    await writeMark(this.#store, this.#lane, { segments: this.#swept.twice, checkpoints })
   }
 
   async #candidates(request: CollectionRequest): Promise<readonly LogVersion[]> {
     if (this.#seenTo === null) {
       const found: LogVersion[] = []
-      for await (const { seq, kind } of listSegments(this.#store, this.#lane, 0)) if (kind === 'segment') found.push(seq)
+      for await (const { seq, kind } of listSegments(this.#store, this.#lane, 'mark')) if (kind === 'segment') found.push(seq)
       this.#held = found
       this.#seenTo = Infinity
     }

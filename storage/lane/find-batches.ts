@@ -48,7 +48,7 @@ export async function findBatches(
     // A topic may have left a lane and returned, so each lane is searched for all partitions.
     const incomplete = new Map(partitions.map(partition => [nameOf(partition), partition]))
     const seqs: LogVersion[] = []
-    for await (const { seq, kind } of listSegments(store, lane, 0)) if (kind === 'segment' && seq < endSeq) seqs.push(seq)
+    for await (const { seq, kind } of listSegments(store, lane, 'mark')) if (kind === 'segment' && seq < endSeq) seqs.push(seq)
     while (seqs.length > 0 && incomplete.size > 0 && count < batchesMax) {
       const newest = seqs.splice(-READS_AT_ONCE)
       const indexes: (SegmentIndex | null)[] = []

@@ -1,8 +1,9 @@
 /** Lists the objects of a lane without reading them: the key has the seq, and the size tells segments, fences and walls apart. */
 import { listPages } from '../objects/list-pages.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
-import { digits20, lanePrefix } from '../paths.ts'
+import { lanePrefix } from '../paths.ts'
 import type { LogVersion } from '../types.ts'
+import { keyBefore, readMark } from './mark.ts'
 import { fenceBytes, wallBytes } from './segment.ts'
 import type { LaneId } from './types.ts'
 
@@ -15,13 +16,19 @@ export interface ListedSegment {
   readonly kind: 'segment' | 'fence' | 'wall'
 }
 
-/** Segments, fences and walls of the lane from `fromSeq` on, in order, listed page by page. The caller must check for gaps. */
-export async function* listSegments(store: ObjectStore, lane: LaneId, fromSeq: LogVersion): AsyncGenerator<ListedSegment> {
+/**
+ * Segments, fences and walls of the lane from `fromSeq` on, in order, listed page by page. The caller must check for gaps. `mark` stands for
+ * all that the owner has not deleted.
+ */
+export async function* listSegments(store: ObjectStore, lane: LaneId, fromSeq: LogVersion | 'mark'): AsyncGenerator<ListedSegment> {
   const folder = lanePrefix(lane.brokerId, lane.incarnation)
   // A segment's name is its number padded to twenty digits, so it begins with a zero. This prefix leaves out the lane's `checkpoints/`.
   const prefix = `${folder}0`
-  const after = fromSeq === 0 ? null : `${folder}${digits20(fromSeq - 1)}`
-  for await (const page of listPages(store, prefix, { after })) {
+  const start =
+    fromSeq === 'mark'
+      ? { deletedUpTo: async () => keyBefore(folder, await readMark(store, lane, 'segments')) }
+      : { after: keyBefore(folder, fromSeq) ?? null }
+  for await (const page of listPages(store, prefix, start)) {
     for (const { key, bytes, modifiedMs } of page) {
       const seq = seqOf(key.slice(folder.length))
       if (seq !== null) yield { seq, bytes, modifiedMs, kind: kindOf(bytes) }

@@ -3,15 +3,20 @@
  * recovery reads such a stray object, but it contains records.
  */
 import { listPages } from '../objects/list-pages.ts'
-import type { ObjectMeta, ObjectStore } from '../objects/object-store.ts'
+import type { ListOptions, ObjectMeta, ObjectStore } from '../objects/object-store.ts'
 import { digits20, incarnationOfKey, lanesPrefix } from '../paths.ts'
 import type { Incarnation } from '../types.ts'
 import { kindOf } from './listing.ts'
 
 /** Deletes the numbered objects of a folder below a number, but no fence or wall. Throws StoreError. */
-export async function deleteStrays(store: ObjectStore, folder: string, below: number): Promise<void> {
+export async function deleteStrays(
+  store: ObjectStore,
+  folder: string,
+  below: number,
+  deletedUpTo?: ListOptions['deletedUpTo'],
+): Promise<void> {
   const end = folder + digits20(below)
-  for await (const page of listPages(store, `${folder}0`)) {
+  for await (const page of listPages(store, `${folder}0`, { deletedUpTo })) {
     const earlier = page.filter(({ key }) => key < end)
     const strays = earlier.filter(object => guardOf(object) === null).map(({ key }) => key)
     if (strays.length > 0) await store.delete(strays)

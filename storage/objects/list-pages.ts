@@ -1,10 +1,10 @@
 /** The loop over the pages of a listing: a store returns at most a thousand objects at once. */
-import type { ObjectMeta, ObjectStore } from './object-store.ts'
+import type { ListOptions, ObjectMeta, ObjectStore } from './object-store.ts'
 
 /** The default page size: the most objects that S3 returns at once. */
 const PAGE_OBJECTS = 1000
 
-export interface ListPagesOptions {
+export interface ListPagesOptions extends Pick<ListOptions, 'deletedUpTo'> {
   /** Keys up to and including this one are left out. Default: none. */
   readonly after?: string | null
   readonly pageObjects?: number
@@ -17,10 +17,14 @@ export interface ListPagesOptions {
 export async function* listPages(
   store: ObjectStore,
   prefix: string,
-  { after = null, pageObjects = PAGE_OBJECTS }: ListPagesOptions = {},
+  { after = null, pageObjects = PAGE_OBJECTS, deletedUpTo }: ListPagesOptions = {},
 ): AsyncGenerator<readonly ObjectMeta[], void> {
   for (let last = after; ;) {
-    const found = await store.list(prefix, { limit: pageObjects, takesMore: true, ...(last !== null && { after: last }) })
+    const found = await store.list(prefix, {
+      limit: pageObjects,
+      takesMore: true,
+      ...(last === null ? deletedUpTo && { deletedUpTo } : { after: last }),
+    })
     if (found.length < pageObjects) return yield found
     let end = pageObjects
     for (; end <= found.length; end += pageObjects) yield found.slice(end - pageObjects, end)

@@ -51,6 +51,11 @@ export interface ListOptions {
   readonly limit?: number
   /** A store that has to read more than `limit` objects in order to sort them may return these, too. */
   readonly takesMore?: boolean
+  /**
+   * Returns a key up to which everything was deleted. Only a store that has to pass deleted keys calls it, and only without `after`. It
+   * then begins after that key.
+   */
+  readonly deletedUpTo?: (() => Promise<string | undefined>) | undefined
 }
 
 export interface ObjectMeta {
@@ -84,6 +89,11 @@ export function isTooLarge(error: unknown): error is StoreError {
   return error instanceof StoreError && error.kind === 'too-large'
 }
 
+/** Whether the store refused a write because its disks or its quota are used up. */
+export function isFull(error: unknown): error is StoreError {
+  return error instanceof StoreError && error.kind === 'full'
+}
+
 export type StoreErrorKind =
   | 'unavailable'
   | 'timeout'
@@ -96,4 +106,4 @@ export type StoreErrorKind =
   | 'unsupported'
 
 /** Appended to all error messages of the kind `full`. MinIO's own message advises deleting objects, which would lose records. */
-export const fullHint = ' (add space, raise the quota or delete other data, but none of the store; writes then go on)'
+export const fullHint = ' (add space, raise the quota, purge topics or delete other data, but none of the store by hand; writes then go on)'

@@ -6,7 +6,7 @@ import type { Env } from '../env.ts'
 import { StoreError } from './object-store.ts'
 import type { ObjectStore } from './object-store.ts'
 
-export const poolsHint = 'MinIO does this as soon as it has several pools: docs/MINIO.md has the way back to one pool, which keeps the data'
+export const poolsHint = 'MinIO does this as soon as it has several pools: docs/MINIO.md shows how to move all data to one pool'
 
 /** Two pools of equal free space pass a round once in 2 ** (KEYS * (WRITERS - 1)) times. */
 const KEYS = 8

@@ -1,11 +1,11 @@
 /**
  * Tracks whether the store answers and whether it takes writes. Every outcome that only a working store can return counts as an answer,
- * "absent" and "exists" included. Errors, unknown outcomes and pending requests do not.
+ * "absent", "exists" and "full" included. Other errors, unknown outcomes and pending requests do not.
  */
 import type { Clock } from '../env.ts'
 import type { DeletionRules } from './deletion-rules.ts'
 import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome } from './object-store.ts'
-import { StoreError } from './object-store.ts'
+import { StoreError, isFull } from './object-store.ts'
 
 /** Writes are refused although the store answers: it is full, or read-only, or does not permit them. */
 export interface Refusal {
@@ -71,7 +71,9 @@ export class WatchedStore implements ObjectStore {
   }
 
   async putIfAbsent(key: string, body: readonly Uint8Array[], signal?: AbortSignal): Promise<PutOutcome> {
-    return this.#watchWrite(this.#watch(this.#inner.putIfAbsent(key, body, signal), outcome => outcome.kind !== 'unknown', signal))
+    return this.#watchWrite(
+      this.#watch(this.#inner.putIfAbsent(key, body, signal), outcome => outcome.kind !== 'unknown' || isFull(outcome.cause), signal),
+    )
   }
 
   async put(key: string, body: readonly Uint8Array[]): Promise<void> {
@@ -94,15 +96,20 @@ export class WatchedStore implements ObjectStore {
     await this.#inner.close()
   }
 
-  async #watchWrite<T>(write: Promise<T>): Promise<T> {
+  async #watchWrite<T extends PutOutcome | void>(write: Promise<T>): Promise<T> {
     try {
       const result = await write
-      this.#refusal = null
+      if (result?.kind === 'unknown') this.#noteRefusal(result.cause)
+      else this.#refusal = null
       return result
     } catch (error) {
-      if (isRefusal(error)) this.#refusal ??= { error, sinceMs: this.#clock.monotonic() }
+      this.#noteRefusal(error)
       throw error
     }
+  }
+
+  #noteRefusal(error: unknown): void {
+    if (isRefusal(error)) this.#refusal ??= { error, sinceMs: this.#clock.monotonic() }
   }
 
   async #watch<T>(work: Promise<T>, isAnswer: (result: T) => boolean = () => true, signal?: AbortSignal): Promise<T> {
@@ -115,6 +122,9 @@ export class WatchedStore implements ObjectStore {
       const result = await work
       answered = isAnswer(result)
       return result
+    } catch (error) {
+      answered = isFull(error)
+      throw error
     } finally {
       this.#running.delete(request)
       if (answered) {

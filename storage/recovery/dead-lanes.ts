@@ -3,6 +3,7 @@ import { atOnce } from '../tasks/at-once.ts'
 import type { Env } from '../env.ts'
 import { isLive, openHops } from '../journal/cluster-state.ts'
 import type { Journal } from '../journal/journal.ts'
+import { checkpointSeqs } from '../lane/checkpoint-store.ts'
 import { LaneCollector } from '../lane/collector.ts'
 import { fenceLane } from '../lane/fence.ts'
 import type { LaneEnd } from '../lane/fence.ts'
@@ -10,7 +11,7 @@ import type { SearchedLane } from '../lane/find-batches.ts'
 import type { LaneId } from '../lane/types.ts'
 import { listPages } from '../objects/list-pages.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
-import { heartbeatKey, laneCheckpointPrefix, laneTransferPrefix } from '../paths.ts'
+import { heartbeatKey, laneCheckpointKey, laneTransferPrefix } from '../paths.ts'
 import type { Incarnation, LogVersion } from '../types.ts'
 import type { Duty } from '../tasks/duties.ts'
 
@@ -85,9 +86,12 @@ export class DeadLanes {
     const { fenceSeq } = await this.fence(lane)
     await new LaneCollector({ store, lane, of: { kind: 'dead', fenceSeq } }).collect({ belowSeq: fenceSeq, isNeeded: () => false }, signal)
     if (signal.aborted) return
-    const keys = [heartbeatKey(lane.incarnation)]
-    for (const prefixOf of [laneCheckpointPrefix, laneTransferPrefix])
-      for await (const page of listPages(store, prefixOf(lane.brokerId, lane.incarnation))) keys.push(...page.map(({ key }) => key))
+    const { brokerId, incarnation } = lane
+    const keys = [
+      heartbeatKey(incarnation),
+      ...(await checkpointSeqs(store, lane)).map(seq => laneCheckpointKey(brokerId, incarnation, seq)),
+    ]
+    for await (const page of listPages(store, laneTransferPrefix(brokerId, incarnation))) keys.push(...page.map(({ key }) => key))
     await store.delete(keys)
   }
 }

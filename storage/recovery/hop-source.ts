@@ -69,6 +69,6 @@ export async function quarantine(store: ObjectStore, object: LostObject): Promis
 
 /** The first segment that still exists; earlier ones are assumed to have been collected. Infinity if there is none. */
 async function firstSegment(store: ObjectStore, lane: LaneId): Promise<LogVersion> {
-  for await (const { seq, kind } of listSegments(store, lane, 0)) if (kind === 'segment') return seq
+  for await (const { seq, kind } of listSegments(store, lane, 'mark')) if (kind === 'segment') return seq
   return Infinity
 }

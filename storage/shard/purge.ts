@@ -29,10 +29,13 @@ export async function purgeTopic(
   return !signal.aborted
 }
 
-async function removeAll(store: ObjectStore, env: Env, prefix: string, signal: AbortSignal): Promise<void> {
+/** Deletes the objects below a prefix, until the signal aborts. Throws StoreErrors that are not retriable. */
+export async function removeAll(store: ObjectStore, env: Env, prefix: string, signal: AbortSignal): Promise<void> {
+  let last: string | undefined
   const removePage = async (): Promise<number> => {
-    const page = await store.list(prefix, { limit: PAGE })
+    const page = await store.list(prefix, { limit: PAGE, deletedUpTo: async () => last })
     if (page.length > 0) await store.delete(page.map(({ key }) => key))
+    last = page.at(-1)?.key
     return page.length
   }
   try {

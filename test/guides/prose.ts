@@ -42,7 +42,7 @@ const noSettings =
 /** Each of these starts `bayou`. */
 const launcher = /^(?:npx (?:bayou|file:\S+)|node [./]*bin\/bayou\.js)(?= |$)/
 const withoutLauncher = /^(?=(?:serve|topics|groups|cluster|table|users|acls) (?!of )[a-z-])/
-const programs = /^(?:bayou|npm|node|helm|kubectl|docker|docker-compose|podman|cargo|gcloud|curl|kcat|kafka-[a-z-]+(?:\.sh)?) ./
+const programs = /^(?:bayou|npm|node|helm|kubectl|docker|docker-compose|podman|cargo|gcloud|curl|mc|kcat|kafka-[a-z-]+(?:\.sh)?) ./
 
 const spans: readonly Quote[] = manual.flatMap(page => [...new Set(spansOf(page))].map(text => ({ page, text })))
 const lines: readonly Quote[] = manual

@@ -99,6 +99,11 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     const values = new Map(rendered.container.env?.map(variable => [variable.name, variable.value]))
     assert.equal(values.get('AWS_ENDPOINT_URL'), 'http://minio.minio.svc:9000')
     assert.equal(values.get('AWS_REGION'), 'us-east-1')
+    const { mountPath } = rendered.container.volumeMounts.find(({ name }) => name === 'store-keys')!
+    assert.equal(values.get('AWS_SECRET_ACCESS_KEY_FILE'), `${mountPath}/AWS_SECRET_ACCESS_KEY`)
+    assert.partialDeepStrictEqual(rendered.pod.spec.volumes, [
+      { name: 'store-keys', secret: { secretName: rendered.one('Secret').metadata.name } },
+    ])
     assert.deepEqual(
       rendered.kinds.filter(kind => kind === 'ServiceMonitor'),
       ['ServiceMonitor'],

@@ -28,6 +28,7 @@ interface Pod {
     readonly volumes?: readonly {
       readonly name: string
       readonly configMap?: { readonly name: string }
+      readonly secret?: { readonly secretName: string }
       readonly persistentVolumeClaim?: { readonly claimName: string }
     }[]
   }
@@ -149,8 +150,8 @@ export class Kubelet {
   async #mount({ metadata, spec }: Pod): Promise<(text: string) => string> {
     const { plane, work, namespace } = this.#options
     const mounts = (spec.containers[0].volumeMounts ?? []).map(({ name, mountPath }) => {
-      const { configMap, persistentVolumeClaim } = spec.volumes!.find(volume => volume.name === name)!
-      return { mountPath, configMap, folder: join(work, namespace, persistentVolumeClaim?.claimName ?? `${metadata.uid}-${name}`) }
+      const { configMap, secret, persistentVolumeClaim } = spec.volumes!.find(volume => volume.name === name)!
+      return { mountPath, configMap, secret, folder: join(work, namespace, persistentVolumeClaim?.claimName ?? `${metadata.uid}-${name}`) }
     })
     const podName = new RegExp(`[\\w-]+-(\\d+)\\.[\\w-]+-headless\\.${namespace}\\.svc\\.cluster\\.local`, 'g')
     const localized = (text: string): string =>
@@ -161,8 +162,12 @@ export class Kubelet {
         .replaceAll('0.0.0.0', this.addressOf(Number(metadata.labels['apps.kubernetes.io/pod-index'])))
         .replaceAll(podName, (_, index: string) => this.addressOf(Number(index)))
         .replaceAll(/[\w.-]+\.svc\.cluster\.local/g, this.addressOf(0))
-    for (const { configMap, folder } of mounts) {
+    for (const { configMap, secret, folder } of mounts) {
       mkdirSync(folder, { recursive: true })
+      if (secret !== undefined) {
+        const { data } = await plane.call<{ data: Record<string, string> }>('GET', `${this.#path}/secrets/${secret.secretName}`)
+        for (const [file, content] of Object.entries(data)) writeFileSync(join(folder, file), content, 'base64')
+      }
       if (configMap === undefined) continue
       const { data } = await plane.call<{ data: Record<string, string> }>('GET', `${this.#path}/configmaps/${configMap.name}`)
       for (const [file, content] of Object.entries(data)) writeFileSync(join(folder, file), localized(content))

@@ -66,11 +66,11 @@ test('a refusal of the proxy, an unknown authority and a wrong name are errors w
   const server = await serve(() => [200], tls)
   t.after(() => server.close())
   const { url } = await startProxy(t, server.endpoint)
-  const secureContext = trustedAuthorities({ AWS_CA_BUNDLE: await bundle(t) })
+  const authorities = trustedAuthorities({ AWS_CA_BUNDLE: await bundle(t) })
   const cases = [
     [{ proxy: new URL(url.replace('p%40ss', 'wrong')) }, /the proxy 127\.0\.0\.1:\d+ opened no tunnel to [\d.:]+ status 407$/],
     [{ proxy: new URL(url) }, /certificate/],
-    [{ proxy: new URL(url), secureContext, origin: 'https://127.0.0.2:1' }, /does not match/],
+    [{ proxy: new URL(url), authorities, origin: 'https://127.0.0.2:1' }, /does not match/],
   ] as const
   for (const [route, message] of cases) {
     const pool = new HttpPool({ origin: server.endpoint, clock: realClock, connectionsMax: 1, patience: new Patience(60_000), ...route })

@@ -182,3 +182,27 @@ test('AWS_DEFAULT_REGION names the region unless AWS_REGION or an option does', 
   assert.equal(await regionOf({ AWS_DEFAULT_REGION: 'eu-west-1', AWS_REGION: 'eu-west-2' }), 'eu-west-2')
   assert.equal(await regionOf({ AWS_DEFAULT_REGION: 'eu-west-1' }, { region }), region)
 })
+
+test('in a bucket with versions, a listing begins after the dead keys, and lists versions after a timeout', async t => {
+  const mock = await start(t)
+  const store = await open(t, mock)
+  for (const key of ['a', 'b', 'c']) await store.put(key, [])
+  const listed = async (): Promise<string> => (await store.list('', { deletedUpTo: async () => 'a' })).map(({ key }) => key).join('')
+  assert.equal(await listed(), 'abc')
+  mock.rule = ({ method }) => (method === 'PUT' ? [200, '', { 'x-amz-version-id': 'v' }] : undefined)
+  await store.put('a', [])
+  assert.equal(await listed(), 'bc')
+
+  const entry = (kind: string, key: string, isLatest: boolean): string =>
+    `<${kind}><Key>p/${key}</Key><VersionId>1</VersionId><IsLatest>${isLatest}</IsLatest></${kind}>`
+  const pages: Record<string, string> = {
+    'p/a': `${entry('DeleteMarker', 'b', true)}<IsTruncated>true</IsTruncated><NextKeyMarker>p/b</NextKeyMarker>`,
+    'p/b': entry('Version', 'b', false) + entry('Version', 'c', true) + entry('Version', 'c', false),
+  }
+  mock.rule = ({ query }) =>
+    query.has('versions') ? [200, `<ListVersionsResult>${pages[query.get('key-marker')!]}</ListVersionsResult>`] : [408]
+  assert.equal(await listed(), 'c')
+  let tries = 0
+  mock.rule = ({ query }) => (query.has('versions') ? s3Error(403, 'AccessDenied') : tries++ === 0 ? [408] : undefined)
+  assert.equal(await listed(), 'bc')
+})

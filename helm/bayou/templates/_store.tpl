@@ -13,6 +13,13 @@ configMap: {{ dict "name" $ca.existingConfigMap "items" $items | toJson }}
 {{- end -}}
 {{- end -}}
 
+{{/* The Secret with the keys of S3. Empty without one. */}}
+{{- define "bayou.keysSecret" -}}
+{{- if not (hasPrefix "az://" .Values.store.url) -}}
+{{- include "bayou.credentialsSecret" . -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The variables that lead the brokers to the store. */}}
 {{- define "bayou.storeEnv" -}}
 {{- $secret := include "bayou.credentialsSecret" . -}}
@@ -47,6 +54,11 @@ configMap: {{ dict "name" $ca.existingConfigMap "items" $items | toJson }}
 - name: AWS_SESSION_TOKEN
   valueFrom:
     secretKeyRef: { name: {{ $secret | quote }}, key: AWS_SESSION_TOKEN, optional: true }
+{{- /* Brokers prefer these files, which follow the Secret. The variables above serve older images. */}}
+{{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" "AWS_SESSION_TOKEN" }}
+- name: {{ . }}_FILE
+  value: /etc/bayou-store-keys/{{ . }}
+{{- end }}
 {{- end }}
 {{- end -}}
 

@@ -133,6 +133,11 @@ spec:
               mountPath: /etc/bayou-store-ca
               readOnly: true
             {{- end }}
+            {{- if include "bayou.keysSecret" . }}
+            - name: store-keys
+              mountPath: /etc/bayou-store-keys
+              readOnly: true
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -166,6 +171,11 @@ spec:
         {{- with include "bayou.caVolume" . }}
         - name: store-ca
           {{ . }}
+        {{- end }}
+        {{- with include "bayou.keysSecret" . }}
+        - name: store-keys
+          secret:
+            secretName: {{ . | quote }}
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}

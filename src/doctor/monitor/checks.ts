@@ -4,6 +4,7 @@ import type { JournalAudit } from '../../../storage/journal/audit.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { RaceProbe, poolsHint } from '../../../storage/objects/race-probe.ts'
 import type { Incarnation } from '../../../storage/types.ts'
+import { FULL_STORE_ADVICE } from '../../metadata/change.ts'
 import { checkClock, checkRules } from '../bucket.ts'
 import { sentence } from '../finding.ts'
 import type { StoreCheck, StoreFinding } from './store-monitor.ts'
@@ -12,6 +13,7 @@ import type { StoreCheck, StoreFinding } from './store-monitor.ts'
 export const storeFindings = {
   'store.journal': 'error',
   'store.guarantees': 'error',
+  'store.full': 'error',
   'store.expiry': 'error',
   'store.versions': 'warning',
   'store.clock': 'warning',
@@ -24,6 +26,8 @@ const JOURNAL_MS = 25_000
 const WHOLE_JOURNAL_MS = 360 * MINUTE_MS
 /** For this long, a deletion of the journal stays a finding although it was repaired. */
 const REWRITTEN_MS = 1440 * MINUTE_MS
+/** A store that is almost full takes small writes in between, so it counts as full for this long after a refusal. */
+const FULL_MS = 15_000
 const RULES_MS = 30 * MINUTE_MS
 /** The average time between two probes in a cluster, whatever its size. */
 const PROBE_MS = 30 * MINUTE_MS
@@ -71,6 +75,21 @@ export function rulesCheck(store: ObjectStore, subject: string): StoreCheck {
       const findings = await checkRules(store)
       hasRun = true
       return findings.map(finding => ({ ...finding, subject }))
+    },
+  }
+}
+
+/** Makes no request. */
+export function spaceCheck(isFull: () => boolean, clock: Clock): StoreCheck {
+  const message = 'The store has no space for writes, so no record is acknowledged.'
+  let fullMs: number | null = null
+  return {
+    freshMs: 0,
+    isDue: () => fullMs !== null || isFull(),
+    async run() {
+      if (isFull()) fullMs = clock.monotonic()
+      else if (fullMs !== null && clock.monotonic() - fullMs >= FULL_MS) fullMs = null
+      return fullMs === null ? [] : [{ id: 'store.full', severity: 'error', subject: 'store', message, advice: FULL_STORE_ADVICE }]
     },
   }
 }

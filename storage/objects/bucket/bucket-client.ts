@@ -1,6 +1,7 @@
 /** Sends the requests of one bucket: each one once, with current credentials (docs/internals/adr/0028-our-own-http-connections.md). */
 import type { Env } from '../../env.ts'
 import { Addresses } from '../http/addresses.ts'
+import { extraAuthorities } from '../http/authorities.ts'
 import { HttpPool, HttpTimeoutError, releasedError } from '../http/http-pool.ts'
 import type { HttpRequest } from '../http/http-pool.ts'
 import type { HttpResponse } from '../http/http-response.ts'
@@ -72,10 +73,10 @@ export class BucketClient {
   readonly #pools: Readonly<Record<Queue, HttpPool>>
 
   /** Throws StoreError `invalid` if the environment names a proxy that cannot be used. */
-  constructor(server: URL, { clock, variables }: BucketEnv, options: BucketOptions & Pick<Route, 'secureContext'>) {
-    const { connectionsMax = 128, deadlineMs = usualDeadlineMs, secureContext } = options
+  constructor(server: URL, { clock, variables }: BucketEnv, options: BucketOptions & Pick<Route, 'authorities'>) {
+    const { connectionsMax = 128, deadlineMs = usualDeadlineMs, authorities = extraAuthorities(variables) } = options
     const shared = { patience: new Patience(deadlineMs), addresses: new Addresses(), silence: new SilenceWatch(clock) }
-    const pool = { origin: server.origin, clock, connectionsMax, ...shared, secureContext, proxy: proxyFor(server, variables) }
+    const pool = { origin: server.origin, clock, connectionsMax, ...shared, authorities, proxy: proxyFor(server, variables) }
     this.#pools = { urgent: new HttpPool(pool), objects: new HttpPool(pool), bucket: new HttpPool({ ...pool, hasSlowRequests: true }) }
   }
 

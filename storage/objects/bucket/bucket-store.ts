@@ -4,19 +4,21 @@
  * may still happen.
  */
 import type { Clock } from '../../env.ts'
-import { journalBasePrefix, keepsSession } from '../../paths.ts'
+import { isOverwritten, journalBasePrefix, keepsSession } from '../../paths.ts'
 import { retry } from '../../tasks/retry.ts'
 import type { BucketRules, DeletionRules } from '../deletion-rules.ts'
 import type { HttpResponse } from '../http/http-response.ts'
 import { assertKey, assertPrefix, assertRange, bodyBytes, isKey } from '../keys.ts'
 import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome } from '../object-store.ts'
 import { StoreError } from '../object-store.ts'
-import { startRetries } from '../retrying-store.ts'
+import { RetryingStore, startRetries } from '../retrying-store.ts'
 import type { BucketEnv, Sending } from './bucket-client.ts'
 import { NoCredentialsError } from './credential-cache.ts'
 import { PAGE_OBJECTS } from './listing.ts'
 import type { Listing } from './listing.ts'
 import { ServerSigns } from './server-signs.ts'
+import { Versions } from './versions.ts'
+import type { VersionService } from './versions.ts'
 
 /** What an enabled life-cycle rule does to current objects without tags, or to some of them. */
 export interface LifeCycleAction {
@@ -40,6 +42,7 @@ export interface BucketService {
   errorOf(response: HttpResponse, doing: string): StoreError
   list(listing: Listing): Promise<ObjectMeta[]>
   delete(names: readonly string[]): Promise<void>
+  readonly versions?: VersionService
   lifeCycleActions?(): Promise<LifeCycleAction[]>
   /** Null if the bucket keeps no versions of deleted objects; else the prefixes below which such versions expire. */
   expiringPrefixes?(): Promise<string[] | null>
@@ -59,6 +62,9 @@ export interface BucketPlace {
   readonly description?: string
 }
 
+/** No key was ever written here, so a listing passes no delete markers. */
+const UNUSED_FOLDER = 'probe/none/'
+
 /** For this long after an accepted write, a refused one counts as a transient failure (see `#writeErrorOf`). */
 const TRUST_AFTER_WRITE_MS = 60_000
 
@@ -67,16 +73,24 @@ const TRUST_AFTER_WRITE_MS = 60_000
  * Throws StoreError: `missing-bucket` (the message says how to create it), `denied`, `invalid` (wrong region or endpoint), `unavailable`.
  */
 export async function openBucketStore(service: BucketService, prefix: string, place: BucketPlace, env: BucketEnv): Promise<BucketStore> {
-  const store = new BucketStore(service, prefix, place, env.clock)
+  const store = new BucketStore(service, prefix, place, env)
   try {
-    await retry(env, () => store.list('', { limit: 1 }), startRetries)
+    await retry(env, () => store.list(UNUSED_FOLDER, { limit: 1 }), startRetries)
   } catch (error) {
     await store.close()
     if (!(error instanceof StoreError) || error.kind === 'missing-bucket') throw error
     if (error.cause instanceof NoCredentialsError) throw new StoreError('denied', error.cause.message, { cause: error })
-    throw new StoreError(error.kind, `${store.description}: ${error.message.replace(`list ${prefix}: `, '')}`, { cause: error })
+    throw new StoreError(error.kind, `${store.description}: ${error.message.replace(`list ${prefix}${UNUSED_FOLDER}: `, '')}`, {
+      cause: error,
+    })
   }
   return store
+}
+
+/** Null for a directory. */
+export function bucketOf(store: ObjectStore): BucketStore | null {
+  const inner = store instanceof RetryingStore ? store.inner : store
+  return inner instanceof BucketStore ? inner : null
 }
 
 export class BucketStore implements ObjectStore {
@@ -85,17 +99,20 @@ export class BucketStore implements ObjectStore {
   readonly endpoint: string | null
   readonly signs: ServerSigns
   readonly #service: BucketService
+  readonly #versions: Versions | null
   readonly #prefix: string
   readonly #clock: Clock
   /** Monotonic time at which the store last accepted a write. */
   #writtenAtMs = -Infinity
 
-  constructor(service: BucketService, prefix: string, { root, endpoint, description }: BucketPlace, clock: Clock) {
+  constructor(service: BucketService, prefix: string, { root, endpoint, description }: BucketPlace, env: BucketEnv) {
+    const { clock } = env
     this.description = description ?? `${root} at ${endpoint}`
     this.url = root.replace(/\/$/, '')
     this.endpoint = endpoint
     this.signs = new ServerSigns(clock)
     this.#service = service
+    this.#versions = service.versions === undefined ? null : new Versions(service.versions, env)
     this.#prefix = prefix
     this.#clock = clock
   }
@@ -141,17 +158,24 @@ export class BucketStore implements ObjectStore {
   async put(key: string, body: readonly Uint8Array[]): Promise<void> {
     const sending = writing('put', key, body)
     this.#checkWritten(await this.signs.watch(key, this.#service.put(this.#prefix + key, sending, false)), sending)
+    if (this.signs.isVersioned && isOverwritten(key)) void this.#versions?.overwritten(this.#prefix + key)
   }
 
-  async list(prefix: string, { after, limit = PAGE_OBJECTS, takesMore = false }: ListOptions = {}): Promise<readonly ObjectMeta[]> {
+  async list(
+    prefix: string,
+    { after, limit = PAGE_OBJECTS, takesMore = false, deletedUpTo }: ListOptions = {},
+  ): Promise<readonly ObjectMeta[]> {
     assertPrefix(prefix)
+    const versions = this.signs.isVersioned ? this.#versions : null
+    if (versions !== null) after ??= await deletedUpTo?.()
     const root = this.#prefix
     // A poll of the journal may need to list `journalBasePrefix`, so that listing must not wait behind others.
     const queue = prefix === journalBasePrefix ? 'urgent' : 'bucket'
     const found: ObjectMeta[] = []
     let listing: Listing = { prefix: root + prefix, after: after === undefined ? undefined : root + after, limit, queue }
+    const plain = (): Promise<ObjectMeta[]> => this.#service.list(listing)
     for (;;) {
-      const listed = await this.#service.list(listing)
+      const listed = await (versions?.list(listing, plain) ?? plain())
       for (const object of listed) {
         const key = object.key.slice(root.length)
         if (isKey(key)) found.push({ ...object, key })
@@ -176,6 +200,17 @@ export class BucketStore implements ObjectStore {
   async foldersWithLastingVersions(folders: readonly string[]): Promise<string[] | null> {
     const expiring = (await this.#service.expiringPrefixes?.()) ?? null
     return expiring && folders.filter(folder => !expiring.some(prefix => (this.#prefix + folder).startsWith(prefix)))
+  }
+
+  /** Why old versions of overwritten keys cannot be deleted; null unless the store has refused that. */
+  get pruningRefusal(): StoreError | null {
+    return this.#versions?.refusal ?? null
+  }
+
+  /** In a bucket of S3 with versioning, deletes the objects of a folder with all their versions. Throws StoreError. */
+  async deleteVersions(folder: string): Promise<void> {
+    assertKey(folder.slice(0, -1))
+    if (this.signs.isVersioned) await this.#versions?.deleteAll(this.#prefix + folder)
   }
 
   /** The actions that reach this store, with prefixes relative to its root. Throws StoreError, such as `denied`. */

@@ -17,6 +17,10 @@ export class ServerSigns {
   recoveries = 0
   /** By how much the clock of this machine is at least ahead of the server's; negative if it is behind. */
   clockAheadMs = 0
+  /** Whether an object had a version id. Deleted keys then leave delete markers. */
+  isVersioned = false
+  /** `source` if an object is copied to another site, and `replica` if one has come from there. */
+  replication: 'source' | 'replica' | null = null
   /** The last announcement in each top folder of the store. A later response for its key without the header takes it back. */
   readonly expiries = new Map<string, AnnouncedExpiry>()
   readonly #clock: Clock
@@ -43,6 +47,9 @@ export class ServerSigns {
     }
     if (response.status === 200) {
       this.#noteDate(Date.parse(response.header('date') ?? ''), this.#clock.monotonic() - sentMs)
+      this.isVersioned ||= (response.header('x-amz-version-id') ?? 'null') !== 'null'
+      const replication = response.header('x-amz-replication-status')
+      if (replication && this.replication !== 'replica') this.replication = replication === 'REPLICA' ? 'replica' : 'source'
       this.#noteExpiry(key, response.header('x-amz-expiration'))
     }
     return response

@@ -1,13 +1,13 @@
 /** How a server is reached: directly or through the proxy that the environment names, and which certificate authorities are trusted. */
 import { BlockList, isIP } from 'node:net'
-import type { SecureContext } from 'node:tls'
 import type { Variables } from '../../env.ts'
 import { StoreError } from '../object-store.ts'
+import type { Authorities } from './authorities.ts'
 
 export interface Route {
   readonly proxy?: URL | undefined
   /** Default: Node's certificate authorities. */
-  readonly secureContext?: SecureContext | undefined
+  readonly authorities?: Authorities | undefined
 }
 
 /** Loopback and private networks, and the domains of machines and clusters. A proxy for the internet does not reach them. */

@@ -46,7 +46,7 @@ export function openTunnel(proxy: URL, server: URL, route: Route, { onOpen, onEr
   return socket
 }
 
-function tlsOptions(server: URL, { secureContext }: Route): ConnectionOptions {
-  const host = hostOf(server)
+function tlsOptions(server: URL, { authorities }: Route): ConnectionOptions {
+  const [host, secureContext] = [hostOf(server), authorities?.()]
   return { ALPNProtocols: ['http/1.1'], ...(isIP(host) === 0 && { servername: host }), ...(secureContext && { secureContext }) }
 }

@@ -1,11 +1,11 @@
 /** Where the credentials for S3 come from, and which certificate authorities are trusted for connections to S3 and STS. */
-import { readFileSync } from 'node:fs'
-import { createSecureContext, getCACertificates } from 'node:tls'
-import type { SecureContext } from 'node:tls'
+import { readFile } from 'node:fs/promises'
 import { defaultProvider } from '@aws-sdk/credential-provider-node'
 import type { Variables } from '../../env.ts'
 import { expectsIdentity, NoCredentialsError } from '../bucket/credential-cache.ts'
 import type { Credentials } from '../bucket/credential-cache.ts'
+import { authoritiesIn } from '../http/authorities.ts'
+import type { Authorities } from '../http/authorities.ts'
 import { proxyFor } from '../http/route.ts'
 import { StoreError } from '../object-store.ts'
 
@@ -26,12 +26,13 @@ export function defaultChain(
   region: string,
   deadlineMs: number,
   variables: Variables = {},
-  secureContext?: SecureContext,
+  authorities?: Authorities,
   profile?: string,
 ): () => Promise<S3Credentials> {
-  // The SDK repeats a request to STS that has timed out.
-  const requestHandler = awsRequestHandler('STS', deadlineMs / 2, variables, secureContext)
   return async () => {
+    if (profile === undefined && variables['AWS_ACCESS_KEY_ID_FILE']) return await keysInFiles(variables)
+    // The SDK repeats a request to STS that has timed out.
+    const requestHandler = awsRequestHandler('STS', deadlineMs / 2, variables, authorities)
     try {
       return await defaultProvider({
         ignoreCache: true,
@@ -50,12 +51,31 @@ export function defaultChain(
   }
 }
 
+/** Unlike variables, the files of a mounted Kubernetes Secret change while the process runs. That of the token may be missing. */
+async function keysInFiles(variables: Variables): Promise<S3Credentials> {
+  const read = async (name: string, isOptional = false): Promise<string> => {
+    try {
+      const text = (await readFile(variables[name] ?? '', 'utf8')).trim()
+      if (text === '' && !isOptional) throw new Error('the file is empty')
+      return text
+    } catch (cause) {
+      if (isOptional && (cause as NodeJS.ErrnoException).code === 'ENOENT') return ''
+      throw new StoreError('denied', `${name} cannot be used: ${(cause as Error).message}`, { cause })
+    }
+  }
+  return {
+    accessKeyId: await read('AWS_ACCESS_KEY_ID_FILE'),
+    secretAccessKey: await read('AWS_SECRET_ACCESS_KEY_FILE'),
+    sessionToken: (await read('AWS_SESSION_TOKEN_FILE', true)) || undefined,
+  }
+}
+
 /** The options with which an SDK client reaches a service: its timeout, the proxy and the certificate authorities. */
 export function awsRequestHandler(
   service: 'STS' | 'GLUE',
   timeoutMs: number,
   variables: Variables = {},
-  secureContext?: SecureContext,
+  authorities?: Authorities,
 ): Record<string, unknown> {
   const httpAgent = { keepAlive: false }
   // A server such as MinIO is its own STS, and is reached on the same route as the store.
@@ -66,18 +86,17 @@ export function awsRequestHandler(
     HTTPS_PROXY: proxy.includes('://') ? proxy : `http://${proxy}`,
     NO_PROXY: variables['no_proxy'] || variables['NO_PROXY'],
   }
+  const secureContext = authorities?.()
   const httpsAgent = { ...httpAgent, ...(proxy !== '' && { proxyEnv }), ...(secureContext && { secureContext }) }
   return { requestTimeout: timeoutMs, throwOnRequestTimeout: true, httpAgent, httpsAgent }
 }
 
 /** Returns Node's certificate authorities plus those of AWS_CA_BUNDLE; undefined without that variable. Throws StoreError `invalid`. */
-export function trustedAuthorities(variables: Variables = {}): SecureContext | undefined {
+export function trustedAuthorities(variables: Variables = {}): Authorities | undefined {
   const path = variables['AWS_CA_BUNDLE']
   if (!path) return undefined
   try {
-    const bundle = readFileSync(path, 'utf8')
-    if (!bundle.includes('CERTIFICATE-----')) throw new Error(`${path} has no certificate in PEM format`)
-    return createSecureContext({ ca: [...getCACertificates('default'), bundle] })
+    return authoritiesIn(path)
   } catch (cause) {
     throw new StoreError('invalid', `AWS_CA_BUNDLE cannot be used: ${(cause as Error).message}`, { cause })
   }

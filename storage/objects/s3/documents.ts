@@ -1,6 +1,7 @@
 /** Parses the XML documents in S3's responses. */
 import type { LifeCycleAction } from '../bucket/bucket-store.ts'
 import type { Page } from '../bucket/listing.ts'
+import type { ObjectVersion } from '../bucket/versions.ts'
 import { elementsOf, rootOf, textOf } from '../bucket/xml.ts'
 import type { VersionExpiry, VersionLock } from '../deletion-rules.ts'
 import type { ObjectMeta } from '../object-store.ts'
@@ -9,16 +10,37 @@ import type { S3Credentials } from './credentials.ts'
 
 /** A page of ListObjectsV2. Folders (`CommonPrefixes`) are entries without a size. Throws StoreError for any other document. */
 export function pageOf(xml: string, doing: string): Page {
-  const objects: ObjectMeta[] = []
-  for (const entry of elementsOf(xml, 'Contents')) {
-    const modifiedMs = Date.parse(textOf(entry, 'LastModified') ?? '') || 0
-    objects.push({ key: textOf(entry, 'Key') ?? '', bytes: Number(textOf(entry, 'Size') ?? 0), modifiedMs })
-  }
+  const objects = Array.from(elementsOf(xml, 'Contents'), objectOf)
   for (const entry of elementsOf(xml, 'CommonPrefixes')) objects.push({ key: textOf(entry, 'Prefix') ?? '', bytes: 0, modifiedMs: 0 })
   const truncated = textOf(xml, 'IsTruncated')
   if (rootOf(xml) === null || (objects.length === 0 && (truncated ?? textOf(xml, 'KeyCount') ?? textOf(xml, 'Name')) === null))
     throw new StoreError('unavailable', `${doing}: the response is no listing of S3`)
   return { objects, next: truncated?.trim() === 'true' ? (textOf(xml, 'NextContinuationToken') ?? '') : null }
+}
+
+function objectOf(entry: string): ObjectMeta {
+  const modifiedMs = Date.parse(textOf(entry, 'LastModified') ?? '') || 0
+  return { key: textOf(entry, 'Key') ?? '', bytes: Number(textOf(entry, 'Size') ?? 0), modifiedMs }
+}
+
+export interface VersionPage {
+  readonly versions: readonly ObjectVersion[]
+  /** Where the next page begins; null after the last one. */
+  readonly next: { readonly key: string; readonly id: string } | null
+}
+
+/** A page of ListObjectVersions. Throws StoreError for any other document. */
+export function versionPageOf(xml: string, doing: string): VersionPage {
+  const root = rootOf(xml)
+  if (root !== 'ListVersionsResult')
+    throw new StoreError(root === null ? 'unavailable' : 'unsupported', `${doing}: the response is no listing of versions`)
+  const versions = Array.from(elementsOf(xml, 'Version'), entry => ({
+    ...objectOf(entry),
+    id: textOf(entry, 'VersionId') || 'null',
+    isLatest: textOf(entry, 'IsLatest') !== 'false',
+  }))
+  const next = { key: textOf(xml, 'NextKeyMarker') ?? '', id: textOf(xml, 'NextVersionIdMarker') ?? '' }
+  return { versions, next: textOf(xml, 'IsTruncated')?.trim() === 'true' ? next : null }
 }
 
 /** The result of CreateSession. Throws StoreError for any other document. */

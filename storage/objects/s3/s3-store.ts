@@ -12,6 +12,7 @@ import type { BucketService, BucketStore, LifeCycleAction } from '../bucket/buck
 import { CredentialCache } from '../bucket/credential-cache.ts'
 import { collectPages, walkFolders } from '../bucket/listing.ts'
 import type { Listing, Page } from '../bucket/listing.ts'
+import type { ObjectVersion, VersionService } from '../bucket/versions.ts'
 import { documentOf, elementsOf, escapeXml, textOf } from '../bucket/xml.ts'
 import { SUGGESTED_DAYS } from '../deletion-rules.ts'
 import type { BucketRules, VersionLock } from '../deletion-rules.ts'
@@ -22,7 +23,7 @@ import { checksumHeaders, demandedChecksum } from './checksums.ts'
 import type { Checksum } from './checksums.ts'
 import { defaultChain, trustedAuthorities } from './credentials.ts'
 import type { S3Credentials } from './credentials.ts'
-import { expiringPrefixesOf, lifeCycleActionsOf, lockOf, pageOf, sessionOf, versionExpiriesOf } from './documents.ts'
+import { expiringPrefixesOf, lifeCycleActionsOf, lockOf, pageOf, sessionOf, versionExpiriesOf, versionPageOf } from './documents.ts'
 import { findEndpoint } from './endpoint.ts'
 import type { EndpointOptions, S3Endpoint } from './endpoint.ts'
 import { codeOf, describeError, kindOf, refusesCredentials } from './errors.ts'
@@ -56,6 +57,7 @@ export async function openS3Store(bucket: string, prefix: string, env: BucketEnv
 
 class S3Service implements BucketService {
   readonly metaOf = metaOfHeaders
+  readonly versions: VersionService = { list: listing => this.#listVersions(listing), delete: versions => this.#deleteBatch(versions) }
   readonly #bucket: string
   readonly #description: string
   readonly #endpoint: S3Endpoint
@@ -72,20 +74,20 @@ class S3Service implements BucketService {
     const { clock, variables } = env
     const { server, region } = endpoint
     const { credentials: given, encryption, deadlineMs = usualDeadlineMs } = options
-    const secureContext = server.protocol === 'https:' ? trustedAuthorities(variables) : undefined
+    const authorities = server.protocol === 'https:' ? trustedAuthorities(variables) : undefined
     this.#bucket = bucket
     this.#description = description
     this.#endpoint = endpoint
     this.#isDirectoryBucket = /--xa?-s3$/.test(bucket)
     this.#clock = clock
-    this.#client = new BucketClient(server, env, { ...options, secureContext })
+    this.#client = new BucketClient(server, env, { ...options, authorities })
     this.#signer = new S3Signer({ host: server.host, region, service: this.#isDirectoryBucket ? 's3express' : 's3', clock })
     const signedWith = (lookUp: () => Promise<S3Credentials>, tokenHeader?: string): Authentication<S3Credentials> => ({
       credentials: new CredentialCache(lookUp, clock, deadlineMs),
       sign: (request, credentials) => this.#signer.sign(request, credentials, tokenHeader),
       isRefused: (response, { method }) => refusesCredentials(response, method),
     })
-    const identity = signedWith(given === undefined ? defaultChain(region, deadlineMs, variables, secureContext) : async () => given)
+    const identity = signedWith(given === undefined ? defaultChain(region, deadlineMs, variables, authorities) : async () => given)
     const encrypting = {
       ...(encryption !== undefined && { 'x-amz-server-side-encryption': encryption.algorithm }),
       ...(encryption?.kmsKeyId !== undefined && { 'x-amz-server-side-encryption-aws-kms-key-id': encryption.kmsKeyId }),
@@ -146,7 +148,7 @@ class S3Service implements BucketService {
   async delete(names: readonly string[]): Promise<void> {
     const batches: string[][] = []
     for (let i = 0; i < names.length; i += DELETE_BATCH) batches.push(names.slice(i, i + DELETE_BATCH))
-    await atOnce(DELETES_AT_ONCE, batches, batch => this.#deleteBatch(batch))
+    await atOnce(DELETES_AT_ONCE, batches, batch => this.#deleteBatch(batch.map(key => ({ key }))))
   }
 
   async lifeCycleActions(): Promise<LifeCycleAction[]> {
@@ -194,17 +196,43 @@ class S3Service implements BucketService {
       : { problem: this.errorOf(response, doing).message.replace(/[.\s]+$/, '') }
   }
 
-  async #deleteBatch(names: readonly string[]): Promise<void> {
-    const doing = `delete ${names.length} objects, the first ${names[0]}`
-    const objects = names.map(name => `<Object><Key>${escapeXml(name)}</Key></Object>`).join('')
+  async *#listVersions({ prefix, after, queue }: Omit<Listing, 'limit'>): AsyncGenerator<readonly ObjectVersion[]> {
+    const doing = `list the versions of ${prefix}`
+    for (let from = { key: after ?? '', id: '' }; ;) {
+      const markers = { 'key-marker': from.key || undefined, 'version-id-marker': from.id || undefined }
+      const { versions, next } = versionPageOf(
+        await this.#ask({ doing, queue, query: { versions: '', prefix, 'max-keys': String(DELETE_BATCH), ...markers } }),
+        doing,
+      )
+      yield versions
+      if (next === null) return
+      if (next.key === '' || (next.key === from.key && next.id === from.id))
+        throw new StoreError('unsupported', `${doing}: the listing is cut off and has no new marker`)
+      from = next
+    }
+  }
+
+  /** With an `id`, that version is deleted for good. */
+  async #deleteBatch(names: readonly { readonly key: string; readonly id?: string }[]): Promise<void> {
+    const doing = `delete ${names.length} objects, the first ${names[0]?.key}`
+    const objects = names
+      .map(
+        ({ key, id }) =>
+          `<Object><Key>${escapeXml(key)}</Key>${id === undefined ? '' : `<VersionId>${escapeXml(id)}</VersionId>`}</Object>`,
+      )
+      .join('')
     const body = [Buffer.from(`<Delete xmlns="http://s3.amazonaws.com/doc/2006-03-01/">${objects}<Quiet>true</Quiet></Delete>`)]
     // Servers from before 2025 take only MD5 here.
     const checksum = await checksumHeaders(this.#isDirectoryBucket || getFips() === 1 ? 'crc32' : 'md5', body, this.#clock)
     const headers = { 'content-type': 'application/xml', ...checksum }
     for (const failure of elementsOf(await this.#ask({ doing, method: 'POST', query: { delete: '' }, headers, body }), 'Error')) {
       const code = textOf(failure, 'Code') ?? ''
-      if (code !== 'NoSuchKey')
-        throw new StoreError(kindOf(code, 500), `${doing}: ${textOf(failure, 'Key') ?? ''} ${code} ${textOf(failure, 'Message') ?? ''}`)
+      // MinIO answers InvalidRequest for a version under Object Lock.
+      if (code !== 'NoSuchKey' && code !== 'NoSuchVersion')
+        throw new StoreError(
+          kindOf(code, code === 'InvalidRequest' ? 400 : 500),
+          `${doing}: ${textOf(failure, 'Key') ?? ''} ${code} ${textOf(failure, 'Message') ?? ''}`,
+        )
     }
   }
 

@@ -3,6 +3,7 @@ import { KafkaError } from '../../../../protocol/errors.ts'
 import type { SoftDeletedTopic } from '../../../../storage/journal/soft-deleted-topics.ts'
 import { isMirror } from '../../../../storage/journal/links.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
+import { StoreError } from '../../../../storage/objects/object-store.ts'
 import { shortestLifeMs } from '../../../../storage/retention-rule.ts'
 import { failure } from '../../../calls/calls.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'
@@ -44,12 +45,22 @@ export const deletedTopicOperations: Operations<keyof typeof deletedTopicRoutes,
     }
   },
 
-  async 'DELETE /deleted-topics/:topic'({ topic, id }, context) {
+  async 'DELETE /deleted-topics/:topic'({ topic, id, force = false }, context) {
     const { broker } = context.parts
     if (!broker.config['delete.topic.enable']) throw failure(KafkaError.TOPIC_DELETION_DISABLED, `topic ${topic}`)
-    const outcome = await broker.deletedTopics.purge((await find(topic, id, context)).id)
-    if (outcome.kind === 'error') throw failure(outcome.code, `topic ${topic}`, outcome.message)
-    return {}
+    if (force) await broker.leaders.refresh('deleted topics')
+    const live = force ? broker.topics.byName(topic) : null
+    const isLive = live !== null && live.id === id && !live.internal
+    const found = isLive ? live : await find(topic, id, context)
+    const outcome = await (isLive ? broker.topics.delete(found.id) : broker.deletedTopics.purge(found.id))
+    if (outcome.kind === 'ok') return {}
+    if (outcome.code !== KafkaError.REQUEST_TIMED_OUT || !broker.journal.isStoreFull)
+      throw failure(outcome.code, `topic ${topic}`, outcome.message)
+    try {
+      return { warnings: await broker.deletedTopics.purgeFromFullStore(found, context.parts.stopping) }
+    } catch (error) {
+      throw error instanceof StoreError ? failure(KafkaError.KAFKA_STORAGE_ERROR, `topic ${topic}`, error.message) : error
+    }
   },
 }
 

@@ -15,6 +15,7 @@ import { brokerOperations } from './operations.ts'
 import type { AdminParts } from './parts.ts'
 import { decodingOf } from './registry-reader.ts'
 import { ruleOf } from './rules.ts'
+import { FULL_STORE_ADVICE } from '../../../metadata/change.ts'
 
 /** Not a constant: the stack of an error that lasts would keep the broker whose request has loaded this module. */
 const stoppingError = (): ApiError => new ApiError(503, 'NOT_READY', 'the broker is stopping', 'Ask another broker.')
@@ -66,10 +67,18 @@ async function run(key: RouteKey, input: unknown, { caller, hold, signal }: Call
     caller,
   }
   const result = brokerOperations[key](input as never, context)
-  if (result instanceof Promise) return { status: 200, body: await result }
+  if (result instanceof Promise)
+    return { status: 200, body: await result.catch((error: unknown) => Promise.reject(ofFullStore(key, error, parts))) }
   const events = result[Symbol.asyncIterator]()
   // Await the first event here, so that an earlier error becomes a response with an HTTP status.
   return { events: eventsFrom(await events.next(), events) }
+}
+
+/** Another try of a change does not help while the store is full, so the error gets another hint. */
+function ofFullStore(key: RouteKey, error: unknown, { broker, storeMonitor }: AdminParts): unknown {
+  if (!(error instanceof ApiError) || error.status !== 503 || routes[key].exposes !== 'change') return error
+  const isFull = broker.journal.isStoreFull || storeMonitor.findings.some(({ id }) => id === 'store.full')
+  return isFull ? new ApiError(error.status, error.code, error.message, FULL_STORE_ADVICE) : error
 }
 
 async function* eventsFrom(first: IteratorResult<object>, events: AsyncIterator<object>): AsyncGenerator<StreamEvent> {

@@ -186,7 +186,9 @@ export const deletedTopicRoutes = {
     id: 'purgeTopic',
     summary: 'Remove a deleted topic for good',
     exposes: 'change',
-    input: softDeletedTopic,
-    output: done,
+    input: softDeletedTopic.extend({
+      force: z.boolean().optional().describe('With `id`: also removes a topic that is not deleted yet. This works on a full store.'),
+    }),
+    output: z.object({ warnings: z.array(z.string()).optional() }),
   },
 } as const satisfies Routes

@@ -1,0 +1,193 @@
+/** What the administrator of a real MinIO does while Bayou runs (docs/MINIO.md, "In production"). */
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { startMinio } from '../../scripts/minio.ts'
+import { checkRules } from '../../src/doctor/bucket.ts'
+import { httpClient } from '../../src/http/api/contract/http-client.ts'
+import { openBucket } from '../../storage/objects/open-store.ts'
+import { READS_ONLY, eventually } from '../support/broker.ts'
+import type { TestBroker } from '../support/broker.ts'
+import { testEnv } from '../support/env.ts'
+import { CompanyMinio, noCompanyMinio as skip } from './company-minio.ts'
+
+const apiOf = ({ http }: TestBroker) => httpClient({ url: http })
+const textOf = async ({ http }: TestBroker, path: string): Promise<string> => await (await fetch(http + path)).text()
+const soon = <T>(what: string, check: () => Promise<T>) => eventually(what, () => sleep(500).then(check), 180_000)
+
+async function send(broker: TestBroker, topic: string, ...values: string[]): Promise<void> {
+  await apiOf(broker).call('POST /topics/:topic/records', { topic, records: values.map(value => ({ value, partition: 0 })) })
+}
+
+async function flush(broker: TestBroker, topic: string, ...values: string[]): Promise<void> {
+  await send(broker, topic, ...values)
+  await soon('a flush', async () => !/"unflushedRecords": ?[1-9]/.test(await textOf(broker, `/v1/topics/${topic}`)))
+}
+
+async function assertOrders(broker: TestBroker, ...values: string[]): Promise<void> {
+  const { records } = await apiOf(broker).call('GET /topics/:topic/records', { topic: 'orders', from: 'earliest' })
+  assert.deepEqual(
+    records.map(({ value }) => value),
+    values,
+  )
+}
+
+/** Waits until the doctor has an error, and checks that the log, the metrics and the console have it too. */
+async function assertError(broker: TestBroker, code: string, text: RegExp): Promise<void> {
+  const api = apiOf(broker)
+  const { message } = await soon(code, async () =>
+    (await api.call('GET /doctor', {})).findings.find(({ id, severity }) => id === code && severity === 'error'),
+  )
+  assert.match(message, text)
+  await eventually('the log', () => broker.log.some(line => line['code'] === code && line['level'] === 'error'))
+  assert.ok((await textOf(broker, '/metrics')).includes(`bayou_store_findings{code="${code}",severity="error"} 1`))
+  assert.match((await api.call('GET /overview', {})).health.reasons.join('\n'), text)
+}
+
+test('new keys, a rule that expires objects, and a deleted journal', { skip }, async t => {
+  const minio = await CompanyMinio.start(t)
+  const broker = await minio.startBroker()
+  await flush(broker, 'orders', 'first')
+
+  // The new user may not read the rules.
+  await minio.sh(`sed -i 's/"s3:GetLifecycleConfiguration",//' bayou-policy.json; mc admin policy create company less bayou-policy.json
+    mc admin user add company renewed renewed-secret; mc admin policy attach company less --user renewed`)
+  minio.useKeys('renewed')
+  await minio.sh('mc admin user remove company brokers')
+  await send(broker, 'orders', 'second')
+  assert.match(await minio.sh('bayou doctor --store s3://lake/prod'), /^0 errors/m)
+
+  const [, rule] = /ID `(\w+)`/.exec(await minio.sh('mc ilm rule add company/lake --expire-days 30'))!
+  await assertError(broker, 'store.expiry', new RegExp(`"${rule}" deletes .* by \\d{4}-\\d\\d-\\d\\d`))
+
+  await minio.sh('mc rm --recursive --force company/lake/prod/meta/')
+  await assertError(broker, 'store.journal', /written again from memory/)
+  await send(broker, 'orders', 'third')
+  await broker.kill()
+  await assertOrders(await minio.startBroker(), 'first', 'second', 'third')
+})
+
+test('a key that is overwritten keeps few versions, other keys keep all, and Object Lock is a warning', { skip }, async t => {
+  const minio = await CompanyMinio.start(t)
+  let chance = 0.5
+  const env = { ...testEnv(), random: () => chance, variables: minio.env }
+  const store = await openBucket('s3://lake/prod', env, { s3: { endpoint: minio.env['AWS_ENDPOINT_URL']! } })
+  t.after(() => store.close())
+  const keys = ['topics/a/data/file', 'meta/brokers/1', 'meta/brokers/10']
+  for (let n = 0; n < 20; n++) await Promise.all(keys.map(key => store.put(key, [Uint8Array.of(n)])))
+  chance = 0
+  for (const key of keys.slice(0, 2)) await store.put(key, [Uint8Array.of(20)])
+  await soon('the pruning', async () => {
+    const listed = await minio.sh('mc ls --versions --recursive company/lake/prod')
+    return keys.map(key => listed.split(`${key}\n`).length - 1).join() === '21,11,20'
+  })
+  assert.deepEqual([...(await store.get(keys[1]!))!], [20])
+
+  await minio.sh(`mc mb --with-lock company/locked; mc retention set --default governance 1d company/locked
+    mc admin policy attach company readwrite --user brokers`)
+  const locked = await openBucket('s3://locked/prod', env, { s3: { endpoint: minio.env['AWS_ENDPOINT_URL']! } })
+  t.after(() => locked.close())
+  await eventually('a refusal', () => locked.put(keys[1]!, []).then(() => locked.pruningRefusal), 30_000)
+  assert.match(JSON.stringify(await checkRules(locked)), /"warning"[^}]*hints collect versions/)
+})
+
+test('at its quota, a bucket with versions is emptied by commands, also after a restart, and writes resume', { skip }, async t => {
+  const minio = await CompanyMinio.start(t)
+  let broker = await minio.startBroker()
+  await flush(broker, 'orders', 'first')
+  // Each takes 2 MB in the write-ahead log, and at least 1.5 MB in its table.
+  for (const topic of ['logs', 'traces'])
+    await flush(broker, topic, ...Array.from({ length: 4 }, () => randomBytes(375_000).toString('base64')))
+  await apiOf(broker).call('DELETE /topics/:topic', { topic: 'traces' })
+  const fill = async (): Promise<void> => {
+    const { size } = JSON.parse(await minio.sh('mc du --versions --json company/lake')) as { size: number }
+    await minio.sh(`mc quota set company/lake --size ${size - 500_000}`)
+    await soon('the quota', () =>
+      minio.sh('mc cp bayou-policy.json company/lake/other').then(
+        () => false,
+        (error: Error) => /quota/i.test(error.message),
+      ),
+    )
+  }
+
+  await fill()
+  await assert.rejects(minio.sh('bayou topics alter orders --config retention.ms=86400000 --yes'), /The object store is full/)
+  await assertError(broker, 'store.full', /no space/)
+  assert.match(await minio.sh('bayou topics delete logs --purge --yes'), /logs stays listed until/)
+  await soon('the deletion', async () => !(await textOf(broker, '/api/v1/topics')).includes('logs'))
+  await flush(broker, 'orders', 'second')
+
+  await fill()
+  await broker.kill()
+  broker = await minio.startBroker()
+  assert.ok(broker.log.some(({ msg }) => msg === READS_ONLY))
+  assert.match(await minio.sh('bayou topics purge traces --yes'), /only the files of traces are deleted/)
+  assert.equal(await minio.sh('mc ls --versions --recursive company/lake/prod/topics/traces/ | grep PUT || true'), '')
+  // A start asks for more room than this small bucket has.
+  await minio.sh('mc quota clear company/lake')
+  await soon('the start', async () => broker.log.some(({ msg }) => msg === 'ready'))
+  await minio.sh('bayou topics purge traces --yes')
+  await send(broker, 'orders', 'third')
+  await assertOrders(broker, 'first', 'second', 'third')
+})
+
+test('a second pool halts the brokers, and the move to one pool keeps the records', { skip }, async t => {
+  const minio = await CompanyMinio.start(t)
+  const brokers = await Promise.all(['1', '2'].map(id => minio.startBroker('--node-id', id)))
+  await flush(brokers[0]!, 'orders', 'first')
+  await send(brokers[0]!, 'orders', 'second')
+  await minio.restart('old', 'new')
+  for (const broker of brokers) {
+    await assertError(broker, 'store.guarantees', /several writers create the same key/)
+    assert.match(await textOf(broker, '/health/ready'), /halted/)
+  }
+  await Promise.all([assert.rejects(send(brokers[0]!, 'orders', 'refused')), assert.rejects(minio.startBroker(), /several pools/)])
+
+  assert.deepEqual(await Promise.all(brokers.map(broker => broker.stop())), [0, 0])
+  minio.env['OLD_POOL'] = join(minio.folder, 'old/drive{1...4}')
+  await minio.block('decommission start')
+  await minio.restart('new')
+  assert.match(await minio.sh('bayou doctor --store s3://lake/prod --verify'), /^0 errors/m)
+  const [broker] = await Promise.all(['1', '2'].map(id => minio.startBroker('--node-id', id)))
+  await send(broker!, 'orders', 'third')
+  await assertOrders(broker!, 'first', 'second', 'third')
+})
+
+test('compression, encryption, a new drive, a frozen service, replication and a tier', { skip }, async t => {
+  const minio = await CompanyMinio.start(t)
+  const second = await startMinio({ dir: join(minio.folder, 'second') })
+  try {
+    const { AWS_ACCESS_KEY_ID: user, AWS_SECRET_ACCESS_KEY: secret } = second.env
+    minio.env['MC_HOST_second'] = second.endpoint.replace('//', `//${user}:${secret}@`)
+    await minio.sh(`mc mb --with-versioning second/lake; mc replicate add company/lake --remote-bucket "$MC_HOST_second/lake"
+      mc admin config set company compression enable=on allow_encryption=on extensions= mime_types=`)
+    const broker = await minio.startBroker()
+    const values = ['compressed'.repeat(5000), 'healed', 'thawed', 'encrypted']
+    await flush(broker, 'orders', values[0]!)
+    await minio.sh(
+      'mv old/drive1/lake lost; mc admin heal --recursive --force --json company/lake; test -d old/drive1/lake/prod/topics/orders',
+    )
+    await flush(broker, 'orders', values[1]!)
+    await minio.sh('mc admin service freeze company')
+    await Promise.all([flush(broker, 'orders', values[2]!), minio.sh('sleep 2; mc admin service unfreeze company')])
+
+    assert.match(await minio.sh('bayou doctor --store s3://lake/prod'), /^info .*The bucket is replicated/m)
+    const atSecond = `AWS_ENDPOINT_URL=${second.endpoint} AWS_ACCESS_KEY_ID_FILE= AWS_ACCESS_KEY_ID=${user} AWS_SECRET_ACCESS_KEY=${secret}`
+    await soon('the replica', async () =>
+      /^warning .*replicated from another site/m.test(await minio.sh(`${atSecond} bayou doctor --store s3://lake/prod || true`)),
+    )
+
+    await minio.sh(`mc replicate rm --all --force company/lake; mc encrypt set sse-s3 company/lake
+      mc ilm tier add minio company COLD --endpoint ${second.endpoint} --access-key ${user} --secret-key ${secret} --bucket ${second.bucket}
+      mc ilm rule add company/lake --prefix prod/topics/ --transition-days 0 --transition-tier COLD`)
+    await flush(broker, 'orders', values[3]!)
+    await soon('the transition', async () => / COLD /.test(await minio.sh('mc ls company/lake/prod/topics/orders/data/')))
+    await broker.kill()
+    await assertOrders(await minio.startBroker(), ...values)
+    assert.match(await minio.sh('bayou doctor --store s3://lake/prod --verify'), /^0 errors/m)
+  } finally {
+    await second.stop()
+  }
+})
