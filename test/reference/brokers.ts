@@ -96,10 +96,11 @@ export class Brokers {
     }
   }
 
-  /** Resolves when each broker is ready and counts all others as live. */
+  /** Resolves when each running broker is ready, and counts just those as live. */
   async whole(): Promise<void> {
-    for (const pod of this.pods) {
-      const seesAll = async (): Promise<boolean> => pod.isReady && (await pod.metric('bayou_cluster_brokers')) === this.pods.length
+    const running = this.pods.filter(pod => pod.isRunning)
+    for (const pod of running) {
+      const seesAll = async (): Promise<boolean> => pod.isReady && (await pod.metric('bayou_cluster_brokers')) === running.length
       await until(`${pod.host.name} is ready and sees all brokers`, seesAll)
     }
   }

@@ -57,6 +57,11 @@ test('a pause lasts through errors until the next success, and that of a produce
   assert.deepEqual([producer!.errors, producer!.pauseSeconds, group!.pauseSeconds], [1, 7, 0.5])
 })
 
+test('the time for which an application keeps its transaction open is no pause', () => {
+  const lines = ['1000 t sent t/a/0', '1100 t held t/a/0', '3000 t resumed t/a/0', '3400 t acked t/a/0']
+  assert.equal(figures(historyOf([transactional], lines), [])['java transactional']!.pauseSeconds, 0.4)
+})
+
 test('a client is stuck until a new record has passed it, and pauses until the end', () => {
   const history = historyOf([plain, member], [...written(['p/a/0']), ...read(['p/a/0']), '3000 p sent p/a/1'])
   const stuck = figures(history, ['p/a/0'], history.behind(2000))
@@ -72,7 +77,7 @@ test('a target is judged by the other scene of the same run, and is missed witho
   const scene = scenes.find(({ name }) => name === 'kill-packed')!
   const resultOf = (ms: number) => {
     const history = historyOf([plain], ['1000 p sent p/a/0', `${1000 + ms} p acked p/a/0`])
-    return { figures: figures(history, ['p/a/0']), measures: {}, errors: [], alerts: [], violations: [] }
+    return { isAsPlanned: true, figures: figures(history, ['p/a/0']), measures: {}, errors: [], alerts: [], violations: [] }
   }
   const isMet = (pauses: Record<string, number>): boolean =>
     judge(scene, scene.targets[0]!, { name: '', results: new Map(Object.entries(pauses).map(([name, ms]) => [name, resultOf(ms)])) }).isMet

@@ -17,14 +17,24 @@ const command = new Command('test/reference/main.ts')
   .option('--compare', 'also play them with the last release and its chart')
   .option('--targets', 'fail if a target for pauses or errors is missed; needs an idle machine')
   .option('--jobs <count>', 'deployments at a time', Number, 1)
+  .option('--fault-seconds <seconds>', 'when a fault ends although clients still wait', Number, 48)
   .option('--set <values...>', 'further values of the chart, as for helm', [])
   .option('--keep', 'keep the logs of a run that passes')
   .addHelpText('after', `\nScenes:\n${scenes.map(({ name, about }) => `  ${name.padEnd(21)}${about}`).join('\n')}`)
   .parse()
-const options = command.opts<{ only: string; compare?: true; targets?: true; jobs: number; set: string[]; keep?: true }>()
+const options = command.opts<{
+  only: string
+  compare?: true
+  targets?: true
+  jobs: number
+  faultSeconds: number
+  set: string[]
+  keep?: true
+}>()
 const chosen = scenes.filter(({ name }) => new RegExp(options.only).test(name))
 if (chosen.length === 0) command.error(`no scene matches ${options.only}: --help lists them`)
-if (!Number.isInteger(options.jobs) || options.jobs < 1) command.error('--jobs must be a positive integer')
+if (![options.jobs, options.faultSeconds].every(n => Number.isInteger(n) && n > 0))
+  command.error('--jobs and --fault-seconds take positive integers')
 if (process.platform !== 'linux' || process.getuid!() !== 0)
   command.error('the reference deployment needs Linux and root, for its namespaces')
 
@@ -40,6 +50,7 @@ async function play(order: Order): Promise<Result> {
     PATH: `${dirname(process.execPath)}:${process.env['PATH']}`,
     NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] ?? join(root, 'node_modules/.cache/test'),
     BAYOU_TEST_HELM: tools.helm,
+    FAULT_SECONDS: String(options.faultSeconds),
     AWS_EC2_METADATA_DISABLED: 'true',
   }
   mkdirSync(order.logs)
@@ -47,7 +58,7 @@ async function play(order: Order): Promise<Result> {
   const code = await runInSandbox([join(import.meta.dirname, 'play.ts'), JSON.stringify(order)], env, logFile)
   if (code === 0) return JSON.parse(readFileSync(join(order.logs, 'result.json'), 'utf8')) as Result
   const violations = [`the scene did not finish:\n${readFileSync(logFile, 'utf8').slice(-2000)}`]
-  return { figures: {}, measures: {}, errors: [], alerts: [], violations }
+  return { isAsPlanned: false, figures: {}, measures: {}, errors: [], alerts: [], violations }
 }
 
 async function playAll(some: readonly Scene[], jobs: number): Promise<void> {

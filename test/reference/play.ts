@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { until } from '../failover/until.ts'
 import { figuresOf, violationsOf } from './checker.ts'
 import type { Figures } from './checker.ts'
 import { deploy, readTables } from './deployment.ts'
@@ -23,6 +22,8 @@ export interface Order {
 }
 
 export interface Result {
+  /** Whether the cluster was packed or spread as the scene asks. On a very busy machine a packed leader is saturated, and spreads. */
+  readonly isAsPlanned: boolean
   /** By the kind of client. It is empty if the scene could not be played to its end. */
   readonly figures: Readonly<Record<string, Figures>>
   readonly measures: Measures
@@ -36,26 +37,25 @@ const START_SECONDS = 180
 /** A client is stuck if it has not gone on this long after the end of the fault. */
 const STUCK_SECONDS = 65
 
-async function prepare({ brokers, applications }: Deployment, scene: Scene): Promise<Cast> {
+async function prepare({ brokers, applications }: Deployment, scene: Scene): Promise<Cast & Pick<Result, 'isAsPlanned'>> {
   const clients = [...usual, ...(scene.clients ?? [])]
   const topics = topicsOf(clients)
   await brokers.createTopics(topics)
   note('the clients start')
   await applications.start(clients)
-  const leaders = scene.isPacked === true ? 1 : brokers.pods.length
-  await until(`the topics have ${leaders} leaders`, async () => (await brokers.leadersOf(topics)).length === leaders)
   // The second round begins without the backlog of the start.
   for (const round of [1, 2]) assert.equal((await applications.catchUp(START_SECONDS)).length, 0, `clients are behind in round ${round}`)
 
-  const leader = (await brokers.leadersOf(topics))[0]!
+  const isAsPlanned = (await brokers.leadersOf(topics)).length === (scene.isPacked === true ? 1 : brokers.pods.length)
   const loads = []
   for (const pod of brokers.pods) {
     const names = ['cluster_bundles_led', 'cluster_coordinator_slots', 'front_connections']
     const [bundles, slots, connections] = await Promise.all(names.map(name => pod.metric(`bayou_${name}`)))
     note(`${pod.host.name} has ${bundles} bundles, ${slots} slots of coordinators and ${connections} connections of kafkajs`)
-    if (pod !== leader) loads.push({ pod, connections: connections! })
+    loads.push({ pod, bundles: bundles!, slots: slots!, connections: connections! })
   }
-  return { leader, other: loads.sort((a, b) => b.connections - a.connections)[0]!.pod }
+  const [leader, ...others] = loads.sort((a, b) => b.bundles - a.bundles || b.slots - a.slots)
+  return { isAsPlanned, leader: leader!.pod, other: others.sort((a, b) => b.connections - a.connections)[0]!.pod }
 }
 
 async function play(deployment: Deployment, scene: Scene): Promise<Result> {
@@ -80,7 +80,14 @@ async function play(deployment: Deployment, scene: Scene): Promise<Result> {
     .filter(({ ms }) => ms >= fromMs)
     .map(({ client, text }) => `${kindOf(client)}: ${text.replaceAll(/\d+/g, 'N')}`)
   const violations = [...violationsOf(figures), ...applications.failures, ...brokers.pods.flatMap(pod => pod.failures)]
-  return { figures, measures, errors: [...new Set(errors)], alerts: await prometheus.alertsSince(fromMs), violations }
+  return {
+    isAsPlanned: cast.isAsPlanned,
+    figures,
+    measures,
+    errors: [...new Set(errors)],
+    alerts: await prometheus.alertsSince(fromMs),
+    violations,
+  }
 }
 
 const { checkout, tools, logs, values, scene: name } = JSON.parse(process.argv[2]!) as Order

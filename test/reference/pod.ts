@@ -40,6 +40,10 @@ export class Pod {
     return this.#isReady
   }
 
+  get isRunning(): boolean {
+    return this.#broker !== null
+  }
+
   addressOf(port: string): string {
     return `${this.host.ip}:${this.#spec().container.ports.find(({ name }) => name === port)!.containerPort}`
   }

@@ -13,7 +13,7 @@ export interface Version {
 const HEADINGS = ['records', 'errors', 'stuck', 'pause s', 'lost', 'doubled', 'reordered']
 const HEADER = HEADINGS.join(' ')
 
-const isWhole = (result: Result | undefined): result is Result => Object.keys(result?.figures ?? {}).length > 0
+const isWhole = (result: Result | undefined): result is Result => result?.isAsPlanned === true
 const rounded = (value: number): string => (Number.isFinite(value) ? String(Number(value.toFixed(1))) : 'never')
 
 /** A target that could not be measured is missed. */
@@ -47,8 +47,9 @@ function cellOf(figures: Figures | undefined): string {
   return values.map((value, i) => String(value).padStart(HEADINGS[i]!.length)).join(' ')
 }
 
-function remarksOf({ alerts, errors, violations }: Result): string[] {
+function remarksOf({ isAsPlanned, alerts, errors, violations }: Result): string[] {
   return [
+    ...(isAsPlanned ? [] : ['the scene did not go as planned: its scene.log has the leaders']),
     ...(alerts.length > 0 ? [`alerts, pending or firing: ${alerts.join(', ')}`] : []),
     ...errors.map(error => `error of ${error.slice(0, 160)}`),
     ...violations.map(violation => `FAILED: ${violation}`),

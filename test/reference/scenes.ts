@@ -4,10 +4,10 @@ import type { Deployment } from './deployment.ts'
 import type { Heal } from './network.ts'
 import { PlainWriter } from './plain-writer.ts'
 import type { Pod } from './pod.ts'
-import { noErrors, pauseAtMost, pauseNear, pauseNearStore, spreadsSoon } from './targets.ts'
+import { noErrors, pauseAtMost, pausesNear, pauseNearStore, spreadsSoon } from './targets.ts'
 import type { Target } from './targets.ts'
 import { holdsWithin, nextBeat, note } from './time.ts'
-import { LEDGERS, bulk, group, numbered, producers, wide } from './workloads.ts'
+import { LEDGERS, bulk, group, guarded, numbered, producers, wide } from './workloads.ts'
 import type { Client } from './workloads.ts'
 
 export interface Measures {
@@ -17,7 +17,7 @@ export interface Measures {
 }
 
 export interface Cast {
-  /** The broker that leads the most partitions. */
+  /** The broker that leads the most topics, with the internal ones. */
   readonly leader: Pod
   /** Of the other brokers, the one with the most connections of kafkajs. */
   readonly other: Pod
@@ -26,7 +26,7 @@ export interface Cast {
 export interface Scene {
   readonly name: string
   readonly about: string
-  /** The scene begins when one broker leads all topics. Otherwise each broker must lead some. */
+  /** Its targets count only if one broker leads all topics at its start. Otherwise each broker must lead some. */
   readonly isPacked?: boolean
   /** For helm's `--set`. */
   readonly values?: readonly string[]
@@ -39,8 +39,6 @@ export interface Scene {
   play(deployment: Deployment, cast: Cast): Promise<Measures | void>
 }
 
-/** Longer than any target, and than the request timeout of any client. */
-const FAULT_SECONDS_MAX = 70
 const STARVED_CORES = 0.15
 const UPLINK_BYTES_PER_SECOND = 1_000_000
 const BULK = numbered('bulk', 6)
@@ -48,10 +46,10 @@ const BULK = numbered('bulk', 6)
 const packed = { isPacked: true, values: ['config.profile=balanced'] }
 const spread = { values: [...packed.values, 'config.auto\\.leader\\.rebalance\\.enable=false'] }
 
-/** Lets a fault last for at least this long, and then until all clients go on in spite of it. */
-async function endure({ applications }: Deployment, seconds: number, ...heals: Heal[]): Promise<void> {
+/** Lets a fault last for at least this long, and then until all clients go on in spite of it, or `--fault-seconds` are over. */
+export async function endure({ applications }: Deployment, seconds: number, ...heals: Heal[]): Promise<void> {
   await sleep(seconds * 1000)
-  await applications.catchUp(FAULT_SECONDS_MAX - seconds)
+  await applications.catchUp(Number(process.env['FAULT_SECONDS']) - seconds)
   for (const heal of heals) heal()
 }
 
@@ -60,13 +58,12 @@ function kills(suffix: string, cores: number | null): Scene[] {
     const heals = cores === null ? [] : deployment.brokers.pods.filter(pod => pod !== leader).map(pod => pod.limitCpu(cores))
     await leader.kill()
     await endure(deployment, 2, ...heals)
-    await leader.start()
   }
   const about = `kill -9 of a leader, with 48 topics and 15 groups${cores === null ? '' : `; the others have ${cores} cores each`}`
   const common = { about, clients: wide, isAlone: cores === null, play }
   return [
     { ...common, ...spread, name: `kill-spread${suffix}`, targets: [] },
-    { ...common, ...packed, name: `kill-packed${suffix}`, targets: [pauseNear(`kill-spread${suffix}`)] },
+    { ...common, ...packed, name: `kill-packed${suffix}`, targets: pausesNear(`kill-spread${suffix}`) },
   ]
 }
 
@@ -106,7 +103,8 @@ export const scenes: readonly Scene[] = [
   {
     name: 'machine-vanishes',
     about: "a broker's machine vanishes without a word",
-    targets: [pauseAtMost(40)],
+    clients: guarded,
+    targets: [pauseAtMost(40), pauseAtMost(40, 'guarded')],
     async play(deployment, { leader }) {
       const heal = deployment.network.cut([leader.host])
       await leader.powerOff()
@@ -156,7 +154,7 @@ export const scenes: readonly Scene[] = [
     async play({ network, brokers, store, applications }) {
       await brokers.createTopics(['ordered'])
       await applications.start([bulk(['ordered'], 200, 1000)])
-      await applications.catchUp(FAULT_SECONDS_MAX)
+      await applications.catchUp(60)
       await nextBeat()
       const heal = network.refuse(brokers.hosts, store.hosts)
       await sleep(22_000)
@@ -187,7 +185,7 @@ export const scenes: readonly Scene[] = [
     targets: [pauseAtMost(4)],
     async play(deployment) {
       deployment.network.forget(deployment.brokers.hosts, deployment.store.hosts)
-      await endure(deployment, 12)
+      await sleep(12_000)
     },
   },
   {
@@ -196,12 +194,10 @@ export const scenes: readonly Scene[] = [
     about: 'a broker that leads nothing hangs while 18 transactions of kafkajs commit, and is killed 2 s later',
     clients: producers(15, 'kafkajs', 'transactional', LEDGERS, 'payments'),
     targets: [noErrors],
-    async play(deployment, { other }) {
+    async play(_, { other }) {
       other.freeze()
       await sleep(2000)
       await other.kill()
-      await endure(deployment, 0)
-      await other.start()
     },
   },
   ...kills('', null),

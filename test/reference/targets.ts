@@ -18,13 +18,19 @@ export const noErrors: Target = {
   measure: ({ figures }) => [Object.values(figures).reduce((sum, { errors }) => sum + errors, 0), 0],
 }
 
-export const pauseAtMost = (seconds: number): Target => ({ what: 'longest pause', measure: result => [pauseOf(result), seconds] })
-
-export const pauseNear = (baseline: string): Target => ({
-  what: `pause, 1.5 × ${baseline}`,
-  baseline,
-  measure: (result, other) => [pauseOf(result), 1.5 * pauseOf(other)],
+/** `kinds` is a part of their names. */
+export const pauseAtMost = (seconds: number, kinds = ''): Target => ({
+  what: `longest pause ${kinds}`,
+  measure: result => [pauseOf(result, new RegExp(kinds)), seconds],
 })
+
+/** Groups have a target of their own, because one session timeout in the baseline would excuse any pause of the producers. */
+export const pausesNear = (baseline: string): Target[] =>
+  Object.entries({ producers: /(?<!group)$/, groups: /group$/ }).map(([name, kinds]) => ({
+    what: `pause of ${name}, 1.5 × spread`,
+    baseline,
+    measure: (result, other) => [pauseOf(result, kinds), 1.5 * pauseOf(other, kinds)],
+  }))
 
 export const pauseNearStore: Target = {
   what: 'pause, plain S3 writer + 10 s',

@@ -25,12 +25,14 @@ export async function prepareTools(folder: string): Promise<Tools> {
   const python = outputOf('test/support/delta-python.sh')
   const lean = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-XX:-UsePerfData', '-Xmx256m']
   execFileSync('javac', [...lean.map(flag => `-J${flag}`), '-d', folder, '-cp', jars, source('Clients.java')])
+  const kafkajs = [process.execPath, '--no-warnings', source('kafkajs.ts')]
   return {
     helm: outputOf('test/helm/helm.sh'),
     minio: await buildMinio(console.log),
     python,
     clients: {
-      kafkajs: [process.execPath, '--no-warnings', source('kafkajs.ts')],
+      kafkajs,
+      'guarded-kafkajs': [...kafkajs, '--guarded'],
       librdkafka: [python, source('librdkafka.py')],
       java: ['java', ...lean, '-cp', `${jars}:${folder}`, 'Clients'],
     },

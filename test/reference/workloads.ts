@@ -1,6 +1,7 @@
 /** The clients of the scenes. They have the defaults of their libraries, except that a new group reads from the beginning. */
 
-export type Library = 'kafkajs' | 'librdkafka' | 'java'
+/** `guarded-kafkajs` has the remedy of examples/kafkajs/silent-brokers.ts. */
+export type Library = 'kafkajs' | 'guarded-kafkajs' | 'librdkafka' | 'java'
 
 export interface Client {
   readonly library: Library
@@ -40,12 +41,19 @@ export function bulk(topics: readonly string[], recordsPerSecond: number, record
   return { library: 'librdkafka', role: 'bulk', name: 'librdkafka-bulk', topics, recordsPerSecond, recordBytes }
 }
 
-/** Every scene has these. There are several of kafkajs, because its client id chooses the broker that serves it. */
+/** There are several of each role, because the client id chooses the broker that serves kafkajs. */
+const severalOf = (library: Library): Client[] => [
+  ...producers(3, library, 'plain', EVENTS),
+  ...producers(3, library, 'idempotent', EVENTS),
+  ...producers(3, library, 'transactional', LEDGERS),
+  ...group(2, library, EVENTS),
+]
+
+export const guarded: readonly Client[] = severalOf('guarded-kafkajs')
+
+/** Every scene has these. */
 export const usual: readonly Client[] = [
-  ...producers(3, 'kafkajs', 'plain', EVENTS),
-  ...producers(3, 'kafkajs', 'idempotent', EVENTS),
-  ...producers(3, 'kafkajs', 'transactional', LEDGERS),
-  ...group(2, 'kafkajs', EVENTS),
+  ...severalOf('kafkajs'),
   ...producers(1, 'librdkafka', 'plain', EVENTS),
   ...group(1, 'librdkafka', EVENTS),
   ...producers(1, 'java', 'idempotent', EVENTS),

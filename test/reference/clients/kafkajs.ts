@@ -1,26 +1,32 @@
-/** kafkajs.ts BROKERS CLIENT…: runs clients of workloads.ts, and prints the lines of history.ts. */
+/** kafkajs.ts [--guarded] BROKERS CLIENT…: runs clients of workloads.ts, and prints the lines of history.ts. */
+import { parseArgs } from 'node:util'
 import kafkajs from 'kafkajs'
-import type { Kafka, Producer } from 'kafkajs'
+import type { KafkaConfig, Producer } from 'kafkajs'
+import { leavingSilentBrokers } from '../../../examples/kafkajs/silent-brokers.ts'
 import { nextBeat } from '../time.ts'
 
-const [brokers, ...clients] = process.argv.slice(2)
+const { values, positionals } = parseArgs({ options: { guarded: { type: 'boolean' } }, allowPositionals: true })
+const [brokers, ...clients] = positionals
+const make: typeof leavingSilentBrokers =
+  values.guarded === true ? leavingSilentBrokers : (config, create) => create(new kafkajs.Kafka(config))
 
 class Client {
   readonly #name: string
   readonly #topics: string[]
-  readonly #kafka: Kafka
+  readonly #config: KafkaConfig
 
   constructor(name: string, topics: string[]) {
     this.#name = name
     this.#topics = topics
     const logCreator = () => (entry: { log: object }) => console.error(name, JSON.stringify({ ...entry.log, stack: undefined }))
-    this.#kafka = new kafkajs.Kafka({ clientId: name, brokers: [brokers!], logCreator })
+    this.#config = { clientId: name, brokers: [brokers!], logCreator }
   }
 
   /** The calls for different topics are concurrent, as in a server that shares one producer. */
   async produce(idempotent: boolean): Promise<void> {
-    const producer = this.#kafka.producer({ idempotent })
-    await producer.connect()
+    const producer = make(this.#config, kafka => kafka.producer({ idempotent }))
+    // On a busy machine, the first connections can take longer than kafkajs waits.
+    while (!(await producer.connect().then(() => true, this.#fail))) await nextBeat()
     const streams = this.#topics.map(async topic => {
       for (let number = 0; ; number++) {
         await nextBeat()
@@ -33,7 +39,9 @@ class Client {
 
   async transact(): Promise<void> {
     for (let number = 0; ; number++) {
-      const producer = this.#kafka.producer({ transactionalId: this.#name, idempotent: true, maxInFlightRequests: 1 })
+      const producer = make(this.#config, kafka =>
+        kafka.producer({ transactionalId: this.#name, idempotent: true, maxInFlightRequests: 1 }),
+      )
       try {
         await producer.connect()
         for (; ; number++) {
@@ -57,7 +65,7 @@ class Client {
   /** kafkajs restarts a consumer after most crashes. The others are errors, after which the application makes a new one. */
   async consume(groupId: string): Promise<void> {
     for (; ; await nextBeat()) {
-      const consumer = this.#kafka.consumer({ groupId })
+      const consumer = make(this.#config, kafka => kafka.consumer({ groupId }))
       const crash = new Promise(resolve => consumer.on('consumer.crash', ({ payload }) => payload.restart || resolve(payload.error)))
       try {
         await consumer.subscribe({ topics: this.#topics, fromBeginning: true })
