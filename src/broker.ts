@@ -8,6 +8,7 @@ import type { StorageEngine } from '../storage/engine/engine.ts'
 import { FreshTables } from '../storage/engine/fresh-tables.ts'
 import { WatchedStore } from '../storage/objects/watched-store.ts'
 import { within } from '../storage/tasks/timeout.ts'
+import { savesWrites } from './cost/saving.ts'
 import { Admin } from './http/api/admin.ts'
 import { History } from './http/api/broker/history.ts'
 import type { BoundEndpoint, Broker } from './api/common/services.ts'
@@ -257,6 +258,14 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     state.notReady = parts.refusal === undefined ? null : `only reads are served: ${parts.refusal.message}`
   // If there are topics, tables will be written and read soon.
   if (journal.state.topics.size > 0) workers.warm()
+  else if (savesWrites(parts.config)) {
+    // A standby has no job that would start a thread before a take-over needs it for the offsets of groups.
+    const unwatch = journal.watch(() => {
+      if (journal.state.topics.size === 0) return
+      unwatch()
+      workers.warm()
+    })
+  }
   return {
     addresses: { endpoints, http: http?.address ?? null },
     nodeId: broker.node.id,

@@ -5,7 +5,7 @@ import { jsonFields } from '../journal/json-fields.ts'
 import type { JsonFields } from '../journal/json-fields.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { heartbeatKey } from '../paths.ts'
-import type { Incarnation } from '../types.ts'
+import type { Incarnation, LogVersion } from '../types.ts'
 
 /** Bytes per second, in and out. */
 export interface Traffic {
@@ -39,6 +39,8 @@ export interface Report {
   /** If the broker cannot write its lane or read the journal: the bytes that wait for the lane. Otherwise null. */
   readonly stuck: number | null
   readonly hearing: Hearing | null
+  /** All segments of its lane below this number are durable. */
+  readonly durable: LogVersion
 }
 
 /** Lists only the busiest bundles. Throws StoreErrors. */
@@ -46,7 +48,7 @@ export async function writeHeartbeat(
   store: ObjectStore,
   incarnation: Incarnation,
   count: number,
-  { traffic, lost, stuck, hearing }: Report,
+  { traffic, durable, lost, stuck, hearing }: Report,
 ): Promise<void> {
   const bundles = Array.from(traffic.bundles, ([id, rate]) => ({ id, rate: Math.round(rate) })).sort((a, b) => b.rate - a.rate)
   const rest = bundles.splice(LISTED_MAX).reduce((sum, { rate }) => sum + rate, traffic.rest)
@@ -56,6 +58,7 @@ export async function writeHeartbeat(
     bundles,
     rest,
     capacity: traffic.capacity,
+    ...(durable > 0 && { durable }),
     ...(lost.length > 0 && { lost }),
     ...(stuck !== null && { stuck }),
     ...hearing,
@@ -92,9 +95,14 @@ export function hearingIn(heartbeat: string | null): Report['hearing'] {
   return decode(heartbeat, fields => ({ unheard: fields.countList('unheard'), hasClients: fields.boolean('hasClients') }))
 }
 
+/** Null if the lane was empty, or the heartbeat is of a release before 0.6.0. */
+export function durableIn(heartbeat: string | null): LogVersion | null {
+  return decode(heartbeat, fields => fields.count('durable'))
+}
+
 export function trafficOf(heartbeat: string | null): Traffic {
   const traffic = decode(heartbeat, fields => ({
-    bundles: new Map(fields.list('bundles', item => [item.string('id'), item.count('rate')] as const)),
+    bundles: new Map(fields.list('bundles', item => [item.string('id') as BundleId, item.count('rate')] as const)),
     rest: fields.count('rest'),
     ...(fields.has('capacity') && { capacity: fields.count('capacity') }),
   }))

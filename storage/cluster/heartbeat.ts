@@ -5,7 +5,7 @@
 import { isLive } from '../journal/cluster-state.ts'
 import { heartbeatKey } from '../paths.ts'
 import { Alarm } from '../tasks/alarm.ts'
-import type { Incarnation } from '../types.ts'
+import type { Incarnation, LogVersion } from '../types.ts'
 import type { MemberContext } from './context.ts'
 import { writeHeartbeat } from './heartbeat-object.ts'
 import type { Hearing, Traffic } from './heartbeat-object.ts'
@@ -15,6 +15,7 @@ export interface HeartbeatConfig extends MemberContext {
   readonly stalledMs: () => number
   /** The bytes that wait for the lane. */
   readonly pendingBytes: () => number
+  readonly committedSeq: () => LogVersion
   readonly traffic: () => Traffic
   readonly lost: () => readonly Incarnation[]
   readonly hearing: () => Hearing | null
@@ -113,6 +114,7 @@ export class Heartbeat {
         traffic: traffic(),
         lost: lost(),
         hearing: hearing(),
+        durable: this.#deps.committedSeq(),
         stuck: this.#stuckBytes(),
       })
       const nowMs = env.clock.monotonic()

@@ -21,6 +21,7 @@ import { Heartbeat } from './heartbeat.ts'
 import { totalOf } from './heartbeat-object.ts'
 import type { Traffic } from './heartbeat-object.ts'
 import { JournalFollower } from './journal-follower.ts'
+import { LaneWitness } from './lane-witness.ts'
 import { Loads } from './loads.ts'
 import { Mover } from './mover.ts'
 import { claimAddresses } from './own-address.ts'
@@ -61,6 +62,7 @@ export class ClusterMember {
   readonly #stop = new AbortController()
   readonly #placement = new Placement()
   readonly #reconnecting = new SingleFlight<boolean>()
+  readonly #witness: LaneWitness
   #parts: Parts | null = null
   #engine: StorageEngine | null = null
   #mover: Mover | null = null
@@ -70,6 +72,7 @@ export class ClusterMember {
 
   constructor(deps: MemberDependencies) {
     this.#deps = deps
+    this.#witness = new LaneWitness(deps)
   }
 
   /** Takes the place of `StorageEngine.start`, and throws like it, or AddressTakenError. The heartbeat begins before the recovery. */
@@ -79,6 +82,7 @@ export class ClusterMember {
       ...deps,
       options,
       registration: { endpoints: [], ...deps.registration, session: this.#deps.options.session },
+      durableSeqOf: peer => this.#witness.durableSeqOf(peer),
       onRegistered: ({ incarnation, brokerId }) => {
         this.#begin(incarnation, brokerId, journalPollMs)
         return this.#claimAddresses(signal)
@@ -161,6 +165,7 @@ export class ClusterMember {
 
   /** To be called for each lifeline that a peer has opened: an idle connection whose closing shows at once that a broker has crashed. */
   acceptLifeline(from: Incarnation, lifeline: Lifeline): void {
+    this.#witness.met(from)
     if (this.#parts === null) lifeline.close(false)
     else this.#parts.crashes.lifelines.accept(from, lifeline)
   }
@@ -247,6 +252,7 @@ export class ClusterMember {
       pendingBytes,
       lost: () => crashes.lifelines.lost(),
       hearing: () => cuts.hearing,
+      committedSeq: () => this.#engine?.committedSeq ?? 0,
     })
     const renew = (): Promise<boolean> => heartbeat.renew()
     const unfit = (): Set<Incarnation> => this.#unfit()

@@ -24,6 +24,8 @@ const TOLERANCE: Readonly<Record<Measure, number>> = { partitions: 0.2, traffic:
 const GAP_SHARE_MAX = 0.75
 /** Bundles in one plan. It bounds the size of journal entries and transfers, and the time for which producers wait. */
 const MOVES_MAX = 500
+/** All brokers share the take-over of more bundles than this, also in a packed cluster, because clients wait for it. */
+const HOME_TAKES_MAX = 16
 /**
  * A bundle with this many hops stays until it is settled, unless its broker drains. Each hop keeps a transfer and segments, and each move
  * delays the settling. The limit for racks is lower, because any user who may configure a topic can change its rack; assignments come from
@@ -55,9 +57,9 @@ export function spread(loads: Loads, bundle: BundleLoad, from?: BrokerLoad): Bro
 export function successorsOf(loads: Loads, dead: Incarnation): Incarnation[] {
   const bundles = loads.bundlesOf(dead)
   // Racks and assignments are ignored here: a successor later moves on the bundles that must not stay with it.
-  const inTurn = 'home' in loads.packing ? [loads.packing.home] : loads.targets
-  if (bundles.length > MOVES_MAX || loads.targets.length <= 1) return inTurn.map(({ incarnation }) => incarnation)
-  const successors = new Map(bundles.map(bundle => [bundle.id, place(loads, bundle)!.incarnation]))
+  if (bundles.length > MOVES_MAX || loads.targets.length <= 1) return loads.targets.map(({ incarnation }) => incarnation)
+  const choose = bundles.length > HOME_TAKES_MAX ? spread : place
+  const successors = new Map(bundles.map(bundle => [bundle.id, choose(loads, bundle)!.incarnation]))
   return [...successors.keys()].sort().map(id => successors.get(id)!)
 }
 

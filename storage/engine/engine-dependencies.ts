@@ -16,6 +16,7 @@ import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { RecordJobs } from '../partition/record-jobs.ts'
 import type { TableReads } from '../partition/table-reads.ts'
 import type { TopicLogConfig } from '../partition/types.ts'
+import type { DurableSeqOf } from '../recovery/hop-source.ts'
 import type { LaneRetentionOptions } from '../recovery/lane-retention.ts'
 import type { SchemaLookup } from '../schemas/schema-lookup.ts'
 import type { ShardId } from '../types.ts'
@@ -106,6 +107,7 @@ export interface EngineDependencies {
   /** Absent if no client connects to the process. */
   readonly registration?: Registration
   readonly observer: EngineObserver
+  readonly durableSeqOf?: DurableSeqOf
   /** Called when the process has its incarnation, before the recovery. The start waits for it, and fails with it. */
   readonly onRegistered?: (lane: LaneId) => void | Promise<void>
   /** Called once when another process has taken over: nothing is acknowledged any more. */

@@ -441,10 +441,10 @@ export class StorageEngine implements PartitionHost {
     this.#checkpoints.changed(log)
     this.#backlog.add(log.shardId, bytes)
     const shard = this.#shards.get(log.shardId)
-    if (shard?.phase === 'flushing' && !this.#isClosing) {
+    if (shard?.isServed === true && !this.#isClosing) {
       shard.bytesIn += bytes
       shard.batchesIn++
-      shard.flushes.touch(weight)
+      if (shard.phase === 'flushing') shard.flushes.touch(weight)
     }
     this.cache.trim()
   }

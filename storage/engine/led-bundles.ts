@@ -20,13 +20,14 @@ import type { Settlement } from '../recovery/settlement.ts'
 import { resumeTables } from '../recovery/table-resumption.ts'
 import type { Destination, Transfers } from '../recovery/transfers.ts'
 import { canReshard } from '../recovery/transfers.ts'
+import { whenCalm } from '../tasks/calm.ts'
 import { retry } from '../tasks/retry.ts'
 import { withTimeout } from '../tasks/timeout.ts'
 import type { LedShard } from '../shard/led-shard.ts'
 import type { OpenShards } from '../shard/open-shards.ts'
 import type { ShardServices } from '../shard/shard-services.ts'
 import { TimeSlice } from '../tasks/time-slices.ts'
-import type { Incarnation } from '../types.ts'
+import type { Incarnation, ShardId } from '../types.ts'
 import type { EngineObserver } from './engine-dependencies.ts'
 
 export type BundleStatus = 'elsewhere' | 'arriving' | 'serving' | 'leaving'
@@ -55,12 +56,16 @@ interface LedBundle {
 
 /** A move waits this long for a flush, which spares the new leader reads from this lane. Producers do not wait meanwhile. */
 const FLUSH_WAIT_MS = 1000
+/** The longest time for which the work on tables gives way to the clients that have waited for a take-over. */
+const CALM_WAIT_MS = 5000
 
 export class LedBundles {
   readonly #deps: LedBundlesConfig
   readonly #bundles = new Map<BundleId, LedBundle>()
   readonly #listeners = new Set<BundleListener>()
   readonly #served = new Set<BundleId>()
+  /** The shards that are being recovered a second time. */
+  readonly #doubted = new Set<ShardId>()
   #seen: JournalState['leaders'] | null = null
   #isStarted = false
   #isTakingOver = false
@@ -229,6 +234,10 @@ export class LedBundles {
       for (const { id } of arriving) openShards.release(id)
       throw error
     })
+    const readAhead = await this.#deps.inherited.adopt(isReadOnly ? [] : all.flatMap(({ logs }) => logs))
+    // A standby has held the requests of all its new clients, and its code is cold. It answers these before it reads anything else.
+    const wasStandby = this.#isStarted && !this.servesAny
+    if (!wasStandby) readAhead()
     // Both statements run in one turn of the event loop: a lane checkpoint as of this journal version must include these shards.
     for (const shard of all) shard.phase = 'recovered'
     checkpoints.recovered(version)
@@ -243,7 +252,10 @@ export class LedBundles {
       for (const led of serving.filter(hasHops)) settlement.add(led.id, led.epoch, received.get(led)!)
     }
     const resume = async (): Promise<void> => {
-      await resumeTables(all, services, checked)
+      const isUrgent = (): boolean => signal.aborted || !services.backlog.hasRoom
+      const calm = wasStandby ? whenCalm(env, CALM_WAIT_MS, isUrgent).then(readAhead) : Promise.resolve()
+      const behind = await resumeTables(all, services, calm, checked)
+      if (behind.length > 0) services.scope.spawn(() => this.#recoverAgain(behind))
       services.scope.spawn(() => openShards.createMissingTables(all))
     }
     const resumed = isReadOnly ? Promise.resolve() : services.scope.run(resume)
@@ -251,6 +263,15 @@ export class LedBundles {
     const millis = Math.round(env.clock.monotonic() - startedMs)
     observer.info(isReadOnly ? 'read without taking over' : 'recovered', { incarnation, topics: all.length, batches, millis })
     return { resumed }
+  }
+
+  /** Moves shards to this process itself. Their second recovery reads the tables first, and so skips the offsets that these have. */
+  async #recoverAgain(shards: readonly LedShard[]): Promise<void> {
+    for (const { id } of shards) this.#doubted.add(id)
+    await this.move(
+      shards.map(({ bundle }) => bundle),
+      this.#deps.incarnation,
+    )
   }
 
   /** Opens the shards of the bundles in time slices, because this process may be serving other topics. */
@@ -268,12 +289,13 @@ export class LedBundles {
   async #restore(shards: readonly LedShard[]): Promise<{ readonly batches: number; readonly hasSkipped: boolean }> {
     const { env, observer, signal } = this.#deps
     const ids = shards.map(({ id }) => id)
-    const states = await retry(env, () => recover(this.#deps, ids), {
+    const found = await retry(env, () => recover(this.#deps, ids), {
       signal,
       onRetry: err => observer.warn('the object store does not answer during the recovery, which goes on when it does', { err }),
     })
+    const states = found.map(state => (this.#doubted.values().some(id => state.shardIds.has(id)) ? { ...state, isComplete: false } : state))
     const hasSkipped = await restoreLogs({ ...this.#deps, warn: observer.warn.bind(observer) }, shards, states)
-    if (!this.#deps.isReadOnly) await this.#deps.inherited.readAhead(shards.flatMap(({ logs }) => logs))
+    for (const id of ids) this.#doubted.delete(id)
     return { batches: states.reduce((sum, { batches }) => sum + batches.length, 0), hasSkipped }
   }
 

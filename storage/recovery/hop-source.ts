@@ -10,7 +10,7 @@ import { listSegments } from '../lane/listing.ts'
 import type { LaneId } from '../lane/types.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { laneSegmentKey, quarantinedSegmentKey } from '../paths.ts'
-import type { LogVersion } from '../types.ts'
+import type { Incarnation, LogVersion } from '../types.ts'
 import { CheckpointReader } from './checkpoint-codec.ts'
 import { LaneTail } from './lane-tail.ts'
 import type { EndedLane, LostObject, RecoveredBatch } from './recovered-state.ts'
@@ -19,21 +19,27 @@ export interface HopSource {
   readonly checkpoint: CheckpointReader | null
   readonly tail: LaneTail
   readonly lost: readonly LostObject[]
+  /** Whether a loss of the newest state would be in `lost`. Otherwise only the tables can show it. */
+  readonly isEndKnown: boolean
 }
+
+/** Returns a number that the lane of a dead broker had reached shortly before its end, or null if none is known. Never rejects. */
+export type DurableSeqOf = (incarnation: Incarnation) => Promise<LogVersion | null>
 
 /** Reads a transfer. `offered` is its body if the old leader has sent it; otherwise it is read from the store. Throws StoreErrors. */
 export async function readTransferSource(store: ObjectStore, lane: LaneId, number: number, offered: Uint8Array | null): Promise<HopSource> {
   const body = offered ?? (await readTransfer(store, lane, number))
   const tail = new LaneTail()
-  if (typeof body !== 'string') return { checkpoint: new CheckpointReader(body), tail, lost: [] }
-  return { checkpoint: null, tail, lost: [{ lane, seq: null, reason: body, quarantine: null }] }
+  if (typeof body !== 'string') return { checkpoint: new CheckpointReader(body), tail, lost: [], isEndKnown: true }
+  return { checkpoint: null, tail, lost: [{ lane, seq: null, reason: body, quarantine: null }], isEndKnown: true }
 }
 
-/** `hasServed`: the lane is known to have had a checkpoint. Throws StoreErrors. */
+/** `hasServed`: the lane is known to have had a checkpoint. `durableSeq`: see `DurableSeqOf`. Throws StoreErrors. */
 export async function readLaneSource(
   store: ObjectStore,
   { lane, fenceSeq, checkpoints }: EndedLane,
   hasServed: boolean,
+  durableSeq: LogVersion | null = null,
 ): Promise<HopSource> {
   const lost: LostObject[] = []
   const note = (seq: LogVersion | null, reason: string): void => void lost.push({ lane, seq, reason, quarantine: null })
@@ -48,7 +54,8 @@ export async function readLaneSource(
   }
   const tail = new LaneTail()
   await tail.read(store, lane, found?.seq ?? (await firstSegment(store, lane)), fenceSeq, (seq, { message }) => note(seq, message))
-  return { checkpoint: found === null ? null : new CheckpointReader(found.body), tail, lost }
+  if (durableSeq !== null && fenceSeq < durableSeq) note(null, `the segments from ${fenceSeq} on are missing`)
+  return { checkpoint: found === null ? null : new CheckpointReader(found.body), tail, lost, isEndKnown: durableSeq !== null }
 }
 
 /** Whether a batch comes after all the objects that its source has lost. */

@@ -65,8 +65,8 @@ export class InheritedBatches {
     this.#deps = deps
   }
 
-  /** To be called for recovered logs before they are served. Resolves when the reads have begun. */
-  async readAhead(logs: readonly StoredPartitionLog[]): Promise<void> {
+  /** To be called for recovered logs before they are served. Returns a function that begins to read ahead. */
+  async adopt(logs: readonly StoredPartitionLog[]): Promise<() => void> {
     const timeSlice = new TimeSlice(this.#deps.env.clock)
     const added = new Set<Segment>()
     for (const { batches, flushedOffset, state } of logs) {
@@ -79,7 +79,7 @@ export class InheritedBatches {
     }
     // The oldest first, as consumers and flushes need them.
     const segments = [...added].sort((a, b) => a.lane.incarnation - b.lane.incarnation || a.seq - b.seq)
-    if (segments.length > 0) this.#deps.scope.spawn(() => this.#readAll(segments))
+    return () => this.#deps.scope.spawn(() => this.#readAll(segments))
   }
 
   /** Like `readBatches`. A segment that was not read ahead yet is read now, for all its topics. */

@@ -48,10 +48,10 @@ export async function restoreLogs(
     for (const { topicId, step, tableVersion = Infinity } of deps.journal.state.erasures.values())
       for (const shard of step === 'lanes' ? shardsOf(state) : [])
         if (shard.topicId === topicId) shard.table.recent.forgetBefore(tableVersion)
-    // Producers wait during a planned move, and a transfer is complete, so its tables are read later.
-    for (const shard of shardsOf(state)) shard.isTransferred = state.isPlanned && !isReadOnly
+    // Clients wait, so the tables are read later unless they may show a loss.
+    for (const shard of shardsOf(state)) shard.isTableDeferred = state.isComplete && !isReadOnly
   }
-  const unproven = states.filter(state => !losses.has(state) && (!state.isPlanned || isReadOnly))
+  const unproven = states.filter(state => !losses.has(state) && (!state.isComplete || isReadOnly))
   // If this process only reads, the owners of the lanes may have written more meanwhile.
   if (!(await adoptTables(unproven.flatMap(shardsOf), warn, !isReadOnly && mayBeCopy(deps))) && !isReadOnly) {
     await retry(deps.env, () => deps.journal.poll())

@@ -17,8 +17,8 @@ export interface RecoveredBatch {
 
 export interface RecoveredState {
   readonly shardIds: ReadonlySet<ShardId>
-  /** True if all of the state comes from the transfer of a planned move. */
-  readonly isPlanned: boolean
+  /** True if all of the state comes from a transfer, or from lanes whose ends their heartbeats confirm. */
+  readonly isComplete: boolean
   /** Decoded lazily; can be iterated only once. */
   readonly partitions: Iterable<PartitionCheckpoint>
   /** Batches after the checkpoint, in lane order. */

@@ -23,7 +23,7 @@ import { backoffMs } from '../tasks/retry.ts'
 import type { Incarnation, LogVersion, ShardId } from '../types.ts'
 import type { ShardStates } from './checkpoint-codec.ts'
 import { followsLosses, quarantine, readLaneSource, readTransferSource } from './hop-source.ts'
-import type { HopSource } from './hop-source.ts'
+import type { DurableSeqOf, HopSource } from './hop-source.ts'
 import type { MoveOffers } from './move-offers.ts'
 import type { LostObject, RecoveredState } from './recovered-state.ts'
 import { byNewShards } from './resharded-transfer.ts'
@@ -43,6 +43,7 @@ export interface RecoveryDependencies {
    * one.
    */
   readonly endOf?: (lane: LaneId) => Promise<LogVersion>
+  readonly durableSeqOf?: DurableSeqOf
 }
 
 /** The journal says that this process is fenced, so it must leave the lanes alone. */
@@ -113,7 +114,7 @@ class Attempt {
       .flatMap((some, at) => some.filter(one => at < damaged || !followsLosses(sources[at]!, one)))
     return {
       shardIds,
-      isPlanned: hops.at(-1)?.transfer !== undefined && lost.length === 0,
+      isComplete: sources.length > 0 && sources.every(({ isEndKnown }) => isEndKnown) && lost.length === 0,
       partitions: base?.partitions(shardIds) ?? [],
       batches: batches.flat(),
       logStarts: sources.flatMap(({ tail }) => tail.logStarts.filter(isWanted)),
@@ -130,14 +131,15 @@ class Attempt {
   }
 
   async #readSource({ incarnation, transfer }: Hop): Promise<HopSource> {
-    const { store, offers, isReadOnly, fence, endOf } = this.#deps
+    const { store, offers, isReadOnly, fence, endOf, durableSeqOf } = this.#deps
     const { brokerId, level } = this.#state.incarnations.get(incarnation)!
     const lane = { brokerId, incarnation }
     if (transfer !== undefined) return await readTransferSource(store, lane, transfer.number, offers.take(incarnation, transfer.number))
+    const durableSeq = durableSeqOf?.(incarnation)
     const end = isReadOnly ? { fenceSeq: (await endOf?.(lane)) ?? Infinity } : await fence(lane)
-    // The last argument says that the lane must have had a checkpoint. That is unknown at level 1, where the journal did not say whether an
+    // The third argument says that the lane must have had a checkpoint. That is unknown at level 1, where the journal did not say whether an
     // incarnation had served.
-    return await readLaneSource(store, { lane, ...end }, level > 1)
+    return await readLaneSource(store, { lane, ...end }, level > 1, await durableSeq)
   }
 }
 

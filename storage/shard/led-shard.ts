@@ -75,8 +75,8 @@ export class LedShard implements OwningShard, RetainedShard {
   phase: 'recovering' | 'recovered' | 'serving' | 'flushing' = 'flushing'
   /** True if no other process has led the shard. */
   isNew = false
-  /** True if the shard came by a planned move, so that its table was not read during the recovery. */
-  isTransferred = false
+  /** True if the recovery has left the table to be read while the shard is served. */
+  isTableDeferred = false
   /** Bytes of batches that have become durable under this leader. */
   bytesIn = 0
   /** The number of these batches. */

@@ -72,6 +72,15 @@ for (const end of ['stop', 'crash', 'silence']) {
   })
 }
 
+clusterTest('all standbys share the take-over of many topics, and pack them again later', async cluster => {
+  const { nodes, topics } = await packed(cluster)
+  topics.push(...(await nodes[0].createTopics(12)))
+  cluster.crash(nodes[0])
+  await cluster.produce(topics)
+  assert.deepEqual(countsOf(nodes.slice(1)), [12, 12])
+  await cluster.until(() => countsOf(nodes.slice(1)).includes(24), 200_000)
+})
+
 clusterTest('topics spread as the load grows, and go home only after it has been small for long', async cluster => {
   const { nodes, topics } = await packed(cluster)
   await load(cluster, topics, 14 * MiB, 150)

@@ -1,0 +1,88 @@
+/** A successor serves before it reads the tables, and still notices a lane that has lost its end. */
+import assert from 'node:assert/strict'
+import { heartbeatKey, laneSegmentKey } from '../../../storage/paths.ts'
+import { LOST_OFFSETS_MAX } from '../../../storage/recovery/lost-offsets.ts'
+import { away, clusterTest } from './support.ts'
+import type { Members, TestNode } from './support.ts'
+
+interface Scene {
+  readonly leader: TestNode
+  readonly successor: TestNode
+  readonly id: string
+}
+
+/** A topic with one record, which no lane checkpoint knows to be flushed. */
+async function scene(cluster: Members): Promise<Scene> {
+  const nodes = await cluster.start(2)
+  const id = await nodes[0].createTopic()
+  await cluster.pass(5000)
+  const leader = cluster.leaderOf(id)!
+  leader.gate = (operation, key) => (key.includes('/checkpoints/') ? away(operation, key) : undefined)
+  await cluster.produce([id])
+  await cluster.pass(3000)
+  return { leader, successor: nodes.find(node => node !== leader)!, id }
+}
+
+/** Returns a function that lets the requests go on. */
+function holdTables(node: TestNode): () => void {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  node.gate = (_, key) => (key.startsWith('topics/') ? promise : undefined)
+  return resolve
+}
+
+async function loseSegments(cluster: Members, { broker: { engine } }: TestNode, fromSeq: number): Promise<void> {
+  for (let seq = fromSeq; seq < engine.committedSeq; seq++)
+    await cluster.store.delete([laneSegmentKey(engine.lane.brokerId, engine.incarnation, seq)])
+}
+
+clusterTest('after a crash, records are acknowledged while no table can be read', async cluster => {
+  const { leader, successor, id } = await scene(cluster)
+  const release = holdTables(successor)
+  cluster.crash(leader)
+  assert.ok((await cluster.produce([id])) < 2000)
+  release()
+  await cluster.until(() => successor.broker.log(id).flushedOffset === 2)
+})
+
+clusterTest('after the crash of an earlier release, the tables are read first', async cluster => {
+  const { leader, successor, id } = await scene(cluster)
+  const release = holdTables(successor)
+  leader.kill()
+  await cluster.store.put(heartbeatKey(leader.broker.engine.incarnation), [Buffer.from('{"v":1,"n":1,"bundles":[],"rest":0}')])
+  await cluster.pass(20_000)
+  assert.equal(successor.broker.engine.bundles.statusOf(id), 'arriving')
+  release()
+  await cluster.produce([id])
+})
+
+clusterTest('the offsets of lost segments that a heartbeat has named are not used again, though no table has them', async cluster => {
+  const { leader, successor, id } = await scene(cluster)
+  const { committedSeq } = leader.broker.engine
+  await cluster.produce([id])
+  await cluster.pass(3000)
+  cluster.crash(leader)
+  await loseSegments(cluster, leader, committedSeq)
+  await cluster.produce([id])
+  assert.ok(successor.broker.log(id).highWatermark > LOST_OFFSETS_MAX)
+})
+
+clusterTest('a loss after the last heartbeat is reported when the table shows it, and the topic goes on after its end', async cluster => {
+  const { leader, successor, id } = await scene(cluster)
+  const { engine } = leader.broker
+  const { committedSeq } = engine
+  leader.gate = (operation, key) =>
+    key === heartbeatKey(engine.incarnation) || key.includes('/checkpoints/') ? away(operation, key) : undefined
+  await leader.broker.produce(id, ['a', 'b', 'c'])
+  await engine.shard(id)!.flushNow()
+  const release = holdTables(successor)
+  cluster.crash(leader)
+  await loseSegments(cluster, leader, committedSeq)
+  await cluster.produce([id])
+  release()
+  await cluster.pass(5000)
+  assert.match(successor.broker.warnings.join(), /has lost its last segments/)
+  await cluster.produce([id])
+  const log = successor.broker.log(id)
+  assert.ok(log.highWatermark > LOST_OFFSETS_MAX)
+  await cluster.until(() => log.flushedOffset === log.highWatermark, 120_000)
+})
