@@ -45,6 +45,8 @@ export class Host {
     const log = openSync(this.logFile, 'a')
     const child = spawn('nsenter', [...this.#enter, ...command], {
       cwd: this.folder,
+      // Linux compares priorities within a session. In a shared one, other hosts would starve the low-priority threads of a broker.
+      detached: true,
       env: { ...process.env, BAYOU_TEST_HELM: undefined, HOME: this.folder, TMPDIR: this.folder, ...env },
       stdio: isPiped ? ['pipe', 'pipe', log] : ['ignore', log, log],
     })
