@@ -338,12 +338,12 @@ export const suites: readonly Suite[] = [
   {
     name: 'reference',
     mode: 'shared',
-    always: [stage('reference-short', 120, reference('gateway-forgets|rolling-restart'))],
+    always: [stage('reference-short', 120, reference('gateway-forgets|store-outage'))],
     more: [
       stage('reference-kills', 240, reference('^kill-')),
       stage('reference-machines', 240, reference('machine-vanishes|^standby-')),
-      stage('reference-apart', 120, reference('brokers-apart')),
-      stage('reference-store', 220, reference('^minio-|store-outage')),
+      stage('reference-apart', 160, reference('brokers-apart|rolling-restart')),
+      stage('reference-store', 180, reference('^minio-')),
       stage('reference-load', 180, reference('^saturated-|overload')),
     ],
   },

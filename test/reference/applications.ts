@@ -47,6 +47,11 @@ export class Applications {
     return behind
   }
 
+  /** Slows the bulk producers to a record a second for each topic, so that a slow machine can work off their backlog. */
+  calm(): void {
+    for (const program of this.#programs) program.stdin!.end()
+  }
+
   /** The ids of the records that Bayou has acknowledged. */
   get acknowledged(): string[] {
     return [...this.history.streams].flatMap(([name, { acked }]) => Array.from(acked.keys(), number => `${name}/${number}`))

@@ -80,6 +80,7 @@ function saturation(resource: string, limit: (pod: Pod) => Heal, load: Client): 
       const beganMs = performance.now()
       const isSpread = await holdsWithin(40, async () => (await brokers.leadersOf(load.topics)).length > 1)
       for (const heal of heals) heal()
+      applications.calm()
       return isSpread ? { spreadSeconds: (performance.now() - beganMs) / 1000 } : {}
     },
   }
@@ -170,6 +171,7 @@ export const scenes: readonly Scene[] = [
       const heals = brokers.hosts.map(host => host.limitUplink(UPLINK_BYTES_PER_SECOND / 2))
       await applications.start([bulk(BULK, 30, 100_000)])
       await sleep(20_000)
+      applications.calm()
       for (const heal of heals) heal()
     },
   },

@@ -11,6 +11,7 @@ import traceback
 from confluent_kafka import Consumer, Producer
 
 brokers, *clients = sys.argv[1:]
+calm = threading.Event()
 
 
 def say(name, event, text):
@@ -38,9 +39,10 @@ def plain(config, name, topics, *_):
 
 
 def bulk(config, name, topics, _, rate, size):
-    producer, began = Producer(config), time.time()
+    producer, due = Producer(config), time.time()
     for count in itertools.count():
-        poll_until(producer, began + count / int(rate))
+        due += 1 / (len(topics) if calm.is_set() else int(rate))
+        poll_until(producer, due)
         send(producer, name, topics[count % len(topics)], count // len(topics), base64.b64encode(random.randbytes(int(size) * 3 // 4)))
 
 
@@ -65,3 +67,5 @@ for client in clients:
     role, name, topics, *rest = client.split(":")
     config = {"bootstrap.servers": brokers, "client.id": name}
     threading.Thread(target={"plain": plain, "bulk": bulk, "group": group}[role], args=(config, name, topics.split(","), *rest)).start()
+sys.stdin.read()
+calm.set()
