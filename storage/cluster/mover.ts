@@ -137,7 +137,9 @@ export class Mover {
     const reports = new Map([[incarnation, own]])
     const mayGather = balances && options.packs === true && dependsOnTraffic(new Loads(journal.state, reports, unfit()))
     if (!isBusy && !mayGather && this.#plan(reports, balances).length === 0) return balances ? this.#saw(reports) : undefined
-    const isInformed = await within(env.clock, options.session.intervalMs, Promise.all([this.#readTraffic(reports), journal.poll()]))
+    // All requests of a saturated broker are slow, until it has given bundles away.
+    const patienceMs = isBusy && own.capacity !== undefined ? options.session.timeoutMs : options.session.intervalMs
+    const isInformed = await within(env.clock, patienceMs, Promise.all([this.#readTraffic(reports), journal.poll()]))
     if (balances && isInformed !== undefined) this.#saw(reports)
     const moves = this.#plan(reports, balances && isInformed !== undefined)
     await Promise.all(

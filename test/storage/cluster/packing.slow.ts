@@ -112,6 +112,14 @@ clusterTest('a leader with busy threads gives its active topics away, and gets t
   assert.deepEqual(kindsOf(nodes), ['packed'])
 })
 
+clusterTest('a leader that is too busy to read heartbeats within their interval still gives topics away', async cluster => {
+  const { nodes, topics } = await packed(cluster, defaults)
+  nodes[0].areThreadsBusy = true
+  nodes[0].gate = (operation, key) => (operation === 'get' && key.startsWith('meta/brokers/') ? cluster.pass(2500) : undefined)
+  await load(cluster, topics, MiB, 20)
+  assert.deepEqual(countsOf(nodes), [4, 4, 4])
+})
+
 clusterTest('a leader with a narrow line to the store gives topics away', async cluster => {
   const { nodes, topics } = await packed(cluster, defaults)
   nodes[0].bytesPerSecond = 150_000
