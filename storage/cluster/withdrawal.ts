@@ -54,6 +54,7 @@ export class Withdrawal {
   readonly #startedMs: number
   #earlierCuts = 0
   #healedPulses = 0
+  #healedAtVersion = 0
   #reachingPulses = 0
 
   constructor(deps: WithdrawalConfig) {
@@ -117,7 +118,9 @@ export class Withdrawal {
   #checkHealing(): void {
     const { journal, incarnation, cuts, lifelines, clients, observer } = this.#deps
     const relevant = hasSuccessor(journal.state, incarnation) ? servingPeers : peersOf
-    const peers = relevant(journal.state, incarnation).map(peer => peer.incarnation)
+    // A broker that joins meanwhile needs a moment for its lifelines, and must not make the count begin again.
+    if (this.#healedPulses === 0) this.#healedAtVersion = journal.state.version
+    const peers = relevant(journal.state, incarnation).flatMap(peer => (peer.incarnation > this.#healedAtVersion ? [] : [peer.incarnation]))
     const reachesAll = peers.every(peer => lifelines.reaches(peer))
     const hearsAll = reachesAll && peers.every(peer => cuts.contactWith(peer)?.isHeard !== false)
     this.#reachingPulses = reachesAll ? this.#reachingPulses + 1 : 0

@@ -29,6 +29,12 @@ export class ClusterWorld extends World {
     void broker.started.then(() => {
       connectOffers(this, broker)
       connectShards(this, broker)
+      const rejoin = (): void =>
+        void this.env.setTimer(0, () => {
+          broker.kill()
+          this.join(nodeId)
+        })
+      broker.member?.serves({ idleMs: () => 0, sendAway: () => this.count('withdrawals'), rejoin, earlierCuts: 0 })
     })
     return broker
   }
