@@ -344,6 +344,7 @@ export const suites: readonly Suite[] = [
       stage('reference-machines', 240, reference('machine-vanishes|^standby-')),
       stage('reference-apart', 160, reference('brokers-apart|rolling-restart')),
       stage('reference-store', 180, reference('^minio-')),
+      stage('reference-admin', 220, reference('^admin-')),
       stage('reference-load', 180, reference('^saturated-|overload')),
     ],
   },

@@ -4,6 +4,7 @@ import type { Deployment } from './deployment.ts'
 import type { Heal } from './network.ts'
 import { PlainWriter } from './plain-writer.ts'
 import type { Pod } from './pod.ts'
+import { storeScenes } from './store-scenes.ts'
 import { noErrors, pauseAtMost, pausesNear, pauseNearStore, spreadsSoon } from './targets.ts'
 import type { Target } from './targets.ts'
 import { holdsWithin, nextBeat, note } from './time.ts'
@@ -101,6 +102,7 @@ function storeFault(name: string, about: string, fault: (deployment: Deployment)
 
 /** The longest come first, so that a run of several at a time ends soon. */
 export const scenes: readonly Scene[] = [
+  ...storeScenes,
   {
     name: 'machine-vanishes',
     about: "a broker's machine vanishes without a word",

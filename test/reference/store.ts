@@ -1,8 +1,10 @@
 /** A MinIO of four hosts that share one name, with TLS from a private authority and a versioned bucket. */
+import { execFile } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { Agent } from 'node:https'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { S3 } from '@aws-sdk/client-s3'
 import { until } from '../failover/until.ts'
 import { createAuthority } from '../support/certificates.ts'
@@ -11,18 +13,18 @@ import type { Host, Network } from './network.ts'
 import { kill } from './processes.ts'
 
 const NAME = 'minio.test'
-const credentials = { accessKeyId: 'reference', secretAccessKey: 'reference-secret' }
 
 export class Store {
   readonly bucket = 'lake'
   readonly url = `s3://${this.bucket}/prod`
   readonly endpoint = `https://${NAME}:9000`
   readonly region = 'us-east-1'
-  readonly keys = { AWS_ACCESS_KEY_ID: credentials.accessKeyId, AWS_SECRET_ACCESS_KEY: credentials.secretAccessKey }
+  readonly keys = { AWS_ACCESS_KEY_ID: 'reference', AWS_SECRET_ACCESS_KEY: 'reference-secret' }
   readonly hosts: readonly Host[]
-  readonly authority: Authority
+  authority: Authority
   /** A client without retries, at the last host. Scenes leave that host alone. */
-  readonly s3: S3
+  s3: S3
+  #pools: readonly string[] = ['first']
   readonly #binary: string
   readonly #servers = new Map<Host, ChildProcess>()
 
@@ -59,10 +61,10 @@ export class Store {
   }
 
   startServer(host: Host): void {
-    const drives = this.hosts.map(({ name, folder }) => `https://${name}:9000${folder}/drive`)
+    const drives = this.#pools.map(pool => this.drivesOf(pool))
     const env = {
-      MINIO_ROOT_USER: credentials.accessKeyId,
-      MINIO_ROOT_PASSWORD: credentials.secretAccessKey,
+      MINIO_ROOT_USER: this.keys.AWS_ACCESS_KEY_ID,
+      MINIO_ROOT_PASSWORD: this.keys.AWS_SECRET_ACCESS_KEY,
       MINIO_BROWSER: 'off',
       MINIO_UPDATE: 'off',
       // Lets the drives share a file system, and allocates less memory at the start.
@@ -71,23 +73,60 @@ export class Store {
       GOMAXPROCS: '1',
       GOGC: '400',
     }
-    this.#servers.set(host, host.run([this.#binary, 'server', '--certs-dir', 'certs', '--address', ':9000', ...drives], { env }))
+    // Several pools need the same path on each host, so each server mounts its own folder there.
+    for (const folder of [this.#drives, join(host.folder, 'drives')]) mkdirSync(folder, { recursive: true })
+    const mounted = ['unshare', '--mount', 'sh', '-ec', `mount --bind drives '${this.#drives}'; exec "$@"`, 'sh']
+    this.#servers.set(
+      host,
+      host.run([...mounted, this.#binary, 'server', '--certs-dir', 'certs', '--address', ':9000', ...drives], { env }),
+    )
   }
 
   async killServer(host: Host): Promise<void> {
     await kill(this.#servers.get(host)!)
   }
 
-  async #createBucket(): Promise<void> {
+  /** The argument of MinIO for a pool. */
+  drivesOf(pool: string): string {
+    return `https://minio-{1...${this.hosts.length}}:9000${this.#drives}/${pool}`
+  }
+
+  /** Restarts all servers at once, with the present `keys`. Resolves when they serve. */
+  async restart({ authority = this.authority, pools = this.#pools }): Promise<void> {
+    await Promise.all(this.hosts.map(host => this.killServer(host)))
+    this.#pools = pools
+    await this.certify((this.authority = authority))
+    this.s3 = this.#clientAt(this.hosts.at(-1)!)
+    for (const host of this.hosts) this.startServer(host)
+    await this.#serving()
+  }
+
+  /** Runs a command of `mc`, in which this MinIO is `company`, and returns its output. */
+  async administer(mc: string, command: string): Promise<string> {
+    const { name, folder } = this.hosts.at(-1)!
+    const address = `https://${this.keys.AWS_ACCESS_KEY_ID}:${this.keys.AWS_SECRET_ACCESS_KEY}@${name}:9000`
+    const env = { ...this.variables, HOME: folder, MC_HOST_company: address }
+    return (await promisify(execFile)(mc, command.split(' '), { env })).stdout
+  }
+
+  get #drives(): string {
+    return join(this.hosts[0]!.folder, '../minio-drives')
+  }
+
+  async #serving(): Promise<void> {
     for (const host of this.hosts) {
       const client = this.#clientAt(host)
       await until(`${host.name} serves`, () => client.listBuckets().then(Boolean, () => false))
     }
+  }
+
+  async #createBucket(): Promise<void> {
+    await this.#serving()
     const Bucket = this.bucket
     await this.s3.createBucket({ Bucket })
     await this.s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } })
     // The rules of docs/STORES.md, "Versioning".
-    const Rules = ['lanes', 'parcels', 'meta'].map(folder => ({
+    const Rules = ['lanes', 'parcels', 'probe', 'meta'].map(folder => ({
       ID: `bayou-${folder}`,
       Status: 'Enabled' as const,
       Filter: { Prefix: `prod/${folder}/` },
@@ -102,7 +141,7 @@ export class Store {
     return new S3({
       endpoint: `https://${name}:9000`,
       region: this.region,
-      credentials,
+      credentials: { accessKeyId: this.keys.AWS_ACCESS_KEY_ID, secretAccessKey: this.keys.AWS_SECRET_ACCESS_KEY },
       forcePathStyle: true,
       maxAttempts: 1,
       requestHandler,

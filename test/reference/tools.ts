@@ -9,12 +9,13 @@ import type { Library } from './workloads.ts'
 export interface Tools {
   readonly helm: string
   readonly minio: string
+  readonly mc: string
   readonly python: string
   /** The commands of the programs in clients/. */
   readonly clients: Readonly<Record<Library, readonly string[]>>
 }
 
-const outputOf = (script: string): string => execFileSync(join(root, script), { encoding: 'utf8' }).trim()
+const outputOf = (script: string, ...args: string[]): string => execFileSync(join(root, script), args, { encoding: 'utf8' }).trim()
 const source = (name: string): string => join(import.meta.dirname, 'clients', name)
 
 /** Compiles into `folder`. */
@@ -29,6 +30,7 @@ export async function prepareTools(folder: string): Promise<Tools> {
   return {
     helm: outputOf('test/helm/helm.sh'),
     minio: await buildMinio(console.log),
+    mc: join(outputOf('test/support/conda.sh', 'mc', 'minio-client'), 'mc'),
     python,
     clients: {
       kafkajs,

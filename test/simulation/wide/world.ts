@@ -21,7 +21,7 @@ import type { Host } from './network.ts'
 
 /** The checker of tables reads every version. */
 const FLAGS = { '--http': 'off', '--store': 'memory:', '--table-deleted-file-retention-ms': '86400000' }
-const BUG = /"type":"(Type|Range|Reference)Error"|a bug|does not fit the journal|write-ahead log is missing/
+const BUG = /"type":"(Type|Range|Reference)Error"|a bug|check of the store has found|does not fit the journal|write-ahead log is missing/
 
 export class WideWorld extends ClusterWorld {
   /** In the order of their starts, also the dead ones. */
