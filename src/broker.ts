@@ -215,6 +215,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     log.error({ code, reason }, 'halted: the store is not safe; nothing is acknowledged until the broker is restarted')
     // The HTTP port stays open, so that the doctor, the console and the metrics tell why.
     engine.halt()
+    storage.schemas.refuseWrites()
     background.spawn(() => Promise.all([journal.close(), derived.close(), broker.links.close()]))
     background.schedule(HALT_LINGER_MS, () => {
       member.close()

@@ -22,8 +22,7 @@ const EXPIRY_ADVICE = 'Remove the rule, or limit it to noncurrent versions: see 
 export async function checkBucket(store: ObjectStore, env: Env): Promise<Finding[]> {
   const rules = await retry(env, () => checkRules(store), { attempts: 3 }).catch((error: unknown): Finding[] => {
     if (!(error instanceof StoreError)) throw error
-    const message = sentence(`The rules of the bucket are not known: ${error.message}`)
-    return [{ id: 'store.expiry', severity: 'info', subject: 'store', message, advice: null }]
+    return [unknownRules(error)]
   })
   return [...rules, ...checkClock(store)]
 }
@@ -60,7 +59,7 @@ export function checkReplication(store: ObjectStore): Finding[] {
 
 async function checkLifeCycle(bucket: BucketStore): Promise<Finding[]> {
   const actions = await bucket.lifeCycleActions().catch(refusalOf)
-  if (actions instanceof StoreError) return await announcedExpiries(bucket)
+  if (actions instanceof StoreError) return bucket.url.startsWith('s3://') ? await announcedExpiries(bucket) : [unknownRules(actions)]
   const harmful = actions.filter(
     ({ prefix, storageClass }) =>
       (storageClass === undefined || archiveClasses.has(storageClass)) &&
@@ -72,6 +71,16 @@ async function checkLifeCycle(bucket: BucketStore): Promise<Finding[]> {
     const what = `${storageClass === undefined ? 'deletes' : `moves to ${storageClass}`} the objects below ${bucket.url}/${prefix}`
     return expiry(`The life-cycle rule "${rule}" ${what} ${whenOf(action, oldest)}. Topics and records are then lost.`)
   })
+}
+
+function unknownRules({ message }: StoreError): Finding {
+  return {
+    id: 'store.expiry',
+    severity: 'info',
+    subject: 'store',
+    message: sentence(`The rules of the bucket are not known: ${message}`),
+    advice: 'Make sure that no rule deletes current objects.',
+  }
 }
 
 function whenOf({ prefix, when }: LifeCycleAction, oldest: ObjectMeta | null): string {

@@ -9,7 +9,7 @@ import type { JournalState } from '../../storage/journal/state.ts'
 import type { Config } from '../config/settings.ts'
 import { appendChange, givenUp } from '../metadata/change.ts'
 import { CHANGES_PER_REQUEST_MAX, CONFIGS_LENGTH_MAX, configsGrowthProblem, partitionCountProblem } from '../metadata/metadata-limits.ts'
-import { purgeFromFullStore } from './full-store.ts'
+import { freeSpaceOf, purgeFromFullStore } from './full-store.ts'
 import type { PurgeParts } from './full-store.ts'
 import { isInternalTopic, reservedNameProblem, topicNameProblem } from './topic-names.ts'
 import { errorOf, topicError } from './topic-outcome.ts'
@@ -68,6 +68,11 @@ export class DeletedTopics {
   /** For a topic whose deletion or purge has failed because the store is full. Returns warnings for the user. Throws StoreError. */
   purgeFromFullStore(topic: TopicRecord, signal: AbortSignal): Promise<string[]> {
     return purgeFromFullStore(this.#deps, topic, signal)
+  }
+
+  /** For a topic that was purged from an almost full store, which takes a journal entry but no segment. Returns and throws as above. */
+  freeSpaceOf({ location }: TopicRecord, signal: AbortSignal): Promise<string[]> {
+    return freeSpaceOf(location, this.#deps, signal)
   }
 
   /** The duty that purges expired topics. It makes no request to the store until one has expired. */

@@ -24,15 +24,24 @@ export async function purgeFromFullStore(
   signal: AbortSignal,
 ): Promise<string[]> {
   log.warn({ topic, id }, 'the store is full, so the files of a topic are deleted before its purge is recorded')
+  const unrecorded = (err?: unknown): void => log.error({ topic, id, err }, 'the purge of a topic was not recorded: repeat it')
   // This waits for space without a limit. It also overrules an undelete that has waited, which would bring back a topic without files.
   journal
     .append(state => (storedTopic(state, id) === undefined ? [] : [{ type: 'topic-deleted', id }]))
-    .catch((err: unknown) => log.error({ topic, id, err }, 'the purge of a topic was not recorded: repeat it'))
-  const warnings = [
-    engine.isReadOnly
-      ? `The store is full, so only the files of ${topic} are deleted. Repeat this command when the store takes writes again.`
-      : `The store is full, so ${topic} stays listed until the store takes writes again. Repeat this command if the broker restarts before.`,
-  ]
+    .then(({ kind }) => kind === 'appended' || unrecorded(), unrecorded)
+  const warning = engine.isReadOnly
+    ? `The store is full, so only the files of ${topic} are deleted. Repeat this command when the store takes writes again.`
+    : `The store is full, so ${topic} stays listed until the store takes writes again. Repeat this command if the broker restarts before.`
+  return [warning, ...(await freeSpaceOf(location, { store, env }, signal))]
+}
+
+/** Deletes the files of a purged topic with their versions. Returns warnings for the user. Throws StoreError. */
+export async function freeSpaceOf(
+  location: string,
+  { store, env }: Pick<PurgeParts, 'store' | 'env'>,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const warnings: string[] = []
   const folders = [location, currentLocation(location) ?? []].flat().map(folder => `${folder}/`)
   try {
     for (const folder of folders) await bucketOf(store)?.deleteVersions(folder)

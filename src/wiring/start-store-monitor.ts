@@ -22,8 +22,8 @@ export interface RunningStoreMonitor {
 }
 
 export function startStoreMonitor(
-  { env, log, metrics, store: main }: BrokerParts,
-  { engine, journal, store, watched }: Storage,
+  { env, log, metrics, store: main, providers }: BrokerParts,
+  { engine, journal, store, watched, schemas }: Storage,
   lanes: LaneStores,
   halt: (finding: Finding) => void,
 ): RunningStoreMonitor {
@@ -32,11 +32,12 @@ export function startStoreMonitor(
   const monitor = new StoreMonitor({ clock, log, scope, halt: finding => engine.isFenced || halt(finding) })
   const { brokerId } = engine.lane
   const hasLane = async (): Promise<boolean> => (await checkpointSeqs(store, engine.lane)).length > 0
-  const ofJournal = journalCheck(new JournalAudit({ store, env, journal, hasLane, signal: scope.signal }), clock)
+  const ofJournal = journalCheck(new JournalAudit({ store, env, journal, hasLane, signal: scope.signal }), schemas, clock)
   const guaranteesOf = (one: ObjectStore, subject: string): StoreCheck =>
     guaranteesCheck({
       store: new MeteredStore(one, clock, metrics.storeOperation, 'metadata'),
       subject,
+      isCloud: Boolean(one === main ? providers?.main : providers?.lane),
       env,
       recoveries: () => bucketOf(one)?.signs.recoveries ?? 0,
       brokers: () => new Set(liveIncarnations(journal.state).map(live => live.incarnation)),

@@ -24,6 +24,7 @@ import type { LogFile } from './log-files.ts'
 import { pinnedSinceMs } from './pins.ts'
 import { durationProperty, protectedBefore } from './schema.ts'
 import type { DeltaTable } from './table.ts'
+import { isInFuture } from '../tasks/in-future.ts'
 
 export interface UpkeepOptions {
   /** Used if the table property `delta.logRetentionDuration` is not set. Default 30 days. */
@@ -141,7 +142,7 @@ export class TableUpkeep {
     const [next] = this.#nextLogStarts
     if (next === undefined) return false
     const retentionMs = this.#logRetentionMs()
-    const wasOld = this.#inheritedMs !== null && (this.#table.snapshot.metadata.createdTime ?? 0) < this.#inheritedMs - retentionMs
+    const wasOld = this.#inheritedMs !== null && this.#past(this.#table.snapshot.metadata.createdTime) < this.#inheritedMs - retentionMs
     return wasOld || next.knownMs < nowMs - retentionMs
   }
 
@@ -156,7 +157,7 @@ export class TableUpkeep {
     if (!this.#table.isLoaded) return true
     const { version, metadata } = this.#table.snapshot
     // Other shards may have written since the snapshot.
-    return (version !== this.#sweptAt || this.#shard !== null) && (metadata.createdTime ?? 0) < this.#orphanedBeforeMs()
+    return (version !== this.#sweptAt || this.#shard !== null) && this.#past(metadata.createdTime) < this.#orphanedBeforeMs()
   }
 
   /** Takes note of the newest checkpoint if another shard has written it, and returns its version; else null. Throws StoreError, DeltaError. */
@@ -221,7 +222,7 @@ export class TableUpkeep {
       const answer = await this.#engine.run({ kind: 'expired', log, removedBeforeMs: beforeMs, limit: filesMax })
       if (answer.kind !== 'expired') throw unexpected(answer.kind)
       await this.#deleteFiles(answer.paths)
-      this.#oldestTombstoneMs = answer.oldestKeptMs ?? nowMs
+      this.#oldestTombstoneMs = Math.min(answer.oldestKeptMs ?? nowMs, nowMs)
       if (answer.oldestKeptMs === null) this.#withoutTombstones = version
       const more = answer.paths.length === filesMax
       if (!more) this.#vacuumedBeforeMs = beforeMs
@@ -435,8 +436,13 @@ export class TableUpkeep {
     for (let at = 0; at < keys.length; at += deleteBatch) await this.#store.delete(keys.slice(at, at + deleteBatch))
   }
 
+  /** A time that is missing, or comes from a clock that was ahead, counts as long ago, so that it puts off no clean-up. */
+  #past(atMs: number | null | undefined): number {
+    return isInFuture(atMs ?? 0, this.#env.clock.now()) ? 0 : (atMs ?? 0)
+  }
+
   #mayHaveExpired(): boolean {
-    const youngestMs = Math.max(this.#oldestTombstoneMs, this.#table.snapshot.metadata.createdTime ?? 0)
+    const youngestMs = Math.max(this.#past(this.#oldestTombstoneMs), this.#past(this.#table.snapshot.metadata.createdTime))
     return youngestMs < this.#env.clock.now() - this.#fileRetentionMs()
   }
 

@@ -37,6 +37,10 @@ export interface Decision<T> {
 const WRITE_MS_MAX = 25_000
 /** A state of this age is read again in the background when it is used. */
 const STALE_MS = 5000
+/** `rewriteIfLost` reads a state of this age again. */
+const OUTDATED_MS = 300_000
+/** The newest entries are written again after a loss, for brokers that have not read them yet. */
+const ENTRIES_KEPT = 32
 
 export class SchemaLog {
   readonly #store: ObjectStore
@@ -49,6 +53,7 @@ export class SchemaLog {
   #state: RegistryState | null = null
   /** The queued read that has not begun yet, which new callers share. */
   #nextRead: Promise<RegistryState> | null = null
+  readonly #newest = new Map<number, Entry>()
   #readAtMs = 0
   #damage: string | null = null
 
@@ -120,6 +125,25 @@ export class SchemaLog {
     }
   }
 
+  /**
+   * Writes the newest entries and a snapshot again if the newest entry is gone, or with `isForced`. A start would take an empty log for
+   * a new registry, and assign its ids a second time. Returns whether it has written. Throws StoreError.
+   */
+  async rewriteIfLost(isForced: boolean): Promise<boolean> {
+    const state = this.#state
+    if (state === null || state.version === 0) return false
+    if (this.#env.clock.monotonic() - this.#readAtMs > OUTDATED_MS) this.recent()
+    if (!isForced && (await this.#store.head(schemaLogKey(state.version))) !== null) return false
+    // Only a listing proves that an entry is absent.
+    if (!isForced && (await this.#store.list(schemaLogKey(state.version), { limit: 1 })).length > 0) return false
+    // The snapshot comes first, so that the next call still finds the loss if this one fails.
+    await writeSnapshot(this.#store, this.#env.clock, state, this.#newest.get(state.version)!.commitId)
+    for (const [version, entry] of [...this.#newest].sort(([a], [b]) => b - a))
+      if ((await this.#log.append(version, entry, { signal: this.#scope.signal })).kind === 'lost')
+        throw new StoreError('invalid', `${schemaLogKey(version)} is no longer the entry that this broker has read`)
+    return true
+  }
+
   /** Ends the requests that are under way. */
   close(): void {
     this.#scope.cancel()
@@ -129,7 +153,7 @@ export class SchemaLog {
     const entry: Entry = { v: formatVersion, commitId: this.#env.uuid(), change }
     const outcome = await this.#log.append(version, entry, { signal })
     if (outcome.kind !== 'won') return false
-    advance(state, version, entry)
+    this.#advance(state, version, entry)
     if (state.version === version && version % (this.#options.snapshotEvery ?? 500) === 0)
       this.#inBackground('a snapshot of the schema registry could not be written', () =>
         writeSnapshot(this.#store, this.#env.clock, state, entry.commitId),
@@ -150,10 +174,15 @@ export class SchemaLog {
 
   async #read(): Promise<RegistryState> {
     const { clock } = this.#env
-    const state = this.#state ?? (await readSnapshot(this.#store, clock, async version => (await this.#log.read(version))?.commitId))
+    const commitIdAt = async (version: number): Promise<string | undefined> => {
+      const entry = await this.#log.read(version)
+      if (entry !== null) this.#newest.set(version, entry)
+      return entry?.commitId
+    }
+    const state = this.#state ?? (await readSnapshot(this.#store, clock, commitIdAt))
     const timeSlice = new TimeSlice(clock)
     for await (const { version, entry } of this.#log.entriesAfter(state.version)) {
-      advance(state, version, entry)
+      this.#advance(state, version, entry)
       if (timeSlice.isOver) await timeSlice.next()
     }
     if (this.#state === null) await this.#assertWhole(state.version + 1)
@@ -168,16 +197,17 @@ export class SchemaLog {
       throw new StoreError('invalid', `${key} is missing: it was deleted, restore it from a copy`)
   }
 
+  /** Applies an entry if it is the next one. A read and a write may both deliver the same entry. */
+  #advance(state: RegistryState, version: number, entry: Entry): void {
+    if (version !== state.version + 1) return
+    state.apply(entry.change)
+    state.version = version
+    this.#newest.set(version, entry).delete(version - ENTRIES_KEPT)
+  }
+
   #inBackground(failure: string, task: () => Promise<unknown>): void {
     task().catch((error: unknown) => {
       if (!this.#scope.isClosed) this.#options.warn(failure, error)
     })
   }
-}
-
-/** Applies an entry if it is the next one. A read and a write may both deliver the same entry. */
-function advance(state: RegistryState, version: number, { change }: Entry): void {
-  if (version !== state.version + 1) return
-  state.apply(change)
-  state.version = version
 }

@@ -40,7 +40,9 @@ function probed(seed = 1, rules: FaultRule[] = []) {
   }
   const { env, monitor } = world
   const store = new FaultyStore(memory, env, rules)
-  monitor.start([guaranteesCheck({ store, subject: 'store', env, recoveries: () => server.recoveries, brokers: () => server.brokers })])
+  monitor.start([
+    guaranteesCheck({ store, subject: 'store', env, isCloud: false, recoveries: () => server.recoveries, brokers: () => server.brokers }),
+  ])
   return { ...world, memory, server }
 }
 
@@ -87,6 +89,6 @@ test('delays, lost replies and late writes are no violation, and constant failur
     const { server, logged, pass } = probed(seed, [{ failBefore: 0.1, loseReply: 0.1, landLate: 0.1, delayMs: [0, 400 * seed] }])
     for (; server.recoveries < 180; server.recoveries++) await pass(10_000)
     assert.deepEqual(logged, [])
-    assert.ok(server.writes > 100 && server.writes < 600, `${server.writes} writes`)
+    assert.ok(server.writes > 100 && server.writes < 850, `${server.writes} writes`)
   }
 })

@@ -21,6 +21,11 @@ async function send(broker: TestBroker, topic: string, ...values: string[]): Pro
   await apiOf(broker).call('POST /topics/:topic/records', { topic, records: values.map(value => ({ value, partition: 0 })) })
 }
 
+function register({ http }: TestBroker, type: string): Promise<Response> {
+  const body = JSON.stringify({ schema: JSON.stringify(type) })
+  return fetch(`${http}/subjects/${type}/versions`, { method: 'POST', headers: { 'content-type': 'application/json' }, body })
+}
+
 async function flush(broker: TestBroker, topic: string, ...values: string[]): Promise<void> {
   await send(broker, topic, ...values)
   await soon('a flush', async () => !/"unflushedRecords": ?[1-9]/.test(await textOf(broker, `/v1/topics/${topic}`)))
@@ -62,11 +67,14 @@ test('new keys, a rule that expires objects, and a deleted journal', { skip }, a
   const [, rule] = /ID `(\w+)`/.exec(await minio.sh('mc ilm rule add company/lake --expire-days 30'))!
   await assertError(broker, 'store.expiry', new RegExp(`"${rule}" deletes .* by \\d{4}-\\d\\d-\\d\\d`))
 
+  assert.partialDeepStrictEqual(await (await register(broker, 'int')).json(), { id: 1 })
   await minio.sh('mc rm --recursive --force company/lake/prod/meta/')
   await assertError(broker, 'store.journal', /written again from memory/)
   await send(broker, 'orders', 'third')
   await broker.kill()
-  await assertOrders(await minio.startBroker(), 'first', 'second', 'third')
+  const next = await minio.startBroker()
+  await assertOrders(next, 'first', 'second', 'third')
+  assert.partialDeepStrictEqual(await (await register(next, 'long')).json(), { id: 2 })
 })
 
 test('a key that is overwritten keeps few versions, other keys keep all, and Object Lock is a warning', { skip }, async t => {
@@ -142,6 +150,7 @@ test('a second pool halts the brokers, and the move to one pool keeps the record
   for (const broker of brokers) {
     await assertError(broker, 'store.guarantees', /several writers create the same key/)
     assert.match(await textOf(broker, '/health/ready'), /halted/)
+    assert.match(await (await register(broker, 'int')).text(), /only reads are served/)
   }
   await Promise.all([assert.rejects(send(brokers[0]!, 'orders', 'refused')), assert.rejects(minio.startBroker(), /several pools/)])
 

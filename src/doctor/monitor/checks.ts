@@ -3,6 +3,7 @@ import type { Clock, Env } from '../../../storage/env.ts'
 import type { JournalAudit } from '../../../storage/journal/audit.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { RaceProbe, poolsHint } from '../../../storage/objects/race-probe.ts'
+import type { SchemaLog } from '../../../storage/schemas/schema-log.ts'
 import type { Incarnation } from '../../../storage/types.ts'
 import { FULL_STORE_ADVICE } from '../../metadata/change.ts'
 import { checkClock, checkRules } from '../bucket.ts'
@@ -34,11 +35,13 @@ const PROBE_MS = 30 * MINUTE_MS
 /** The pause after a probe. It doubles while failures of the store ask for one probe after the other. */
 const PROBE_PAUSE_MS = 10_000
 const PROBE_PAUSE_MS_MAX = 5 * MINUTE_MS
+/** Rounds after an outage. MinIO chooses a pool by its free space, so beside an almost full pool most races have one winner. */
+const ROUNDS_AFTER_OUTAGE = 8
 /** Rounds in which a violation must show again. Releases of MinIO skip the condition for a moment while they lack a quorum. */
 const CONFIRMING_ROUNDS = 8
 const CONFIRMING_PAUSE_MS = 1000
 
-export function journalCheck(audit: JournalAudit, clock: Clock): StoreCheck {
+export function journalCheck(audit: JournalAudit, schemas: Pick<SchemaLog, 'rewriteIfLost'>, clock: Clock): StoreCheck {
   let wholeMs = clock.monotonic()
   let rewrittenMs = -Infinity
   const finding = (text: string, advice: string): StoreFinding => ({
@@ -59,9 +62,15 @@ export function journalCheck(audit: JournalAudit, clock: Clock): StoreCheck {
       if (verdict.kind === 'unreadable')
         return [finding(`No broker could start, because the journal cannot be read: ${verdict.reason}`, 'Keep the brokers running')]
       if (verdict.kind === 'rewritten') rewrittenMs = clock.monotonic()
+      if (await schemas.rewriteIfLost(verdict.kind === 'rewritten')) rewrittenMs = clock.monotonic()
       if (clock.monotonic() - rewrittenMs >= REWRITTEN_MS) return []
       const advice = 'Find the rule or the program that deletes objects. Before any restart, run bayou doctor --store STORE --verify'
-      return [finding('Objects of the journal were deleted, and were written again from memory. Schemas and records may be lost', advice)]
+      return [
+        finding(
+          'Objects of the journal or the schema registry were deleted, and were written again from memory. Other objects may be lost',
+          advice,
+        ),
+      ]
     },
   }
 }
@@ -102,13 +111,15 @@ export interface GuaranteesParts {
   readonly store: ObjectStore
   readonly subject: string
   readonly env: Env
+  /** A cloud service gets no pools, and charges for each test. */
+  readonly isCloud: boolean
   /** A count that grows at the end of an outage, after which the server may be another. */
   readonly recoveries: () => number
   /** The live brokers. One that has left may have found a violation. */
   readonly brokers: () => ReadonlySet<Incarnation>
 }
 
-export function guaranteesCheck({ store, subject, env, recoveries, brokers }: GuaranteesParts): StoreCheck {
+export function guaranteesCheck({ store, subject, env, isCloud, recoveries, brokers }: GuaranteesParts): StoreCheck {
   const { clock } = env
   const probe = new RaceProbe(store, env)
   const known = { recoveries: recoveries(), brokers: brokers() }
@@ -122,8 +133,8 @@ export function guaranteesCheck({ store, subject, env, recoveries, brokers }: Gu
     message,
     advice: `${poolsHint}.`,
   })
-  const examine = async (): Promise<StoreFinding[]> => {
-    if (await probe.holds()) return []
+  const examine = async (rounds: number): Promise<StoreFinding[]> => {
+    for (let round = 1; await probe.holds(); round++) if (round === rounds) return []
     const violation = `${store.description} has let several writers create the same key`
     for (let round = 0; round < CONFIRMING_ROUNDS; round++) {
       await clock.sleep(CONFIRMING_PAUSE_MS)
@@ -142,8 +153,8 @@ export function guaranteesCheck({ store, subject, env, recoveries, brokers }: Gu
     async run() {
       const recoveriesBefore = recoveries()
       const wasCalm = clock.monotonic() - ranMs > 2 * pauseMs
-      const findings = await examine()
-      pauseMs = wasCalm ? PROBE_PAUSE_MS : Math.min(2 * pauseMs, PROBE_PAUSE_MS_MAX)
+      const findings = await examine(!isCloud && wasCalm && recoveriesBefore > known.recoveries ? ROUNDS_AFTER_OUTAGE : 1)
+      pauseMs = isCloud ? 2 * PROBE_MS : wasCalm ? PROBE_PAUSE_MS : Math.min(2 * pauseMs, PROBE_PAUSE_MS_MAX)
       ranMs = clock.monotonic()
       share = 0.5 + env.random()
       known.recoveries = recoveriesBefore

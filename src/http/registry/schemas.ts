@@ -9,6 +9,7 @@ import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { schemaLogPrefix } from '../../../storage/paths.ts'
 import { Refusal } from '../../../storage/schemas/refusal.ts'
 import type { SchemaRegistry } from '../../../storage/schemas/registry.ts'
+import type { SchemaLogOptions } from '../../../storage/schemas/schema-log.ts'
 import type { ResolvedSchema, SchemaLookup } from '../../../storage/schemas/schema-lookup.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import { readPemFile } from '../../config/text-file.ts'
@@ -50,10 +51,12 @@ export class Schemas implements SchemaLookup, LinkedRegistries {
   /** Copies a schema from a link's source registry when a lookup does not find it here. */
   #copy: { readonly key: string; readonly opened: Promise<RegistryCopy> } | null = null
   #checkedAtMs = -Infinity
+  readonly #logOptions: SchemaLogOptions & { isReadOnly: boolean }
 
   /** Throws if `schema.registry.ca` cannot be read. */
   constructor(parts: SchemasParts) {
     this.#parts = parts
+    this.#logOptions = { isReadOnly: parts.isReadOnly, warn: (message, err) => parts.log.warn({ err }, message) }
     this.#ca = authoritiesOf(parts.config['schema.registry.ca'])
     this.#metrics = new SchemaMetrics(parts.metrics.registry)
   }
@@ -76,6 +79,16 @@ export class Schemas implements SchemaLookup, LinkedRegistries {
   /** Reads the log of the built-in registry, so that `damage` is up to date. Never rejects: any other failure is a failure of the store. */
   async check(): Promise<void> {
     if (!this.#isExternal) await (await this.#registry()).log.current().catch(() => undefined)
+  }
+
+  /** From now on the built-in registry only serves reads. */
+  refuseWrites(): void {
+    this.#logOptions.isReadOnly = true
+  }
+
+  /** See `SchemaLog.rewriteIfLost`. Makes no request unless this broker has loaded schemas. */
+  async rewriteIfLost(isForced: boolean): Promise<boolean> {
+    return (await this.#opened?.log.rewriteIfLost(isForced)) ?? false
   }
 
   /** Returns the routes of the REST API. */
@@ -158,11 +171,11 @@ export class Schemas implements SchemaLookup, LinkedRegistries {
   }
 
   async #openBuiltIn(): Promise<SchemaRegistry> {
-    const { store, env, log, isReadOnly } = this.#parts
+    const { store, env } = this.#parts
     await loadInSlices(env.clock, import.meta.url, '../../../storage/schemas/registry.ts')
     const { openRegistry } = await import('../../../storage/schemas/registry.ts')
     const upstream = { copy: (ref: SchemaRef) => this.#copyFromLink(ref), refusal: () => this.#refusalOfLink() }
-    const registry = openRegistry(store, env, { isReadOnly, warn: (message, err) => log.warn({ err }, message) }, upstream)
+    const registry = openRegistry(store, env, this.#logOptions, upstream)
     this.#metrics.watch(() => registry.log.loaded)
     return (this.#opened = registry)
   }

@@ -216,7 +216,8 @@ export class BucketStore implements ObjectStore {
   /** The actions that reach this store, with prefixes relative to its root. Throws StoreError, such as `denied`. */
   async lifeCycleActions(): Promise<LifeCycleAction[]> {
     const root = this.#prefix
-    return ((await this.#service.lifeCycleActions?.()) ?? [])
+    if (this.#service.lifeCycleActions === undefined) throw new StoreError('unsupported', 'this service does not show them')
+    return (await this.#service.lifeCycleActions())
       .filter(({ prefix }) => root.startsWith(prefix) || prefix.startsWith(root))
       .map(action => ({ ...action, prefix: action.prefix.slice(root.length) }))
   }

@@ -53,10 +53,11 @@ export const deletedTopicOperations: Operations<keyof typeof deletedTopicRoutes,
     const isLive = live !== null && live.id === id && !live.internal
     const found = isLive ? live : await find(topic, id, context)
     const outcome = await (isLive ? broker.topics.delete(found.id) : broker.deletedTopics.purge(found.id))
-    if (outcome.kind === 'ok') return {}
-    if (outcome.code !== KafkaError.REQUEST_TIMED_OUT || !broker.journal.isStoreFull)
+    if (outcome.kind === 'ok' && !context.parts.storeMonitor.findings.some(finding => finding.id === 'store.full')) return {}
+    if (outcome.kind === 'error' && (outcome.code !== KafkaError.REQUEST_TIMED_OUT || !broker.journal.isStoreFull))
       throw failure(outcome.code, `topic ${topic}`, outcome.message)
     try {
+      if (outcome.kind === 'ok') return { warnings: await broker.deletedTopics.freeSpaceOf(found, context.parts.stopping) }
       return { warnings: await broker.deletedTopics.purgeFromFullStore(found, context.parts.stopping) }
     } catch (error) {
       throw error instanceof StoreError ? failure(KafkaError.KAFKA_STORAGE_ERROR, `topic ${topic}`, error.message) : error
