@@ -32,7 +32,7 @@ export class Leading {
     const { journal, env } = this.#broker
     if (this.#state === journal.state) return this.#brokers
     const brokers = leadingIn((this.#state = journal.state))
-    if (brokers.symmetricDifference(this.#brokers).size === 0) return this.#brokers
+    if (brokers.size === this.#brokers.size && [...brokers].every(one => this.#brokers.has(one))) return this.#brokers
     this.#changedMs = env.clock.monotonic()
     if (this.#isOnlyHere(this.#brokers)) this.#spreadMs = this.#changedMs
     return (this.#brokers = brokers)
