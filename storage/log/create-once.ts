@@ -65,7 +65,9 @@ export async function createOnce(
     let cause: unknown
     try {
       if (!occupied) {
-        const outcome = await (options.resender?.putIfAbsent(store, key, body, options.signal, isThere) ?? store.putIfAbsent(key, body))
+        // After a failed try, only a write may find the object, since it completes what was interrupted (`objects/s3/torn-writes.ts`).
+        const proof = attempt === 1 ? isThere : undefined
+        const outcome = await (options.resender?.putIfAbsent(store, key, body, options.signal, proof) ?? store.putIfAbsent(key, body))
         if (outcome.kind === 'created') return { kind: 'created' }
         occupied = outcome.kind === 'exists'
         if (outcome.kind === 'unknown') cause = outcome.cause

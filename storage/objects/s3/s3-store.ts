@@ -28,6 +28,7 @@ import { findEndpoint } from './endpoint.ts'
 import type { EndpointOptions, S3Endpoint } from './endpoint.ts'
 import { codeOf, describeError, kindOf, refusesCredentials } from './errors.ts'
 import { S3Signer } from './signer.ts'
+import { TornWrites } from './torn-writes.ts'
 
 export interface S3Options extends BucketOptions, EndpointOptions {
   /** Default: the SDK's provider chain (variables, profile, SSO, web identity, container and instance metadata). */
@@ -65,6 +66,7 @@ class S3Service implements BucketService {
   readonly #clock: Clock
   readonly #client: BucketClient
   readonly #signer: S3Signer
+  readonly #tornWrites: TornWrites
   readonly #authentication: Authentication<S3Credentials>
   readonly #putHeaders: Readonly<Record<string, string>>
   /** The checksum to send with each write. Set once the store has refused a write without it. */
@@ -81,6 +83,7 @@ class S3Service implements BucketService {
     this.#isDirectoryBucket = /--xa?-s3$/.test(bucket)
     this.#clock = clock
     this.#client = new BucketClient(server, env, { ...options, authorities })
+    this.#tornWrites = new TornWrites(clock)
     this.#signer = new S3Signer({ host: server.host, region, service: this.#isDirectoryBucket ? 's3express' : 's3', clock })
     const signedWith = (lookUp: () => Promise<S3Credentials>, tokenHeader?: string): Authentication<S3Credentials> => ({
       credentials: new CredentialCache(lookUp, clock, deadlineMs),
@@ -110,16 +113,20 @@ class S3Service implements BucketService {
     return response
   }
 
+  put(name: string, sending: Sending, ifAbsent: boolean): Promise<HttpResponse> {
+    return ifAbsent ? this.#tornWrites.create(name, sending, condition => this.#put(name, sending, condition)) : this.#put(name, sending)
+  }
+
   /** A write that was refused for the lack of a checksum has certainly not happened, so it is sent again at once. */
-  async put(name: string, sending: Sending, ifAbsent: boolean): Promise<HttpResponse> {
+  async #put(name: string, sending: Sending, condition?: Sending['headers']): Promise<HttpResponse> {
     const kind = this.#checksum
     const checksum = kind === null ? null : await checksumHeaders(kind, sending.body ?? [], this.#clock)
-    const headers = { ...this.#putHeaders, ...checksum, ...(ifAbsent && { 'if-none-match': '*' }) }
+    const headers = { ...this.#putHeaders, ...checksum, ...condition }
     const response = await this.#send({ ...sending, method: 'PUT', path: this.#pathOf(name), headers })
     const demanded = kind === null ? demandedChecksum(response) : null
     if (demanded === null) return response
     this.#checksum = demanded
-    return await this.put(name, sending, ifAbsent)
+    return await this.#put(name, sending, condition)
   }
 
   isTaken({ status }: HttpResponse): boolean {
