@@ -40,7 +40,7 @@ import { askCoordinator, mustAsk } from '../transactions/remote-admission.ts'
 import type { Admissions, FirstBatches } from '../transactions/remote-admission.ts'
 import type { Producer } from '../transactions/transaction.ts'
 import { missingLogError } from './routing/partition-leaders.ts'
-import { followsRefusal, refuseLaterRequests } from './common/produce-order.ts'
+import { followsRefusal, mayOvertake, noteRefusal, refuseLaterRequests } from './common/produce-order.ts'
 import { compareWithStored, mayBeKafkajs, withoutProducer } from './common/reused-sequence.ts'
 import type { ApiHandler, Broker } from './common/services.ts'
 
@@ -347,8 +347,13 @@ function admittedBatch({ topic, log, records, result }: Part, call: Call): Uint8
   const { apiVersion, clientId } = call.context
   if (topic === null || log === null) {
     call.broker.engine.refusedBatches.refused(records?.[0])
+    if (topic !== null) noteRefusal(topic, result.index, records?.[0], call.context, call.broker.env.clock)
     const unknownId = topic === null && apiVersion >= TOPIC_IDS_SINCE
     return fail(result, unknownId ? KafkaError.UNKNOWN_TOPIC_ID : missingLogError(topic, result.index), null)
+  }
+  if (mayOvertake(topic, result.index, records?.[0], call.context, call.broker.env.clock)) {
+    refuseLaterRequests(call.request, call.context)
+    return fail(result, KafkaError.NOT_LEADER_OR_FOLLOWER, null)
   }
   if (isInternalTopic(topic.name) && clientId !== '__admin_client') {
     return fail(result, KafkaError.INVALID_TOPIC_EXCEPTION, `clients may not write to ${topic.name}`)

@@ -1,11 +1,18 @@
 /** A producer without idempotence keeps its order while the store is out or overloaded, also through a front. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { errorName } from '../../../protocol/errors.ts'
+import { Produce } from '../../../protocol/messages/00-produce.ts'
+import { encodeBatch } from '../../../protocol/records/encoder.ts'
+import { anonymous } from '../../../src/security/principal.ts'
 import { compareAll } from '../cluster/finale.ts'
+import { SimConnection } from '../wide/network.ts'
 import { beginLoad, comeToRest, start } from '../wide/wide-run.ts'
 import { Line } from './line.ts'
 import { pipeline } from './pipelining.ts'
 import { SlowWorld } from './world.ts'
+
+const LOAD = { topics: 1, partitionsPerTopic: 1, groups: 0, transactionalTopics: 0, pauseMs: 6000 }
 
 /** Returns the counts of a run in which `trouble` hits the only broker. */
 async function countsWith(hasFront, trouble) {
@@ -18,7 +25,7 @@ async function countsWith(hasFront, trouble) {
   world.replaceOutside()
   const run = async () => {
     await start(world, 1)
-    await beginLoad(world, { topics: 1, partitionsPerTopic: 1, groups: 0, transactionalTopics: 0, pauseMs: 6000 })
+    await beginLoad(world, LOAD)
     await Promise.all([pipeline(world, world.topics[0].partitions[0], 120_000), trouble(world.machines.get(1), world.env)])
     await comeToRest(world, 0)
     await compareAll(world)
@@ -51,3 +58,28 @@ for (const hasFront of [false, true]) {
     assert.ok(acknowledged > 100 && failed > 0, `${acknowledged} acknowledged, ${failed} failed`)
   })
 }
+
+test('a partition that arrives takes no batch behind one that it has refused, until the producer has connected again', async () => {
+  const world = new SlowWorld(1, undefined, true)
+  world.replaceOutside()
+  const run = async () => {
+    await start(world, 2)
+    await beginLoad(world, LOAD)
+    const { id, name } = world.topics[0].record
+    const leads = ({ running }) => running.services.topics.partition(id, 0) !== null
+    const successor = world.hosts.find(host => !leads(host))
+    const records = [encodeBatch({ baseOffset: 0, records: [{ timestamp: world.env.clock.now(), key: null, value: null }] })]
+    const request = { transactionalId: null, acks: -1, timeoutMs: 30_000, topicData: [{ name, partitionData: [{ index: 0, records }] }] }
+    const send = async over => errorName((await over.send(Produce, 10, request, 60_000)).responses[0].partitionResponses[0].errorCode)
+    const connection = new SimConnection(world.env, successor, anonymous)
+    const refused = 'NOT_LEADER_OR_FOLLOWER'
+    assert.deepEqual([await send(connection), await send(connection)], [refused, refused])
+    world.hosts.find(leads).broker.kill()
+    await world.until('the take-over', 50_000, () => leads(successor))
+    assert.equal(await send(connection), refused)
+    await world.until('the end of the connection', 1000, () => !connection.isOpen)
+    assert.equal(await send(new SimConnection(world.env, successor, anonymous)), 'NONE')
+  }
+  await world.env.run(run()).finally(() => world.brokers.forEach(broker => broker.kill()))
+  assert.deepEqual(world.violations, [])
+})
