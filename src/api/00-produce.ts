@@ -333,6 +333,7 @@ async function validate(part: Part, rules: ValidationRules, call: Call, untilMs:
   if (judged.kind !== 'accepted') settle(part, batch, judged, call)
   else if (verdict.kind === 'unavailable') {
     call.broker.engine.refusedBatches.refused(batch)
+    noteRefusal(part.topic!, part.result.index, batch, call.context, call.broker.env.clock)
     // Clients of all versions retry after this error, and so do fronts.
     fail(part.result, KafkaError.NOT_ENOUGH_REPLICAS, verdict.reason)
   } else {

@@ -69,13 +69,21 @@ export class Resender {
     if (this.#credit < 1 || signal?.aborted === true || !this.#mayCopy(bytes)) outcome ??= await first
     if (outcome === undefined) {
       this.#credit--
+      const second = send()
+      // A write that has failed may have left a part of the object, which a read can find (`objects/s3/torn-writes.ts`).
+      let hasFailed = false
+      for (const write of [first, second])
+        write.then(
+          ({ kind }) => (hasFailed ||= kind === 'unknown'),
+          () => (hasFailed = true),
+        )
       // A read that fails proves nothing. If the cause persists, the caller's own requests run into it.
       const found = (): Promise<PutOutcome | null> =>
         isThere().then(
-          isMine => (isMine ? { kind: 'created' } : null),
+          isMine => (isMine && !hasFailed ? { kind: 'created' } : null),
           () => null,
         )
-      outcome = await Promise.race([this.#either(first, send(), found), ifCreated(found())]).finally(() => settled.abort())
+      outcome = await Promise.race([this.#either(first, second, found), ifCreated(found())]).finally(() => settled.abort())
     }
     if (isSmall && outcome.kind !== 'unknown') this.#record(this.#clock.monotonic() - startedMs)
     return outcome

@@ -251,7 +251,11 @@ export class HttpPool {
   #connect(): Connection {
     const connection = this.#options.proxy === undefined ? this.#connectDirectly() : this.#connectThrough(this.#options.proxy)
     this.#connections.add(connection)
-    this.#options.silence?.add(connection, error => this.#drop(connection, error))
+    this.#options.silence?.add(connection, error => {
+      // An upload is silent while it works, so only its own check can tell.
+      const { bytes = 0, isSuspect = false } = connection.exchange ?? {}
+      if (isSuspect || bytes <= smallWriteBytes) this.#drop(connection, error)
+    })
     return connection
   }
 

@@ -60,7 +60,7 @@ export class SilenceWatch {
   closeWith(dead: WatchedConnection, error: Error): void {
     const sinceMs = this.#clock.monotonic() - this.silenceMs
     // The request may be of a kind that is slow at every address, so its repetition gets more time.
-    if (dead.heardMs === -Infinity) this.#slowestMs = this.silenceMs
+    this.#slowestMs = dead.heardMs === -Infinity ? this.silenceMs : this.silenceMs / 2
     const isSilent = ({ address, openedMs, heardMs }: WatchedConnection): boolean =>
       address === dead.address && Math.max(openedMs, heardMs) <= sinceMs
     for (const [, close] of [...this.#connections].filter(([other]) => other === dead || isSilent(other))) close(error)

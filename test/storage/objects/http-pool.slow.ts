@@ -373,6 +373,15 @@ describe('connections that die in silence', { timeout: 60_000 }, () => {
     await finish(alone)
   })
 
+  it('do not take an upload with them that still has time', async t => {
+    const { client, first, send, finish, pass } = await start(t)
+    const upload = { response: client.put(new Uint8Array(MB)), ...(await first.next()) }
+    const late = await send(first)
+    pass(2200)
+    await assert.rejects(late.response, HttpTimeoutError)
+    await finish(upload)
+  })
+
   it('are not suspected because this process has stood still', async t => {
     const { client, first, send, finish } = await start(t)
     const request = await send(first)
