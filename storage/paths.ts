@@ -90,6 +90,10 @@ export function laneMessageKey(brokerId: number, incarnation: Incarnation, to: I
   return `${laneTransferPrefix(brokerId, incarnation)}message-${to}-${number}`
 }
 
+export function isLaneMessage(key: string): boolean {
+  return key.startsWith(lanesPrefix) && key.includes('/transfers/message-')
+}
+
 /** The mark of a lane (`lane/mark.ts`); a hint. It is among the transfers for the same reason. */
 export function laneMarkKey(brokerId: number, incarnation: Incarnation): string {
   return `${laneTransferPrefix(brokerId, incarnation)}mark`
@@ -108,8 +112,12 @@ export function heartbeatKey(incarnation: Incarnation): string {
 /** Produce requests on their way to another zone. They are deleted by age, and no recovery reads them. */
 export const parcelPrefix = 'parcels/'
 
+export function parcelPrefixOf(incarnation: Incarnation): string {
+  return `${parcelPrefix}${incarnation}-`
+}
+
 export function parcelKey(incarnation: Incarnation, number: number): string {
-  return `${parcelPrefix}${incarnation}-${digits20(number)}`
+  return parcelPrefixOf(incarnation) + digits20(number)
 }
 
 /** Whether a delay of this request can get the broker fenced: true for heartbeats, the journal, and writes to lanes. */

@@ -92,6 +92,8 @@ export class TableUpkeep {
   #withoutTombstones = -1
   /** The log has nothing before this checkpoint. */
   #logStart = 0
+  /** This instance has deleted the log before this version. The next clean-up lists from there, and so passes no delete markers. */
+  #cleanedBefore = 0
   /** Later checkpoints, oldest first, with the time at which they became known. The log will begin with them when they are old enough. */
   #nextLogStarts: { readonly version: number; readonly knownMs: number }[] = []
   /** When this instance was created; null after the first clean-up of the log. Earlier leaders may have left old entries. */
@@ -395,7 +397,8 @@ export class TableUpkeep {
     const old: LogFile[] = []
     let pages = 0
     let ended = newest < 1
-    for await (const page of ended ? [] : listLogFiles(this.#store, table.location, 0)) {
+    if (newest < this.#cleanedBefore) this.#cleanedBefore = 0
+    for await (const page of ended ? [] : listLogFiles(this.#store, table.location, this.#cleanedBefore)) {
       for (const file of page) {
         ended ||= file.version > newest || file.modifiedMs >= beforeMs
         if (!ended) old.push(file)
@@ -409,6 +412,7 @@ export class TableUpkeep {
     const isProtected = ({ kind, version }: LogFile): number => Number(kind === 'checkpoint' && version < protectedVersion)
     const keys = expired.sort((a, b) => isProtected(a) - isProtected(b)).map(file => file.key)
     for (let at = 0; at < keys.length; at += deleteBatch) await this.#store.delete(keys.slice(at, at + deleteBatch))
+    this.#cleanedBefore = keep?.version ?? this.#cleanedBefore
     const more = !ended && pages === cleanPagesMax
     if (!more) {
       this.#inheritedMs = null

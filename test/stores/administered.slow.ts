@@ -8,6 +8,7 @@ import { startMinio } from '../../scripts/minio.ts'
 import { checkRules } from '../../src/doctor/bucket.ts'
 import { httpClient } from '../../src/http/api/contract/http-client.ts'
 import { openBucket } from '../../storage/objects/open-store.ts'
+import { laneMessageKey } from '../../storage/paths.ts'
 import { READS_ONLY, eventually } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
 import { testEnv } from '../support/env.ts'
@@ -93,10 +94,19 @@ test('a key that is overwritten keeps few versions, other keys keep all, and Obj
   })
   assert.deepEqual([...(await store.get(keys[1]!))!], [20])
 
+  // A message of a tunnel leaves no delete marker, also if its write was repeated.
+  const message = laneMessageKey(1, 1, 2, 1)
+  for (const key of [message, message, `${message}0`]) await store.put(key, [Uint8Array.of(1)])
+  await store.delete([message])
+  assert.match(await minio.sh('mc ls --versions --recursive company/lake/prod/lanes/'), /^.* PUT .*message-2-10\n$/)
+
   await minio.sh(`mc mb --with-lock company/locked; mc retention set --default governance 1d company/locked
     mc admin policy attach company readwrite --user brokers`)
   const locked = await openBucket('s3://locked/prod', env, { s3: { endpoint: minio.env['AWS_ENDPOINT_URL']! } })
   t.after(() => locked.close())
+  await locked.put(message, [Uint8Array.of(1)])
+  await locked.delete([message])
+  assert.equal(await locked.head(message), null)
   await eventually('a refusal', () => locked.put(keys[1]!, []).then(() => locked.pruningRefusal), 30_000)
   assert.match(JSON.stringify(await checkRules(locked)), /"warning"[^}]*hints collect versions/)
 })

@@ -4,7 +4,7 @@
  * may still happen.
  */
 import type { Clock } from '../../env.ts'
-import { isOverwritten, journalBasePrefix, keepsSession } from '../../paths.ts'
+import { isLaneMessage, isOverwritten, journalBasePrefix, keepsSession } from '../../paths.ts'
 import { retry } from '../../tasks/retry.ts'
 import type { BucketRules, DeletionRules } from '../deletion-rules.ts'
 import type { HttpResponse } from '../http/http-response.ts'
@@ -190,6 +190,9 @@ export class BucketStore implements ObjectStore {
 
   async delete(keys: readonly string[]): Promise<void> {
     for (const key of keys) assertKey(key)
+    // The reader of a tunnel deletes each message by itself. No restore needs it, and the clean-up of its lane would pass its marker.
+    const isMessage = this.signs.isVersioned && keys.length === 1 && isLaneMessage(keys[0]!)
+    if (isMessage && (await this.#versions?.deleteWithoutMarker(this.#prefix + keys[0]!))) return
     await this.#service.delete(Array.from(new Set(keys), key => this.#prefix + key))
   }
 

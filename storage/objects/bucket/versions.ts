@@ -81,6 +81,22 @@ export class Versions {
     }
   }
 
+  /** Deletes a key that has few versions by their ids. Returns false if that has failed, so that the key needs an ordinary deletion. */
+  async deleteWithoutMarker(name: string): Promise<boolean> {
+    if (this.refusal !== null) return false
+    try {
+      for await (const page of this.#service.list({ prefix: name, after: undefined })) {
+        const own = page.filter(({ key }) => key === name)
+        if (own.length === 0) break
+        await this.#service.delete(own)
+        return true
+      }
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error
+    }
+    return false
+  }
+
   /** Deletes every version with content below a prefix. */
   async deleteAll(prefix: string): Promise<void> {
     // A page is deleted after the next one was read, because the request for that names the last version of this one.

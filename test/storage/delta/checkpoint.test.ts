@@ -16,6 +16,7 @@ import { StoreError } from '../../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { deltaCommitKey, sharedFilePath } from '../../../storage/paths.ts'
 import { realClock, testEnv } from '../../support/env.ts'
+import { VersionedStore } from '../../support/versioned-store.ts'
 import { addOf, flush, foreign, location, removeOf, topicId } from './support.ts'
 
 const inline = new InlineCheckpointEngine()
@@ -250,6 +251,36 @@ describe('checkpoints of a table', () => {
     assert.deepEqual(await upkeep.cleanLog(), { deleted: 0, more: false })
     assert.deepEqual(contents(await reloaded(store)), contents(table))
     assert.equal((await new DeltaTable(store, env, location, { checkpoints: inline }).create({ topicId }, 'again')).kind, 'exists')
+  })
+
+  test('a clean-up of the log passes no delete markers of the earlier ones', async () => {
+    const { env, time } = movableEnv(1_700_000_000_000)
+    const store = new VersionedStore({ clock: env.clock })
+    const { table, upkeep } = await tableWith(store, env)
+    for (let n = 0; n < 4; n++) {
+      await table.commit(flush(0, n, n + 1, `f${n}`))
+      await upkeep.checkpoint()
+      time.nowMs += 31 * day
+      assert.equal((await upkeep.cleanLog()).deleted, n === 0 ? 1 : 2)
+      assert.equal(store.passed.at(-1), 0)
+    }
+  })
+
+  test('a table that was created while the clock was a year ahead is cleaned up in time', async () => {
+    const { env, time } = movableEnv(1_700_000_000_000)
+    const store = new MemoryStore({ clock: env.clock })
+    const { table, upkeep } = await tableWith(store, env)
+    time.nowMs -= 365 * day
+    const add = addOf(0, 0, 4, 'f1')
+    await store.put(`${location}/${add.path}`, [Buffer.from('x')])
+    await table.commit(flush(0, 0, 5, 'f1'))
+    const remove = { ...removeOf(add), deletionTimestamp: time.nowMs }
+    await store.put(deltaCommitKey(location, 2), [Buffer.from(`${JSON.stringify({ remove })}\n`)])
+    assert.equal((await upkeep.vacuum()).deleted, 0)
+    time.nowMs += 8 * day
+    assert.deepEqual([upkeep.isVacuumDue, upkeep.mayHaveOrphans], [true, true])
+    await upkeep.vacuum()
+    assert.equal(await store.head(`${location}/${add.path}`), null)
   })
 
   test('files that nothing refers to are deleted once they are old, and nothing else', async () => {

@@ -6,31 +6,14 @@ import { LaneCollector } from '../../../storage/lane/collector.ts'
 import { fenceLane } from '../../../storage/lane/fence.ts'
 import { writeMark } from '../../../storage/lane/mark.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
-import type { ListOptions, ObjectMeta } from '../../../storage/objects/object-store.ts'
 import { laneCheckpointKey, laneMarkKey, laneSegmentKey } from '../../../storage/paths.ts'
 import { testEnv } from '../../support/env.ts'
+import { VersionedStore } from '../../support/versioned-store.ts'
 import { lane } from './support.ts'
 
 const segment = (seq: number): string => laneSegmentKey(lane.brokerId, lane.incarnation, seq)
 const checkpoint = (seq: number): string => laneCheckpointKey(lane.brokerId, lane.incarnation, seq)
 const mark = laneMarkKey(lane.brokerId, lane.incarnation)
-
-class VersionedStore extends MemoryStore {
-  readonly #markers: string[] = []
-  /** The delete markers that each listing has passed. */
-  readonly passed: number[] = []
-
-  override async delete(keys: readonly string[]): Promise<void> {
-    this.#markers.push(...keys)
-    await super.delete(keys)
-  }
-
-  override async list(prefix: string, options: ListOptions = {}): Promise<readonly ObjectMeta[]> {
-    const after = options.after ?? (await options.deletedUpTo?.()) ?? ''
-    this.passed.push(this.#markers.filter(key => key.startsWith(prefix) && key > after).length)
-    return await super.list(prefix, { ...options, after })
-  }
-}
 
 /** Writes a checkpoint after each 20 segments, and now and then a stray. */
 async function own(store: MemoryStore, segments: number, isNeeded = (_seq: number) => false): Promise<void> {
