@@ -33,25 +33,25 @@ const SLOW_STORE_MS = 2000
 const RATE_MIN = 32 * 1024
 /** The capacity is this share of the traffic at saturation, so that a dip of the traffic does not revoke the verdict. */
 const CAPACITY_SHARE = 0.8
-/** The cause may pass, like a busy neighbour on the machine. */
-const REMEMBERED_MS = 24 * 3_600_000
+/** How long a verdict is kept. The first is short, because its cause may pass, like a busy neighbour on the machine. */
+const KEPT = { firstMs: 3_600_000, growth: 4, maxMs: 24 * 3_600_000 } as const
 
 export class Saturation {
   readonly #deps: SaturationConfig
   #sampledMs: number
   #committedSeq = 0
   #pressedMs = 0
-  #found: { readonly capacity: number; readonly atMs: number } | null = null
+  #found: { readonly capacity: number; readonly atMs: number; readonly keptMs: number } | null = null
 
   constructor(deps: SaturationConfig) {
     this.#deps = deps
     this.#sampledMs = deps.env.clock.monotonic()
   }
 
-  /** Bytes per second. Undefined unless this broker was saturated in the last day. */
+  /** Bytes per second. Undefined unless this broker was saturated recently. */
   get capacity(): number | undefined {
     const found = this.#found
-    return found !== null && this.#deps.env.clock.monotonic() - found.atMs < REMEMBERED_MS ? found.capacity : undefined
+    return found !== null && this.#deps.env.clock.monotonic() - found.atMs < found.keptMs ? found.capacity : undefined
   }
 
   /** To be called every `SAMPLE_MS`. */
@@ -83,7 +83,15 @@ export class Saturation {
         cause,
         bytesPerSecond: Math.round(rate),
       })
-    this.#found = { capacity: Math.round(CAPACITY_SHARE * rate), atMs }
+    this.#found = { capacity: Math.round(CAPACITY_SHARE * rate), atMs, keptMs: this.#keptMs(atMs) }
     this.#pressedMs = 0
+  }
+
+  /** A verdict is a repeat if the last one has expired, and less time has passed since then than it was kept. */
+  #keptMs(nowMs: number): number {
+    if (this.#found === null) return KEPT.firstMs
+    const { atMs, keptMs } = this.#found
+    if (nowMs - atMs < keptMs) return keptMs
+    return nowMs - atMs < 2 * keptMs ? Math.min(KEPT.maxMs, KEPT.growth * keptMs) : KEPT.firstMs
   }
 }

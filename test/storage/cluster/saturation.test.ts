@@ -1,0 +1,43 @@
+/** For how long a broker remembers the traffic that has saturated it. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SAMPLE_MS, Saturation } from '../../../storage/cluster/saturation.ts'
+import { SimulatedEnv } from '../../support/env.ts'
+
+const HOUR_MS = 3_600_000
+
+/** Keeps the threads busy after each pause, and returns the hours for which each verdict lasts. A pause begins when a verdict ends. */
+function hoursKept(pausesInHours: readonly number[], busyMs = 8000): number[] {
+  let nowMs = 0
+  const { clock, random, uuid } = new SimulatedEnv(1)
+  const saturation = new Saturation({
+    env: { clock: { ...clock, monotonic: () => nowMs }, random, uuid },
+    observer: { info: () => undefined, warn: () => undefined },
+    areThreadsBusy: () => true,
+    latencyMs: () => 50,
+    rate: () => 1_000_000,
+  })
+  return pausesInHours.map(pause => {
+    nowMs += pause * HOUR_MS
+    for (let ms = 0; ms < busyMs; ms += SAMPLE_MS) {
+      nowMs += SAMPLE_MS
+      saturation.sample({ appends: { waiting: 0 }, pendingBytes: 0, oldestInflightMs: 0, committedSeq: 0 })
+    }
+    let hours = 0
+    for (; hours < 100 && saturation.capacity !== undefined; hours++) nowMs += HOUR_MS
+    return hours
+  })
+}
+
+test('a first verdict lasts an hour, however long the pressure was', () => {
+  assert.deepEqual(hoursKept([0]), [1])
+  assert.deepEqual(hoursKept([0], 600_000), [1])
+})
+
+test('each repeat lasts longer, up to a day, until one comes late', () => {
+  assert.deepEqual(hoursKept([0, 0.3, 0.3, 0.3, 0.3, 25]), [1, 4, 16, 24, 24, 1])
+})
+
+test('a nightly job on the same machine costs an hour each time', () => {
+  assert.deepEqual(hoursKept([0, 23, 23]), [1, 1, 1])
+})
