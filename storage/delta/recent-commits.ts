@@ -14,6 +14,7 @@
  * Cost: two small reads per commit, one when the next commit is made and one at the end, and nothing for a table at rest.
  */
 import { zstdCompressSync, zstdDecompressSync } from 'node:zlib'
+import { allEnded } from '../tasks/all-ended.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import type { Clock } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
@@ -21,6 +22,7 @@ import { deltaCommitKey } from '../paths.ts'
 import type { PartitionRange } from '../types.ts'
 import type { AddFile, Commit, CommitInfo, Txn } from './actions.ts'
 import { encodeCommit, parseCommit } from './actions.ts'
+import { readCommit } from './load.ts'
 import { filesToCheck, shareOf } from './shard-commits.ts'
 
 /** Far longer than a log store takes from its check to the end of its write. */
@@ -30,6 +32,8 @@ const FIRST_CHECK_MS = 1000
 /** A commit of this age by the brokers' wall clocks, which may differ, can no longer be replaced. */
 export const OUTDATED_MS = 2 * REPLACEABLE_MS
 const READS_AT_ONCE = 8
+/** With more commits than this after the newest copy, loading the table is about as fast as reading them one by one. */
+const LATER_COMMITS_MAX = 3
 /** `commitInfo` is the first line of our commits, with the commit id in it. */
 const COMMIT_INFO_BYTES = 4096
 
@@ -281,6 +285,24 @@ export class RecentCommits {
   transactionsUpTo(version: number): readonly Txn[] {
     const commits = [...this.#commits.values()].filter(commit => commit.version <= version).sort((a, b) => a.version - b.version)
     return commits.flatMap(commit => commitIn(commit).txns)
+  }
+
+  /**
+   * Reads the commits after the newest copy, and returns their transactions. Returns null if there is no copy, if its commit is not in
+   * place, or if many follow it. Throws StoreError and DeltaError.
+   */
+  async readLaterTransactions(): Promise<readonly Txn[] | null> {
+    const [newest] = this.copies.toSorted((a, b) => b.version - a.version)
+    if (newest === undefined) return null
+    const read = (nth: number): Promise<Commit | null> => readCommit(this.#store, this.#location, newest.version + nth, this.#clock)
+    const [found, first] = await allEnded([this.#check(newest), read(1)])
+    if (found !== 'in place') return null
+    const later: Commit[] = []
+    for (let commit: Commit | null = first; commit !== null; commit = await read(later.length + 1)) {
+      if (later.length === LATER_COMMITS_MAX) return null
+      later.push(commit)
+    }
+    return later.flatMap(({ txns }) => txns)
   }
 
   async #check({ version, commitId }: CommitCopy): Promise<'in place' | 'replaced' | 'gone'> {

@@ -10,6 +10,7 @@ import { retry } from '../tasks/retry.ts'
 import { TimeSlice } from '../tasks/time-slices.ts'
 import type { Incarnation, ShardId } from '../types.ts'
 import { LostOffsets } from './lost-offsets.ts'
+import { isTableCovered } from './newest-commits.ts'
 import type { RecoveredState } from './recovered-state.ts'
 import { SupersededError } from './recovery.ts'
 import type { LedShard } from '../shard/led-shard.ts'
@@ -51,9 +52,10 @@ export async function restoreLogs(
     // Clients wait, so the tables are read later unless they may show a loss.
     for (const shard of shardsOf(state)) shard.isTableDeferred = state.isComplete && !isReadOnly
   }
-  const unproven = states.filter(state => !losses.has(state) && (!state.isComplete || isReadOnly))
+  const unproven = states.filter(state => !losses.has(state) && (!state.isComplete || !state.isPlanned || isReadOnly))
+  const canWait = async (shard: LedShard): Promise<boolean> => shard.isTableDeferred && (await isTableCovered(shard))
   // If this process only reads, the owners of the lanes may have written more meanwhile.
-  if (!(await adoptTables(unproven.flatMap(shardsOf), warn, !isReadOnly && mayBeCopy(deps))) && !isReadOnly) {
+  if (!(await adoptTables(unproven.flatMap(shardsOf), warn, !isReadOnly && mayBeCopy(deps), canWait)) && !isReadOnly) {
     await retry(deps.env, () => deps.journal.poll())
     if (!isLive(deps.journal.state, deps.incarnation)) throw new SupersededError(deps.incarnation)
     const reason = 'a table has more records than the lanes, from which objects were removed, or which come from an older copy'
@@ -110,14 +112,20 @@ function logOf(shards: ShardsById, shardId: ShardId, partition: number): StoredP
 }
 
 /**
- * Reads the tables to learn what is flushed. Unless `readsAll`, only the tables of shards with unflushed batches are read. Returns false if
- * a table has more records than the lanes. Never rejects.
+ * Reads the tables to learn what is flushed. Unless `readsAll`, only the tables of shards with unflushed batches are read. Tables for which
+ * `canWait` returns true are left out. Returns false if a table has more records than the lanes. Never rejects.
  */
-export async function adoptTables(shards: readonly LedShard[], warn: Warn, readsAll = false): Promise<boolean> {
+export async function adoptTables(
+  shards: readonly LedShard[],
+  warn: Warn,
+  readsAll = false,
+  canWait?: (shard: LedShard) => Promise<boolean>,
+): Promise<boolean> {
   const wanted = shards.filter(shard => (readsAll ? !isAttached(shard.record) : shard.logs.some(log => log.unflushedBytes > 0)))
   let isComplete = true
   await atOnce(TABLES_AT_ONCE, wanted, async shard => {
     try {
+      if (canWait !== undefined && (await canWait(shard))) return
       if (shard.isClosed || !(await shard.readTable()) || shard.isClosed) return
     } catch (error) {
       warn('the table of a topic could not be read at start; its records are served from the lanes', { topic: shard.name, err: error })

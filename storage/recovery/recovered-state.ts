@@ -19,6 +19,8 @@ export interface RecoveredState {
   readonly shardIds: ReadonlySet<ShardId>
   /** True if all of the state comes from a transfer, or from lanes whose ends their heartbeats confirm. */
   readonly isComplete: boolean
+  /** True if the last leader has left a transfer. Otherwise it may have written segments after its last heartbeat. */
+  readonly isPlanned: boolean
   /** Decoded lazily; can be iterated only once. */
   readonly partitions: Iterable<PartitionCheckpoint>
   /** Batches after the checkpoint, in lane order. */

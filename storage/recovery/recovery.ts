@@ -115,6 +115,7 @@ class Attempt {
     return {
       shardIds,
       isComplete: sources.length > 0 && sources.every(({ isEndKnown }) => isEndKnown) && lost.length === 0,
+      isPlanned: hops.at(-1)?.transfer !== undefined,
       partitions: base?.partitions(shardIds) ?? [],
       batches: batches.flat(),
       logStarts: sources.flatMap(({ tail }) => tail.logStarts.filter(isWanted)),

@@ -75,7 +75,7 @@ export class LedShard implements OwningShard, RetainedShard {
   phase: 'recovering' | 'recovered' | 'serving' | 'flushing' = 'flushing'
   /** True if no other process has led the shard. */
   isNew = false
-  /** True if the recovery has left the table to be read while the shard is served. */
+  /** True if the recovery may leave the table to be read while the shard is served. */
   isTableDeferred = false
   /** Bytes of batches that have become durable under this leader. */
   bytesIn = 0

@@ -23,10 +23,10 @@ async function scene(cluster: Members): Promise<Scene> {
   return { leader, successor: nodes.find(node => node !== leader)!, id }
 }
 
-/** Returns a function that lets the requests go on. */
+/** Lets no table be loaded, though single commits can be read. Returns a function that lets the requests go on. */
 function holdTables(node: TestNode): () => void {
   const { promise, resolve } = Promise.withResolvers<void>()
-  node.gate = (_, key) => (key.startsWith('topics/') ? promise : undefined)
+  node.gate = (_, key) => (key.startsWith('topics/') && !key.endsWith('.json') ? promise : undefined)
   return resolve
 }
 
@@ -35,14 +35,29 @@ async function loseSegments(cluster: Members, { broker: { engine } }: TestNode, 
     await cluster.store.delete([laneSegmentKey(engine.lane.brokerId, engine.incarnation, seq)])
 }
 
-clusterTest('after a crash, records are acknowledged while no table can be read', async cluster => {
-  const { leader, successor, id } = await scene(cluster)
-  const release = holdTables(successor)
+/** The leader flushes three more records and crashes. The store loses their segments, of which no heartbeat has told. */
+async function loseFlushedRecords(cluster: Members, { leader, id }: Scene): Promise<void> {
+  const { engine } = leader.broker
+  const { committedSeq } = engine
+  leader.gate = (operation, key) =>
+    key === heartbeatKey(engine.incarnation) || key.includes('/checkpoints/') ? away(operation, key) : undefined
+  await leader.broker.produce(id, ['a', 'b', 'c'])
+  await engine.shard(id)!.flushNow()
   cluster.crash(leader)
-  assert.ok((await cluster.produce([id])) < 2000)
-  release()
-  await cluster.until(() => successor.broker.log(id).flushedOffset === 2)
-})
+  await loseSegments(cluster, leader, committedSeq)
+}
+
+for (const last of ['a record', 'a flush'])
+  clusterTest(`after ${last} and a crash, records are acknowledged while no table can be loaded`, async cluster => {
+    const { leader, successor, id } = await scene(cluster)
+    await cluster.produce([id])
+    if (last === 'a flush') await leader.broker.engine.shard(id)!.flushNow()
+    const release = holdTables(successor)
+    cluster.crash(leader)
+    assert.ok((await cluster.produce([id])) < 2000)
+    release()
+    await cluster.until(() => successor.broker.log(id).flushedOffset === 3)
+  })
 
 clusterTest('after the crash of an earlier release, the tables are read first', async cluster => {
   const { leader, successor, id } = await scene(cluster)
@@ -66,18 +81,30 @@ clusterTest('the offsets of lost segments that a heartbeat has named are not use
   assert.ok(successor.broker.log(id).highWatermark > LOST_OFFSETS_MAX)
 })
 
-clusterTest('a loss after the last heartbeat is reported when the table shows it, and the topic goes on after its end', async cluster => {
+for (const known of ['no commit', 'the commit before', 'an older commit'])
+  clusterTest(`offsets that only the table has are not used again, if the lane knows ${known}`, async cluster => {
+    const { leader, successor, id } = await scene(cluster)
+    if (known !== 'no commit') await cluster.produce([id])
+    if (known === 'an older commit') await leader.broker.engine.shard(id)!.flushNow()
+    successor.gate = (_, key) => (key.startsWith('topics/') ? cluster.env.clock.sleep(500) : undefined)
+    await loseFlushedRecords(cluster, { leader, successor, id })
+    await cluster.produce([id])
+    const log = successor.broker.log(id)
+    assert.ok(log.highWatermark > LOST_OFFSETS_MAX)
+    await cluster.until(() => log.flushedOffset === log.highWatermark, 120_000)
+    assert.doesNotMatch(successor.broker.warnings.join(), /has lost its last segments/)
+  })
+
+clusterTest('if the table cannot be read at first, the loss is reported later, and the topic goes on after its end', async cluster => {
   const { leader, successor, id } = await scene(cluster)
-  const { engine } = leader.broker
-  const { committedSeq } = engine
-  leader.gate = (operation, key) =>
-    key === heartbeatKey(engine.incarnation) || key.includes('/checkpoints/') ? away(operation, key) : undefined
-  await leader.broker.produce(id, ['a', 'b', 'c'])
-  await engine.shard(id)!.flushNow()
-  const release = holdTables(successor)
-  cluster.crash(leader)
-  await loseSegments(cluster, leader, committedSeq)
+  const { promise: held, resolve: release } = Promise.withResolvers<void>()
+  successor.gate = (operation, key) => {
+    if (!key.startsWith('topics/')) return undefined
+    return successor.broker.engine.bundles.statusOf(id) === 'serving' ? held : away(operation, key)
+  }
+  await loseFlushedRecords(cluster, { leader, successor, id })
   await cluster.produce([id])
+  successor.gate = null
   release()
   await cluster.pass(5000)
   assert.match(successor.broker.warnings.join(), /has lost its last segments/)
