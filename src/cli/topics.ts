@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Output } from '../http/api/contract/routes.ts'
+import { FULL_STORE_ADVICE, FULL_STORE_CURE, NO_SPACE } from '../metadata/change.ts'
 import { pairs, repeated, wholeNumber } from './arguments.ts'
 import type { Pair } from './arguments.ts'
 import { usageError } from './failure.ts'
@@ -178,7 +179,21 @@ async function trim({ api, terminal, show, confirm }: Session, { partition, befo
   await confirm(
     `Delete the records before offset ${before} in ${partition === undefined ? 'all partitions' : `partition ${partition}`} of ${topic}?`,
   )
-  const result = await api.call('DELETE /topics/:topic/records', { topic, partition, before })
+  const result = await api.call('DELETE /topics/:topic/records', { topic, partition, before }).catch(async (error: unknown) => {
+    if (!(error instanceof ApiError) || error.status !== 503) throw error
+    // A DeleteRecords response has no error message, so only the HTTP port can tell the reason.
+    const isFull = await api.overview().then(
+      overview => overview?.health.reasons.some(reason => reason.includes(NO_SPACE)),
+      () => undefined,
+    )
+    if (isFull === false || (isFull === undefined && error.code !== 'REQUEST_TIMED_OUT')) throw error
+    throw new ApiError(
+      503,
+      error.code,
+      error.message,
+      isFull ? FULL_STORE_ADVICE : `Try again, unless the object store is full. ${FULL_STORE_CURE}`,
+    )
+  })
   show(result, () =>
     terminal.table(
       ['PARTITION', 'START'],

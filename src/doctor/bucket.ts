@@ -43,17 +43,18 @@ export function checkClock(store: ObjectStore): Finding[] {
   return [{ id: 'store.clock', severity: 'warning', subject: 'store', message, advice }]
 }
 
-/** Judges by the objects that were read and written so far. */
-export function checkReplication(store: ObjectStore): Finding[] {
-  const [id, subject, role] = ['store.replication', 'store', bucketOf(store)?.signs.replication ?? null]
-  if (role === null) return []
-  if (role === 'source') {
+/** Judges by the objects that were read and written so far. A replica that was written before `sinceMs` is no warning. */
+export function checkReplication(store: ObjectStore, sinceMs = -Infinity): Finding[] {
+  const [id, subject, signs] = ['store.replication', 'store', bucketOf(store)?.signs]
+  if (signs === undefined || !signs.isReplicated) return []
+  if (signs.newestReplicaMs <= sinceMs) {
     const message = 'The bucket is replicated. Conditional writes do not hold across sites, and a replica is no backup.'
     return [{ id, severity: 'info', subject, message, advice: 'Let all brokers use one site, without a load balancer that fails over.' }]
   }
   const message =
     'The store has objects that were replicated from another site. It may lack the newest, and brokers at both sites would lose records.'
-  const advice = 'Before you start a broker here, stop those at the other site, let the replication finish, and run this with --verify.'
+  const advice =
+    'Run brokers at one site only. To change sites, stop them, let the replication finish, and run bayou doctor --store STORE --verify.'
   return [{ id, severity: 'warning', subject, message, advice }]
 }
 

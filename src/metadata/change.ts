@@ -11,8 +11,10 @@ const CHANGE_MIN_MS = 10_000
 /** The time limit while the store is full, so that the client gets the reason before its own timeout. */
 const FULL_MS = 3000
 
-export const FULL_STORE_ADVICE =
-  'The object store is full. Add space, raise its quota, or free space with bayou topics purge or bayou topics delete --purge.'
+export const FULL_STORE_CURE = 'Add space, raise its quota, or free space with bayou topics purge or bayou topics delete --purge.'
+export const FULL_STORE_ADVICE = `The object store is full. ${FULL_STORE_CURE}`
+/** The message of the finding `store.full`, which is also a reason in the health of the cluster. */
+export const NO_SPACE = 'The store has no space for writes, so no record is acknowledged'
 
 /**
  * Like `Journal.append`, but with a time limit. After it, `aborted` means that nothing was written, and `unknown` that the change may still
@@ -39,5 +41,6 @@ export async function appendChange<R>(
 /** The message for a client whose change has exceeded its time limit. */
 export function givenUp({ kind, isStoreFull }: { readonly kind: 'aborted' | 'unknown'; readonly isStoreFull?: true }): string {
   const cause = isStoreFull === true ? 'The object store is full' : 'The object store did not answer in time'
-  return `${cause}; ${kind === 'aborted' ? 'nothing was changed' : 'the change may be in force or come into force later'}.`
+  const message = `${cause}; ${kind === 'aborted' ? 'nothing was changed' : 'the change may be in force or come into force later'}.`
+  return isStoreFull === true ? `${message} ${FULL_STORE_CURE}` : message
 }

@@ -9,8 +9,17 @@ import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import type { LaneStores } from '../../storage/recovery/lane-stores.ts'
 import { Scope } from '../../storage/tasks/scope.ts'
 import { within } from '../../storage/tasks/timeout.ts'
+import type { Incarnation } from '../../storage/types.ts'
 import type { Finding } from '../doctor/finding.ts'
-import { clockCheck, guaranteesCheck, journalCheck, rulesCheck, spaceCheck, storeFindings } from '../doctor/monitor/checks.ts'
+import {
+  clockCheck,
+  guaranteesCheck,
+  journalCheck,
+  replicationCheck,
+  rulesCheck,
+  spaceCheck,
+  storeFindings,
+} from '../doctor/monitor/checks.ts'
 import { StoreMonitor } from '../doctor/monitor/store-monitor.ts'
 import type { StoreCheck } from '../doctor/monitor/store-monitor.ts'
 import type { BrokerParts, Storage } from './open-storage.ts'
@@ -32,7 +41,10 @@ export function startStoreMonitor(
   const monitor = new StoreMonitor({ clock, log, scope, halt: finding => engine.isFenced || halt(finding) })
   const { brokerId } = engine.lane
   const hasLane = async (): Promise<boolean> => (await checkpointSeqs(store, engine.lane)).length > 0
-  const ofJournal = journalCheck(new JournalAudit({ store, env, journal, hasLane, signal: scope.signal }), schemas, clock)
+  const brokers = (): Set<Incarnation> => new Set(liveIncarnations(journal.state).map(live => live.incarnation))
+  const audit = new JournalAudit({ store, env, journal, hasLane, signal: scope.signal })
+  let isStopping = false
+  const ofJournal = journalCheck({ audit, schemas, clock, own: engine.incarnation, brokers, isStopping: () => isStopping })
   const guaranteesOf = (one: ObjectStore, subject: string): StoreCheck =>
     guaranteesCheck({
       store: new MeteredStore(one, clock, metrics.storeOperation, 'metadata'),
@@ -40,7 +52,7 @@ export function startStoreMonitor(
       isCloud: Boolean(one === main ? providers?.main : providers?.lane),
       env,
       recoveries: () => bucketOf(one)?.signs.recoveries ?? 0,
-      brokers: () => new Set(liveIncarnations(journal.state).map(live => live.incarnation)),
+      brokers,
     })
   const ownLanes = lanes.opened.filter(({ description }) => description === lanes.own?.description)
   const stores: (readonly [ObjectStore, string])[] = [
@@ -50,7 +62,7 @@ export function startStoreMonitor(
   monitor.start([
     spaceCheck(() => journal.isStoreFull || watched.refusal?.error.kind === 'full', clock),
     clockCheck(main, `broker ${brokerId}`),
-    ...stores.map(named => rulesCheck(...named)),
+    ...stores.flatMap(named => [rulesCheck(...named), replicationCheck(...named, clock)]),
     ...(engine.isReadOnly ? [] : [ofJournal, ...stores.map(named => guaranteesOf(...named))]),
   ])
   const gauge: Gauge<'code' | 'severity'> = new Gauge({
@@ -68,6 +80,7 @@ export function startStoreMonitor(
   return {
     monitor,
     async close(timeoutMs) {
+      isStopping = true
       if (!engine.isFenced) await within(clock, timeoutMs, monitor.run(ofJournal))
       scope.cancel()
     },

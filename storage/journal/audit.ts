@@ -47,6 +47,9 @@ const CONFIRM_MS = 3000
 /** These checks are thorough, because another broker may yet write a later state. */
 const CHECKS_AFTER_REWRITE = 12
 
+/** One page of a listing. A snapshot follows after far fewer entries, so a start needs no older ones. */
+const ENTRIES_LISTED = 1000
+
 type Entries = ReadonlyMap<LogVersion, JournalEntry>
 
 export class JournalAudit {
@@ -84,6 +87,25 @@ export class JournalAudit {
       this.#roots = null
       return { kind: 'unreadable', reason: error.message }
     }
+  }
+
+  /**
+   * Whether an object is missing that a start may need, also between the two ends. It takes one round trip, with a listing. A thorough
+   * check must then decide. Throws StoreError.
+   */
+  async mayHaveGap(): Promise<boolean> {
+    if (this.#roots === null) return true
+    const { store, journal } = this.#parts
+    const [oldest, snapshot] = this.#roots
+    const keys: string[] = []
+    let { version } = journal.state
+    while (version > 0 && keys.length < ENTRIES_LISTED && journalKey(version) >= oldest!) keys.push(journalKey(version--))
+    if (keys.length === 0) return false
+    const [listed, found] = await Promise.all([
+      store.list(journalPrefix, { after: journalKey(version), limit: keys.length }),
+      snapshot === undefined ? undefined : store.head(snapshot),
+    ])
+    return found === null || keys.toReversed().some((key, at) => listed[at]?.key !== key)
   }
 
   async #check(isThorough: boolean): Promise<JournalVerdict> {

@@ -14,6 +14,7 @@ import type { TestBroker } from '../support/broker.ts'
 import { testEnv } from '../support/env.ts'
 import { CompanyMinio, noCompanyMinio as skip } from './company-minio.ts'
 
+const FULL = /The object store is full.*bayou topics delete --purge/
 const apiOf = ({ http }: TestBroker) => httpClient({ url: http })
 const textOf = async ({ http }: TestBroker, path: string): Promise<string> => await (await fetch(http + path)).text()
 const soon = <T>(what: string, check: () => Promise<T>) => eventually(what, () => sleep(500).then(check), 180_000)
@@ -131,7 +132,7 @@ test('at its quota, a bucket with versions is emptied by commands, also after a 
   }
 
   await fill()
-  await assert.rejects(minio.sh('bayou topics alter orders --config retention.ms=86400000 --yes'), /The object store is full/)
+  await assert.rejects(minio.sh('bayou topics alter orders --config retention.ms=86400000 --yes'), FULL)
   await assertError(broker, 'store.full', /no space/)
   assert.match(await minio.sh('bayou topics delete logs --purge --yes'), /logs stays listed until/)
   await soon('the deletion', async () => !(await textOf(broker, '/api/v1/topics')).includes('logs'))
@@ -149,6 +150,60 @@ test('at its quota, a bucket with versions is emptied by commands, also after a 
   await minio.sh('bayou topics purge traces --yes')
   await send(broker, 'orders', 'third')
   await assertOrders(broker, 'first', 'second', 'third')
+})
+
+test('in a bucket that takes only small writes, a trim names the cure, and a purge frees the versions', { skip }, async t => {
+  const minio = await CompanyMinio.start(t)
+  const broker = await minio.startBroker()
+  const large = (): string => randomBytes(600_000).toString('base64')
+  await flush(broker, 'orders', 'first')
+  await flush(broker, 'logs', large(), large(), large())
+  const { size } = JSON.parse(await minio.sh('mc du --versions --json company/lake')) as { size: number }
+  await minio.sh(`mc quota set company/lake --size ${size + 400_000}; head -c 500000 /dev/zero >filler`)
+  await soon('the quota', async () =>
+    /quota/i.test(await minio.sh('mc cp filler company/lake/ && mc rm --versions --force company/lake/filler || true')),
+  )
+  await Promise.all([
+    assert.rejects(send(broker, 'orders', large())),
+    assertError(broker, 'store.full', /no space/).then(() =>
+      assert.rejects(minio.sh('bayou topics trim logs -p 0 --before 1 --yes'), FULL),
+    ),
+  ])
+  assert.doesNotMatch(await minio.sh('bayou topics delete logs --purge --yes'), /stays listed/)
+  assert.equal(await minio.sh('mc ls --versions --recursive company/lake/prod/topics/logs/data/ | grep PUT || true'), '')
+  await soon('a write', () =>
+    send(broker, 'orders', 'second').then(
+      () => true,
+      () => false,
+    ),
+  )
+})
+
+test('with site replication, brokers report their site, and the second site has the records after a stop', { skip }, async t => {
+  const minio = await CompanyMinio.start(t)
+  const second = await startMinio({ dir: join(minio.folder, 'second') })
+  const severityAt = async (broker: TestBroker) =>
+    (await apiOf(broker).call('GET /doctor', {})).findings.find(({ id }) => id === 'store.replication')?.severity
+  try {
+    minio.env['MC_HOST_second'] = second.endpoint.replace(
+      '//',
+      `//${second.env['AWS_ACCESS_KEY_ID']}:${second.env['AWS_SECRET_ACCESS_KEY']}@`,
+    )
+    await minio.sh(`mc rb second/${second.bucket}; mc admin replicate add company second`)
+    const first = await minio.startBroker()
+    await send(first, 'orders', 'first')
+    assert.equal(await severityAt(first), 'info')
+    await first.stop()
+    await soon('the replication', async () => !/^[<!] /m.test(await minio.sh('mc diff company/lake second/lake')))
+    minio.env['AWS_ENDPOINT_URL'] = second.endpoint
+    const next = await minio.startBroker()
+    await assertOrders(next, 'first')
+    assert.equal(await severityAt(next), 'warning')
+    assert.ok((await textOf(next, '/metrics')).includes('bayou_store_findings{code="store.replication",severity="warning"} 1'))
+    await next.kill()
+  } finally {
+    await second.stop()
+  }
 })
 
 test('a second pool halts the brokers, and the move to one pool keeps the records', { skip }, async t => {

@@ -5,8 +5,8 @@ import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { RaceProbe, poolsHint } from '../../../storage/objects/race-probe.ts'
 import type { SchemaLog } from '../../../storage/schemas/schema-log.ts'
 import type { Incarnation } from '../../../storage/types.ts'
-import { FULL_STORE_ADVICE } from '../../metadata/change.ts'
-import { checkClock, checkRules } from '../bucket.ts'
+import { FULL_STORE_ADVICE, NO_SPACE } from '../../metadata/change.ts'
+import { checkClock, checkReplication, checkRules } from '../bucket.ts'
 import { sentence } from '../finding.ts'
 import type { StoreCheck, StoreFinding } from './store-monitor.ts'
 
@@ -18,17 +18,22 @@ export const storeFindings = {
   'store.expiry': 'error',
   'store.versions': 'warning',
   'store.clock': 'warning',
+  'store.replication': 'warning',
 }
 
 const MINUTE_MS = 60_000
 /** Checks keep out of the first seconds of a start or a failover. */
 const SETTLED_MS = 5000
 const JOURNAL_MS = 25_000
+/** The newest broker also lists the journal at each second check. A listing costs as much as twelve reads. */
+const GAPS_MS = 1.5 * JOURNAL_MS
 const WHOLE_JOURNAL_MS = 360 * MINUTE_MS
 /** For this long, a deletion of the journal stays a finding although it was repaired. */
 const REWRITTEN_MS = 1440 * MINUTE_MS
 /** A store that is almost full takes small writes in between, so it counts as full for this long after a refusal. */
 const FULL_MS = 15_000
+/** A site that has taken over keeps its replicas for good, so only younger ones are a warning. */
+const REPLICA_MS = 1440 * MINUTE_MS
 const RULES_MS = 30 * MINUTE_MS
 /** The average time between two probes in a cluster, whatever its size. */
 const PROBE_MS = 30 * MINUTE_MS
@@ -41,8 +46,25 @@ const ROUNDS_AFTER_OUTAGE = 8
 const CONFIRMING_ROUNDS = 8
 const CONFIRMING_PAUSE_MS = 1000
 
-export function journalCheck(audit: JournalAudit, schemas: Pick<SchemaLog, 'rewriteIfLost'>, clock: Clock): StoreCheck {
+const SCHEMAS_MAY_BE_LOST =
+  '. This broker had no copy of the schema registry: if subjects are missing, register no schema, because their ids would be used again'
+
+export interface JournalCheckParts {
+  readonly audit: JournalAudit
+  readonly schemas: Pick<SchemaLog, 'rewriteIfLost'> & { readonly lacksCopy: boolean; loadCopy(): Promise<boolean> }
+  readonly clock: Clock
+  readonly own: Incarnation
+  /** The live brokers. The newest does what one of them can do for all. */
+  readonly brokers: () => ReadonlySet<Incarnation>
+  readonly isStopping: () => boolean
+}
+
+export function journalCheck({ audit, schemas, clock, own, brokers, isStopping }: JournalCheckParts): StoreCheck {
   let wholeMs = clock.monotonic()
+  let listedMs = wholeMs
+  /** The live brokers when the registry was last looked for. One that has left may have had the only copy. */
+  let copiedAmong = ''
+  let lackedSchemas = false
   let rewrittenMs = -Infinity
   const finding = (text: string, advice: string): StoreFinding => ({
     id: 'store.journal',
@@ -55,19 +77,24 @@ export function journalCheck(audit: JournalAudit, schemas: Pick<SchemaLog, 'rewr
     freshMs: 5000,
     isDue: sinceMs => sinceMs >= JOURNAL_MS,
     async run() {
-      const isThorough = clock.monotonic() - wholeMs >= WHOLE_JOURNAL_MS
+      const [nowMs, live] = [clock.monotonic(), [...brokers()]]
+      const isListing = isStopping() || (own === Math.max(...live) && nowMs - listedMs >= GAPS_MS)
+      const isThorough = nowMs - wholeMs >= WHOLE_JOURNAL_MS || (isListing && (await audit.mayHaveGap()))
       const verdict = await audit.check(isThorough)
+      if (isListing) listedMs = nowMs
       if (isThorough) wholeMs = clock.monotonic()
       if (verdict.kind === 'untrusted') return [{ ...finding(verdict.reason, 'Restore the store, and restart the broker'), halts: true }]
       if (verdict.kind === 'unreadable')
         return [finding(`No broker could start, because the journal cannot be read: ${verdict.reason}`, 'Keep the brokers running')]
-      if (verdict.kind === 'rewritten') rewrittenMs = clock.monotonic()
+      if (verdict.kind === 'rewritten') [rewrittenMs, lackedSchemas] = [clock.monotonic(), schemas.lacksCopy]
       if (await schemas.rewriteIfLost(verdict.kind === 'rewritten')) rewrittenMs = clock.monotonic()
+      if (isListing && !isStopping() && copiedAmong !== live.join() && (await schemas.loadCopy())) copiedAmong = live.join()
       if (clock.monotonic() - rewrittenMs >= REWRITTEN_MS) return []
       const advice = 'Find the rule or the program that deletes objects. Before any restart, run bayou doctor --store STORE --verify'
       return [
         finding(
-          'Objects of the journal or the schema registry were deleted, and were written again from memory. Other objects may be lost',
+          'Objects of the journal or the schema registry were deleted, and were written again from memory. Other objects may be lost' +
+            (lackedSchemas ? SCHEMAS_MAY_BE_LOST : ''),
           advice,
         ),
       ]
@@ -90,7 +117,6 @@ export function rulesCheck(store: ObjectStore, subject: string): StoreCheck {
 
 /** Makes no request. */
 export function spaceCheck(isFull: () => boolean, clock: Clock): StoreCheck {
-  const message = 'The store has no space for writes, so no record is acknowledged.'
   let fullMs: number | null = null
   return {
     freshMs: 0,
@@ -98,13 +124,24 @@ export function spaceCheck(isFull: () => boolean, clock: Clock): StoreCheck {
     async run() {
       if (isFull()) fullMs = clock.monotonic()
       else if (fullMs !== null && clock.monotonic() - fullMs >= FULL_MS) fullMs = null
-      return fullMs === null ? [] : [{ id: 'store.full', severity: 'error', subject: 'store', message, advice: FULL_STORE_ADVICE }]
+      return fullMs === null
+        ? []
+        : [{ id: 'store.full', severity: 'error', subject: 'store', message: sentence(NO_SPACE), advice: FULL_STORE_ADVICE }]
     },
   }
 }
 
 export function clockCheck(store: ObjectStore, subject: string): StoreCheck {
   return { freshMs: 0, isDue: sinceMs => sinceMs >= JOURNAL_MS, run: async () => checkClock(store).map(one => ({ ...one, subject })) }
+}
+
+/** Makes no request. */
+export function replicationCheck(store: ObjectStore, subject: string, clock: Clock): StoreCheck {
+  return {
+    freshMs: 0,
+    isDue: sinceMs => sinceMs >= JOURNAL_MS,
+    run: async () => checkReplication(store, clock.now() - REPLICA_MS).map(one => ({ ...one, subject, isNotice: true as const })),
+  }
 }
 
 export interface GuaranteesParts {

@@ -12,6 +12,8 @@ import type { Finding } from '../finding.ts'
 export interface StoreFinding extends Finding {
   /** An acknowledgement would no longer mean that the record is safe. */
   readonly halts?: true
+  /** It is reported even if it is neither an error nor a warning. */
+  readonly isNotice?: true
 }
 
 export interface StoreCheck {
@@ -77,7 +79,7 @@ export class StoreMonitor {
     return this.#hasHalted
   }
 
-  /** The errors and warnings of the last run of each check. */
+  /** The errors, warnings and notices of the last run of each check. */
   get findings(): Finding[] {
     return this.#entries.flatMap(({ findings }) => findings)
   }
@@ -89,9 +91,12 @@ export class StoreMonitor {
     await Promise.all(old.map(entry => this.#run(entry)))
   }
 
-  /** Runs one check now, if it was started. Never rejects. */
+  /** Runs one check now, if it was started, after any run that is under way. Never rejects. */
   async run(check: StoreCheck): Promise<void> {
-    for (const entry of this.#entries) if (entry.check === check) await this.#run(entry)
+    for (const entry of this.#entries.filter(one => one.check === check)) {
+      await entry.flight.running
+      await this.#run(entry)
+    }
   }
 
   async #run(entry: Entry): Promise<void> {
@@ -116,12 +121,15 @@ export class StoreMonitor {
     const before = entry.findings
     const isReminder = clock.monotonic() - entry.remindedMs >= REMINDER_MS
     if (isReminder) entry.remindedMs = clock.monotonic()
-    entry.findings = all.flatMap(({ id, severity, subject, message, advice }) =>
-      severity === 'error' || severity === 'warning' ? [{ id, severity, subject, message, advice }] : [],
+    entry.findings = all.flatMap(({ id, severity, subject, message, advice, isNotice }) =>
+      isNotice === true || severity === 'error' || severity === 'warning' ? [{ id, severity, subject, message, advice }] : [],
     )
     for (const { id: code, severity, subject, message: reason, advice } of entry.findings)
       if (isReminder || !before.some(({ message }) => message === reason))
-        log[severity === 'error' ? 'error' : 'warn']({ code, subject, reason, advice }, 'a check of the store has found a problem')
+        log[severity === 'error' ? 'error' : severity === 'warning' ? 'warn' : 'info'](
+          { code, subject, reason, advice },
+          'a check of the store has found a problem',
+        )
     for (const { id: code, subject } of before)
       if (!entry.findings.some(({ id }) => id === code)) log.info({ code, subject }, 'a problem of the store is gone')
     const fatal = all.find(({ halts }) => halts)

@@ -81,6 +81,18 @@ export class Schemas implements SchemaLookup, LinkedRegistries {
     if (!this.#isExternal) await (await this.#registry()).log.current().catch(() => undefined)
   }
 
+  /** Whether the built-in registry is in use, but this broker has none of its entries in memory. */
+  get lacksCopy(): boolean {
+    return !this.#isExternal && (this.#opened?.log.loaded?.version ?? 0) === 0
+  }
+
+  /** Reads the built-in registry if the store has one, so that it can be written again. Returns false if another try may help. Throws StoreError. */
+  async loadCopy(): Promise<boolean> {
+    await this.#check()
+    const log = this.#opened?.log
+    return log === undefined || log.loaded !== null || log.damage !== null
+  }
+
   /** From now on the built-in registry only serves reads. */
   refuseWrites(): void {
     this.#logOptions.isReadOnly = true

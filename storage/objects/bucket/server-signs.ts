@@ -19,8 +19,10 @@ export class ServerSigns {
   clockAheadMs = 0
   /** Whether an object had a version id. Deleted keys then leave delete markers. */
   isVersioned = false
-  /** `source` if an object is copied to another site, and `replica` if one has come from there. */
-  replication: 'source' | 'replica' | null = null
+  /** Whether an object is copied to another site, or has come from there. */
+  isReplicated = false
+  /** When the newest object that has come from another site was written. */
+  newestReplicaMs = -Infinity
   /** The last announcement in each top folder of the store. A later response for its key without the header takes it back. */
   readonly expiries = new Map<string, AnnouncedExpiry>()
   readonly #clock: Clock
@@ -49,7 +51,9 @@ export class ServerSigns {
       this.#noteDate(Date.parse(response.header('date') ?? ''), this.#clock.monotonic() - sentMs)
       this.isVersioned ||= (response.header('x-amz-version-id') ?? 'null') !== 'null'
       const replication = response.header('x-amz-replication-status')
-      if (replication && this.replication !== 'replica') this.replication = replication === 'REPLICA' ? 'replica' : 'source'
+      this.isReplicated ||= Boolean(replication)
+      if (replication === 'REPLICA')
+        this.newestReplicaMs = Math.max(this.newestReplicaMs, Date.parse(response.header('last-modified') ?? '') || this.#clock.now())
       this.#noteExpiry(key, response.header('x-amz-expiration'))
     }
     return response
