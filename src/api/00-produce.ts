@@ -24,6 +24,7 @@ import { DECOMPRESSED_BYTES_MAX_DEFAULT } from '../../protocol/records/compressi
 import { isMessageSet, upConvert } from '../../protocol/records/message-set.ts'
 import type { UpConverted } from '../../protocol/records/message-set.ts'
 import { ZERO_UUID } from '../../protocol/schema/field.ts'
+import { bundleOf } from '../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { obstacleTo } from '../../storage/journal/obstacles.ts'
 import { refusal } from '../../storage/partition/append-rules.ts'
@@ -348,7 +349,7 @@ function admittedBatch({ topic, log, records, result }: Part, call: Call): Uint8
   const { apiVersion, clientId } = call.context
   if (topic === null || log === null) {
     call.broker.engine.refusedBatches.refused(records?.[0])
-    if (topic !== null) noteRefusal(topic, result.index, records?.[0], call.context, call.broker.env.clock)
+    if (topic !== null) keepOrderWithoutLog(topic, result.index, records?.[0], call)
     const unknownId = topic === null && apiVersion >= TOPIC_IDS_SINCE
     return fail(result, unknownId ? KafkaError.UNKNOWN_TOPIC_ID : missingLogError(topic, result.index), null)
   }
@@ -375,6 +376,18 @@ function admittedBatch({ topic, log, records, result }: Part, call: Call): Uint8
   const errorCode = admission(topic.name, result.index, log, batch, call)
   if (errorCode === KafkaError.NONE) return batch
   return fail(result, errorCode, 'the partition could not be made part of the transaction, or is not part of it')
+}
+
+function keepOrderWithoutLog(
+  topic: TopicRecord,
+  partition: number,
+  batch: Uint8Array | undefined,
+  { request, broker, context }: Call,
+): void {
+  noteRefusal(topic, partition, batch, context, broker.env.clock)
+  // Later requests that wait for space would be refused only in their turn, when the new leader has long taken newer records.
+  const hasQueue = context.connection !== null && !broker.engine.appends.isOpen
+  if (hasQueue && broker.leaders.isElsewhere(bundleOf(topic, partition))) refuseLaterRequests(request, context)
 }
 
 function appendOptions({ isConverted }: Part, { broker, context: { memory, apiVersion } }: Call): AppendOptions {
