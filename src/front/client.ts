@@ -61,6 +61,8 @@ export class Client {
   usesNoAcks = false
   /** The client is assumed to know of all brokers that left before this time. */
   remindedMs: number
+  /** The brokers that were leading when the client was first told of another one. Later answers on this connection keep to that choice. */
+  firstLeading: ReadonlySet<Incarnation> | null = null
   /** The last try to send the client to another front: the brokers that were leading, and when the refusals end. */
   move: { readonly brokers: ReadonlySet<Incarnation>; readonly untilMs: number } | null = null
   /** Whether the front has closed its direction of the connection. */

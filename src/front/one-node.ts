@@ -174,7 +174,7 @@ function noteUse(use: 'beside' | 'forwarding', call: Call, client: Client): void
     // On a client's first connection, another broker may be named although this one ranks first (see `biasOf`). This broker then becomes
     // the one node only when another one leaves, or other brokers lead.
     const others = client.isFirst && before === here ? candidatesOf(broker, asker, null) : null
-    const { brokers } = client.leading
+    const brokers = (client.firstLeading ??= client.leading.brokers)
     client.connection.staysHalfOpen = () => chosen() === here && (others?.every(isServing) !== true || client.leading.brokers !== brokers)
     return
   }
