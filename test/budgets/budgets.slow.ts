@@ -22,7 +22,8 @@ const budgets: Record<keyof typeof scenes, readonly [Budget, Budget]> = {
   'first fetch after a kill, by unflushed segments': [[200, 4, 210, 170], [2000, 32, 2010, 1650]],
   'first commit of a large group after a kill, by minutes of small commits': [[6, 6, 20, 100], [60, 5, 16, 95]],
   'first record of a new topic, by other topics': [[50, 4, 4, 1], [500, 4, 4, 1]],
-  'join, by groups that join at once': [[5, 10, 13, 0], [50, 11, 15, 0]],
+  // The wait for further members overlaps one listing of the check of the journal, for which no client waits.
+  'join, by groups that join at once': [[5, 10, 13, 0], [50, 12, 16, 0]],
   'commit, by partitions': [[5, 2, 2, 0], [50, 2, 2, 0]],
   'commit of the same offsets, by partitions': [[5, 0, 0, 0], [50, 0, 0, 0]],
   'transaction with offsets, by partitions': [[1, 5, 5, 0], [10, 9, 11, 0]],
