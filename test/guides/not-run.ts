@@ -24,6 +24,7 @@ export const notRun: readonly Entry[] = [
   { page: 'docs/CATALOGS.md', language: 'sql', runBy: 'test/living/jobs.py' },
   { page: 'docs/CATALOGS.md', language: 'properties', reason: 'need Spark and Trino; examples/spark has the same settings' },
   { page: 'docs/GETTING-STARTED.md', with: 'docker build', runBy: 'test/package/image.slow.ts', reason: 'needs a container engine' },
+  { page: 'docs/CLUSTERS.md', with: 'leavingSilentBrokers', runBy: 'test/front/standbys.slow.ts' },
   { page: 'docs/MINIO.md', with: 'docker compose', runBy: 'test/package/compose.slow.ts', reason: 'needs a container engine' },
   { page: 'docs/MINIO.md', with: ' company', runBy: 'test/stores/administered.slow.ts' },
   { page: 'docs/MINIO.md', with: 'kind load', reason: 'needs a container engine' },

@@ -55,8 +55,8 @@ const printOptions = `data:text/javascript,import util from 'node:util'; import 
 export const otherProgramChecks: Readonly<Record<string, (tools: Tools) => Promise<void>>> = {
   'other programs have the subcommands and flags in the prose': tools =>
     assertEach(
-      // No test has a container engine, Rust or a cloud's tools.
-      commands.filter(({ program }) => !['bayou', 'node', 'docker', 'podman', 'cargo', 'gcloud'].includes(program)),
+      // No test has a container engine, Rust or a cloud's tools. test/stores/administered.slow.ts runs the commands of mc.
+      commands.filter(({ program }) => !['bayou', 'node', 'docker', 'podman', 'cargo', 'gcloud', 'mc'].includes(program)),
       async ({ program, args }) => {
         const help = await helpOf(tools, program, args)
         const own = args.includes('--') ? args.slice(0, args.indexOf('--')) : args

@@ -31,6 +31,7 @@ const flagOwners: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
   'docs/internals/TESTING.md': {
     'node test/simulation/main.ts': /^--mode/,
     'node test/chaos/main.ts': /^--(minutes|recovery-seconds)/,
+    'node test/reference/main.ts': /^--(jobs|targets)/,
     'node test/failover/main.ts': /^/,
   },
 }

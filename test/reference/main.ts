@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { Command } from 'commander'
+import { parseArgs } from 'node:util'
 import { folderOf, lastRelease } from '../releases/releases.ts'
 import { root } from '../support/source-scan.ts'
 import type { Order, Result } from './play.ts'
@@ -12,31 +12,42 @@ import { scenes } from './scenes.ts'
 import type { Scene } from './scenes.ts'
 import { prepareTools } from './tools.ts'
 
-const command = new Command('test/reference/main.ts')
-  .option('--only <pattern>', 'the scenes whose names match', '.')
-  .option('--compare', 'also play them with the last release and its chart')
-  .option('--targets', 'fail if a target for pauses or errors is missed; needs an idle machine')
-  .option('--jobs <count>', 'deployments at a time', Number, 1)
-  .option('--fault-seconds <seconds>', 'when a fault ends although clients still wait', Number, 48)
-  .option('--set <values...>', 'further values of the chart, as for helm', [])
-  .option('--keep', 'keep the logs of a run that passes')
-  .addHelpText('after', `\nScenes:\n${scenes.map(({ name, about }) => `  ${name.padEnd(21)}${about}`).join('\n')}`)
-  .parse()
-const options = command.opts<{
-  only: string
-  compare?: true
-  targets?: true
-  jobs: number
-  faultSeconds: number
-  set: string[]
-  keep?: true
-}>()
+const USAGE = `node test/reference/main.ts
+  --only PATTERN       the scenes whose names match
+  --compare            also play them with the last release and its chart
+  --targets            fail if a target for pauses or errors is missed; needs an idle machine
+  --jobs N             deployments at a time (1)
+  --fault-seconds N    when a fault ends although clients still wait (48)
+  --set NAME=VALUE     a further value of the chart, as for helm
+  --keep               keep the logs of a run that passes
+
+Scenes:
+${scenes.map(({ name, about }) => `  ${name.padEnd(21)}${about}`).join('\n')}`
+
+function exit(message: string, code = 2): never {
+  console.log(message)
+  process.exit(code)
+}
+
+const { values } = parseArgs({
+  options: {
+    only: { type: 'string', default: '.' },
+    compare: { type: 'boolean' },
+    targets: { type: 'boolean' },
+    jobs: { type: 'string', default: '1' },
+    'fault-seconds': { type: 'string', default: '48' },
+    set: { type: 'string', multiple: true, default: [] },
+    keep: { type: 'boolean' },
+    help: { type: 'boolean' },
+  },
+})
+if (values.help) exit(USAGE, 0)
+const options = { ...values, jobs: Number(values.jobs), faultSeconds: Number(values['fault-seconds']) }
 const chosen = scenes.filter(({ name }) => new RegExp(options.only).test(name))
-if (chosen.length === 0) command.error(`no scene matches ${options.only}: --help lists them`)
+if (chosen.length === 0) exit(`no scene matches ${options.only}: --help lists them`)
 if (![options.jobs, options.faultSeconds].every(n => Number.isInteger(n) && n > 0))
-  command.error('--jobs and --fault-seconds take positive integers')
-if (process.platform !== 'linux' || process.getuid!() !== 0)
-  command.error('the reference deployment needs Linux and root, for its namespaces')
+  exit('--jobs and --fault-seconds take positive integers')
+if (process.platform !== 'linux' || process.getuid!() !== 0) exit('the reference deployment needs Linux and root, for its namespaces')
 
 const folder = mkdtempSync(join(tmpdir(), 'bayou-reference-'))
 console.log(`logs: ${folder}`)
