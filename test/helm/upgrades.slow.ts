@@ -303,12 +303,14 @@ describe('helm upgrade', { skip, concurrency: true }, () => {
     await Promise.all([admin.connect(), producer.connect()])
     await admin.createTopics({ topics: [{ topic: 'orders', numPartitions: 1 }] })
     await producer.send({ topic: 'orders', messages: [{ value: 'consumed' }, { value: 'waiting' }] })
-    const client = await RawClient.connect(address)
+    // Pods that start in parallel join in any order, so any of them may be the coordinator.
+    let tries = 0
     await until(t, async () => {
+      const client = await RawClient.connect(`${kubelet.addressOf(tries++ % Number(upgrade.installed['replicas'] ?? 1))}:${kafkaPort}`)
       const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset: 1 }] }]
-      return (await client.send(OffsetCommit, 8, { groupId: 'billing', topics })).topics[0]!.partitions[0]!.errorCode === 0
+      const response = await client.send(OffsetCommit, 8, { groupId: 'billing', topics }).finally(() => client.close())
+      return response.topics[0]!.partitions[0]!.errorCode === 0
     })
-    client.close()
     const acknowledged = new Map([['1', 'waiting']])
     let isOver = false
     const produce = async (): Promise<void> => {
