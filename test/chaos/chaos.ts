@@ -39,7 +39,7 @@ const ACCIDENT_MS = 10_000
 /** How long the earlier release runs at the start, and at the end. A short run gives it a share of its time. */
 const OLD = { minutes: 4, share: 1 / 6 }
 const STALL_MS = 5000
-/** About how long an erasure takes. None of the load begins later than this before the end, and a shorter run has none at all. */
+/** About how long an erasure takes. Only the first one of the load may begin later than this before the end. */
 const ERASURE_MINUTES = 4
 /** The shortest retentions and small caches, so that objects, state and memory reach their level early. */
 const FLAGS = {
@@ -199,7 +199,6 @@ export class Chaos implements Stage {
 
   async #playLine(round: Round, drawn: string): Promise<void> {
     const { name, words } = parse(drawn)
-    if (name === 'erase' && this.#options.minutes <= ERASURE_MINUTES) return
     const hitsVeteran = ACCIDENTS.includes(name) && Number(words[0]) === this.world.veteran
     const line = hitsVeteran ? [name, this.#one(...NODE_IDS.filter(id => id !== this.world.veteran)), ...words.slice(1)].join(' ') : drawn
     round.prepare()
@@ -250,10 +249,10 @@ export class Chaos implements Stage {
 
   /** One erasure of the load follows another. */
   async #erase(round: Round): Promise<void> {
-    while (!this.#isOver && this.minute < this.#options.minutes - ERASURE_MINUTES) {
+    do {
       await this.#rest(20_000)
       await this.load.erase(round).catch(this.#fail)
-    }
+    } while (!this.#isOver && this.minute < this.#options.minutes - ERASURE_MINUTES)
   }
 
   /** Everything else goes on meanwhile. Between the upgrade and the rollback, one broker is spared, so that its memory can be judged. */
