@@ -1,29 +1,30 @@
-/** Chooses the stages of a run: the short ones, and the long ones whose turn it is. */
-import type { Mode, Stage, Suite } from './stages.ts'
+/** Chooses the stages of a run: the short ones, the long ones of the turn's round, and long ones for what has changed (ADR 124). */
+import type { Changes } from './history.ts'
+import { rounds } from './rounds.ts'
+import type { Stage, Suite } from './stages.ts'
 
-/** What the plan of a turn may take, by the figures of its stages. A test checks it: a run drops no stage, however late it is. */
-export const PLAN_SECONDS = 44 * 60
-/** Each long stage runs once in this many successive turns. */
-export const ROUNDS = 10
+/** What a plan may take, by the figures of its stages. A run drops no stage, however late it is. */
+export const PLAN_SECONDS = 45 * 60
 /** How many shared suites run at a time. Most of them wait for a part of their time, so three fill two cores. */
 export const LANES = 3
-/** The part of its seconds that a stage adds to a run. The background mostly uses time that would be idle. */
-const weights: Readonly<Record<Mode, number>> = {
-  alone: 1,
-  foreground: 1,
-  shared: 1 / LANES,
-  background: 1 / (2 * LANES),
-}
 
 export interface PlanStep {
   readonly suite: Suite
   readonly stage: Stage
-  readonly reason: 'always' | 'turn' | 'asked'
+  readonly reason: 'always' | 'turn' | 'changed' | 'asked'
 }
 
-/** The seconds that the steps add to a run. */
+const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0)
+
+/** The seconds that a run of the steps takes. The background counts as shared, because the foreground may leave it no time. */
 export function costOf(steps: readonly PlanStep[]): number {
-  return steps.reduce((sum, { suite, stage }) => sum + stage.seconds * weights[suite.mode], 0)
+  const serial: number[] = []
+  const shared: number[] = []
+  for (const [{ mode }, ofSuite] of Map.groupBy(steps, ({ suite }) => suite)) {
+    const group = mode === 'alone' || mode === 'foreground' ? serial : shared
+    group.push(sum(ofSuite.map(({ stage }) => stage.seconds)))
+  }
+  return sum(serial) + Math.max(sum(shared) / LANES, ...shared)
 }
 
 /** All stages, in the order of stages.ts. */
@@ -34,22 +35,44 @@ export function everything(suites: readonly Suite[]): PlanStep[] {
   ])
 }
 
-/** The long stages in `ROUNDS` groups of about the same cost, one for each turn. */
-export function roundsOf(suites: readonly Suite[]): PlanStep[][] {
-  const rounds = Array.from({ length: ROUNDS }, (): PlanStep[] => [])
-  const long = everything(suites).filter(({ reason }) => reason !== 'always')
-  for (const step of long.sort((a, b) => costOf([b]) - costOf([a]))) rounds.toSorted((a, b) => costOf(a) - costOf(b))[0]!.push(step)
-  return rounds
+export function planFor(suites: readonly Suite[], turn: number, changes: Changes): PlanStep[] {
+  const reasons = new Map<string, PlanStep['reason']>(rounds[turn % rounds.length]!.map(name => [name, 'turn']))
+  const plan = (): PlanStep[] =>
+    everything(suites)
+      .map(step => ({ ...step, reason: reasons.get(step.stage.name) ?? step.reason }))
+      .filter(({ reason }) => reason !== 'asked')
+
+  // The suites take one stage each, again and again, until none has another that fits.
+  const queue = mostChangedFirst(suites, changes)
+  while (queue.length > 0) {
+    const suite = queue.shift()!
+    const stage = rotated(suite.more ?? [], turn).find(
+      one => !reasons.has(one.name) && costOf([...plan(), { suite, stage: one, reason: 'changed' }]) <= PLAN_SECONDS,
+    )
+    if (stage === undefined) continue
+    reasons.set(stage.name, 'changed')
+    queue.push(suite)
+  }
+  return plan()
 }
 
-export function planFor(suites: readonly Suite[], turn: number): PlanStep[] {
-  const long = new Set(roundsOf(suites)[turn % ROUNDS]!.map(({ stage }) => stage))
-  return everything(suites).flatMap(step => (step.reason === 'always' ? step : long.has(step.stage) ? { ...step, reason: 'turn' } : []))
+/** Leaves out the suites in whose folders nothing has changed. */
+function mostChangedFirst(suites: readonly Suite[], changes: Changes): Suite[] {
+  const linesOf = ({ covers = [] }: Suite): number =>
+    sum(Array.from(changes, ([path, lines]) => (covers.some(folder => path.startsWith(`${folder}/`)) ? lines : 0)))
+  return suites.filter(suite => linesOf(suite) > 0).sort((a, b) => linesOf(b) - linesOf(a))
 }
 
-/** Lets a stage that has parts run all of them. */
-export function withAllParts(step: PlanStep): PlanStep {
-  const { name, seconds, command, parts } = step.stage
-  if (parts === undefined) return step
-  return { ...step, stage: { name, seconds: seconds * parts, command: `for TURN in {1..${parts}}; do\n${command}\ndone` } }
+function rotated(stages: readonly Stage[], turn: number): Stage[] {
+  return stages.map((_, index) => stages[(index + turn) % stages.length]!)
+}
+
+/** Returns a step for each part of a stage. Its name ends in a turn that has this part. */
+export function withAllParts(step: PlanStep, turn: number): PlanStep[] {
+  const { parts, ...stage } = step.stage
+  if (parts === undefined) return [step]
+  return Array.from({ length: parts }, (_, index) => ({
+    ...step,
+    stage: { ...stage, name: `${stage.name}@${turn + index}`, command: `TURN=${turn + index}\n${stage.command}` },
+  }))
 }

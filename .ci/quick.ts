@@ -29,7 +29,7 @@ export function quickSuites(changed: readonly string[]): Suite[] {
   const own = suites
     .map(({ name, mode, always }) => ({ name, mode, always: always.filter(one => withSuite.some(folder => runs(one.command, folder))) }))
     .filter(({ always }) => always.length > 0)
-  const first = [...(slow.length + own.length > 0 ? [install] : []), stage('npm-test', 150, 'npm test')]
+  const first = [...(slow.length + own.length > 0 ? [install] : []), stage('npm-test', 380, 'npm test')]
   return [
     { name: 'newcomer', mode: 'alone', isAsNewcomer: true, always: first },
     // Without the tools, which the checks of the code do not need.

@@ -2,15 +2,18 @@
 import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { lastRelease, releases } from '../test/releases/releases.ts'
+import { partsOfFiles, partsOfTests } from './parts.ts'
 
 export interface Stage {
   readonly name: string
   /** About how long it takes on two slow cores with everything installed, beside the stages that may run with it. */
   readonly seconds: number
-  /** For bash, in the root of the checkout. `$TURN` is the number in `.ci/turn`. */
+  /** For bash, in the root of the checkout. `$TURN` is the turn of the plan, and `$FRESH_SEED` is the value of `--seed`, or 0. */
   readonly command: string
   /** The command runs another part in each of this many turns. `--all` runs all parts. */
   readonly parts?: number
+  /** A folder outside of the repository that the stage reads. Without it, the stage is reported as not run. */
+  readonly data?: string
 }
 
 /**
@@ -28,8 +31,10 @@ export interface Suite {
   readonly mode: Mode
   /** The short cases, which are in every run. */
   readonly always: readonly Stage[]
-  /** The long ones, which take turns. */
+  /** The long ones. Each has a place in rounds.ts. */
   readonly more?: readonly Stage[]
+  /** The folders whose changes select the long stages. */
+  readonly covers?: readonly string[]
   /** Runs with the machine's own Node, and may lack tools. */
   readonly isAsNewcomer?: true
 }
@@ -45,11 +50,15 @@ export const testsAtOnce = (count: number, ...files: string[]): string => `${nod
 /** The same for files that fill the cores. A broker lowers the priority of its queries and threads, so others would starve them unless all have the lowest. */
 export const busyTests = (count: number, ...files: string[]): string => `nice -n 19 ${testsAtOnce(count, ...files)}`
 const tests = (...files: string[]): string => testsAtOnce(1, ...files)
-const inParts = (parts: number, one: Stage): Stage => ({ ...one, parts })
-const partOfFiles = (parts: number): string => `--test-shard=$((TURN % ${parts} + 1))/${parts}`
+/** A stage that runs one of the commands in each turn. */
+export function inParts(name: string, seconds: number, commands: readonly string[]): Stage {
+  const cases = commands.flatMap((command, part) => [`${part})`, command, ';;'])
+  return { ...stage(name, seconds, `case $((TURN % ${commands.length})) in`, ...cases, 'esac'), parts: commands.length }
+}
+const withData = (folder: string, one: Stage): Stage => ({ ...one, data: `../shared/${folder}` })
 /** Three stages, each with a third of the files. */
 const thirds = (name: string, seconds: number, files: readonly string[]): Stage[] =>
-  [1, 2, 3].map(n => stage(`${name}-${n}`, seconds, tests(`--test-shard=${n}/3`, ...files)))
+  partsOfFiles(3, files).map((part, index) => stage(`${name}-${index + 1}`, seconds, tests(...part)))
 
 const robustness = (...parts: string[]): string => `node test/robustness/slow/main.ts '${parts.join("' '")}'`
 const failover = (faults: string, ...flags: string[]): string =>
@@ -60,9 +69,9 @@ const databases = ['mysql', 'postgresql', 'mariadb']
 const equality = (database: string, ...flags: string[]): string =>
   ['test/debezium/run.sh equality --database', database, ...flags].join(' ')
 const onMinio = (...files: string[]): string => `.ci/on-minio.sh ${tests(...files)}`
-const suitesOf = (clients: string): string => `node test/conformance/run.ts --turn $((TURN % 7))/7 ${clients}`
+const suitesOf = (clients: string): string => `node test/conformance/run.ts --turn $(((TURN + FRESH_SEED) % 7))/7 ${clients}`
 
-/** Each part has its own fixed seeds, and its own await points of the systematic modes. */
+/** Each part has its own seeds, and its own await points of the systematic modes. */
 function simulation(): Stage {
   const seeds = {
     random: 50,
@@ -74,9 +83,11 @@ function simulation(): Stage {
     clusterCrashes: 8,
     laneStores: 15,
   }
-  const runs = Object.entries(seeds).map(([mode, count]) => `--mode ${mode} --seeds ${count} --from $((TURN % 6 * ${count} + 1))`)
+  const runs = Object.entries(seeds).map(
+    ([mode, count]) => `--mode ${mode} --seeds ${count} --from $(((FRESH_SEED * 6 + TURN % 6) * ${count} + 1))`,
+  )
   runs.push('--seeds 0 --step 66 --from $((TURN % 6 * 11 + 1))')
-  return inParts(6, stage('simulation', 130, ...runs.map(flags => `node test/simulation/main.ts ${flags}`)))
+  return { ...stage('simulation', 170, ...runs.map(flags => `node test/simulation/main.ts ${flags}`)), parts: 6 }
 }
 
 const earlierReleases = releases.slice(0, -1).map(({ commit }) => commit)
@@ -111,16 +122,22 @@ export const featureTests = matching(
 )
 const longDerived = matching('test/derive/{cluster,commands,erasures,idle,shapes}.slow.ts')
 const administered = matching('test/stores/administered.slow.ts')
+const administeredParts = partsOfTests('at its quota', 'new keys|site replication', 'second pool|is overwritten')
 const slowTests = featureTests.filter(
   file => ![priorityTests, longDerived, administered, searches, shortReaders, longReaders].flat().includes(file),
 )
 
 /** Precedes all others, also those that are asked for by name. */
 export const install = stage('install', 10, '.ci/install.sh')
-export const codeChecks = [stage('types', 40, 'npm run --silent typecheck'), stage('lint', 50, 'npm run --silent lint')]
+export const codeChecks = [stage('types', 50, 'npm run --silent typecheck'), stage('lint', 65, 'npm run --silent lint')]
 
 export const suites: readonly Suite[] = [
-  { name: 'newcomer', mode: 'alone', isAsNewcomer: true, always: [install, stage('npm-cit', 300, 'npm cit')] },
+  {
+    name: 'newcomer',
+    mode: 'alone',
+    isAsNewcomer: true,
+    always: [install, stage('npm-cit', 420, 'if [[ $IS_FRESH_INSTALL ]]; then npm test; else npm cit; fi')],
+  },
   {
     name: 'speed',
     mode: 'alone',
@@ -129,24 +146,32 @@ export const suites: readonly Suite[] = [
   {
     name: 'robustness',
     mode: 'alone',
+    covers: ['src/server', 'storage/lane', 'storage/erasure', 'test/robustness', 'test/chaos'],
     always: [stage('store-restart', 20, robustness('MinIO is killed')), stage('take-over', 10, robustness('take-over: a second broker'))],
     more: [
       stage('store-trouble', 150, robustness('store trouble', 'cold reads', 'limits')),
       stage('disk', 120, robustness('disk:', 'take-over', 'overload')),
       stage('soak', 120, robustness('soak:', 'hostile clients')),
+      stage('chaos', 480, 'node test/chaos/main.ts --minutes 3 --seed $((TURN + FRESH_SEED))'),
     ],
   },
   {
     name: 'hostile',
     mode: 'alone',
+    covers: ['protocol', 'src/api', 'test/hostile'],
     always: [stage('hostile-clients', 10, tests(...matching('test/hostile/*.slow.ts', '**/large-fields.*')))],
     more: [stage('large-fields', 200, tests('test/hostile/large-fields.slow.ts'))],
   },
   {
     name: 'features',
     mode: 'foreground',
+    covers: ['src/derive', 'src/sql', 'test/derive'],
     always: [
-      inParts(2, stage('slow-tests', 600, busyTests(4, partOfFiles(2), ...slowTests))),
+      inParts(
+        'slow-tests',
+        390,
+        partsOfFiles(4, slowTests).map(files => busyTests(4, ...files)),
+      ),
       stage('query-guards', 10, tests(...priorityTests)),
     ],
     more: [stage('derived-topics', 160, tests(...longDerived)), stage('derived-java', 40, tests('test/derive/java/main.ts'))],
@@ -154,7 +179,14 @@ export const suites: readonly Suite[] = [
   {
     name: 'debezium',
     mode: 'foreground',
-    always: [inParts(3, stage('debezium-equality', 50, `databases=(${databases.join(' ')})`, equality('${databases[TURN % 3]}')))],
+    covers: ['src/current', 'storage/current', 'test/debezium'],
+    always: [
+      inParts(
+        'debezium-equality',
+        50,
+        databases.map(name => equality(name)),
+      ),
+    ],
     more: [
       stage('debezium-untold', 70, 'test/debezium/run.sh untold'),
       ...databases.map(name => stage(`debezium-${name}`, 150, equality(name, '--tables 20'))),
@@ -165,6 +197,7 @@ export const suites: readonly Suite[] = [
   {
     name: 'failover',
     mode: 'foreground',
+    covers: ['src/cluster', 'src/front', 'src/peers', 'storage/cluster', 'test/failover'],
     always: [
       stage('failover-balancer', 60, failover('and restart: coordinator', '--balancer')),
       stage('failover-upgrade', 85, failover('rolling', '--upgrade')),
@@ -187,18 +220,28 @@ export const suites: readonly Suite[] = [
     name: 'simulations',
     mode: 'background',
     always: [
-      stage('budgets', 120, tests('test/budgets/budgets.slow.ts')),
+      stage('budgets', 155, tests('test/budgets/budgets.slow.ts')),
       simulation(),
-      inParts(2, stage('searches', 160, `${withoutTimeout} --test-concurrency=1 ${partOfFiles(2)} ${searches.join(' ')}`)),
+      inParts(
+        'searches',
+        105,
+        partsOfFiles(4, searches).map(files => `${withoutTimeout} --test-concurrency=1 ${files.join(' ')}`),
+      ),
     ],
   },
   {
     name: 'scenarios',
     mode: 'shared',
-    always: [stage('returns', 30, 'node test/simulation/returns/main.ts --step 59')],
+    covers: ['storage/engine', 'storage/journal', 'storage/recovery', 'storage/shard', 'test/simulation'],
+    always: [stage('returns', 40, 'node test/simulation/returns/main.ts --step 59')],
     more: [
       stage('more-returns', 90, 'node test/simulation/returns/main.ts --step 29'),
-      stage('wide', 120, 'node test/simulation/wide/main.ts --from 2 --seeds 10', 'node test/simulation/wide/main.ts --brokers 10'),
+      stage(
+        'wide',
+        120,
+        'node test/simulation/wide/main.ts --from $((FRESH_SEED * 10 + 2)) --seeds 10',
+        'node test/simulation/wide/main.ts --brokers 10',
+      ),
       ...thirds('simulation-tests', 150, matching('test/simulation/**/*.slow.ts', ...searches)),
       stage('crashes', 90, tests('test/failover/crashes.ts')),
     ],
@@ -206,32 +249,25 @@ export const suites: readonly Suite[] = [
   {
     name: 'together',
     mode: 'shared',
-    always: [stage('model', 130, 'node test/together/main.ts --from $((TURN * 100)) --seeds 40 --seconds 120')],
-    more: [stage('chaos', 300, 'node test/chaos/main.ts --minutes 2 --recovery-seconds 90 --seed $TURN')],
+    always: [stage('model', 130, 'node test/together/main.ts --from $(((TURN + FRESH_SEED) * 100)) --seeds 40 --seconds 120')],
   },
   {
     name: 'readers',
     mode: 'shared',
-    always: [stage('readers-kill', 65, tests(...shortReaders))],
-    more: [...thirds('readers', 150, [...longReaders, ...quickWithTools]), stage('public-tables', 240, '.ci/public-tables.sh')],
+    covers: ['storage/delta', 'storage/flush', 'storage/parquet', 'storage/values', 'test/readers'],
+    always: [stage('readers-kill', 85, tests(...shortReaders))],
+    more: [
+      ...thirds('readers', 150, [...longReaders, ...quickWithTools]),
+      withData('tables', stage('public-tables', 240, '.ci/public-tables.sh')),
+    ],
   },
   {
     name: 'living',
     mode: 'shared',
+    covers: ['storage/appended', 'storage/attached', 'storage/maintenance', 'test/living'],
     always: [
-      inParts(
-        2,
-        stage(
-          'jobs',
-          220,
-          'if ((TURN % 2)); then',
-          living('^attached \\S+ (append|DELETE)$'),
-          'else',
-          living('^json \\S+ (append|DELETE)$'),
-          'fi',
-        ),
-      ),
-      stage('catalog', 80, 'node test/living/catalog/main.ts --without Spark'),
+      inParts('jobs', 285, [living('^json \\S+ (append|DELETE)$'), living('^attached \\S+ (append|DELETE)$')]),
+      stage('catalog', 105, 'node test/living/catalog/main.ts --without Spark'),
     ],
     more: [
       stage('jobs-json', 400, living('^json ')),
@@ -242,9 +278,14 @@ export const suites: readonly Suite[] = [
   {
     name: 'minio',
     mode: 'shared',
+    covers: ['storage/objects'],
     always: [
-      stage('minio-contract', 45, onMinio('test/storage/objects/s3-store.test.ts', ...matching('test/broker/kafkajs*.{test,slow}.ts'))),
-      stage('minio-administered', 130, tests(...administered)),
+      stage('minio-contract', 60, onMinio('test/storage/objects/s3-store.test.ts', ...matching('test/broker/kafkajs*.{test,slow}.ts'))),
+      inParts(
+        'minio-administered',
+        180,
+        administeredParts.map(flag => tests(flag, ...administered)),
+      ),
     ],
     more: [
       stage('minio-1', 120, onMinio('test/broker/behind.slow.ts', 'test/readers/kill.slow.ts', 'test/readers/appended-rows.slow.ts')),
@@ -255,7 +296,8 @@ export const suites: readonly Suite[] = [
   {
     name: 'clients',
     mode: 'shared',
-    always: [stage('own-clients', 30, tests(...shortClients)), stage('kafka-streams', 55, tests('test/clients/streams/run.ts'))],
+    covers: ['src/fetch', 'src/groups', 'src/transactions', 'test/clients'],
+    always: [stage('own-clients', 40, tests(...shortClients)), stage('kafka-streams', 70, tests('test/clients/streams/run.ts'))],
     more: [
       stage('more-clients', 200, tests(...matching('test/clients/**/*.slow.ts', ...shortClients))),
       stage('node-librdkafka', 120, 'node test/clients/librdkafka/run.ts'),
@@ -265,14 +307,15 @@ export const suites: readonly Suite[] = [
   {
     name: 'conformance',
     mode: 'shared',
+    covers: ['src/api', 'src/security', 'test/conformance'],
     always: [
       stage(
         'every-version',
-        55,
+        70,
         tests('test/conformance/every-version.ts', 'test/protocol/conformance.test.ts', 'test/protocol/records/golden.test.ts'),
       ),
-      stage('secured-java', 25, tests('test/conformance/secured-java.ts')),
-      inParts(2, stage('kcat-or-python', 45, 'if ((TURN % 2)); then', suitesOf('kcat'), 'else', suitesOf('kafka-python'), 'fi')),
+      stage('secured-java', 30, tests('test/conformance/secured-java.ts')),
+      withData('suites', inParts('kcat-or-python', 60, [suitesOf('kafka-python'), suitesOf('kcat')])),
     ],
     more: [
       stage('librdkafka', 600, suitesOf('librdkafka')),
@@ -284,12 +327,13 @@ export const suites: readonly Suite[] = [
         suitesOf('kafka-python apache-tools librdkafka-sasl librdkafka-reauth librdkafka-acls librdkafka-acl-admin'),
         tests('test/conformance/secured-clients.ts'),
       ),
-    ],
+    ].map(one => withData('suites', one)),
   },
   {
     name: 'links',
     mode: 'shared',
-    always: [stage('link-kafka', 30, tests('test/link/kafka.ts'))],
+    covers: ['src/link', 'storage/link', 'test/link'],
+    always: [stage('link-kafka', 40, tests('test/link/kafka.ts'))],
     more: [
       stage('link-checker', 180, tests('test/link/checker/main.ts')),
       stage('link-applications', 150, tests('test/link/applications/main.ts')),
@@ -300,19 +344,14 @@ export const suites: readonly Suite[] = [
   {
     name: 'releases',
     mode: 'shared',
+    covers: ['src/config', 'storage/old-formats', 'test/releases'],
     always: [
-      stage('last-release', 330, releaseTests(lastRelease.commit, ...releaseFiles)),
+      stage('last-release', 430, releaseTests(lastRelease.commit, ...releaseFiles)),
       inParts(
-        earlierReleases.length,
-        stage(
-          'earlier-release',
-          25,
-          `commits=(${earlierReleases.join(' ')})`,
-          releaseTests(
-            '${commits[TURN % ${#commits[@]}]}',
-            "--test-name-pattern='after kill|each setting'",
-            ...matching('test/releases/{stores,interface}.slow.ts'),
-          ),
+        'earlier-release',
+        30,
+        earlierReleases.map(commit =>
+          releaseTests(commit, "--test-name-pattern='after kill|each setting'", ...matching('test/releases/{stores,interface}.slow.ts')),
         ),
       ),
     ],
@@ -321,9 +360,10 @@ export const suites: readonly Suite[] = [
   {
     name: 'kubernetes',
     mode: 'shared',
+    covers: ['helm', 'src/metrics', 'test/helm', 'test/monitoring'],
     always: [
-      stage('chart', 80, 'test/helm/chart.sh'),
-      stage('helm-upgrade', 35, `test/helm/upgrades.sh --test-name-pattern='from ${lastRelease.commit}'`),
+      stage('chart', 105, 'test/helm/chart.sh'),
+      stage('helm-upgrade', 45, `test/helm/upgrades.sh --test-name-pattern='from ${lastRelease.commit}'`),
       stage(
         'alerts',
         10,
@@ -338,7 +378,8 @@ export const suites: readonly Suite[] = [
   {
     name: 'reference',
     mode: 'shared',
-    always: [stage('reference-short', 120, reference('gateway-forgets|store-outage'))],
+    covers: ['src/peers', 'storage/objects', 'test/reference'],
+    always: [stage('reference-short', 155, reference('gateway-forgets|store-outage'))],
     more: [
       stage('reference-kills', 240, reference('^kill-')),
       stage('reference-machines', 240, reference('machine-vanishes|^standby-')),
@@ -351,9 +392,10 @@ export const suites: readonly Suite[] = [
   {
     name: 'package',
     mode: 'shared',
+    covers: ['bin', 'lib', 'scripts', 'site', 'src/start', 'test/package'],
     always: [
-      stage('embedding', 35, tests(...matching('test/package/*.slow.ts', '**/{image,install,site}.*'))),
-      stage('tarball', 80, tests("--test-name-pattern='from a tarball'", 'test/package/install.slow.ts')),
+      stage('embedding', 45, tests(...matching('test/package/*.slow.ts', '**/{image,install,site}.*'))),
+      stage('tarball', 105, tests("--test-name-pattern='from a tarball'", 'test/package/install.slow.ts')),
     ],
     more: [
       stage('installs', 200, tests('test/package/install.slow.ts')),
@@ -365,14 +407,19 @@ export const suites: readonly Suite[] = [
     name: 'console',
     mode: 'shared',
     always: [
-      stage('browser', 100, tests('test/console/views.slow.ts')),
-      inParts(3, stage('more-pages', 50, tests(partOfFiles(3), ...matching('test/console/*.slow.ts', '**/views.*')))),
+      stage('browser', 130, tests('test/console/views.slow.ts')),
+      inParts(
+        'more-pages',
+        65,
+        partsOfFiles(3, matching('test/console/*.slow.ts', '**/views.*')).map(files => tests(...files)),
+      ),
     ],
   },
   {
     name: 'manual',
     mode: 'shared',
-    always: [stage('guides', 260, 'test/guides/run.sh'), stage('example-etl', 30, 'examples/etl/run.sh')],
+    covers: ['examples'],
+    always: [stage('guides', 340, 'test/guides/run.sh'), stage('example-etl', 40, 'examples/etl/run.sh')],
     more: [
       stage('examples', 110, 'examples/tables/run.sh', 'examples/debezium/run.sh'),
       stage('example-spark', 120, 'examples/spark/run.sh'),

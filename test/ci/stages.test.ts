@@ -52,6 +52,20 @@ test('the files that stages and reasons name exist', () => {
   )
 })
 
+test('the stages that read data from outside of the repository say so', () => {
+  for (const { stage } of everything(suites)) {
+    const programs = wordsOf([stage.command]).filter(word => /^[\w./-]+\.(ts|sh)$/.test(word))
+    assert.equal(stage.data, /\.\.\/shared\/\w+/.exec(programs.map(read).join())?.[0], stage.name)
+  }
+})
+
+test('the patterns that divide a file into parts name its tests', () => {
+  for (const command of callsOf('--test-skip-pattern')) {
+    const [, patterns, file] = /--test-skip-pattern='(.*)' (\S+)$/.exec(command)!
+    for (const pattern of patterns!.split('|')) assert.ok(new RegExp(`^test\\('.*${pattern}`, 'm').test(read(file!)), pattern)
+  }
+})
+
 test('suites of clients', () => {
   const named = wordsOf(callsOf('test/conformance/run.ts'))
   assertCovered(

@@ -100,7 +100,7 @@ test('no page installs Bayou by its name in a public registry', () => {
 const conda = spawnSync(join(root, 'test', 'support', 'conda.sh'), ['actionlint', 'actionlint'], { encoding: 'utf8' })
 
 test('the workflows pass actionlint', { skip: unless(conda.status === 0, `needs actionlint: ${conda.stderr}`) }, async () => {
-  const workflow = join('.github', 'workflows', 'release.yaml')
-  await run(join(conda.stdout.trim(), 'actionlint'), [workflow, join('.github', 'workflows', 'quick-start.yaml')], { cwd: root })
-  assert.match(readFileSync(join(root, workflow), 'utf8'), /^ +- run: npm run release$/m)
+  const folder = join(root, '.github', 'workflows')
+  await run(join(conda.stdout.trim(), 'actionlint'), readdirSync(folder), { cwd: folder })
+  assert.match(readFileSync(join(folder, 'release.yaml'), 'utf8'), /^ +- run: npm run release$/m)
 })

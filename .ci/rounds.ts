@@ -1,0 +1,26 @@
+/**
+ * The long stages that run whatever has changed: each turn takes the next row. The rows are written out, so that a new stage or a
+ * corrected figure moves no other stage. test/ci/plan.test.ts names the row that has the most room for a new one.
+ */
+export const rounds: readonly (readonly string[])[] = [
+  ['chaos'],
+  ['librdkafka-consumer', 'debezium-untold', 'reference-apart', 'link-followers'],
+  ['debezium-postgresql', 'public-tables', 'release-f8bfe548', 'examples'],
+  ['large-fields', 'installs', 'minio-1'],
+  ['secured-clients', 'more-clients', 'failover-zones', 'link-old-kafkas'],
+  ['debezium-mariadb', 'reference-kills', 'release-96f43f0b', 'more-returns'],
+  ['debezium-snapshots', 'site', 'minio-2'],
+  ['derived-topics', 'reference-machines', 'simulation-tests-3'],
+  ['balancer-moves', 'debezium-mongodb', 'release-c1908370', 'crashes'],
+  ['faults-1', 'link-checker', 'derived-java'],
+  ['faults-4', 'helm-upgrades', 'simulation-tests-2', 'example-spark'],
+  ['jobs-json', 'image', 'minio-3'],
+  ['faults-2', 'reference-store', 'link-applications'],
+  ['faults-5', 'reference-admin', 'simulation-tests-1', 'node-librdkafka'],
+  ['jobs-bytes', 'disk', 'readers-2'],
+  ['faults-3', 'reference-load', 'wide'],
+  ['store-trouble', 'upgrade-splits', 'readers-1'],
+  ['jobs-attached', 'soak', 'readers-3'],
+  ['librdkafka', 'release-79f5c30', 'go-clients'],
+  ['debezium-mysql', 'balancer-parcels', 'release-f4b097e', 'monitoring'],
+]

@@ -1,0 +1,59 @@
+# Runs every stage of .ci/stages.ts with fresh seeds, in one job for each suite. The output of a job ends with the command that repeats it.
+name: Nightly
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  list:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    outputs:
+      suites: ${{ steps.list.outputs.suites }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+          package-manager-cache: false
+      - id: list
+        run: node --print "'suites=' + JSON.stringify(require('./.ci/stages.ts').suites.map(suite => suite.name))" >>"$GITHUB_OUTPUT"
+
+  suite:
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: ${{ fromJSON(needs.list.outputs.suites) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    # .ci/install.sh needs Debian and root. The reference deployment and the test of the image create namespaces.
+    container:
+      image: node:24-bookworm
+      options: --init --privileged --shm-size 4g
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          # Earlier releases are unpacked from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - run: chown -R root:root "$GITHUB_WORKSPACE" "$HOME"
+      - run: apt-get update -qq && apt-get install -qq -y --no-install-recommends default-jdk-headless maven python3-venv python3-dev
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      # Tests count up from their first seed, so the seeds of two nights are far apart.
+      - run: .ci/run --all --seed "$((GITHUB_RUN_NUMBER * 1009 % 1000000))" "$SUITE"
+        env:
+          SUITE: ${{ matrix.suite }}
