@@ -333,8 +333,7 @@ async function validate(part: Part, rules: ValidationRules, call: Call, untilMs:
   const judged = await part.log!.judgeLarge(batch, 'client')
   if (judged.kind !== 'accepted') settle(part, batch, judged, call)
   else if (verdict.kind === 'unavailable') {
-    call.broker.engine.refusedBatches.refused(batch)
-    noteRefusal(part.topic!, part.result.index, batch, call.context, call.broker.env.clock)
+    keepOrder(part, batch, call)
     // Clients of all versions retry after this error, and so do fronts.
     fail(part.result, KafkaError.NOT_ENOUGH_REPLICAS, verdict.reason)
   } else {
@@ -345,11 +344,11 @@ async function validate(part: Part, rules: ValidationRules, call: Call, untilMs:
 }
 
 /** Returns the batch of a part, or null if its topic, the version or the transaction do not allow it. The result then has the error. */
-function admittedBatch({ topic, log, records, result }: Part, call: Call): Uint8Array | null {
+function admittedBatch(part: Part, call: Call): Uint8Array | null {
+  const { topic, log, records, result } = part
   const { apiVersion, clientId } = call.context
   if (topic === null || log === null) {
-    call.broker.engine.refusedBatches.refused(records?.[0])
-    if (topic !== null) keepOrderWithoutLog(topic, result.index, records?.[0], call)
+    keepOrder(part, records?.[0], call)
     const unknownId = topic === null && apiVersion >= TOPIC_IDS_SINCE
     return fail(result, unknownId ? KafkaError.UNKNOWN_TOPIC_ID : missingLogError(topic, result.index), null)
   }
@@ -378,16 +377,16 @@ function admittedBatch({ topic, log, records, result }: Part, call: Call): Uint8
   return fail(result, errorCode, 'the partition could not be made part of the transaction, or is not part of it')
 }
 
-function keepOrderWithoutLog(
-  topic: TopicRecord,
-  partition: number,
-  batch: Uint8Array | undefined,
-  { request, broker, context }: Call,
-): void {
-  noteRefusal(topic, partition, batch, context, broker.env.clock)
-  // Later requests that wait for space would be refused only in their turn, when the new leader has long taken newer records.
-  const hasQueue = context.connection !== null && !broker.engine.appends.isOpen
-  if (hasQueue && broker.leaders.isElsewhere(bundleOf(topic, partition))) refuseLaterRequests(request, context)
+/** To be called for a batch that gets a retriable error from its partition, so that no later batch of its producer overtakes it. */
+function keepOrder({ topic, result }: Part, batch: Uint8Array | undefined, { request, broker, context }: Call): void {
+  const { engine, leaders } = broker
+  engine.refusedBatches.refused(batch)
+  if (topic === null) return
+  noteRefusal(topic, result.index, batch, context, broker.env.clock)
+  // Responses are sent in order. Behind slow writes, later batches would be refused when the new leader has long taken newer records.
+  const isSlow = context.connection !== null && (!engine.appends.isOpen || broker.wasSaturated())
+  const bundle = bundleOf(topic, result.index)
+  if (isSlow && (leaders.isElsewhere(bundle) || engine.bundles.statusOf(bundle) === 'leaving')) refuseLaterRequests(request, context)
 }
 
 function appendOptions({ isConverted }: Part, { broker, context: { memory, apiVersion } }: Call): AppendOptions {
@@ -396,7 +395,8 @@ function appendOptions({ isConverted }: Part, { broker, context: { memory, apiVe
 }
 
 /** Writes the outcome of an append into the result of its partition. */
-function settle(part: Part, batch: Uint8Array, outcome: AppendOutcome, { broker, context }: Call): void {
+function settle(part: Part, batch: Uint8Array, outcome: AppendOutcome, call: Call): void {
+  const { broker, context } = call
   const { topic, log, result } = part
   // Free the batch early: a converted batch may be a hundred times as large as its message set, and no memory budget counts it.
   part.records = null
@@ -418,7 +418,8 @@ function settle(part: Part, batch: Uint8Array, outcome: AppendOutcome, { broker,
     part.lastOffset = outcome.lastOffset
     return
   }
-  if (outcome.kind === 'notLeader' || outcome.kind === 'readOnly') broker.engine.refusedBatches.refused(batch)
+  if (outcome.kind === 'notLeader') keepOrder(part, batch, call)
+  if (outcome.kind === 'readOnly') broker.engine.refusedBatches.refused(batch)
   const isUnknownError = outcome.kind === 'readOnly' && context.apiVersion < STORAGE_ERROR_SINCE
   fail(result, isUnknownError ? KafkaError.NOT_LEADER_OR_FOLLOWER : errorOf(outcome), 'reason' in outcome ? outcome.reason : null)
   if (!('records' in outcome) || outcome.records === undefined) return

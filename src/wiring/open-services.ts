@@ -98,6 +98,7 @@ export function startCoordinators(
     config: { ...config, 'node.id': engine.lane.brokerId },
     configOrigins: origins,
     packing: () => member.packing,
+    wasSaturated: () => member.wasSaturated,
     env,
     log,
     loggers,

@@ -192,6 +192,10 @@ export class ClusterMember {
     return this.#packing.verdict
   }
 
+  get wasSaturated(): boolean {
+    return this.#parts?.saturation.capacity !== undefined
+  }
+
   /** Chooses the leaders for `topic-created`, if there is a choice. To be called while the change is built. */
   place(topic: TopicRecord): Leaders {
     const { state } = this.#deps.journal

@@ -83,6 +83,8 @@ export interface Broker {
   readonly leaders: Leaders
   /** Returns whether the cluster's leaders are packed onto one home broker or spread over all brokers (`ClusterMember.packing`). */
   readonly packing: () => Packing
+  /** Returns whether this broker's threads or its line to the store were saturated recently (ADR 111). */
+  readonly wasSaturated: () => boolean
   readonly zones: Zones
   readonly announcer: Announcer
   /** The three coordinators are replaced whenever the internal topics move to this broker, so callers must not keep references to them. */

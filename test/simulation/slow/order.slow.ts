@@ -1,8 +1,10 @@
 /** A producer without idempotence keeps its order while the store is out or overloaded, also through a front. */
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
 import { errorName } from '../../../protocol/errors.ts'
 import { Produce } from '../../../protocol/messages/00-produce.ts'
+import { AlterPartitionReassignments } from '../../../protocol/messages/45-alter-partition-reassignments.ts'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { anonymous } from '../../../src/security/principal.ts'
 import { compareAll } from '../cluster/finale.ts'
@@ -35,6 +37,14 @@ async function countsWith(hasFront, trouble) {
   return { acknowledged: world.counts['pipelined requests acknowledged'], failed: world.counts['pipelined requests failed'] ?? 0 }
 }
 
+/** Sends one record to the only topic, and returns the name of the error. */
+async function sendOne(world, connection, value = null) {
+  const records = [encodeBatch({ baseOffset: 0, records: [{ timestamp: world.env.clock.now(), key: null, value }] })]
+  const topicData = [{ name: world.topics[0].record.name, partitionData: [{ index: 0, records }] }]
+  const { responses } = await connection.send(Produce, 10, { transactionalId: null, acks: -1, timeoutMs: 30_000, topicData }, 60_000)
+  return errorName(responses[0].partitionResponses[0].errorCode)
+}
+
 const outage = ms => (machine, env) => machine.addRule({ failBefore: 1, error: 'throttled', untilMs: env.nowMs + ms })
 
 for (const hasFront of [false, true]) {
@@ -65,12 +75,10 @@ test('a partition that arrives takes no batch behind one that it has refused, un
   const run = async () => {
     await start(world, 2)
     await beginLoad(world, LOAD)
-    const { id, name } = world.topics[0].record
+    const { id } = world.topics[0].record
     const leads = ({ running }) => running.services.topics.partition(id, 0) !== null
     const successor = world.hosts.find(host => !leads(host))
-    const records = [encodeBatch({ baseOffset: 0, records: [{ timestamp: world.env.clock.now(), key: null, value: null }] })]
-    const request = { transactionalId: null, acks: -1, timeoutMs: 30_000, topicData: [{ name, partitionData: [{ index: 0, records }] }] }
-    const send = async over => errorName((await over.send(Produce, 10, request, 60_000)).responses[0].partitionResponses[0].errorCode)
+    const send = over => sendOne(world, over)
     const connection = new SimConnection(world.env, successor, anonymous)
     const refused = 'NOT_LEADER_OR_FOLLOWER'
     assert.deepEqual([await send(connection), await send(connection)], [refused, refused])
@@ -79,6 +87,38 @@ test('a partition that arrives takes no batch behind one that it has refused, un
     assert.equal(await send(connection), refused)
     await world.until('the end of the connection', 1000, () => !connection.isOpen)
     assert.equal(await send(new SimConnection(world.env, successor, anonymous)), 'NONE')
+  }
+  await world.env.run(run()).finally(() => world.brokers.forEach(broker => broker.kill()))
+  assert.deepEqual(world.violations, [])
+})
+
+test('a broker that was saturated ends a connection at its first batch for a partition that has left, even if no append waits', async () => {
+  const world = new SlowWorld(1, undefined, true)
+  world.flags = { '--profile': 'balanced' }
+  world.replaceOutside()
+  const run = async () => {
+    await start(world, 2)
+    await beginLoad(world, LOAD)
+    const [{ record }] = world.topics
+    const leads = ({ running }) => running.services.topics.partition(record.id, 0) !== null
+    const [former, successor] = [world.hosts.find(leads), world.hosts.find(host => !leads(host))]
+    const machine = world.machines.get(former.running.nodeId)
+    machine.line = new Line(world.env, 200_000)
+    const flood = new SimConnection(world.env, former, anonymous)
+    const sent = []
+    for (; !former.running.services.wasSaturated(); await world.env.clock.sleep(200)) {
+      assert.ok(sent.length < 300, 'the broker is saturated within a minute')
+      sent.push(sendOne(world, flood, randomBytes(60_000)))
+    }
+    machine.line.widen()
+    await Promise.all(sent)
+    const connection = new SimConnection(world.env, former, anonymous)
+    const topics = [{ name: record.name, partitions: [{ partitionIndex: 0, replicas: [successor.running.nodeId] }] }]
+    await connection.send(AlterPartitionReassignments, 0, { timeoutMs: 30_000, topics }, 60_000)
+    await world.until('the move', 50_000, () => leads(successor))
+    assert.ok(former.running.services.engine.appends.isOpen)
+    assert.equal(await sendOne(world, connection), 'NOT_LEADER_OR_FOLLOWER')
+    await world.until('the end of the connection', 1000, () => !connection.isOpen)
   }
   await world.env.run(run()).finally(() => world.brokers.forEach(broker => broker.kill()))
   assert.deepEqual(world.violations, [])
