@@ -13,6 +13,7 @@ import { locateRows } from './jobs/locate-rows.ts'
 import type { TableMaintenance } from './table-maintenance.ts'
 
 export interface RetainedShard extends MaintainedShard {
+  readonly config: MaintainedShard['config'] & { readonly flushIntervalMs: number }
   readonly maintenance: Pick<TableMaintenance, 'trim'>
 }
 
@@ -63,7 +64,7 @@ export class Retention {
     return config.isMirror === true ? null : retentionLimits(config, this.#deps.maintenance.env.clock.now())
   }
 
-  /** Returns how many of the deleted records had been written more recently than `retention.ms` ago. */
+  /** Returns how many of the deleted records had been written recently, with timestamps that had expired already. */
   async #checkPartition(shard: RetainedShard, log: MaintainedLog): Promise<number> {
     if (shard.table.snapshot.misleadsReaders) await shard.table.repaired()
     const { partition, logStartOffset, flushedOffset, unflushedBytes } = log
@@ -79,7 +80,7 @@ export class Retention {
     this.#deps.observer.info('old records deleted', { topic: shard.name, partition, from: logStartOffset, below: start })
     return files
       .filter(file => file.first >= logStartOffset && file.last < start)
-      .filter(file => expiredBeforeMs !== null && newestRecordMs(file) < expiredBeforeMs && file.modifiedMs >= expiredBeforeMs)
+      .filter(file => expiredBeforeMs !== null && file.modifiedMs >= expiredBeforeMs && hasArrivedExpired(file, shard))
       .reduce((sum, file) => sum + (file.records ?? file.last + 1 - file.first), 0)
   }
 
@@ -120,6 +121,14 @@ export class Retention {
       { topic: shard.name, records, 'retention.ms': retention?.ms },
     )
   }
+}
+
+/** Ordinary records can be this much older than `retention.ms` when they are flushed or merged, because retention is checked only at times. */
+const OVERDUE_MS = 15 * 60_000
+
+/** Whether the records were past `retention.ms` when they were written. A file is always younger than its records, by days after merges. */
+function hasArrivedExpired(file: TableFile, { config }: RetainedShard): boolean {
+  return file.modifiedMs - newestRecordMs(file) > (config.retention?.ms ?? Infinity) + config.flushIntervalMs + OVERDUE_MS
 }
 
 export interface RetainedPartition {

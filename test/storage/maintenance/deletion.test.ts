@@ -293,6 +293,17 @@ describe('retention', () => {
     assert.deepEqual(warnings, [[true, { topic: 't', records: 2, 'retention.ms': 60_000 }]])
   })
 
+  test('records that expire in a file that is younger than they are get no warning', async () => {
+    const warnings: string[] = []
+    const engine = await startEngine(newStore(), { retention: { ms: 60_000, bytes: -1 }, warn: message => warnings.push(message) })
+    const log = engine.partition(TOPIC, 0)!
+    await produceAndFlush(log, [Date.now() - 59_800])
+    await eventually('the record expires', () => log.logStartOffset === 1)
+    await produceAndFlush(log, [Date.now()])
+    await engine.close(1000)
+    assert.deepEqual(warnings, [])
+  })
+
   test('rows stay in the table for bayou.table.retention.ms though consumers no longer see them, also after a restart', async () => {
     const store = newStore()
     const hour = 3_600_000
