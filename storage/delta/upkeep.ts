@@ -20,7 +20,7 @@ import { readCheckpoint } from './checkpoint-parts.ts'
 import { DeltaError } from './errors.ts'
 import { readLogBytes } from './load.ts'
 import { checkpointKey, completeCheckpoints, listLogFiles } from './log-files.ts'
-import type { LogFile } from './log-files.ts'
+import type { CheckpointFiles, LogFile } from './log-files.ts'
 import { pinnedSinceMs } from './pins.ts'
 import { durationProperty, protectedBefore } from './schema.ts'
 import type { DeltaTable } from './table.ts'
@@ -56,6 +56,17 @@ export interface CleanedUp {
   readonly more: boolean
 }
 
+/** The files that a version of the log names as removed before `beforeMs`. */
+interface ExpiredFiles {
+  readonly version: number
+  readonly foundMs: number
+  readonly beforeMs: number
+  /** The decoded paths of those that are not deleted yet. */
+  readonly paths: string[]
+  /** Time of the oldest other tombstone; null if there is none. */
+  readonly oldestKeptMs: number | null
+}
+
 const minute = 60_000
 const day = 86_400_000
 /** Lower bound of both retentions, whatever the table's properties say. A delayed write of ours arrives far earlier. */
@@ -86,6 +97,8 @@ export class TableUpkeep {
   readonly #options: UpkeepOptions
   /** Files that were removed from the table before this time are gone from the store, so checkpoints may leave out their tombstones. */
   #vacuumedBeforeMs = 0
+  /** What the last vacuum has left for the next one. */
+  #expired: ExpiredFiles | null = null
   /** Time of the oldest tombstone that the last vacuum left. Until it expires, there is nothing to vacuum. */
   #oldestTombstoneMs = 0
   /** A version at which the table had no tombstones. */
@@ -186,6 +199,7 @@ export class TableUpkeep {
     const isNew = version !== this.#hintAtCleanUp
     this.#hintAtCleanUp = version
     this.#leftUpTo = version
+    if (isNew) this.#expired = null
     this.#inheritedMs = null
     this.#logStart = Math.max(this.#logStart, version)
     this.#nextLogStarts = this.#nextLogStarts.filter(next => next.version > version)
@@ -202,7 +216,7 @@ export class TableUpkeep {
 
   /**
    * Deletes commits and checkpoints before the newest checkpoint that is older than the log's retention, oldest first, so
-   * that every version within the retention can still be read. At most twenty pages of a thousand names per call, besides
+   * that every version within the retention can still be read. About twenty pages of a thousand names per call, besides
    * the versions that `checkpointProtection` covers, which go all at once or not at all.
    */
   cleanLog(): Promise<CleanedUp> {
@@ -210,26 +224,41 @@ export class TableUpkeep {
   }
 
   /**
-   * Deletes data files that were removed from the table longer ago than the retention, at most `filesMax`. Files that are
-   * gone already are no error. Costs nothing while no tombstone can be old enough.
+   * Deletes data files that were removed from the table longer ago than the retention, at most `filesMax`. The next call continues
+   * without reading the log again. Files that are gone already are no error. Costs nothing while no tombstone can be old enough.
    */
   vacuum(filesMax = 10_000): Promise<CleanedUp> {
     return this.#serial.run(async () => {
       await this.#catchUp()
-      const { version } = this.#table.snapshot
       const nowMs = this.#env.clock.now()
+      const left = this.#expired
+      this.#expired = null
       if (!this.#mayHaveExpired()) return { deleted: 0, more: false }
       const beforeMs = Math.min(nowMs, await pinnedSinceMs(this.#store, nowMs)) - this.#fileRetentionMs()
-      const log = await this.#readLog(version)
-      const answer = await this.#engine.run({ kind: 'expired', log, removedBeforeMs: beforeMs, limit: filesMax })
-      if (answer.kind !== 'expired') throw unexpected(answer.kind)
-      await this.#deleteFiles(answer.paths)
-      this.#oldestTombstoneMs = Math.min(answer.oldestKeptMs ?? nowMs, nowMs)
-      if (answer.oldestKeptMs === null) this.#withoutTombstones = version
-      const more = answer.paths.length === filesMax
-      if (!more) this.#vacuumedBeforeMs = beforeMs
-      return { deleted: answer.paths.length, more }
+      // Since the last call, the retention may have been raised, or a RESTORE may have brought files back.
+      const isValid = left !== null && left.beforeMs <= beforeMs && left.version >= this.#table.snapshot.foreign.restoredAt
+      const expired = isValid ? left : await this.#findExpired(beforeMs)
+      const paths = expired.paths.splice(0, filesMax).filter(path => this.#table.snapshot.fileByKey(path) === undefined)
+      await this.#deleteFiles(paths)
+      if (expired.paths.length > 0) this.#expired = expired
+      else this.#noteVacuumed(expired)
+      return { deleted: paths.length, more: this.#expired !== null }
     })
+  }
+
+  async #findExpired(beforeMs: number): Promise<ExpiredFiles> {
+    const { version } = this.#table.snapshot
+    const foundMs = this.#env.clock.now()
+    const log = await this.#readLog(version)
+    const answer = await this.#engine.run({ kind: 'expired', log, removedBeforeMs: beforeMs, limit: Infinity })
+    if (answer.kind !== 'expired') throw unexpected(answer.kind)
+    return { version, foundMs, beforeMs, paths: [...answer.paths], oldestKeptMs: answer.oldestKeptMs }
+  }
+
+  #noteVacuumed({ version, foundMs, beforeMs, oldestKeptMs }: ExpiredFiles): void {
+    this.#oldestTombstoneMs = Math.min(oldestKeptMs ?? foundMs, foundMs)
+    if (oldestKeptMs === null) this.#withoutTombstones = version
+    this.#vacuumedBeforeMs = beforeMs
   }
 
   /**
@@ -395,7 +424,9 @@ export class TableUpkeep {
     // Once the log is cleaned, readers fail if the hint names a missing checkpoint.
     const newest = Math.min(table.checkpoint.version, hint?.version ?? table.checkpoint.version)
     const old: LogFile[] = []
+    const newStart = (): CheckpointFiles | undefined => completeCheckpoints(old).findLast(({ version }) => version >= protectedVersion)
     let pages = 0
+    let more = false
     let ended = newest < 1
     if (newest < this.#cleanedBefore) this.#cleanedBefore = 0
     for await (const page of ended ? [] : listLogFiles(this.#store, table.location, this.#cleanedBefore)) {
@@ -404,16 +435,17 @@ export class TableUpkeep {
         if (!ended) old.push(file)
       }
       if ((old.at(-1)?.version ?? 0) > protectedVersion) pages++
-      if (ended || pages === cleanPagesMax) break
+      // Without a checkpoint that lets something go, the next call would list the same pages.
+      more = !ended && pages >= cleanPagesMax && (newStart()?.version ?? 0) > old[0]!.version
+      if (ended || more) break
     }
-    const keep = completeCheckpoints(old).findLast(({ version }) => version >= protectedVersion)
+    const keep = newStart()
     const expired = old.filter(file => file.version < (keep?.version ?? 0))
     // Protected checkpoints hide commits from readers that do not support their features, so they go last.
     const isProtected = ({ kind, version }: LogFile): number => Number(kind === 'checkpoint' && version < protectedVersion)
     const keys = expired.sort((a, b) => isProtected(a) - isProtected(b)).map(file => file.key)
     for (let at = 0; at < keys.length; at += deleteBatch) await this.#store.delete(keys.slice(at, at + deleteBatch))
     this.#cleanedBefore = keep?.version ?? this.#cleanedBefore
-    const more = !ended && pages === cleanPagesMax
     if (!more) {
       this.#inheritedMs = null
       this.#logStart = keep?.version ?? this.#logStart
@@ -422,7 +454,7 @@ export class TableUpkeep {
         .filter(({ version }) => version > this.#logStart)
         .map(next => (next.knownMs < beforeMs ? { ...next, knownMs: nowMs } : next))
     }
-    return { deleted: keys.length, more: keep !== undefined && more }
+    return { deleted: keys.length, more }
   }
 
   async #readLog(version: number) {

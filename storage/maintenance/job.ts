@@ -71,6 +71,9 @@ export interface MaintainedTable {
   readonly nowMs: number
   /** Requests another maintenance pass after this one. */
   requestPass(): void
+  /** While a job is behind, the lag of maintenance counts from the time when it fell behind, also between its steps. */
+  setBehind(job: MaintenanceJob, isBehind: boolean): void
+  isBehind(job: MaintenanceJob): boolean
 }
 
 export interface MaintainedShard extends RewrittenShard {

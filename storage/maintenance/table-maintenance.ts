@@ -61,6 +61,8 @@ export class TableMaintenance implements MaintainedTable {
   readonly #scheduler: TableScheduler
   readonly #firstJobs = new Runs(() => this.#runAll(firstJobs))
   readonly #passes = new Runs(() => this.#pass())
+  /** The jobs that are behind, each with the function that ends its lag. */
+  readonly #behind = new Map<MaintenanceJob, () => void>()
   #upkeep: TableUpkeep | undefined
   #wasChecked = false
   #isDeletionQueued = false
@@ -147,6 +149,17 @@ export class TableMaintenance implements MaintainedTable {
     }
     if (this.#passes.isQueued) return
     scope.spawn(() => this.#passes.request(begun => void this.#scheduler.whileDue(begun)))
+  }
+
+  isBehind(job: MaintenanceJob): boolean {
+    return this.#behind.has(job)
+  }
+
+  setBehind(job: MaintenanceJob, isBehind: boolean): void {
+    if (isBehind === this.isBehind(job)) return
+    this.#behind.get(job)?.()
+    this.#behind.delete(job)
+    if (isBehind) void this.#scheduler.whileDue(new Promise<void>(caughtUp => this.#behind.set(job, caughtUp)))
   }
 
   async #pass(): Promise<void> {

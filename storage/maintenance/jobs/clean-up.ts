@@ -1,22 +1,27 @@
 /** Deletes old entries of the Delta log, and then the data files that were removed from the table long ago. One shard does both. */
 import type { CleanedUp } from '../../delta/upkeep.ts'
-import type { MaintenanceJob } from '../job.ts'
+import { StoreError } from '../../objects/object-store.ts'
+import type { MaintainedTable, MaintenanceJob } from '../job.ts'
 
 /**
  * Delay of the first clean-up after a shard arrives at this broker. It is short, so that a table whose leader changes often is cleaned too.
  */
 export const FIRST_CLEAN_UP_MS = 2 * 60_000
 const CLEAN_EVERY_MS = 10 * 60_000
+const RETRY_MS = 60_000
 
 export const logCleanUpJob: MaintenanceJob = {
   name: 'log clean-up',
-  isDue: ({ upkeep, nowMs, cleanUpAtMs }, occasion) =>
-    occasion !== 'commit' && nowMs >= cleanUpAtMs && (upkeep.isLogCleaningDue || upkeep.isVacuumDue),
+  isDue(table, occasion) {
+    if (occasion === 'commit' || table.nowMs < table.cleanUpAtMs) return false
+    return table.upkeep.isLogCleaningDue || table.upkeep.isVacuumDue || table.isBehind(logCleanUpJob) || table.isBehind(vacuumJob)
+  },
   async run(table) {
     const { upkeep } = table
     table.cleanUpAtMs = table.nowMs + CLEAN_EVERY_MS
     table.awaitsVacuum = !(await upkeep.leavesCleanUp())
-    return table.awaitsVacuum && upkeep.isLogCleaningDue ? reportOf(await upkeep.cleanLog()) : null
+    if (!table.awaitsVacuum) table.setBehind(vacuumJob, false)
+    return await finish(table, logCleanUpJob, table.awaitsVacuum && upkeep.isLogCleaningDue ? upkeep.cleanLog() : null)
   },
 }
 
@@ -25,10 +30,24 @@ export const vacuumJob: MaintenanceJob = {
   isDue: ({ awaitsVacuum }, occasion) => occasion === 'pass' && awaitsVacuum,
   async run(table) {
     table.awaitsVacuum = false
-    return table.upkeep.isVacuumDue ? reportOf(await table.upkeep.vacuum()) : null
+    return await finish(table, vacuumJob, table.upkeep.isVacuumDue ? table.upkeep.vacuum() : null)
   },
 }
 
-function reportOf({ deleted }: CleanedUp): { readonly deleted: number } | null {
-  return deleted === 0 ? null : { deleted }
+/** Waits for one portion of deletions. If more are due, another maintenance pass follows. The job is behind until all have succeeded. */
+async function finish(table: MaintainedTable, job: MaintenanceJob, portion: Promise<CleanedUp> | null): Promise<object | null> {
+  table.setBehind(job, portion !== null)
+  if (portion === null) return null
+  try {
+    const { deleted, more } = await portion
+    table.setBehind(job, more)
+    if (more) {
+      table.cleanUpAtMs = table.nowMs
+      table.requestPass()
+    }
+    return deleted === 0 ? null : { deleted }
+  } catch (error) {
+    if (error instanceof StoreError && error.retriable) table.cleanUpAtMs = Math.min(table.cleanUpAtMs, table.nowMs + RETRY_MS)
+    throw error
+  }
 }
