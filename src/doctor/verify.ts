@@ -9,7 +9,7 @@ import { ThreadedCheckpointEngine } from '../../storage/delta/checkpoint-engine.
 import type { CheckpointEngine } from '../../storage/delta/checkpoint-engine.ts'
 import { readHint } from '../../storage/delta/checkpoint-hint.ts'
 import { DeltaError } from '../../storage/delta/errors.ts'
-import { loadTable } from '../../storage/delta/load.ts'
+import { loadTable, withoutColumnStats } from '../../storage/delta/load.ts'
 import type { LoadedTable } from '../../storage/delta/load.ts'
 import { checkpointKey, lastCheckpointKey, listLog } from '../../storage/delta/log-files.ts'
 import type { SnapshotView } from '../../storage/delta/snapshot.ts'
@@ -163,7 +163,7 @@ async function checkLog(
 
 async function loaded(store: ObjectStore, env: Env, location: string, checkpoints: CheckpointEngine): Promise<LoadedTable | DeltaError> {
   try {
-    return await loadTable(store, env.clock, location, checkpoints)
+    return await loadTable(store, env.clock, location, checkpoints, withoutColumnStats)
   } catch (error) {
     if (error instanceof DeltaError) return error
     throw error

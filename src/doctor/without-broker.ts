@@ -4,7 +4,7 @@
 import { atOnce } from '../../storage/tasks/at-once.ts'
 import { ThreadedCheckpointEngine } from '../../storage/delta/checkpoint-engine.ts'
 import { DeltaError } from '../../storage/delta/errors.ts'
-import { loadTable } from '../../storage/delta/load.ts'
+import { loadTable, withoutColumnStats } from '../../storage/delta/load.ts'
 import type { Env } from '../../storage/env.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { Journal } from '../../storage/journal/journal.ts'
@@ -118,7 +118,7 @@ async function checkLogs(
       const { name, location } = topic
       onProgress(`Reading table ${++begun} of ${topics.length}`)
       try {
-        await loadTable(store, clock, location, checkpoints)
+        await loadTable(store, clock, location, checkpoints, withoutColumnStats)
         readable++
       } catch (error) {
         if (!(error instanceof DeltaError || error instanceof StoreError)) throw error

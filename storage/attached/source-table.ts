@@ -10,7 +10,7 @@ import { decodePath, fileKey, isAbsolutePath, logFileBytesLimit, parseCommitInSl
 import type { AddFile, Commit, DeletionVector, Metadata } from '../delta/actions.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import { DeltaError } from '../delta/errors.ts'
-import { loadTable } from '../delta/load.ts'
+import { loadTable, withoutColumnStats } from '../delta/load.ts'
 import { parseStats } from '../delta/stats.ts'
 import type { Env } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
@@ -89,7 +89,10 @@ export class SourceTable {
    */
   async difference(map: OffsetMap, toVersion = Infinity): Promise<SourceChange & { readonly metadata: Metadata }> {
     const { store, location } = this.place
-    const { snapshot, checkpointVersion } = await loadTable(store, this.#env.clock, location, this.#checkpoints, toVersion)
+    const { snapshot, checkpointVersion } = await loadTable(store, this.#env.clock, location, this.#checkpoints, {
+      ...withoutColumnStats,
+      toVersion,
+    })
     const { version, protocol, metadata } = snapshot
     assertReadable(protocol, location)
     const removed = new Map(map.files)
@@ -120,7 +123,7 @@ export class SourceTable {
     for (const { key, rows } of added)
       if (rows === null && empty.has(key) && (await store.head(`${location}/${key}`)) === null) gone.add(key)
     if (gone.size === 0) return
-    const { snapshot } = await loadTable(store, this.#env.clock, location, this.#checkpoints, Infinity)
+    const { snapshot } = await loadTable(store, this.#env.clock, location, this.#checkpoints, withoutColumnStats)
     for (const { key } of snapshot.allFiles())
       if (gone.has(key)) throw new FileGoneError(`${location}/${key} is gone, but the table still has it`)
   }

@@ -4,7 +4,7 @@ import { atOnce } from '../tasks/at-once.ts'
 import { encodeChecked } from '../json/checked-json.ts'
 import { encodeCommit } from '../delta/actions.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
-import { loadTable } from '../delta/load.ts'
+import { loadTable, withoutColumnStats } from '../delta/load.ts'
 import { guidOf, topicIdProperty } from '../delta/schema.ts'
 import type { Env } from '../env.ts'
 import type { ErasureOrder } from '../erasure/documents.ts'
@@ -317,7 +317,7 @@ async function writeLane(
 
 /** Commits a table version that makes the copied table belong to the new topic. */
 async function handOver({ store, env, backup }: Restore, checkpoints: CheckpointEngine, from: TopicRecord, to: TopicRecord): Promise<void> {
-  const { snapshot } = await loadTable(store, env.clock, to.location, checkpoints)
+  const { snapshot } = await loadTable(store, env.clock, to.location, checkpoints, withoutColumnStats)
   const { metadata, version } = snapshot
   const prefix = `bayou/${from.id}/`
   const body = encodeCommit({

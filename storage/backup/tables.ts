@@ -5,7 +5,7 @@
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import { deletionVectorKey } from '../delta/deletion-vector.ts'
 import { DeltaError } from '../delta/errors.ts'
-import { loadTable } from '../delta/load.ts'
+import { loadTable, withoutColumnStats } from '../delta/load.ts'
 import type { LoadedTable } from '../delta/load.ts'
 import { lastCheckpointKey } from '../delta/log-files.ts'
 import { dataFileKey } from '../delta/snapshot.ts'
@@ -43,7 +43,7 @@ export async function readTable(
   const listed = new Map<string, ObjectMeta>()
   const known = new Map(earlier?.log.map(object => [object.key, object]))
   const recorder = recording(store, read, listed, known)
-  const loaded = await loadTable(recorder, clock, location, engine).catch((error: unknown) => {
+  const loaded = await loadTable(recorder, clock, location, engine, withoutColumnStats).catch((error: unknown) => {
     if (error instanceof DeltaError && error.kind === 'missing') return null
     throw error
   })

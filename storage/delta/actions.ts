@@ -265,6 +265,11 @@ export function fileKey(file: FileName): string {
   return dv === undefined ? path : `${path}\0${dv.storageType}${dv.pathOrInlineDv}@${dv.offset ?? ''}`
 }
 
+/** The length of a file's statistics and tags, with which the memory and the time for its add action grow. */
+export function detailBytesOf({ stats = '', tags = {} }: AddFile): number {
+  return Object.values(tags).reduce((sum, { length }) => sum + length, stats.length)
+}
+
 /** The path as the file system or object store knows it. A path with a stray percent sign is taken as it is. */
 export function decodePath(path: string): string {
   if (!path.includes('%')) return path

@@ -1,6 +1,6 @@
 /**
- * Runs the jobs that read and write Delta checkpoints one by one in a thread of their own. Each table has at most a few jobs in the queue.
- * Simulations use `InlineCheckpointEngine`, which needs no thread.
+ * Runs the jobs that read and write Delta checkpoints in two threads: one for large logs, whose jobs take seconds, and one for all
+ * others. Each table has at most a few jobs in the queues. Simulations use `InlineCheckpointEngine`, which needs no thread.
  */
 import type { Clock } from '../env.ts'
 import { messageOf } from '../tasks/message-of.ts'
@@ -9,6 +9,9 @@ import type { Commit } from './actions.ts'
 import { parseCommit } from './actions.ts'
 import type { CheckpointAnswer, CheckpointJob, CheckpointPart, PartOutline } from './checkpoint-jobs.ts'
 import { DeltaError } from './errors.ts'
+import { isLargeLog } from './log-files.ts'
+import { unpacked } from './log-text.ts'
+import type { LogText } from './log-text.ts'
 
 export interface CheckpointEngine {
   /** @throws DeltaError `corrupt` when the bytes cannot be read. */
@@ -16,29 +19,44 @@ export interface CheckpointEngine {
   close(): Promise<void>
 }
 
-/** Checkpoints of large tables take several hundred MiB of heap. */
+/** Enough for the names of several million files. */
 const HEAP_MIB_MAX = 1024
+/** The thread for large logs ends soon after its job, which returns its memory. */
+const LARGE_IDLE_MS = 3000
 
 export class ThreadedCheckpointEngine implements CheckpointEngine {
   readonly #thread: JobThread<CheckpointJob, CheckpointAnswer>
+  readonly #largeThread: JobThread<CheckpointJob, CheckpointAnswer>
 
   constructor(clock: Pick<Clock, 'schedule'>) {
     const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
     const program = new URL(`./checkpoint-worker.${extension}`, import.meta.url)
     this.#thread = new JobThread(program, clock, { heapMiBMax: HEAP_MIB_MAX })
+    this.#largeThread = new JobThread(program, clock, { heapMiBMax: HEAP_MIB_MAX, idleMs: LARGE_IDLE_MS })
   }
 
   async run(job: CheckpointJob): Promise<CheckpointAnswer> {
     try {
-      return await this.#thread.run(tight(job))
+      return await (isLarge(job) ? this.#largeThread : this.#thread).run(tight(job))
     } catch (cause) {
       throw new DeltaError(cause instanceof JobFailedError ? 'corrupt' : 'unsupported', messageOf(cause), { cause })
     }
   }
 
-  close(): Promise<void> {
-    return this.#thread.close()
+  async close(): Promise<void> {
+    await Promise.all([this.#thread.close(), this.#largeThread.close()])
   }
+}
+
+function isLarge(job: CheckpointJob): boolean {
+  if (job.kind === 'pack') return true
+  if (!('log' in job)) return isLargeLog((job.kind === 'read' ? job.parquet : job.part.bytes).length, 0)
+  const sum = (all: readonly LogText[]): number => all.reduce((bytes, { length }) => bytes + length, 0)
+  return isLargeLog(sum(job.log.parts.map(({ bytes }) => bytes)), sum(job.log.commits))
+}
+
+export async function packCommits(engine: CheckpointEngine, commits: readonly Uint8Array[], where: string): Promise<readonly LogText[]> {
+  return (await runOn(engine, { kind: 'pack', commits }, where)).pieces
 }
 
 /** Returns the actions of a Parquet part in pieces. Tombstones are only counted (`removes`). */
@@ -56,7 +74,7 @@ export function outlineOfPart(engine: CheckpointEngine, part: CheckpointPart, wh
 }
 
 /** Runs a job whose errors name the file `where`. */
-async function runOn<Kind extends 'read' | 'outline'>(
+async function runOn<Kind extends 'read' | 'outline' | 'pack'>(
   engine: CheckpointEngine,
   job: CheckpointJob & { readonly kind: Kind },
   where: string,
@@ -68,8 +86,8 @@ async function runOn<Kind extends 'read' | 'outline'>(
   }
 }
 
-function* parsed(pieces: readonly Uint8Array[], where: string): Generator<Commit> {
-  for (const piece of pieces) yield parseCommit(piece, where)
+function* parsed(pieces: readonly LogText[], where: string): Generator<Commit> {
+  for (const piece of pieces) yield parseCommit(unpacked(piece), where)
 }
 
 /**
@@ -77,10 +95,11 @@ function* parsed(pieces: readonly Uint8Array[], where: string): Generator<Commit
  * buffers.
  */
 function tight(job: CheckpointJob): CheckpointJob {
+  if (job.kind === 'pack') return { ...job, commits: job.commits.map(own) }
   if (job.kind === 'read') return { ...job, parquet: own(job.parquet) }
   if (job.kind === 'outline') return { ...job, part: { ...job.part, bytes: own(job.part.bytes) } }
   const parts = job.log.parts.map(({ format, bytes }) => ({ format, bytes: own(bytes) }))
-  return { ...job, log: { parts, commits: job.log.commits.map(own) } }
+  return { ...job, log: { parts, commits: job.log.commits.map(text => ('zstd' in text ? text : own(text))) } }
 }
 
 function own(bytes: Uint8Array): Uint8Array {

@@ -20,70 +20,24 @@ import {
   tableToIPC,
 } from 'apache-arrow'
 import { cellReader } from '../parquet/foreign/json-text.ts'
-import type { AddFile, Commit, Metadata, Protocol, RemoveFile, Txn } from './actions.ts'
-import { CommitBuilder, decodePath, fileKey } from './actions.ts'
+import type { AddFile, Commit, Metadata, Protocol } from './actions.ts'
+import { CommitBuilder, detailBytesOf } from './actions.ts'
 import { BoolColumn, Int32Column, Int64Column, ListColumn, MapColumn, StructColumn, Utf8Column } from './arrow-columns.ts'
 import { DeltaError } from './errors.ts'
+import type { LogState } from './log-state.ts'
+import { portionBytes } from './log-text.ts'
 import { statsAsJson } from './parsed-stats.ts'
 
-/** The state of a log at some version: the fold of its actions, tombstones included. */
-export class LogState {
-  protocol: Protocol | undefined
-  metadata: Metadata | undefined
-  readonly adds = new Map<string, AddFile>()
-  readonly removes = new Map<string, RemoveFile>()
-  readonly txns = new Map<string, Txn>()
+/** The fields of an add action that `LogState` needs. */
+const identifyingFields: ReadonlySet<string> = new Set(['path', 'size', 'deletionVector'])
 
-  apply(commit: Partial<Commit>): void {
-    if (commit.protocol !== undefined) this.protocol = commit.protocol
-    if (commit.metadata !== undefined) this.metadata = commit.metadata
-    for (const remove of commit.removes ?? []) {
-      const key = fileKey(remove)
-      this.adds.delete(key)
-      this.removes.set(key, remove)
-    }
-    for (const add of commit.adds ?? []) {
-      const key = fileKey(add)
-      this.removes.delete(key)
-      this.adds.set(key, add)
-    }
-    for (const txn of commit.txns ?? []) this.txns.set(txn.appId, txn)
-  }
-
-  /**
-   * Returns the decoded paths of at most `limit` tombstones that are older than `beforeMs`, without paths that are live with another
-   * deletion vector; and the time of the oldest tombstone that is younger or exceeds the limit, null if there is none.
-   */
-  expired(beforeMs: number, limit: number): { readonly paths: string[]; readonly oldestKeptMs: number | null } {
-    const live = new Set<string>()
-    for (const add of this.adds.values()) live.add(decodePath(add.path))
-    const paths: string[] = []
-    let oldestKeptMs = Infinity
-    for (const remove of this.removes.values()) {
-      const removedMs = remove.deletionTimestamp ?? 0
-      if (removedMs >= beforeMs || paths.length === limit) oldestKeptMs = Math.min(oldestKeptMs, removedMs)
-      else if (!live.has(decodePath(remove.path))) paths.push(decodePath(remove.path))
-    }
-    return { paths, oldestKeptMs: oldestKeptMs === Infinity ? null : oldestKeptMs }
-  }
-
-  /** Returns those of the decoded `paths` that are neither live nor removed at or after `removedSinceMs`. */
-  unreferenced(paths: readonly string[], removedSinceMs: number): string[] {
-    const referenced = new Set<string>()
-    for (const add of this.adds.values()) referenced.add(decodePath(add.path))
-    for (const remove of this.removes.values()) {
-      if ((remove.deletionTimestamp ?? 0) >= removedSinceMs) referenced.add(decodePath(remove.path))
-    }
-    return paths.filter(path => !referenced.has(path))
-  }
-}
-
-/** The actions of one Parquet part as the JSON objects of commit lines, from an Arrow IPC stream. */
-export function* checkpointLines(ipc: Uint8Array): Generator<Record<string, unknown>> {
+/** The actions of one Parquet part as the JSON objects of commit lines, from an Arrow IPC stream. `hasDetails`: see `LogPortion`. */
+export function* checkpointLines(ipc: Uint8Array, hasDetails = true): Generator<Record<string, unknown>> {
   for (const batch of tableFromIPC(ipc).batches) {
     const readers = batch.schema.fields.flatMap(field => {
       const column = batch.getChild(field.name)
-      return column === null || !checkpointColumns.has(field.name) ? [] : [{ kind: field.name, read: structReader(column) }]
+      if (column === null || !checkpointColumns.has(field.name) || column.nullCount === batch.numRows) return []
+      return [{ kind: field.name, read: structReader(column, name => hasDetails || field.name !== 'add' || identifyingFields.has(name)) }]
     })
     for (let row = 0; row < batch.numRows; row++) {
       for (const { kind, read } of readers) {
@@ -100,12 +54,12 @@ export function usedColumns(ipc: Uint8Array): string[] {
   return table.schema.names.map(String).filter(name => table.getChild(name)!.nullCount < table.numRows)
 }
 
-function structReader(column: Vector): (row: number) => Record<string, unknown> | null {
-  const type = column.type as Struct
-  const children = type.children
+function structReader(column: Vector, isWanted: (field: string) => boolean): (row: number) => Record<string, unknown> | null {
+  const fields = (column.type as Struct).children.filter(({ name }) => isWanted(name))
+  const children = fields
     .filter(field => !field.name.endsWith('_parsed'))
     .map(({ name }) => ({ name, read: fieldReader(name, column.getChild(name) as Vector) }))
-  const statsParsed = type.children.some(field => field.name === 'stats_parsed') ? column.getChild('stats_parsed') : null
+  const statsParsed = fields.some(field => field.name === 'stats_parsed') ? column.getChild('stats_parsed') : null
   return row => {
     if (!column.isValid(row)) return null
     const value: Record<string, unknown> = {}
@@ -124,9 +78,9 @@ function structReader(column: Vector): (row: number) => Record<string, unknown> 
   }
 }
 
-/** Partition values are user data, so they are not read with `Vector.get`, which would drop a leading U+FEFF. */
+/** Partition values and tags are not read with `Vector.get`, which is slow for maps, and would drop a leading U+FEFF of user data. */
 function fieldReader(name: string, values: Vector): (row: number) => unknown {
-  if (name !== 'partitionValues' || !DataType.isMap(values.type)) return row => values.get(row) as unknown
+  if ((name !== 'partitionValues' && name !== 'tags') || !DataType.isMap(values.type)) return row => values.get(row) as unknown
   const cellAt = cellReader(values)
   return row => (values.isValid(row) ? new Map(cellAt(row) as [string, unknown][]) : null)
 }
@@ -146,9 +100,9 @@ function plain(value: unknown): unknown {
 }
 
 /** The actions of a part, or of some rows of it. @throws DeltaError `corrupt` */
-export function checkpointCommit(ipc: Uint8Array, where: string): Commit {
+export function checkpointCommit(ipc: Uint8Array, where: string, hasDetails = true): Commit {
   const builder = new CommitBuilder(where)
-  for (const line of checkpointLines(ipc)) builder.accept(line)
+  for (const line of checkpointLines(ipc, hasDetails)) builder.accept(line)
   return builder.commit
 }
 
@@ -164,9 +118,9 @@ export const checkpointColumns: ReadonlySet<string> = new Set([
 ])
 
 /**
- * The rows of a classic checkpoint, as Arrow IPC streams of one schema with at most `chunkActions` rows each. Tombstones older than
- * `removedSinceMs` are left out. In a checkpoint no action changes data; protocol versions are INT32; statistics stay the JSON strings that
- * they are; transactions have `lastUpdated` only if another writer set it.
+ * The rows of a classic checkpoint, as Arrow IPC streams of one schema with at most `chunkActions` rows and about `portionBytes` each.
+ * Tombstones older than `removedSinceMs` are left out. In a checkpoint no action changes data; protocol versions are INT32; statistics stay
+ * the JSON strings that they are; transactions have `lastUpdated` only if another writer set it.
  * @throws DeltaError `corrupt` when the log has no protocol or no metadata.
  */
 export function* checkpointChunks(state: LogState, removedSinceMs: number, chunkActions: number): Generator<Uint8Array> {
@@ -175,7 +129,7 @@ export function* checkpointChunks(state: LogState, removedSinceMs: number, chunk
   let rows = new CheckpointRows()
   for (const [kind, value] of actionsOf(state, state.protocol, state.metadata, removedSinceMs)) {
     rows.append(kind, value)
-    if (rows.count < chunkActions) continue
+    if (rows.count < chunkActions && rows.detailBytes < portionBytes) continue
     yield rows.finish()
     rows = new CheckpointRows()
   }
@@ -189,7 +143,7 @@ function* actionsOf(state: LogState, protocol: Protocol, metadata: Metadata, rem
   for (const remove of state.removes.values()) {
     if ((remove.deletionTimestamp ?? 0) >= removedSinceMs) yield ['remove', { ...remove, dataChange: false }]
   }
-  for (const add of state.adds.values()) yield ['add', { ...add, dataChange: false }]
+  for (const add of state.adds()) yield ['add', { ...add, dataChange: false }]
 }
 
 type ActionKind = 'protocol' | 'metaData' | 'txn' | 'remove' | 'add'
@@ -207,6 +161,7 @@ function deletionVectorColumn(): StructColumn {
 /** One column per kind of action. Each row holds one action, and the other columns are null. */
 class CheckpointRows {
   count = 0
+  detailBytes = 0
   readonly #columns: Readonly<Record<ActionKind, StructColumn>> = {
     protocol: new StructColumn({
       minReaderVersion: new Int32Column(),
@@ -251,6 +206,7 @@ class CheckpointRows {
     if (column.length < this.count) column.nulls(this.count - column.length)
     column.append(value)
     this.count++
+    if (kind === 'add') this.detailBytes += detailBytesOf(value as AddFile)
   }
 
   /** Returns the rows as an Arrow IPC stream. */

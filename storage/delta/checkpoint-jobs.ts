@@ -3,9 +3,15 @@
  */
 import { excerpt, footerOf, join } from '../parquet/format/footer.ts'
 import { readTable, writeTable } from '../parquet/parquet-library.ts'
+import type { RowSpan } from '../parquet/parquet-library.ts'
+import { release } from '../parquet/release.ts'
 import { assertNever } from '../types.ts'
 import { CommitBuilder, linesOf, parseCommit } from './actions.ts'
-import { LogState, checkpointChunks, checkpointColumns, checkpointCommit, checkpointLines, usedColumns } from './checkpoint-file.ts'
+import type { Commit } from './actions.ts'
+import { checkpointChunks, checkpointColumns, checkpointCommit, checkpointLines, usedColumns } from './checkpoint-file.ts'
+import { LogState } from './log-state.ts'
+import { heldBytesOf, packed, portionBytes, unpacked } from './log-text.ts'
+import type { LogText } from './log-text.ts'
 
 export interface CheckpointPart {
   readonly format: 'parquet' | 'json'
@@ -24,22 +30,30 @@ export interface PartOutline {
 /** Everything that a log says up to a version: the parts of a checkpoint (sidecars included) and the commits after it, in order. */
 export interface LogBytes {
   readonly parts: readonly CheckpointPart[]
-  readonly commits: readonly Uint8Array[]
+  readonly commits: readonly LogText[]
+}
+
+/** An earlier vacuum has deleted the files that the checkpoint and so many `commits` name as removed before `beforeMs`. */
+export interface Vacuumed {
+  readonly commits: number
+  readonly beforeMs: number
 }
 
 export type CheckpointJob =
   | { readonly kind: 'outline'; readonly part: CheckpointPart }
-  /** One Parquet part as JSON lines in pieces of a thousand, without tombstones. */
+  | { readonly kind: 'pack'; readonly commits: readonly Uint8Array[] }
+  /** One Parquet part as JSON lines in small pieces, without tombstones. */
   | { readonly kind: 'read'; readonly parquet: Uint8Array }
   | { readonly kind: 'build'; readonly log: LogBytes; readonly removedSinceMs: number }
-  /** Finds the decoded paths of at most `limit` tombstones that are older than `removedBeforeMs`. */
-  | { readonly kind: 'expired'; readonly log: LogBytes; readonly removedBeforeMs: number; readonly limit: number }
+  /** Finds the decoded paths of the tombstones that are older than `removedBeforeMs`. */
+  | { readonly kind: 'expired'; readonly log: LogBytes; readonly removedBeforeMs: number; readonly vacuumed?: Vacuumed }
   /** Finds those of the decoded `paths` that are neither live nor removed since `removedSinceMs`. */
   | { readonly kind: 'unreferenced'; readonly log: LogBytes; readonly paths: readonly string[]; readonly removedSinceMs: number }
 
 export type CheckpointAnswer =
   | ({ readonly kind: 'outline' } & PartOutline)
-  | { readonly kind: 'read'; readonly pieces: readonly Uint8Array[]; readonly removes: number }
+  | { readonly kind: 'pack'; readonly pieces: readonly LogText[] }
+  | { readonly kind: 'read'; readonly pieces: readonly LogText[]; readonly removes: number }
   | {
       readonly kind: 'built'
       readonly parquet: Uint8Array
@@ -48,11 +62,14 @@ export type CheckpointAnswer =
       readonly addBytes: number
       readonly removes: number
     }
-  /** `oldestKeptMs`: time of the oldest tombstone that has not expired or exceeds the limit; null if there is none. */
+  /** `oldestKeptMs`: time of the oldest tombstone that has not expired; null if there is none. */
   | { readonly kind: 'expired'; readonly paths: readonly string[]; readonly oldestKeptMs: number | null }
   | { readonly kind: 'unreferenced'; readonly paths: readonly string[] }
 
 const pieceLines = 1000
+const pieceBytes = 256 * 1024
+/** Most portions of one row group. Each needs the library to find its first row again. */
+const groupPortionsMax = 64
 /** Actions per row group. Bounds the memory of the Parquet library, which reads and writes one row group at a time. */
 const rowGroupActions = 32_768
 
@@ -61,12 +78,14 @@ export function runCheckpointJob(job: CheckpointJob): CheckpointAnswer {
   switch (job.kind) {
     case 'outline':
       return { kind: 'outline', ...outlineOf(job.part) }
+    case 'pack':
+      return { kind: 'pack', pieces: job.commits.map(packed) }
     case 'read':
       return read(job.parquet)
     case 'build':
       return build(stateOf(job.log), job.removedSinceMs)
     case 'expired':
-      return { kind: 'expired', ...stateOf(job.log).expired(job.removedBeforeMs, job.limit) }
+      return { kind: 'expired', ...stateOf(job.log, job.vacuumed).expired(job.removedBeforeMs) }
     case 'unreferenced':
       return { kind: 'unreferenced', paths: stateOf(job.log).unreferenced(job.paths, job.removedSinceMs) }
     default:
@@ -76,18 +95,24 @@ export function runCheckpointJob(job: CheckpointJob): CheckpointAnswer {
 
 /** The buffers of an answer that can be transferred to the receiving thread instead of copied. */
 export function transfersOf(answer: CheckpointAnswer): ArrayBuffer[] {
-  const arrays = answer.kind === 'read' ? answer.pieces : answer.kind === 'built' ? [answer.parquet] : []
+  const arrays = 'pieces' in answer ? answer.pieces.map(heldBytesOf) : answer.kind === 'built' ? [answer.parquet] : []
   return arrays.flatMap(({ buffer }) => (buffer instanceof ArrayBuffer ? [buffer] : []))
 }
 
 function build(state: LogState, removedSinceMs: number): CheckpointAnswer {
   const files: Uint8Array[] = []
-  for (const ipc of checkpointChunks(state, removedSinceMs, rowGroupActions)) files.push(writeTable(ipc, 'none', rowGroupActions))
-  const parquet = join(files, null, 1)
+  for (const ipc of checkpointChunks(state, removedSinceMs, rowGroupActions)) {
+    const plain = writeTable(ipc, 'none', rowGroupActions)
+    files.push(join([plain], null, 1))
+    release(ipc)
+    release(plain)
+  }
+  const parquet = files.length === 1 ? files[0]! : join(files, null)
+  if (files.length > 1) files.forEach(release)
   const actions = footerOf(parquet).rows
   let addBytes = 0
-  for (const add of state.adds.values()) addBytes += add.size
-  const adds = state.adds.size
+  for (const { size } of state.files.values()) addBytes += size
+  const adds = state.files.size
   return { kind: 'built', parquet, actions, adds, addBytes, removes: actions - adds - state.txns.size - 2 }
 }
 
@@ -107,28 +132,36 @@ function outlineOf({ format, bytes }: CheckpointPart): PartOutline {
     for (const [kind, value] of Object.entries(line)) if (value !== null && isUnknown(kind)) unknownActions.add(kind)
   }
   if (format === 'parquet') {
-    for (const ipc of rowGroups(bytes, new Set(footerOf(bytes).columns.filter(isUnknown))))
-      for (const kind of usedColumns(ipc)) unknownActions.add(kind)
+    for (const decode of portionsOf(bytes, new Set(footerOf(bytes).columns.filter(isUnknown))))
+      for (const kind of usedColumns(decode())) unknownActions.add(kind)
   }
   return { sidecars: builder.commit.sidecars, version, unknownActions: [...unknownActions] }
 }
 
 function* parquetLines(parquet: Uint8Array, columns: ReadonlySet<string>): Generator<Record<string, unknown>> {
-  for (const ipc of rowGroups(parquet, columns)) yield* checkpointLines(ipc)
+  for (const decode of portionsOf(parquet, columns)) {
+    const ipc = decode()
+    yield* checkpointLines(ipc)
+    release(ipc)
+  }
 }
 
 function read(parquet: Uint8Array): CheckpointAnswer {
-  const pieces: Uint8Array[] = []
+  const pieces: LogText[] = []
+  let [bytes, sealedBytes] = [0, 0]
   let lines: string[] = []
   let others = 0
   const seal = () => {
-    if (lines.length > 0) pieces.push(new TextEncoder().encode(lines.join('\n')))
+    const text = new TextEncoder().encode(lines.join('\n'))
+    if (lines.length > 0) pieces.push(bytes < portionBytes ? text : packed(text))
+    sealedBytes = bytes
     lines = []
   }
   for (const line of parquetLines(parquet, withoutTombstones)) {
     others++
     lines.push(JSON.stringify(line))
-    if (lines.length === pieceLines) seal()
+    bytes += lines.at(-1)!.length
+    if (lines.length === pieceLines || bytes - sealedBytes >= pieceBytes) seal()
   }
   seal()
   // Each row has one action.
@@ -137,22 +170,44 @@ function read(parquet: Uint8Array): CheckpointAnswer {
 
 const withoutTombstones: ReadonlySet<string> = new Set([...checkpointColumns].filter(column => column !== 'remove'))
 
-/** The row groups of a part as Arrow IPC streams with some of its columns. */
-function* rowGroups(parquet: Uint8Array, columns: ReadonlySet<string>): Generator<Uint8Array> {
+/**
+ * Yields functions that each decode some rows and columns of a part to an Arrow IPC stream. The large row groups of other writers and of
+ * earlier releases are divided.
+ */
+function* portionsOf(parquet: Uint8Array, columns: ReadonlySet<string>): Generator<() => Uint8Array> {
   const footer = footerOf(parquet)
   if (footer.rowGroups.reduce((sum, { rows }) => sum + rows, 0) !== footer.rows) throw new Error('the row groups do not add up to the file')
   if (!footer.columns.some(column => columns.has(column))) return
   for (const group of footer.rowGroups) {
-    yield readTable(excerpt(footer, [group], columns, chunk => parquet.subarray(chunk.start, chunk.end)))
+    const decode = (span?: RowSpan): Uint8Array => {
+      const file = excerpt(footer, [group], columns, chunk => parquet.subarray(chunk.start, chunk.end), span && 'keep')
+      const ipc = readTable(file, span)
+      release(file)
+      return ipc
+    }
+    const count = Math.ceil(group.rows / Math.min(Math.ceil(group.decodedBytes / (2 * portionBytes)), groupPortionsMax))
+    if (!columns.has('add') || !(count > 0 && count < group.rows)) yield decode
+    else for (let start = 0; start < group.rows; start += count) yield () => decode({ start, count: Math.min(count, group.rows - start) })
   }
 }
 
-function stateOf(log: LogBytes): LogState {
+function stateOf({ parts, commits }: LogBytes, vacuumed?: Vacuumed): LogState {
   const state = new LogState()
-  for (const part of log.parts) {
-    if (part.format === 'json') state.apply(parseCommit(part.bytes, 'checkpoint'))
-    else for (const ipc of rowGroups(part.bytes, checkpointColumns)) state.apply(checkpointCommit(ipc, 'checkpoint'))
+  const applyText = (text: LogText, where: string): void => state.apply(() => parseCommit(unpacked(text), where))
+  for (const { format, bytes } of parts) {
+    if (format === 'json') applyText(bytes, 'checkpoint')
+    else for (const decode of portionsOf(bytes, checkpointColumns)) state.apply(hasDetails => actionsIn(decode(), hasDetails))
   }
-  for (const commit of log.commits) state.apply(parseCommit(commit, 'commit'))
+  const known = vacuumed?.commits ?? 0
+  for (const commit of commits.slice(0, known)) applyText(commit, 'commit')
+  if (vacuumed !== undefined) state.forgetRemoves(vacuumed.beforeMs)
+  for (const commit of commits.slice(known)) applyText(commit, 'commit')
   return state
+}
+
+/** Frees `ipc`. */
+function actionsIn(ipc: Uint8Array, hasDetails: boolean): Commit {
+  const commit = checkpointCommit(ipc, 'checkpoint', hasDetails)
+  release(ipc)
+  return commit
 }

@@ -11,7 +11,7 @@ import type { ColumnPath } from '../values/value-fields.ts'
 
 type Tree = Record<string, unknown>
 
-/** Approximate limit on the characters of statistics for one file's typed columns, because checkpoints are built in memory. */
+/** Approximate limit on the characters of statistics for one file's typed columns, because snapshots hold them in memory. */
 const CHARACTERS_MAX = 2560
 const DAY_MS = 86_400_000
 /** The years 0001 to 9999. */

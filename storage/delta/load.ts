@@ -8,20 +8,23 @@ import type { Clock } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey } from '../paths.ts'
 import { allEnded } from '../tasks/all-ended.ts'
-import { STEP_ITEMS, runInSlices } from '../tasks/time-slices.ts'
+import { runInSlices } from '../tasks/time-slices.ts'
 import type { PartitionRange } from '../types.ts'
 import type { Commit, CommitInfo } from './actions.ts'
 import { logFileBytesLimit, parseCommit, parseCommitInSlices } from './actions.ts'
-import { readCheckpointPart } from './checkpoint-engine.ts'
+import { packCommits, readCheckpointPart } from './checkpoint-engine.ts'
 import type { CheckpointEngine } from './checkpoint-engine.ts'
 import type { LogBytes } from './checkpoint-jobs.ts'
 import { heldBytesMax, readCheckpoint } from './checkpoint-parts.ts'
 import { DeltaError } from './errors.ts'
 import { readHint } from './checkpoint-hint.ts'
-import { checkpointKey, findTail, listLog } from './log-files.ts'
+import { checkpointKey, findTail, isLargeLog, listLog } from './log-files.ts'
 import type { CheckpointFiles, LogListing } from './log-files.ts'
+import { portionBytes } from './log-text.ts'
+import type { LogText } from './log-text.ts'
 import { shareOf } from './shard-commits.ts'
-import { Snapshot } from './snapshot.ts'
+import { Snapshot, stepBytes } from './snapshot.ts'
+import type { ColumnStatsOf } from './snapshot.ts'
 
 export interface LoadedTable {
   readonly snapshot: Snapshot
@@ -45,6 +48,18 @@ export interface VersionedCommit {
   readonly commit: Commit
 }
 
+export interface LoadOptions {
+  /** The newest version that is not after this one is loaded. */
+  readonly toVersion?: number
+  readonly shard?: PartitionRange | undefined
+  readonly columnStatsOf?: ColumnStatsOf
+  /** Awaited before a large log is read (`isLargeLog`), with its newest version. */
+  readonly beforeLargeLog?: (version: number) => Promise<void> | undefined
+}
+
+/** For callers that need no statistics of typed columns, which take most of the memory of a snapshot. */
+export const withoutColumnStats: LoadOptions = { columnStatsOf: () => undefined }
+
 export const parallelGets = 32
 /** Larger commits are read one at a time. */
 const parallelBytesLimit = 2 * 1024 * 1024
@@ -56,7 +71,7 @@ const olderBasesMax = 3
 const shortLogFiles = 1000
 
 /**
- * Loads the newest version that is not after `toVersion`.
+ * Loads a version of a table, by default the newest.
  * @throws DeltaError `missing` when there is no table, `truncated`, `corrupt` or `unsupported` when its log cannot be read.
  * @throws StoreError
  */
@@ -65,8 +80,7 @@ export async function loadTable(
   clock: Pick<Clock, 'sleep'>,
   location: string,
   engine: CheckpointEngine,
-  toVersion = Infinity,
-  shard?: PartitionRange,
+  { toVersion = Infinity, shard, columnStatsOf, beforeLargeLog }: LoadOptions = {},
 ): Promise<LoadedTable> {
   let failure: unknown
   const tried = new Set<string>()
@@ -120,7 +134,10 @@ export async function loadTable(
   }
 
   async function loadFrom(checkpoint: CheckpointFiles | null, listing: LogListing): Promise<LoadedTable> {
-    const snapshot = new Snapshot()
+    const base = checkpoint?.version ?? -1
+    const commitBytes = listing.commitBytes.reduce((sum, bytes, at) => sum + (listing.commits[at]! > base ? bytes : 0), 0)
+    if (isLargeLog(checkpoint?.bytes ?? 0, commitBytes)) await beforeLargeLog?.(Math.max(base, listing.commits.at(-1) ?? base))
+    const snapshot = new Snapshot(columnStatsOf)
     let tombstones = 0
     if (checkpoint !== null) {
       for (const part of (await readCheckpoint(store, location, checkpoint, engine)).parts) {
@@ -143,7 +160,7 @@ export async function loadTable(
     const newest = new Map<number | 'joint', VersionedCommit>()
     const others: LoadedTable['others'][number][] = []
     const versions = listing.commits.filter(version => version > snapshot.version)
-    let filesInTurn = 0
+    let bytesInTurn = 0
     for await (const { index, key, bytes } of readInOrder(
       store,
       versions.map(version => deltaCommitKey(location, version)),
@@ -156,8 +173,8 @@ export async function loadTable(
       await runInSlices(clock, snapshot.applyInSteps(version, commit))
       // Commits that were fetched together would otherwise be applied in one turn of the event loop, however many files they have in
       // all.
-      if ((filesInTurn += commit.adds.length + commit.removes.length) >= STEP_ITEMS) {
-        filesInTurn = 0
+      if ((bytesInTurn += bytes.length) >= stepBytes) {
+        bytesInTurn = 0
         await clock.sleep(0)
       }
       const id = commit.commitInfo?.bayouCommitId
@@ -238,7 +255,7 @@ export async function readLogBytes(
       if (unknown !== undefined)
         throw new DeltaError('unsupported', `${checkpoint!.keys[0]} has actions of the kind "${unknown}", which are not supported`)
       const from = checkpoint?.version ?? -1
-      return { base: from, parts: whole?.parts ?? [], commits: await readCommitBytes(store, location, from, version) }
+      return { base: from, parts: whole?.parts ?? [], commits: await readCommitBytes(store, location, from, version, engine) }
     } catch (error) {
       if (!(error instanceof DeltaError)) throw error
       if (failure?.kind !== 'unsupported') failure = error
@@ -262,15 +279,25 @@ async function* basesFrom(store: ObjectStore, location: string, version: number)
 }
 
 /** The commits after version `after`, up to `version`. */
-async function readCommitBytes(store: ObjectStore, location: string, after: number, version: number): Promise<Uint8Array[]> {
-  const commits: Uint8Array[] = []
+async function readCommitBytes(
+  store: ObjectStore,
+  location: string,
+  after: number,
+  version: number,
+  engine: CheckpointEngine,
+): Promise<LogText[]> {
+  const commits: LogText[] = []
+  const plain: Uint8Array[] = []
   const keys = Array.from({ length: version - after }, (_, index) => deltaCommitKey(location, after + 1 + index))
-  let room = heldBytesMax
+  let [room, plainBytes] = [heldBytesMax, 0]
   for await (const { key, bytes } of readInOrder(store, keys)) {
     if (bytes === null) throw new DeltaError('corrupt', `${key} is missing from the log`)
     room -= bytes.length
     if (room <= 0) throw new DeltaError('corrupt', `${key}: the commits since the last checkpoint have ${heldBytesMax} bytes or more`)
-    commits.push(bytes)
+    plain.push(bytes)
+    if ((plainBytes += bytes.length) < portionBytes) continue
+    plainBytes = 0
+    for (const text of await packCommits(engine, plain.splice(0), key)) commits.push(text)
   }
-  return commits
+  return commits.concat(plain)
 }

@@ -31,12 +31,16 @@ export interface CheckpointFiles {
   readonly version: number
   readonly format: 'parquet' | 'json'
   readonly keys: readonly string[]
+  /** Without sidecars. */
+  readonly bytes: number
   readonly modifiedMs: number
 }
 
 export interface LogListing {
   /** In order. */
   readonly commits: readonly number[]
+  /** The size of each of them. */
+  readonly commitBytes: readonly number[]
   /** Complete ones, oldest first. */
   readonly checkpoints: readonly CheckpointFiles[]
   /** Whether any file of a checkpoint was listed, even of an incomplete one. */
@@ -45,6 +49,16 @@ export interface LogListing {
   readonly truncated: boolean
   /** Number of numbered files of any kind in the pages that were listed. */
   readonly seen: number
+}
+
+/** Reading so many bytes of JSON takes about a tenth of a second. They describe some thousand files. */
+const largeLogBytes = 2 * 1024 * 1024
+/** About how many bytes of JSON a byte of a checkpoint stands for. */
+const checkpointExpansion = 8
+
+/** Whether reading a checkpoint and the commits after it takes so long that other tables must not wait for it. */
+export function isLargeLog(checkpointBytes: number, commitBytes: number): boolean {
+  return checkpointExpansion * checkpointBytes + commitBytes > largeLogBytes
 }
 
 export function lastCheckpointKey(location: string): string {
@@ -113,20 +127,29 @@ export async function listLog(
   { toVersion = Infinity, filesMax = Infinity }: ListLogOptions = {},
 ): Promise<LogListing> {
   const commits: number[] = []
+  const commitBytes: number[] = []
   const files: LogFile[] = []
   let seen = 0
+  const listing = (truncated: boolean): LogListing => ({
+    commits,
+    commitBytes,
+    checkpoints: completeCheckpoints(files),
+    hasCheckpointFiles: files.length > 0,
+    truncated,
+    seen,
+  })
   for await (const page of listLogFiles(store, location, fromVersion)) {
     seen += page.length
     for (const file of page) {
-      if (file.version > toVersion)
-        return { commits, checkpoints: completeCheckpoints(files), hasCheckpointFiles: files.length > 0, truncated: false, seen }
-      if (file.kind === 'commit') commits.push(file.version)
-      else if (file.kind === 'checkpoint') files.push(file)
+      if (file.version > toVersion) return listing(false)
+      if (file.kind === 'commit') {
+        commits.push(file.version)
+        commitBytes.push(file.bytes)
+      } else if (file.kind === 'checkpoint') files.push(file)
     }
-    if (seen >= filesMax)
-      return { commits, checkpoints: completeCheckpoints(files), hasCheckpointFiles: files.length > 0, truncated: true, seen }
+    if (seen >= filesMax) return listing(true)
   }
-  return { commits, checkpoints: completeCheckpoints(files), hasCheckpointFiles: files.length > 0, truncated: false, seen }
+  return listing(false)
 }
 
 /** Groups the parts of checkpoints; those that lack a part are left out. Oldest first. */
@@ -147,6 +170,7 @@ export function completeCheckpoints(files: readonly LogFile[]): CheckpointFiles[
       version: first.version,
       format: first.format,
       keys: members.toSorted((a, b) => a.part - b.part).map(member => member.key),
+      bytes: members.reduce((sum, member) => sum + member.bytes, 0),
       modifiedMs: Math.max(...members.map(member => member.modifiedMs)),
     })
   }

@@ -12,7 +12,7 @@ import type { TableLayout } from '../table-layout.ts'
 import { eachInSteps, runToEnd, mapInSteps } from '../tasks/time-slices.ts'
 import type { Steps } from '../tasks/time-slices.ts'
 import type { AddFile, Commit, FileName, Metadata, Protocol, RemoveFile } from './actions.ts'
-import { decodePath, fileKey, isAbsolutePath } from './actions.ts'
+import { decodePath, detailBytesOf, fileKey, isAbsolutePath } from './actions.ts'
 import { decodeSlices, slicesKey } from '../parquet/file-slices.ts'
 import type { FileSlice } from '../parquet/file-slices.ts'
 import { isOwnDataFile } from '../paths.ts'
@@ -23,6 +23,7 @@ import { OffsetIndex } from './offset-index.ts'
 import { SharedFiles } from './shared-files.ts'
 import type { PartitionSpan } from './shared-files.ts'
 import { packStats } from './column-stats.ts'
+import type { PackedStats } from './column-stats.ts'
 import { parseStats } from './stats.ts'
 import type { OffsetRange, ReadStats } from './stats.ts'
 import { currentTag } from './table-file.ts'
@@ -30,6 +31,14 @@ import type { TableFile } from './table-file.ts'
 import { asUntyped, hasValuesAsBytes, marksOfAdd, stalenessOf } from './typing.ts'
 
 export type { TableFile }
+
+/** Returns the `columnStats` of one of Bayou's files. `key` is its decoded path. */
+export type ColumnStatsOf = (stats: string | undefined, key: string) => PackedStats | undefined
+
+/** So many bytes of a log are applied in one turn of the event loop. */
+export const stepBytes = 128 * 1024
+/** About the size of an add action without statistics and tags. */
+const addBytes = 150
 
 /** When the newest record of a file was made, Unix milliseconds. Records without timestamps are as old as their file. */
 export function newestRecordMs(file: TableFile): number {
@@ -162,6 +171,11 @@ export class Snapshot implements SnapshotView {
   #bytes = 0
   rowsChangedAt = -1
   rowsEpoch = 0
+  readonly #columnStatsOf: ColumnStatsOf
+
+  constructor(columnStatsOf: ColumnStatsOf = packStats) {
+    this.#columnStatsOf = columnStatsOf
+  }
 
   get version(): number {
     return this.#version
@@ -234,7 +248,13 @@ export class Snapshot implements SnapshotView {
     if (commit.protocol !== undefined) this.#protocol = commit.protocol
     if (commit.metadata !== undefined) this.#metadata = commit.metadata
     yield* eachInSteps(commit.removes ?? [], remove => this.#remove(remove))
-    yield* eachInSteps(commit.adds ?? [], add => this.#add(add, addedAt, origin))
+    let bytes = 0
+    for (const add of commit.adds ?? []) {
+      this.#add(add, addedAt, origin)
+      if ((bytes += addBytes + detailBytesOf(add)) < stepBytes) continue
+      bytes = 0
+      yield
+    }
     yield* eachInSteps(commit.txns ?? [], txn => this.#txns.set(txn.appId, txn.version))
   }
 
@@ -436,7 +456,7 @@ export class Snapshot implements SnapshotView {
     // Ignore the offsets that appended rows claim: Bayou did not assign them.
     const isNew = this.foreign.added(decodePath(add.path), origin, stated.range.kind === 'known')
     const stats: ReadStats = isNew ? { ...stated, range: { kind: 'none' }, nullOffsets: stated.records } : stated
-    const file = tableFile(add, stats, addedAt)
+    const file = tableFile(add, stats, addedAt, this.#columnStatsOf)
     const old = this.#files.get(file.key)
     if (old !== undefined) this.#drop(old)
     if (!layoutOfFile(file).sharesFiles || file.partition !== null || file.range.kind === 'none') {
@@ -538,7 +558,7 @@ function ownFirst(files: TableFile[]): TableFile[] {
   return files.length < 2 ? files : files.sort((a, b) => Number(isOwnDataFile(b.key)) - Number(isOwnDataFile(a.key)))
 }
 
-function tableFile(add: AddFile, stats: ReadStats, addedAt: number): TableFile {
+function tableFile(add: AddFile, stats: ReadStats, addedAt: number, columnStatsOf: ColumnStatsOf): TableFile {
   const { partitionValues } = add
   const { partitions } = stats
   const isOfOne = partitions !== undefined && partitions.min === partitions.max && partitions.min >= 0
@@ -561,7 +581,7 @@ function tableFile(add: AddFile, stats: ReadStats, addedAt: number): TableFile {
     minTimestampMs: stats.minTimestampMs,
     maxTimestampMs: stats.maxTimestampMs,
     nullTimestamps: stats.nullTimestamps,
-    columnStats: isOwnDataFile(key) ? packStats(add.stats) : undefined,
+    columnStats: isOwnDataFile(key) ? columnStatsOf(add.stats, key) : undefined,
     range,
     first: range.kind === 'known' ? range.first : -1,
     last: range.kind === 'known' ? range.last : -1,

@@ -94,7 +94,10 @@ export class TableLoader {
   async #loadOrRemake(known: Snapshot | null, config: TableConfig | null): Promise<LoadedTable> {
     const { checkpoints } = this.#options
     const load = (): Promise<LoadedTable> =>
-      loadTable(this.#store, this.#env.clock, this.#location, checkpoints, Infinity, this.#owner.partitions)
+      loadTable(this.#store, this.#env.clock, this.#location, checkpoints, {
+        shard: this.#owner.partitions,
+        beforeLargeLog: version => this.#owner.beforeLargeLog?.(version),
+      })
     try {
       return await load()
     } catch (error) {

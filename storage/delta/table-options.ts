@@ -30,6 +30,8 @@ export interface TableOwner {
 
   /** Runs each operation on the log, so that the owner can wait for it, or refuse it with a StoreError. Even a read may write a commit again. */
   operate?<T>(operation: () => Promise<T>): Promise<T>
+  /** Awaited before a load that will take long (`isLargeLog`), with the newest version of the log. */
+  beforeLargeLog?(version: number): Promise<void>
 
   /** Another writer may have deleted or changed rows, so that cached rows are no longer valid. */
   rowsChanged?(): void

@@ -229,9 +229,11 @@ export class DeltaTable {
 
   /** Reads the table if there is one. If its log is gone or has no beginning, returns `missing` and leaves the repair to `create`. */
   open(topicId: TopicId): Promise<CreateTableOutcome | { readonly kind: 'missing' }> {
+    const { isLoaded: wasLoaded } = this
     return this.#exclusive(async () => {
       try {
-        await this.#load()
+        // Callers that have waited for the first load share it.
+        if (wasLoaded || !this.isLoaded) await this.#load()
       } catch (error) {
         if (isLogLost(error)) return { kind: 'missing' }
         throw error
@@ -245,10 +247,11 @@ export class DeltaTable {
    * @throws StoreError if the outcome is not known; then call again.
    */
   create(config: TableConfig, commitId: string): Promise<CreateTableOutcome> {
+    const { isLoaded: wasLoaded } = this
     return this.#exclusive(async () => {
       this.#config = config
       // Try to load the table first: in a log that was cleaned up, version 0 is free again.
-      if (await this.#tryLoad()) return this.#compareIdentity(config.topicId)
+      if ((!wasLoaded && this.isLoaded) || (await this.#tryLoad())) return this.#compareIdentity(config.topicId)
       // The log may have been removed while no process ran.
       const { adds, txns, hadLog } = await this.#loader.remainingFiles()
       const commit = { ...(hadLog ? recreation : creation)(config, commitId, this.#env.clock.now(), adds), txns }

@@ -97,6 +97,8 @@ export class TableUpkeep {
   readonly #options: UpkeepOptions
   /** Files that were removed from the table before this time are gone from the store, so checkpoints may leave out their tombstones. */
   #vacuumedBeforeMs = 0
+  /** The version that the last complete vacuum has read. */
+  #vacuumedVersion = -Infinity
   /** What the last vacuum has left for the next one. */
   #expired: ExpiredFiles | null = null
   /** Time of the oldest tombstone that the last vacuum left. Until it expires, there is nothing to vacuum. */
@@ -250,7 +252,9 @@ export class TableUpkeep {
     const { version } = this.#table.snapshot
     const foundMs = this.#env.clock.now()
     const log = await this.#readLog(version)
-    const answer = await this.#engine.run({ kind: 'expired', log, removedBeforeMs: beforeMs, limit: Infinity })
+    // Tombstones stay in the log until the next checkpoint, and their files are not deleted a second time.
+    const vacuumed = { commits: this.#vacuumedVersion - log.base, beforeMs: this.#vacuumedBeforeMs }
+    const answer = await this.#engine.run({ kind: 'expired', log, removedBeforeMs: beforeMs, ...(vacuumed.commits >= 0 && { vacuumed }) })
     if (answer.kind !== 'expired') throw unexpected(answer.kind)
     return { version, foundMs, beforeMs, paths: [...answer.paths], oldestKeptMs: answer.oldestKeptMs }
   }
@@ -259,6 +263,7 @@ export class TableUpkeep {
     this.#oldestTombstoneMs = Math.min(oldestKeptMs ?? foundMs, foundMs)
     if (oldestKeptMs === null) this.#withoutTombstones = version
     this.#vacuumedBeforeMs = beforeMs
+    this.#vacuumedVersion = version
   }
 
   /**

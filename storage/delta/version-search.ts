@@ -10,7 +10,7 @@ import type { Commit } from './actions.ts'
 import type { CheckpointEngine } from './checkpoint-engine.ts'
 import { DeltaError } from './errors.ts'
 import { completeEnd } from './gaps.ts'
-import { loadTable, readCommit } from './load.ts'
+import { loadTable, readCommit, withoutColumnStats } from './load.ts'
 import { listLogFiles } from './log-files.ts'
 import { flushAppId } from './app-ids.ts'
 
@@ -90,7 +90,9 @@ export async function versionsOfTopic(table: TopicTable, newest: TableVersion): 
         partitions.map(partition => listed?.[partition] ?? completeEnd(txns, flushAppId(topicId, partition)))
       const moved = endsIn(new Map(flush?.txns.map(txn => [txn.appId, txn.version])))
       if (moved.every(end => end !== undefined)) return moved
-      return endsIn((await loadTable(store, clock, location, checkpoints, version)).snapshot.txns).map(end => end ?? 0)
+      return endsIn(
+        (await loadTable(store, clock, location, checkpoints, { ...withoutColumnStats, toVersion: version })).snapshot.txns,
+      ).map(end => end ?? 0)
     },
   }
 }

@@ -6,6 +6,8 @@
 import { crc32 } from 'node:zlib'
 import type { AddFile, Commit } from '../delta/actions.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
+import { packStats } from '../delta/column-stats.ts'
+import type { PackedStats } from '../delta/column-stats.ts'
 import { DeltaError } from '../delta/errors.ts'
 import { isOwnCommit } from '../delta/foreign-files.ts'
 import { loadTable, readCommits } from '../delta/load.ts'
@@ -14,7 +16,7 @@ import { stateOf } from '../delta/table-state.ts'
 import type { TableState } from '../delta/table-state.ts'
 import type { Env } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
-import { runInSlices } from '../tasks/time-slices.ts'
+import { eachInSteps, runInSlices } from '../tasks/time-slices.ts'
 import type { TimeSlice } from '../tasks/time-slices.ts'
 import { NotIcebergError } from './errors.ts'
 import { FileGrouper, checksumOf } from './file-groups.ts'
@@ -148,7 +150,7 @@ async function historyOf(
       steps.push({ ...moment, added })
       continue
     }
-    const whole = change === kept.at(-1) ? state : await stateAt(state.location, change.version, deps)
+    const whole = change === kept.at(-1) ? state : await stateAt(state, change.version, deps)
     const step = { ...moment, whole, groups: whole === state ? groups : await new FileGrouper().group(whole.files, timeSlice) }
     checksum = checksumOf(step.groups)
     appendedManifests = 0
@@ -187,8 +189,21 @@ async function filesOf(adds: readonly AddFile[], { env }: HistoryDependencies): 
   return { files: [...snapshot.allFiles()], partitionSpan: file => snapshot.partitionSpan(file) }
 }
 
-async function stateAt(location: string, version: number, { store, env, checkpoints }: HistoryDependencies): Promise<TableState> {
-  const { snapshot } = await loadTable(store, env.clock, location, checkpoints, version)
+/** Loads an earlier version of a table, which shares the statistics of its files with the later one. */
+async function stateAt(
+  { location, files }: TableState,
+  version: number,
+  { store, env, checkpoints }: HistoryDependencies,
+): Promise<TableState> {
+  const known = new Map<string, PackedStats | undefined>()
+  await runInSlices(
+    env.clock,
+    eachInSteps(files, ({ key, columnStats }) => known.set(key, columnStats)),
+  )
+  const { snapshot } = await loadTable(store, env.clock, location, checkpoints, {
+    toVersion: version,
+    columnStatsOf: (stats, key) => known.get(key) ?? packStats(stats),
+  })
   if (snapshot.version !== version) throw new DeltaError('truncated', `${location}: version ${version} is gone`)
   return stateOf({ location, snapshot })
 }

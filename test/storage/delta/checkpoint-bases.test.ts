@@ -16,6 +16,7 @@ import {
 } from 'apache-arrow'
 import { parseCommit } from '../../../storage/delta/actions.ts'
 import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { unpacked } from '../../../storage/delta/log-text.ts'
 import { checkpointKey } from '../../../storage/delta/log-files.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
 import { TableUpkeep } from '../../../storage/delta/upkeep.ts'
@@ -165,7 +166,10 @@ test('statistics as columns are passed on only as far as JSON states them exactl
   const ipc = tableToIPC(new Table({ add: vectorFromArray([{ path: 'x', size: 5n, stats_parsed: { maxValues } }], type) }), 'stream')
   const read = await engine.run({ kind: 'read', parquet: writeTable(ipc, 'none', 100) })
   assert.ok(read.kind === 'read')
-  assert.equal(parseCommit(read.pieces[0]!, 'test').adds[0]!.stats, '{"maxValues":{"at":"1970-01-02T00:00:00.005Z","on":"1970-01-02"}}')
+  assert.equal(
+    parseCommit(unpacked(read.pieces[0]!), 'test').adds[0]!.stats,
+    '{"maxValues":{"at":"1970-01-02T00:00:00.005Z","on":"1970-01-02"}}',
+  )
 })
 
 test('versions of transactions beyond 2^53 pass through checkpoints exactly', async () => {

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { after, describe, test } from 'node:test'
 import type { AddFile } from '../../../storage/delta/actions.ts'
 import { ThreadedCheckpointEngine } from '../../../storage/delta/checkpoint-engine.ts'
-import { LogState, checkpointChunks, checkpointCommit } from '../../../storage/delta/checkpoint-file.ts'
+import { checkpointChunks, checkpointCommit } from '../../../storage/delta/checkpoint-file.ts'
+import { LogState } from '../../../storage/delta/log-state.ts'
 import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
 import { checkpointKey, lastCheckpointKey } from '../../../storage/delta/log-files.ts'
 import { pinKey, pinLapsesMs } from '../../../storage/delta/pins.ts'
@@ -63,7 +64,7 @@ describe('checkpoint files', () => {
     const stray: AddFile = { path: 'x.parquet', partitionValues: { partition: null }, size: 1, modificationTime: 2, dataChange: false }
     const gone = { ...removeOf(addOf(1, 0, 4, 'gone')), deletionTimestamp: 100 }
     const forgotten = { ...removeOf(addOf(1, 5, 6, 'forgotten')), deletionTimestamp: 99 }
-    state.apply({
+    state.apply(() => ({
       protocol: {
         minReaderVersion: 3,
         minWriterVersion: 7,
@@ -77,7 +78,7 @@ describe('checkpoint files', () => {
         { appId: 'a', version: 7 },
         { appId: 'b', version: 8, lastUpdated: 9 },
       ],
-    })
+    }))
     const chunks = [...checkpointChunks(state, 100, 3)]
     assert.equal(chunks.length, 3)
     const commits = chunks.map(ipc => checkpointCommit(ipc, 'test'))

@@ -5,6 +5,7 @@ import { Field, Int32, Int64, Struct, Table, Utf8, tableToIPC, vectorFromArray }
 import { encodeCommit, parseCommit } from '../../../storage/delta/actions.ts'
 import type { Commit } from '../../../storage/delta/actions.ts'
 import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { unpacked } from '../../../storage/delta/log-text.ts'
 import { findTail } from '../../../storage/delta/log-files.ts'
 import { tableProtocol, topicMetadata } from '../../../storage/delta/schema.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
@@ -102,7 +103,7 @@ describe('checkpoints of other writers', () => {
     const ipc = tableToIPC(new Table({ add: vectorFromArray(rows, type) }), 'stream')
     const read = await engine.run({ kind: 'read', parquet: writeTable(ipc, 'snappy', 100) })
     assert.ok(read.kind === 'read' && read.pieces[0] !== undefined)
-    const [add] = parseCommit(read.pieces[0], 'test').adds
+    const [add] = parseCommit(unpacked(read.pieces[0]), 'test').adds
     assert.deepEqual(JSON.parse(add?.stats ?? ''), {
       numRecords: 3,
       minValues: { offset: 4 },

@@ -73,3 +73,12 @@ test('a vacuum that continues spares files that have come back, and obeys a long
   assert.deepEqual(await vacuum(), { deleted: 0, more: false })
   assert.deepEqual(deleted, [paths[0]])
 })
+
+test('a later vacuum deletes no file again, and finds a late tombstone with an old time', async () => {
+  const { week, paths, deleted, commit } = await withRemovedFiles(2)
+  const deletionTimestamp = week.env.clock.now()
+  await week.pass(2 * HOUR)
+  await commit({ removes: [{ path: 'data/late.parquet', dataChange: false, deletionTimestamp }] })
+  await week.pass(HOUR)
+  assert.deepEqual(deleted, [...paths, 'data/late.parquet'])
+})

@@ -4,7 +4,8 @@ import { test } from 'node:test'
 import { Binary, Bool, Decimal, Field, FixedSizeBinary, Float32, Float64, Int32, Int64, List, Map_, Struct } from 'apache-arrow'
 import { TimeUnit, Timestamp, Uint32, Uint64, Utf8, Vector, makeData, vectorFromArray } from 'apache-arrow'
 import { recordsOf } from '../../../protocol/records/record.ts'
-import { LogState, checkpointChunks, checkpointCommit } from '../../../storage/delta/checkpoint-file.ts'
+import { checkpointChunks, checkpointCommit } from '../../../storage/delta/checkpoint-file.ts'
+import { LogState } from '../../../storage/delta/log-state.ts'
 import { binary } from '../../../storage/parquet/format/footer-structs.ts'
 import { concatenate, footerBytes, footerOf } from '../../../storage/parquet/format/footer.ts'
 import { i32Field, i64Field, patched } from '../../../storage/parquet/format/thrift-compact.ts'
@@ -164,7 +165,7 @@ test('partition values are printed as values from a file, and win over a column 
 test('a partition value in a checkpoint keeps its leading U+FEFF', () => {
   const partitionValues = { a: '\uFEFFx', b: null }
   const state = new LogState()
-  state.apply({
+  state.apply(() => ({
     protocol: { minReaderVersion: 1, minWriterVersion: 2 },
     metadata: {
       id: 'a',
@@ -174,7 +175,7 @@ test('a partition value in a checkpoint keeps its leading U+FEFF', () => {
       configuration: {},
     },
     adds: [{ path: 'f', partitionValues, size: 1, modificationTime: 1, dataChange: true }],
-  })
+  }))
   const adds = [...checkpointChunks(state, 0, 100)].flatMap(ipc => checkpointCommit(ipc, 'checkpoint').adds)
   assert.deepEqual({ ...adds[0]!.partitionValues }, partitionValues)
 })
