@@ -221,7 +221,7 @@ export class LedBundles {
     this.#isTakingOver = false
   }
 
-  /** Recovers all bundles that are arriving, and serves them. `resumed` resolves when their tables are written again. */
+  /** Recovers all bundles that are arriving, and serves them. `resumed` resolves as `resumeTables` does. */
   async #takeOver(beforeServing: (hasSkipped: boolean) => Promise<void>): Promise<{ readonly resumed: Promise<void> }> {
     const { env, journal, incarnation, openShards, checkpoints, services, settlement, observer, isReadOnly, signal } = this.#deps
     const startedMs = env.clock.monotonic()
@@ -247,15 +247,20 @@ export class LedBundles {
     for (const led of serving) led.status = 'serving'
     for (const shard of all) shard.phase = 'serving'
     openShards.sync({ isForced: true })
-    const checked = (): void => {
+    const unchecked = new Set(serving)
+    const checked = (shards: readonly LedShard[]): void => {
+      const done = new Set(shards)
       const hasHops = ({ id, status }: LedBundle): boolean => status === 'serving' && journal.state.leaders.get(id)?.hops.length !== 0
-      for (const led of serving.filter(hasHops)) settlement.add(led.id, led.epoch, received.get(led)!)
+      for (const led of unchecked) {
+        if (!received.get(led)!.every(shard => done.has(shard))) continue
+        unchecked.delete(led)
+        if (hasHops(led)) settlement.add(led.id, led.epoch, received.get(led)!)
+      }
     }
     const resume = async (): Promise<void> => {
       const isUrgent = (): boolean => signal.aborted || !services.backlog.hasRoom
       const calm = wasStandby ? whenCalm(env, CALM_WAIT_MS, isUrgent).then(readAhead) : Promise.resolve()
-      const behind = await resumeTables(all, services, calm, checked)
-      if (behind.length > 0) services.scope.spawn(() => this.#recoverAgain(behind))
+      await resumeTables(all, services, calm, { checked, behind: shards => services.scope.spawn(() => this.#recoverAgain(shards)) })
       services.scope.spawn(() => openShards.createMissingTables(all))
     }
     const resumed = isReadOnly ? Promise.resolve() : services.scope.run(resume)
@@ -293,7 +298,9 @@ export class LedBundles {
       signal,
       onRetry: err => observer.warn('the object store does not answer during the recovery, which goes on when it does', { err }),
     })
-    const states = found.map(state => (this.#doubted.values().some(id => state.shardIds.has(id)) ? { ...state, isComplete: false } : state))
+    const states = found.map(state =>
+      this.#doubted.values().some(id => state.shardIds.has(id)) ? { ...state, isComplete: false, completeBeforeMs: -Infinity } : state,
+    )
     const hasSkipped = await restoreLogs({ ...this.#deps, warn: observer.warn.bind(observer) }, shards, states)
     for (const id of ids) this.#doubted.delete(id)
     return { batches: states.reduce((sum, { batches }) => sum + batches.length, 0), hasSkipped }

@@ -45,6 +45,8 @@ const checksumBytes = 4
 export interface LaneCheckpoint {
   /** The checkpoint covers the segments below this number. */
   readonly seq: LogVersion
+  /** By the wall clock of the lane's owner. */
+  readonly createdAtMs: number
   readonly body: Uint8Array
 }
 
@@ -96,7 +98,7 @@ export async function newestCheckpoint(
     const bytes = await store.get(key)
     if (bytes === null) continue
     const result = decodeCheckpoint(bytes, lane, seq)
-    if (typeof result !== 'string') return { seq, body: result }
+    if (typeof result !== 'string') return { seq, createdAtMs: readInt64(bytes, 48), body: result }
     if (isOfNewerFormat(bytes)) throw new StoreError('unsupported', `${key} has ${result}: use a newer release`)
     damaged ??= `${key} is damaged (${result}), and there is no other checkpoint of its lane`
     onCorrupt?.(seq, result)

@@ -21,6 +21,8 @@ export interface HopSource {
   readonly lost: readonly LostObject[]
   /** Whether a loss of the newest state would be in `lost`. Otherwise only the tables can show it. */
   readonly isEndKnown: boolean
+  /** When the checkpoint of the lane was written; -Infinity if there is none. Absent for a transfer. */
+  readonly checkpointMs?: number
 }
 
 /** Returns a number that the lane of a dead broker had reached shortly before its end, or null if none is known. Never rejects. */
@@ -55,7 +57,13 @@ export async function readLaneSource(
   const tail = new LaneTail()
   await tail.read(store, lane, found?.seq ?? (await firstSegment(store, lane)), fenceSeq, (seq, { message }) => note(seq, message))
   if (durableSeq !== null && fenceSeq < durableSeq) note(null, `the segments from ${fenceSeq} on are missing`)
-  return { checkpoint: found === null ? null : new CheckpointReader(found.body), tail, lost, isEndKnown: durableSeq !== null }
+  return {
+    checkpoint: found === null ? null : new CheckpointReader(found.body),
+    tail,
+    lost,
+    isEndKnown: durableSeq !== null,
+    checkpointMs: found?.createdAtMs ?? -Infinity,
+  }
 }
 
 /** Whether a batch comes after all the objects that its source has lost. */

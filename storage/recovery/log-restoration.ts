@@ -5,12 +5,13 @@ import { adoptFlushed, settledEnd } from '../flush/table-position.ts'
 import { isLive } from '../journal/cluster-state.ts'
 import type { Journal } from '../journal/journal.ts'
 import { isAttached } from '../journal/locations.ts'
+import type { ObjectStore } from '../objects/object-store.ts'
 import type { StoredPartitionLog } from '../partition/log.ts'
 import { retry } from '../tasks/retry.ts'
 import { TimeSlice } from '../tasks/time-slices.ts'
 import type { Incarnation, ShardId } from '../types.ts'
 import { LostOffsets } from './lost-offsets.ts'
-import { isTableCovered } from './newest-commits.ts'
+import { areCommitsCovered, isTableCovered } from './newest-commits.ts'
 import type { RecoveredState } from './recovered-state.ts'
 import { SupersededError } from './recovery.ts'
 import type { LedShard } from '../shard/led-shard.ts'
@@ -23,6 +24,7 @@ type ShardsById = ReadonlyMap<ShardId, LedShard>
 
 export interface LogRestorationDependencies {
   readonly env: Env
+  readonly store: ObjectStore
   readonly journal: Journal
   readonly incarnation: Incarnation
   /** True if the lanes belong to other processes, which may go on writing. */
@@ -53,9 +55,11 @@ export async function restoreLogs(
     for (const shard of shardsOf(state)) shard.isTableDeferred = state.isComplete && !isReadOnly
   }
   const unproven = states.filter(state => !losses.has(state) && (!state.isComplete || !state.isPlanned || isReadOnly))
-  const canWait = async (shard: LedShard): Promise<boolean> => shard.isTableDeferred && (await isTableCovered(shard))
+  const readsAll = !isReadOnly && mayBeCopy(deps)
+  const read = (shard: LedShard): Promise<boolean> =>
+    readUnlessCovered(deps, shard, () => (readsAll ? -Infinity : unproven.find(({ shardIds }) => shardIds.has(shard.id))!.completeBeforeMs))
   // If this process only reads, the owners of the lanes may have written more meanwhile.
-  if (!(await adoptTables(unproven.flatMap(shardsOf), warn, !isReadOnly && mayBeCopy(deps), canWait)) && !isReadOnly) {
+  if (!(await adoptTables(unproven.flatMap(shardsOf), warn, readsAll, read)) && !isReadOnly) {
     await retry(deps.env, () => deps.journal.poll())
     if (!isLive(deps.journal.state, deps.incarnation)) throw new SupersededError(deps.incarnation)
     const reason = 'a table has more records than the lanes, from which objects were removed, or which come from an older copy'
@@ -74,6 +78,21 @@ export async function restoreLogs(
     }
   }
   return losses.size > 0
+}
+
+/** Like `shard.readTable`, but returns false and defers the table if its newest commits show that the logs lack nothing. */
+async function readUnlessCovered(deps: LogRestorationDependencies, shard: LedShard, completeBeforeMs: () => number): Promise<boolean> {
+  if (shard.isTableDeferred && (await isTableCovered(shard))) return false
+  if (shard.isClosed) return false
+  const read = shard.readTable()
+  const version = await Promise.race([read, shard.largeLog])
+  if (typeof version === 'boolean' || completeBeforeMs() === -Infinity) return await read
+  const isCovered = async (): Promise<boolean> =>
+    (!shard.isTableDeferred && (await isTableCovered(shard))) || (await areCommitsCovered(deps, shard, version, completeBeforeMs()))
+  // If the commits cannot be read, the load decides, and reports its own failure.
+  if (!(await isCovered().catch(() => false))) return await read
+  shard.isTableDeferred = true
+  return false
 }
 
 /**
@@ -113,20 +132,19 @@ function logOf(shards: ShardsById, shardId: ShardId, partition: number): StoredP
 
 /**
  * Reads the tables to learn what is flushed. Unless `readsAll`, only the tables of shards with unflushed batches are read. Tables for which
- * `canWait` returns true are left out. Returns false if a table has more records than the lanes. Never rejects.
+ * `read` returns false are left out. Returns false if a table has more records than the lanes. Never rejects.
  */
 export async function adoptTables(
   shards: readonly LedShard[],
   warn: Warn,
   readsAll = false,
-  canWait?: (shard: LedShard) => Promise<boolean>,
+  read = (shard: LedShard): Promise<boolean> => shard.readTable(),
 ): Promise<boolean> {
   const wanted = shards.filter(shard => (readsAll ? !isAttached(shard.record) : shard.logs.some(log => log.unflushedBytes > 0)))
   let isComplete = true
   await atOnce(TABLES_AT_ONCE, wanted, async shard => {
     try {
-      if (canWait !== undefined && (await canWait(shard))) return
-      if (shard.isClosed || !(await shard.readTable()) || shard.isClosed) return
+      if (shard.isClosed || !(await read(shard)) || shard.isClosed) return
     } catch (error) {
       warn('the table of a topic could not be read at start; its records are served from the lanes', { topic: shard.name, err: error })
       return

@@ -1,7 +1,19 @@
-/** Compares the newest commits of a table with the recovered logs of its shard, without loading the table (ADR 112). */
+/** Compares the newest commits of a table with the recovered logs of its shard, without loading the table (ADR 112, ADR 126). */
+import { parseCommitInSlices } from '../delta/actions.ts'
+import type { Txn } from '../delta/actions.ts'
 import { appendedAppId, flushAppId } from '../delta/app-ids.ts'
+import { isOwnCommit } from '../delta/foreign-files.ts'
+import { readInOrder } from '../delta/load.ts'
 import { partitionOfTxn } from '../delta/shard-commits.ts'
+import type { Env } from '../env.ts'
+import type { ObjectStore } from '../objects/object-store.ts'
+import { deltaCommitKey } from '../paths.ts'
 import type { LedShard } from '../shard/led-shard.ts'
+
+/** Allows for the difference between the clocks of brokers, and for the time that a lane checkpoint takes to encode. */
+const CLOCK_MARGIN_MS = 2 * 60_000
+/** How many commits are requested in each round of the search backwards. */
+const ROUNDS = [2, 30, 1000]
 
 /**
  * Returns true if the table certainly has no offset that the logs lack. A commit is copied into the lane after its records, and after those
@@ -9,7 +21,34 @@ import type { LedShard } from '../shard/led-shard.ts'
  */
 export async function isTableCovered(shard: LedShard): Promise<boolean> {
   const txns = await shard.table.recent.readLaterTransactions()
-  if (txns === null) return false
+  return txns !== null && areCovered(shard, txns)
+}
+
+/**
+ * Like `isTableCovered`, without a copy: reads the commits from `version` backwards, until one of ours is older than `completeBeforeMs`
+ * (`RecoveredState`). That one and all before it were written before any lost record.
+ */
+export async function areCommitsCovered(
+  { store, env }: { readonly store: ObjectStore; readonly env: Env },
+  shard: LedShard,
+  version: number,
+  completeBeforeMs: number,
+): Promise<boolean> {
+  let next = version
+  for (const count of ROUNDS) {
+    const keys = Array.from({ length: Math.min(count, next + 1) }, () => deltaCommitKey(shard.table.location, next--))
+    for await (const { key, bytes } of readInOrder(store, keys)) {
+      if (bytes === null) return false
+      const commit = await parseCommitInSlices(bytes, key, env.clock)
+      if (!areCovered(shard, commit.txns)) return false
+      if (isOwnCommit(commit) && Number(commit.commitInfo?.timestamp) < completeBeforeMs - CLOCK_MARGIN_MS) return true
+      await env.clock.sleep(0)
+    }
+  }
+  return next < 0
+}
+
+function areCovered(shard: LedShard, txns: readonly Txn[]): boolean {
   return txns.every(txn => {
     const partition = partitionOfTxn(txn)
     const isEnd = txn.appId === flushAppId(shard.topicId, partition) || txn.appId === appendedAppId(shard.topicId, partition)

@@ -116,6 +116,7 @@ class Attempt {
       shardIds,
       isComplete: sources.length > 0 && sources.every(({ isEndKnown }) => isEndKnown) && lost.length === 0,
       isPlanned: hops.at(-1)?.transfer !== undefined,
+      completeBeforeMs: sources.length === 0 ? -Infinity : Math.min(...sources.map(({ checkpointMs }) => checkpointMs ?? Infinity)),
       partitions: base?.partitions(shardIds) ?? [],
       batches: batches.flat(),
       logStarts: sources.flatMap(({ tail }) => tail.logStarts.filter(isWanted)),

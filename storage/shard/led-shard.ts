@@ -54,6 +54,8 @@ import type { ShardServices } from './shard-services.ts'
 
 /** Longest time that a reader waits for a backfill. */
 const BACKFILL_WAIT_MAX_MS = 8000
+/** In a recovery, a large log is read this much later, so that the clients that have waited get the processor first. */
+const LARGE_LOG_DELAY_MS = 1000
 
 export class LedShard implements OwningShard, RetainedShard {
   /** The id of the shard. The first shard of a topic has the topic's id. */
@@ -96,6 +98,8 @@ export class LedShard implements OwningShard, RetainedShard {
   /** The transactions that the table lacked when a split was first prepared. */
   #beforeSplit: readonly TopicTransaction[] | undefined
   #held: PromiseWithResolvers<void> | undefined
+  #largeLog: PromiseWithResolvers<number> | undefined
+  #hasLargeLog = false
   #flushes: FlushSchedule | undefined
   #readFlushes: ReadFlushes | undefined
   #encoding: TypedEncoding | undefined
@@ -262,7 +266,25 @@ export class LedShard implements OwningShard, RetainedShard {
    * still runs. Throws StoreError and DeltaError; may be called again.
    */
   async ensureTable(): Promise<void> {
-    if (!this.#table.isLoaded) await this.#providing.run(() => this.scope.run(() => provideTable(this, this.#services)))
+    if (this.#table.isLoaded) return
+    if (this.#hasLargeLog) this.heldBack(Infinity)
+    await this.#providing.run(() => this.scope.run(() => provideTable(this, this.#services)))
+  }
+
+  /** Resolves to the newest version of the table if its first load turns out to take long. Otherwise it never settles. */
+  get largeLog(): Promise<number> {
+    return (this.#largeLog ??= Promise.withResolvers()).promise
+  }
+
+  async beforeLargeLog(version: number): Promise<void> {
+    // The shards of an internal bundle are resumed together.
+    if (this.#table.isLoaded || this.record.internal || this.#services.host.isReadOnly) return
+    this.#hasLargeLog = true
+    this.#largeLog ??= Promise.withResolvers()
+    this.#largeLog.resolve(version)
+    // No flush can take the shard's batches during the load, so they must not make the producers of other topics wait.
+    this.heldBack(Infinity)
+    if (this.phase === 'recovering') await this.scope.sleep(LARGE_LOG_DELAY_MS)
   }
 
   get tableConfig(): TableConfig {

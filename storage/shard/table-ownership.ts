@@ -33,6 +33,7 @@ export interface OwningShard extends RepairedShard {
   readonly madeCommittedFiles: CommittedFiles | undefined
   /** Returns the shard's `AppendedRows` if it exists, or creates it if `isNeeded` returns true. */
   appendedIf(isNeeded: (shard: AppendedShard) => boolean): AppendedRows | undefined
+  beforeLargeLog(version: number): Promise<void>
   rowsChanged(): void
   isStillLed(): Promise<boolean>
 }
@@ -59,6 +60,10 @@ export class TableOwnership implements TableOwner {
     const { scope } = this.#shard
     if (scope.hasEnded) assertLed(this.#shard)
     return await scope.track(operation)
+  }
+
+  beforeLargeLog(version: number): Promise<void> {
+    return this.#shard.beforeLargeLog(version)
   }
 
   rowsChanged(): void {
