@@ -12,3 +12,6 @@ export const timestampMsMax = Math.floor(Number.MAX_SAFE_INTEGER / 1000)
  * they cannot be mistaken for offsets.
  */
 export const offsetLimit = 1e14
+
+/** The size of all parts of a multipart upload but the last, which may be smaller. S3 demands at least 5 MiB, and R2 equal sizes. */
+export const partBytes = 8 * 1024 * 1024

@@ -17,6 +17,7 @@ import type { Env } from '../env.ts'
 import { listPages } from '../objects/list-pages.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectMeta, ObjectStore } from '../objects/object-store.ts'
+import { abortUploads } from '../objects/uploads.ts'
 import { changeDataFolder, deltaCommitKey, deltaLogPrefix } from '../paths.ts'
 
 export interface HistoryDependencies {
@@ -68,11 +69,13 @@ export async function deleteHistory(
   const { location } = table
   const versionMs = await writtenMs(store, location, version)
   const listed: (ObjectMeta & { readonly path: string })[] = []
-  for await (const page of listPages(store, `${location}/`))
+  for await (const page of listPages(store, `${location}/`)) {
+    await abortUploads(store, page, versionMs)
     for (const object of page) {
       const path = object.key.slice(location.length + 1)
       if (isOfRows(path) && table.snapshot.fileByKey(path) === undefined) listed.push({ ...object, path })
     }
+  }
   // Poll after the listing, so that the commit of each listed file is known.
   await table.poll()
   const { version: newest } = table.snapshot

@@ -13,6 +13,7 @@
 import * as fs from 'node:fs'
 import { basename, dirname, join, resolve, sep } from 'node:path'
 import type { Env } from '../env.ts'
+import { partBytes } from '../limits.ts'
 import { ownFolders } from '../paths.ts'
 import { DurableFolders, makeFolders, racesMax, syncFolder } from './durable-folders.ts'
 import {
@@ -36,7 +37,7 @@ import {
   writeFully,
 } from './file-calls.ts'
 import { assertKey, assertPrefix, assertRange, compareKeys, tempFolder } from './keys.ts'
-import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome, StoreErrorKind } from './object-store.ts'
+import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome, StoreErrorKind } from './object-store.ts'
 import { StoreError, fullHint } from './object-store.ts'
 
 /** A file in `.tmp/` that was not touched for this long is left over; a live writer that loses it writes it again. */
@@ -171,6 +172,22 @@ export class DirectoryStore implements ObjectStore {
       await this.#write(key, body, temp => rename(temp, path))
     } catch (error) {
       throw storeError(error, `put ${key}`)
+    }
+  }
+
+  async multipart(key: string, step: MultipartStep): Promise<string> {
+    assertKey(key)
+    const id = step.kind === 'begin' ? this.#env.uuid() : step.id
+    // An id may come from a note that another program has changed.
+    const temp = join(this.#temp, `upload-${id.replaceAll(/[^\w-]/g, '').slice(0, 64)}`)
+    try {
+      if (step.kind === 'begin') await this.#writeTemp(temp, [])
+      else if (step.kind === 'part') await this.#writeTemp(temp, step.body, step.index * partBytes)
+      else if (step.kind === 'complete') await this.#write(key, [], () => rename(temp, this.#path(key)))
+      else await orNull(unlink(temp))
+      return id
+    } catch (error) {
+      throw storeError(error, `upload ${key}`)
     }
   }
 
@@ -339,10 +356,11 @@ export class DirectoryStore implements ObjectStore {
     throw new StoreError('unavailable', `${this.#root} ${what}: it was removed or unmounted while it was in use`)
   }
 
-  async #writeTemp(temp: string, body: readonly Uint8Array[]): Promise<void> {
-    const fd = await open(temp, 'wx')
+  /** With `position`, writes into a file that exists. */
+  async #writeTemp(temp: string, body: readonly Uint8Array[], position?: number): Promise<void> {
+    const fd = await open(temp, position === undefined ? 'wx' : 'r+')
     try {
-      await writeFully(fd, body)
+      await writeFully(fd, body, position)
       await fdatasync(fd)
     } finally {
       // Closing a synced file does not wait for the disk. In the thread pool it would wait behind other writes.

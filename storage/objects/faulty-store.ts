@@ -5,7 +5,8 @@
 import type { Env } from '../env.ts'
 import { assertNever } from '../types.ts'
 import { joinBody } from './keys.ts'
-import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome, StoreErrorKind, StoreOperation } from './object-store.ts'
+import { multipart } from './multipart.ts'
+import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome, StoreErrorKind, StoreOperation } from './object-store.ts'
 import { StoreError } from './object-store.ts'
 
 /** The first rule that matches an operation decides it. Chances are in [0, 1] and exclude each other in the order given here. */
@@ -96,6 +97,11 @@ export class FaultyStore implements ObjectStore {
   async put(key: string, body: readonly Uint8Array[]): Promise<void> {
     const copy = [joinBody(body)]
     return this.#run('put', key, () => this.#inner.put(key, copy))
+  }
+
+  async multipart(key: string, step: MultipartStep): Promise<string> {
+    const copy = step.kind === 'part' ? { ...step, body: [joinBody(step.body)] } : step
+    return this.#run('put', key, () => multipart(this.#inner, key, copy))
   }
 
   async list(prefix: string, options?: ListOptions): Promise<readonly ObjectMeta[]> {

@@ -21,10 +21,11 @@ export function identityOf(info: fs.Stats): string {
   return `${info.ino}:${info.birthtimeMs}`
 }
 
-export async function writeFully(fd: number, body: readonly Uint8Array[]): Promise<void> {
+export async function writeFully(fd: number, body: readonly Uint8Array[], position?: number): Promise<void> {
   let chunks = body.filter(chunk => chunk.byteLength > 0)
   while (chunks.length > 0) {
-    let written = await writev(fd, chunks)
+    let written = await writev(fd, chunks, position)
+    if (position !== undefined) position += written
     let done = 0
     while (done < chunks.length && written >= (chunks[done] as Uint8Array).byteLength) {
       written -= (chunks[done] as Uint8Array).byteLength
@@ -35,9 +36,9 @@ export async function writeFully(fd: number, body: readonly Uint8Array[]): Promi
   }
 }
 
-function writev(fd: number, chunks: readonly Uint8Array[]): Promise<number> {
+function writev(fd: number, chunks: readonly Uint8Array[], position: number | undefined): Promise<number> {
   return new Promise((done, fail) => {
-    fs.writev(fd, chunks, (error, written) => (error === null ? done(written) : fail(error)))
+    fs.writev(fd, chunks, position ?? null, (error, written) => (error === null ? done(written) : fail(error)))
   })
 }
 

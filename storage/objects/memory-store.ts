@@ -1,7 +1,9 @@
 /** Objects in memory, with the exact semantics of `ObjectStore`. For tests, simulation and `--store memory:`. */
 import type { Clock } from '../env.ts'
 import { assertKey, assertPrefix, assertRange, compareKeys, joinBody } from './keys.ts'
-import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome, StoreOperation } from './object-store.ts'
+import { bodyOf } from './multipart.ts'
+import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome, StoreOperation } from './object-store.ts'
+import { StoreError } from './object-store.ts'
 import { SortedKeys } from './sorted-keys.ts'
 
 export interface MemoryStoreOptions {
@@ -25,6 +27,8 @@ export class MemoryStore implements ObjectStore {
   readonly #objects = new Map<string, StoredObject>()
   readonly #options: MemoryStoreOptions
   readonly #keys = new SortedKeys()
+  readonly #uploads = new Map<string, Uint8Array[]>()
+  #lastUpload = 0
 
   constructor(options: MemoryStoreOptions = {}) {
     this.#options = options
@@ -62,6 +66,24 @@ export class MemoryStore implements ObjectStore {
     return this.#run('put', key, () => this.#set(key, bytes))
   }
 
+  async multipart(key: string, step: MultipartStep): Promise<string> {
+    assertKey(key)
+    const bytes = joinBody(bodyOf(step))
+    return this.#run('put', key, () => {
+      const id = step.kind === 'begin' ? String(++this.#lastUpload) : step.id
+      const parts = this.#uploads.get(id)
+      if (step.kind === 'begin') this.#uploads.set(id, [])
+      else if (step.kind === 'abort') this.#uploads.delete(id)
+      else if (parts === undefined) throw new StoreError('unavailable', `${key} has no upload ${id}`)
+      else if (step.kind === 'part') parts[step.index] = bytes
+      else {
+        this.#set(key, joinBody(parts))
+        this.#uploads.delete(id)
+      }
+      return id
+    })
+  }
+
   async list(prefix: string, options: ListOptions = {}): Promise<readonly ObjectMeta[]> {
     assertPrefix(prefix)
     return this.#run('list', prefix, () => {
@@ -88,6 +110,11 @@ export class MemoryStore implements ObjectStore {
   /** Number of objects; for tests. */
   get size(): number {
     return this.#objects.size
+  }
+
+  /** Number of multipart uploads that have not ended; for tests. */
+  get uploads(): number {
+    return this.#uploads.size
   }
 
   async #run<T>(operation: StoreOperation, key: string, effect: () => T): Promise<T> {

@@ -2,7 +2,8 @@
 import type { Clock } from '../env.ts'
 import type { DeletionRules } from './deletion-rules.ts'
 import { bodyBytes } from './keys.ts'
-import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome, StoreErrorKind, StoreOperation } from './object-store.ts'
+import { bodyOf, multipart } from './multipart.ts'
+import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome, StoreErrorKind, StoreOperation } from './object-store.ts'
 import { StoreError } from './object-store.ts'
 
 /**
@@ -81,6 +82,17 @@ export class MeteredStore implements ObjectStore {
       'put',
       key,
       this.#inner.put(key, body),
+      () => 'ok',
+      () => bytes,
+    )
+  }
+
+  async multipart(key: string, step: MultipartStep): Promise<string> {
+    const bytes = bodyBytes(bodyOf(step))
+    return this.#run(
+      step.kind === 'abort' ? 'delete' : 'put',
+      key,
+      multipart(this.#inner, key, step),
       () => 'ok',
       () => bytes,
     )

@@ -32,6 +32,11 @@ export interface ObjectStore {
   /** Creates or replaces the object, durably. */
   put(key: string, body: readonly Uint8Array[]): Promise<void>
   /**
+   * One request of an upload in parts. Returns the id of the upload for `begin`, the tag of the part for `part`, and otherwise nothing of
+   * use. The object appears with `complete`. To abort an upload that has ended is no error, and leaves its object.
+   */
+  multipart?(key: string, step: MultipartStep): Promise<string>
+  /**
    * Objects whose key starts with `prefix` and sorts after `after`, in key order, at most `limit` (default 1000). Each can be read and
    * deleted: folders, and other names that are no keys, are left out.
    */
@@ -42,6 +47,13 @@ export interface ObjectStore {
   deletionRules?(folders: readonly string[]): Promise<readonly DeletionRules[]>
   close(): Promise<void>
 }
+
+export type MultipartStep =
+  | { readonly kind: 'begin' }
+  /** `index` counts from 0. All parts but the last have `partBytes` (`limits.ts`). */
+  | { readonly kind: 'part'; readonly id: string; readonly index: number; readonly body: readonly Uint8Array[] }
+  | { readonly kind: 'complete'; readonly id: string; readonly tags: readonly string[] }
+  | { readonly kind: 'abort'; readonly id: string }
 
 /** The operations of a store, as metrics and simulated faults name them. */
 export type StoreOperation = 'get' | 'getRange' | 'head' | 'putIfAbsent' | 'put' | 'list' | 'delete'

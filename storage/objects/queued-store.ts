@@ -6,7 +6,8 @@ import type { Clock } from '../env.ts'
 import { lanesPrefix, parcelPrefix } from '../paths.ts'
 import type { DeletionRules } from './deletion-rules.ts'
 import { bodyBytes } from './keys.ts'
-import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome } from './object-store.ts'
+import { multipart } from './multipart.ts'
+import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome } from './object-store.ts'
 import { StoreError } from './object-store.ts'
 import type { Uplink, Upload, UploadPurpose } from './uplink.ts'
 
@@ -48,6 +49,13 @@ export class QueuedStore implements ObjectStore {
 
   put(key: string, body: readonly Uint8Array[]): Promise<void> {
     return this.#write(key, body, () => this.#inner.put(key, body))
+  }
+
+  async multipart(key: string, step: MultipartStep): Promise<string> {
+    if (step.kind !== 'part') return await multipart(this.#inner, key, step)
+    let tag = ''
+    await this.#write(key, step.body, async () => void (tag = await multipart(this.#inner, key, step)))
+    return tag
   }
 
   list(prefix: string, options?: ListOptions): Promise<readonly ObjectMeta[]> {

@@ -5,7 +5,8 @@ import type { Env } from '../env.ts'
 import { retry } from '../tasks/retry.ts'
 import type { RetryOptions } from '../tasks/retry.ts'
 import type { DeletionRules } from './deletion-rules.ts'
-import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome } from './object-store.ts'
+import { multipart } from './multipart.ts'
+import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome } from './object-store.ts'
 import { StoreError } from './object-store.ts'
 
 const usualRetries: RetryOptions = { attempts: 4, delayMaxMs: 2000 }
@@ -59,6 +60,10 @@ export class RetryingStore implements ObjectStore {
     return this.#retryChange(() => this.inner.put(key, body))
   }
 
+  async multipart(key: string, step: MultipartStep): Promise<string> {
+    return this.#retryChange(() => multipart(this.inner, key, step))
+  }
+
   async list(prefix: string, options?: ListOptions): Promise<readonly ObjectMeta[]> {
     return this.#retry(() => this.inner.list(prefix, options))
   }
@@ -79,7 +84,7 @@ export class RetryingStore implements ObjectStore {
     return retry(this.#env, operation, this.#options)
   }
 
-  #retryChange(change: () => Promise<void>): Promise<void> {
+  #retryChange<T>(change: () => Promise<T>): Promise<T> {
     const attempts = this.#options.attempts!
     let failures = 0
     const when = (error: unknown): boolean =>

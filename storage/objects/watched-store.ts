@@ -4,7 +4,8 @@
  */
 import type { Clock } from '../env.ts'
 import type { DeletionRules } from './deletion-rules.ts'
-import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome } from './object-store.ts'
+import { multipart } from './multipart.ts'
+import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome } from './object-store.ts'
 import { StoreError, isFull } from './object-store.ts'
 
 /** Writes are refused although the store answers: it is full, or read-only, or does not permit them. */
@@ -78,6 +79,10 @@ export class WatchedStore implements ObjectStore {
 
   async put(key: string, body: readonly Uint8Array[]): Promise<void> {
     return this.#watchWrite(this.#watch(this.#inner.put(key, body)))
+  }
+
+  async multipart(key: string, step: MultipartStep): Promise<string> {
+    return this.#watch(multipart(this.#inner, key, step))
   }
 
   async list(prefix: string, options?: ListOptions): Promise<readonly ObjectMeta[]> {

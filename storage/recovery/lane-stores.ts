@@ -10,7 +10,8 @@ import type { Env } from '../env.ts'
 import type { LaneStoreAddress, LaneStoreRef } from '../journal/cluster-changes.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { DeletionRules } from '../objects/deletion-rules.ts'
-import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome } from '../objects/object-store.ts'
+import { multipart } from '../objects/multipart.ts'
+import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome } from '../objects/object-store.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { probeStore } from '../objects/probe.ts'
 import { WatchedStore } from '../objects/watched-store.ts'
@@ -115,6 +116,10 @@ export class LaneStores implements ObjectStore {
 
   async put(key: string, body: readonly Uint8Array[]): Promise<void> {
     await this.#with(key, store => store.put(key, body))
+  }
+
+  async multipart(key: string, step: MultipartStep): Promise<string> {
+    return await this.#with(key, store => multipart(store, key, step))
   }
 
   /** A prefix that names no single lane lists the main store. */

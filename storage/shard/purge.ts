@@ -1,6 +1,7 @@
 /** Removes all objects at the location of a deleted topic, and its current-state table. No other topic ever has the same location. */
 import type { Env } from '../env.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
+import { abortUploads } from '../objects/uploads.ts'
 import { currentLocation } from '../paths.ts'
 import { retry } from '../tasks/retry.ts'
 
@@ -34,6 +35,7 @@ export async function removeAll(store: ObjectStore, env: Env, prefix: string, si
   let last: string | undefined
   const removePage = async (): Promise<number> => {
     const page = await store.list(prefix, { limit: PAGE, deletedUpTo: async () => last })
+    await abortUploads(store, page)
     if (page.length > 0) await store.delete(page.map(({ key }) => key))
     last = page.at(-1)?.key
     return page.length

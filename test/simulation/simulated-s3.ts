@@ -1,7 +1,8 @@
 /** A store in virtual time with the waits and failures of `S3Model`. It reports each request. */
 import type { Clock } from '../../storage/env.ts'
-import { joinBody } from '../../storage/objects/keys.ts'
-import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome } from '../../storage/objects/object-store.ts'
+import { bodyBytes, joinBody } from '../../storage/objects/keys.ts'
+import { bodyOf, multipart } from '../../storage/objects/multipart.ts'
+import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome } from '../../storage/objects/object-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { RequestKind, S3Model } from '../support/s3-model.ts'
 
@@ -54,6 +55,10 @@ export class SimulatedS3 implements ObjectStore {
   put(key: string, body: readonly Uint8Array[]): Promise<void> {
     const bytes = joinBody(body)
     return this.#request('PUT', key, bytes.length, () => this.#inner.put(key, [bytes]))
+  }
+
+  multipart(key: string, step: MultipartStep): Promise<string> {
+    return this.#request(step.kind === 'abort' ? 'DELETE' : 'PUT', key, bodyBytes(bodyOf(step)), () => multipart(this.#inner, key, step))
   }
 
   list(prefix: string, options?: ListOptions): Promise<readonly ObjectMeta[]> {

@@ -29,6 +29,7 @@ export interface StoreServer {
 export interface ServerKind {
   /** It lists `a/x` before `a-b`, or differs otherwise from the order of UTF-8 bytes. */
   readonly hasOwnOrder?: true
+  readonly lacksMultipart?: true
   /** `dir` is empty. */
   start(dir: string): Promise<StoreServer>
 }
@@ -105,6 +106,7 @@ export const servers: Readonly<Record<string, ServerKind>> = {
     },
   },
   'fake-gcs-server': {
+    lacksMultipart: true,
     async start(dir) {
       const program = goProgram('fake-gcs-server', 'github.com/fsouza/fake-gcs-server@v1.56.1')
       const [port] = await freePorts(1)

@@ -40,7 +40,7 @@ export function describeContract(name: string, kind: ServerKind): void {
     await probeStore(store, testEnv())
     return { store, other, close: async () => void (await Promise.all([store.close(), other.close(), server.stop()])) }
   }
-  describeObjectStore(name, open, { hasOwnOrder: kind.hasOwnOrder === true })
+  describeObjectStore(name, open, { hasOwnOrder: kind.hasOwnOrder === true, hasMultipart: kind.lacksMultipart !== true })
 }
 
 export function testKilledBrokers(name: string, kind: ServerKind): void {

@@ -1,12 +1,14 @@
 /** Deletes data files that nothing refers to. Each run searches a part of a large table; `sweep-schedule.ts` decides when a search begins. */
+import { abortAbandoned } from '../../objects/uploads.ts'
 import type { MaintenanceJob } from '../job.ts'
 
 export const sweepJob: MaintenanceJob = {
   name: 'sweep',
   isDue: ({ sweep }, occasion) => occasion !== 'commit' && sweep !== null,
-  async run(table) {
+  async run(table, { store, env }) {
     const { upkeep, sweep } = table
     const isLeft = sweep?.after === null && (await upkeep.leavesSweep())
+    if (sweep?.after === null && !isLeft) await abortAbandoned(store, table.shard.table.location, env.clock.now())
     const { deleted, after } = isLeft ? { deleted: 0, after: null } : await upkeep.sweep(sweep?.after)
     table.sweep = after === null ? null : { after }
     return deleted === 0 ? null : { deleted }

@@ -1,4 +1,4 @@
-/** Containers of Azure Blob Storage. Each object is a block blob that one request writes. */
+/** Containers of Azure Blob Storage. Each object is a block blob. */
 import { unescape } from 'node:querystring'
 import { atOnce } from '../../tasks/at-once.ts'
 import { BucketClient, encodePath, kindOfStatus, usualDeadlineMs } from '../bucket/bucket-client.ts'
@@ -12,7 +12,7 @@ import { documentOf, elementsOf, rootOf, textOf } from '../bucket/xml.ts'
 import type { BucketRules } from '../deletion-rules.ts'
 import type { HttpResponse } from '../http/http-response.ts'
 import { compareKeys } from '../keys.ts'
-import type { ObjectMeta, StoreErrorKind } from '../object-store.ts'
+import type { MultipartStep, ObjectMeta, StoreErrorKind } from '../object-store.ts'
 import { StoreError } from '../object-store.ts'
 import { findAccount } from './account.ts'
 import type { Account } from './account.ts'
@@ -75,6 +75,32 @@ class AzureService implements BucketService {
   put(name: string, sending: Sending, ifAbsent: boolean): Promise<HttpResponse> {
     const headers = { 'x-ms-blob-type': 'BlockBlob', ...(ifAbsent && { 'if-none-match': '*' }) }
     return this.#send({ ...sending, method: 'PUT', path: this.#path + encodePath(name), headers })
+  }
+
+  /** The parts are uncommitted blocks of the blob, so an upload needs no id. */
+  async multipart(name: string, step: MultipartStep, sending: Sending, errorOf: (response: HttpResponse) => StoreError): Promise<string> {
+    if (step.kind === 'begin') return 'blocks'
+    if (step.kind === 'abort') {
+      // Only a write of the blob discards its uncommitted blocks.
+      const response = await this.put(name, sending, true)
+      if (response.status === 201) await this.delete([name])
+      else if (!this.isTaken(response)) throw errorOf(response)
+      return ''
+    }
+    const put = async (request: Partial<BucketRequest>): Promise<void> => {
+      const response = await this.#send({ ...sending, ...request, method: 'PUT', path: this.#path + encodePath(name) })
+      if (response.status !== 201) throw errorOf(response)
+    }
+    if (step.kind === 'part') {
+      // The ids of a blob's blocks must have one length.
+      const blockid = btoa(String(step.index).padStart(6, '0'))
+      await put({ query: { comp: 'block', blockid } })
+      return blockid
+    }
+    const blocks = step.tags.map(id => `<Latest>${id}</Latest>`).join('')
+    const list = Buffer.from(`<?xml version="1.0" encoding="utf-8"?><BlockList>${blocks}</BlockList>`)
+    await put({ query: { comp: 'blocklist' }, body: [list], bytes: list.length })
+    return ''
   }
 
   isTaken(response: HttpResponse): boolean {

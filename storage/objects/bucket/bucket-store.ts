@@ -9,7 +9,8 @@ import { retry } from '../../tasks/retry.ts'
 import type { BucketRules, DeletionRules } from '../deletion-rules.ts'
 import type { HttpResponse } from '../http/http-response.ts'
 import { assertKey, assertPrefix, assertRange, bodyBytes, isKey } from '../keys.ts'
-import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome } from '../object-store.ts'
+import { bodyOf } from '../multipart.ts'
+import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome } from '../object-store.ts'
 import { StoreError } from '../object-store.ts'
 import { RetryingStore, startRetries } from '../retrying-store.ts'
 import type { BucketEnv, Sending } from './bucket-client.ts'
@@ -37,6 +38,8 @@ export interface BucketService {
   /** Reads a successful response to `head`. */
   metaOf(response: HttpResponse): Omit<ObjectMeta, 'key'>
   put(name: string, sending: Sending, ifAbsent: boolean): Promise<HttpResponse>
+  /** As `ObjectStore.multipart`. `sending` has the body of a part. */
+  multipart(name: string, step: MultipartStep, sending: Sending, errorOf: (response: HttpResponse) => StoreError): Promise<string>
   /** Whether a conditional write has failed because the name is taken. */
   isTaken(response: HttpResponse): boolean
   errorOf(response: HttpResponse, doing: string): StoreError
@@ -159,6 +162,16 @@ export class BucketStore implements ObjectStore {
     const sending = writing('put', key, body)
     this.#checkWritten(await this.signs.watch(key, this.#service.put(this.#prefix + key, sending, false)), sending)
     if (this.signs.isVersioned && isOverwritten(key)) void this.#versions?.overwritten(this.#prefix + key)
+  }
+
+  async multipart(key: string, step: MultipartStep): Promise<string> {
+    const sending = writing(`${step.kind === 'part' ? 'write a part' : `${step.kind} the multipart upload`} of`, key, bodyOf(step))
+    // A refusal to begin or abort shows that the store, or its policy, has no such uploads.
+    const errorOf = (response: HttpResponse): StoreError =>
+      step.kind === 'begin' || step.kind === 'abort'
+        ? this.#service.errorOf(response, sending.doing)
+        : this.#writeErrorOf(response, sending)
+    return await this.#service.multipart(this.#prefix + key, step, sending, errorOf)
   }
 
   async list(

@@ -1,6 +1,6 @@
 /** Buckets of Google Cloud Storage, through its JSON API. `ifGenerationMatch=0` makes a write conditional. */
 import { atOnce } from '../../tasks/at-once.ts'
-import { BucketClient, encodeName, encodeQuery, kindOfStatus, parseEndpoint, usualDeadlineMs } from '../bucket/bucket-client.ts'
+import { BucketClient, encodeName, encodePath, encodeQuery, kindOfStatus, parseEndpoint, usualDeadlineMs } from '../bucket/bucket-client.ts'
 import type { Authentication, BucketEnv, BucketOptions, BucketRequest, Sending } from '../bucket/bucket-client.ts'
 import { openBucketStore } from '../bucket/bucket-store.ts'
 import type { BucketService, BucketStore, LifeCycleAction } from '../bucket/bucket-store.ts'
@@ -9,10 +9,11 @@ import type { Token } from '../bucket/credential-cache.ts'
 import { collectPages, PAGE_OBJECTS, showsVersions } from '../bucket/listing.ts'
 import type { Listing } from '../bucket/listing.ts'
 import { documentOf } from '../bucket/xml.ts'
+import { xmlMultipart } from '../bucket/xml-multipart.ts'
 import { SUGGESTED_DAYS } from '../deletion-rules.ts'
 import type { BucketRules, VersionExpiry } from '../deletion-rules.ts'
 import type { HttpResponse } from '../http/http-response.ts'
-import type { ObjectMeta } from '../object-store.ts'
+import type { MultipartStep, ObjectMeta } from '../object-store.ts'
 import { StoreError } from '../object-store.ts'
 
 export interface GcsOptions extends BucketOptions {
@@ -74,6 +75,11 @@ class GcsService implements BucketService {
     const query = { uploadType: 'media', name, fields: 'name', ifGenerationMatch: ifAbsent ? '0' : undefined }
     const headers = { 'content-type': 'application/octet-stream' }
     return this.#send({ ...sending, method: 'POST', path: `/upload${this.#objects}`, query, headers })
+  }
+
+  /** Only the XML API takes parts side by side. It has the same host and tokens. */
+  multipart(name: string, step: MultipartStep, sending: Sending, errorOf: (response: HttpResponse) => StoreError): Promise<string> {
+    return xmlMultipart(step, sending, request => this.#send({ ...request, path: `/${this.#bucket}${encodePath(name)}` }), errorOf)
   }
 
   isTaken(response: HttpResponse): boolean {

@@ -14,10 +14,11 @@ import { collectPages, walkFolders } from '../bucket/listing.ts'
 import type { Listing, Page } from '../bucket/listing.ts'
 import type { ObjectVersion, VersionService } from '../bucket/versions.ts'
 import { documentOf, elementsOf, escapeXml, textOf } from '../bucket/xml.ts'
+import { xmlMultipart } from '../bucket/xml-multipart.ts'
 import { SUGGESTED_DAYS } from '../deletion-rules.ts'
 import type { BucketRules, VersionLock } from '../deletion-rules.ts'
 import type { HttpResponse } from '../http/http-response.ts'
-import type { ObjectMeta } from '../object-store.ts'
+import type { MultipartStep, ObjectMeta } from '../object-store.ts'
 import { StoreError } from '../object-store.ts'
 import { checksumHeaders, demandedChecksum } from './checksums.ts'
 import type { Checksum } from './checksums.ts'
@@ -127,6 +128,13 @@ class S3Service implements BucketService {
     if (demanded === null) return response
     this.#checksum = demanded
     return await this.#put(name, sending, condition)
+  }
+
+  async multipart(name: string, step: MultipartStep, sending: Sending, errorOf: (response: HttpResponse) => StoreError): Promise<string> {
+    // A part may have a CRC only if the upload declares it, and repeats it when it is completed. MD5 needs neither.
+    const checksum = step.kind === 'part' && this.#checksum !== null ? await checksumHeaders('md5', step.body, this.#clock) : {}
+    const headers = step.kind === 'begin' ? this.#putHeaders : checksum
+    return await xmlMultipart(step, { ...sending, headers }, request => this.#send({ ...request, path: this.#pathOf(name) }), errorOf)
   }
 
   isTaken({ status }: HttpResponse): boolean {

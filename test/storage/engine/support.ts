@@ -12,7 +12,15 @@ import { Journal } from '../../../storage/journal/journal.ts'
 import { newLocation } from '../../../storage/journal/locations.ts'
 import { shardConfig } from '../../../storage/journal/shards.ts'
 import { removalOf } from '../../../storage/maintenance/rewriting.ts'
-import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome, StoreOperation } from '../../../storage/objects/object-store.ts'
+import { multipart } from '../../../storage/objects/multipart.ts'
+import type {
+  ListOptions,
+  MultipartStep,
+  ObjectMeta,
+  ObjectStore,
+  PutOutcome,
+  StoreOperation,
+} from '../../../storage/objects/object-store.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import type { StoredPartitionLog } from '../../../storage/partition/log.ts'
 import type { CompactionConfig, RetentionConfig, SegmentConfig } from '../../../storage/partition/types.ts'
@@ -272,6 +280,11 @@ class GatedStore implements ObjectStore {
   async put(key: string, body: readonly Uint8Array[]): Promise<void> {
     await this.#gate('put', key)
     return this.#inner.put(key, body)
+  }
+
+  async multipart(key: string, step: MultipartStep): Promise<string> {
+    await this.#gate('put', key)
+    return multipart(this.#inner, key, step)
   }
 
   async list(prefix: string, options?: ListOptions): Promise<readonly ObjectMeta[]> {

@@ -1,7 +1,10 @@
 /** The contract of object stores as tests. The test file of each adapter runs them. */
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
 import { contract, exactOrder } from '../../../src/doctor/contract.ts'
+import { partBytes } from '../../../storage/limits.ts'
+import { multipart } from '../../../storage/objects/multipart.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import { realClock } from '../../support/env.ts'
@@ -13,7 +16,11 @@ export interface OpenedStore {
   close(): Promise<void>
 }
 
-export function describeObjectStore(name: string, open: () => Promise<OpenedStore>, { hasOwnOrder = false } = {}): void {
+export function describeObjectStore(
+  name: string,
+  open: () => Promise<OpenedStore>,
+  { hasOwnOrder = false, hasMultipart = true } = {},
+): void {
   describe(`object store contract: ${name}`, () => {
     let opened: OpenedStore
     let store: ObjectStore
@@ -27,6 +34,22 @@ export function describeObjectStore(name: string, open: () => Promise<OpenedStor
 
     for (const [what, check] of Object.entries({ ...contract, ...(!hasOwnOrder && exactOrder) }))
       it(what, () => check({ store, other: opened.other, clock: realClock }))
+
+    it('joins the parts of an upload in their order, and aborts only an upload that has not ended', { skip: !hasMultipart }, async () => {
+      const [key, content] = ['parts/a b.parquet', randomBytes(partBytes + 10)]
+      // A bucket with Object Lock asks for checksums at the first write.
+      await store.put('parts/note', [bytes('x')])
+      const aborted = await multipart(store, key, { kind: 'begin' })
+      await multipart(store, key, { kind: 'part', id: aborted, index: 0, body: [bytes('lost')] })
+      await multipart(opened.other, key, { kind: 'abort', id: aborted })
+      const id = await multipart(store, key, { kind: 'begin' })
+      const second = await multipart(store, key, { kind: 'part', id, index: 1, body: [content.subarray(partBytes)] })
+      const first = await multipart(store, key, { kind: 'part', id, index: 0, body: [content.subarray(0, partBytes)] })
+      assert.deepEqual(keysOf(await store.list('parts/')), ['parts/note'])
+      await multipart(store, key, { kind: 'complete', id, tags: [first, second] })
+      await multipart(store, key, { kind: 'abort', id })
+      assert.ok(content.equals((await opened.other.get(key))!))
+    })
 
     it('refuses keys that are none', async () => {
       for (const key of ['', '/', '/a', 'a/', 'a//b', '.', '..', '../a', 'a/../b', 'a/./b', 'a\0b', 'x'.repeat(1025), '.tmp/a']) {

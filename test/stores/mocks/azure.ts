@@ -11,6 +11,7 @@ export const azureError = (status: number, code: string): Reply => [
 /** With a hierarchical namespace, folders are listed too, and a slash sorts before all other characters. */
 export function startAzureMock({ isHierarchical = false } = {}): Promise<MockServer> {
   const objects = new Map<string, StoredObject>()
+  const uncommitted = new Map<string, Map<string, Buffer>>()
   const order = isHierarchical ? (a: string, b: string) => byBytes(a.replaceAll('/', '\0'), b.replaceAll('/', '\0')) : byBytes
 
   function list({ query }: Call): Reply {
@@ -44,9 +45,20 @@ export function startAzureMock({ isHierarchical = false } = {}): Promise<MockSer
       ]
     if (container !== 'bayou') return azureError(404, 'ContainerNotFound')
     if (query.get('restype') === 'container' && query.get('comp') === 'list') return list(call)
+    if (query.get('comp') === 'block') {
+      uncommitted.set(name, (uncommitted.get(name) ?? new Map()).set(query.get('blockid'), body))
+      return [201]
+    }
+    if (query.get('comp') === 'blocklist') {
+      const blocks = Array.from(String(body).matchAll(/<Latest>(.*?)<\/Latest>/g), ([, id]) => uncommitted.get(name)?.get(id!))
+      if (!blocks.every(block => block !== undefined)) return azureError(400, 'InvalidBlockList')
+      objects.set(name, { body: Buffer.concat(blocks), at: new Date() })
+      return [201]
+    }
     if (method === 'PUT') {
       if (headers['x-ms-blob-type'] !== 'BlockBlob') return azureError(400, 'MissingRequiredHeader')
       if (headers['if-none-match'] === '*' && objects.has(name)) return azureError(409, 'BlobAlreadyExists')
+      uncommitted.delete(name)
       objects.set(name, { body, at: new Date() })
       return [201]
     }

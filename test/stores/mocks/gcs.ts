@@ -1,14 +1,17 @@
 /** The JSON API of Google Cloud Storage as its reference describes it, with the bucket `bayou`. */
 import { byBytes, contentOf, pageOf, serve } from './mock-server.ts'
 import type { MockServer, Reply, StoredObject } from './mock-server.ts'
+import { isMultipart, multipartUploads } from './multipart.ts'
 
 export const gcsError = (code: number, message: string): Reply => [code, JSON.stringify({ error: { code, message } })]
 
 export function startGcsMock(): Promise<MockServer> {
   const objects = new Map<string, StoredObject>()
+  const upload = multipartUploads(objects)
   const resource = (name: string): object => ({ name, size: String(objects.get(name)!.body.length), updated: objects.get(name)!.at })
   return serve(call => {
     const { method, query, body } = call
+    if (isMultipart(call) && call.path.startsWith('/bayou/')) return upload(decodeURIComponent(call.path.slice('/bayou/'.length)), call)
     if (call.path === '/storage/v1/b/bayou') return [200, JSON.stringify({ name: 'bayou' })]
     const [, api, bucket, encoded] = /^(\/upload|\/download)?\/storage\/v1\/b\/([^/]+)\/o(?:\/([^/]+))?$/.exec(call.path)!
     const fail = (message: string): Reply => (api === '/download' ? [404, message] : gcsError(404, message))

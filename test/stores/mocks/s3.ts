@@ -5,6 +5,7 @@ import { SignatureV4 } from '@smithy/signature-v4'
 import { credentials } from '../../../scripts/s3-bucket.ts'
 import { byBytes, contentOf, escaped, pageOf, serve } from './mock-server.ts'
 import type { Call, MockServer, Reply, StoredObject } from './mock-server.ts'
+import { isMultipart, multipartUploads } from './multipart.ts'
 
 export interface S3MockOptions {
   /** A directory bucket: sessions, no MD5, and listings in no order, without StartAfter, by prefixes that end in a slash. */
@@ -32,6 +33,7 @@ export const s3Error = (status: number, code: string, message = code, headers: R
 export async function startS3Mock({ isExpress = false, limitsWrites, hasLock, tls }: S3MockOptions = {}): Promise<S3Mock> {
   const bucket = isExpress ? 'bayou--use1-az4--x-s3' : 'bayou'
   const objects = new Map<string, StoredObject>()
+  const upload = multipartUploads(objects)
   const sessions = new Map<string, string>()
   const writtenMs = new Map<string, number>()
 
@@ -96,6 +98,7 @@ export async function startS3Mock({ isExpress = false, limitsWrites, hasLock, tl
     if (query.has('versioning')) return [200, '<VersioningConfiguration/>']
     if (query.has('list-type')) return list(call)
     if (query.has('delete')) return checksumProblem(call, true) ?? remove(call)
+    if (isMultipart(call)) return checksumProblem(call, hasLock === true && method === 'PUT') ?? upload(key, call)
     if (method === 'PUT') return checksumProblem(call, hasLock === true) ?? put(key, call)
     return objects.has(key) ? contentOf(objects.get(key)!, call) : s3Error(404, 'NoSuchKey')
   }, tls)

@@ -1,0 +1,48 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { deleteHistory, hasCheckpointFrom } from '../../../storage/erasure/history.ts'
+import { FaultyStore } from '../../../storage/objects/faulty-store.ts'
+import { FileUpload, abandonedAfterMs, abortAbandoned } from '../../../storage/objects/uploads.ts'
+import { removeAll } from '../../../storage/shard/purge.ts'
+import { World } from '../maintenance/world.ts'
+
+const location = 'topics/orders'
+const part = Buffer.from('personal data')
+
+const cleaners = {
+  'the search for abandoned ones': async ({ objects, env }) => {
+    await abortAbandoned(objects, location, env.clock.now())
+    assert.equal(objects.uploads, 1, 'a young upload may still be running')
+    await abortAbandoned(objects, location, env.clock.now() + abandonedAfterMs)
+  },
+  'an erasure': async (_, { led: { table, maintenance } }) => {
+    assert.ok(await hasCheckpointFrom({ table, upkeep: maintenance.upkeep }, 1, true))
+    await deleteHistory(table, 1, async () => true, maintenance.deps)
+  },
+  'the purge of its topic': ({ objects, env }) => removeAll(objects, env, `${location}/`, new AbortController().signal),
+}
+
+for (const [name, clean] of Object.entries(cleaners)) {
+  test(`an upload that a crash has left is aborted by ${name}`, () =>
+    World.run(async world => {
+      const topic = await world.topic('orders')
+      await new FileUpload(world.objects, location, 'data/left.parquet').add(part)
+      await topic.flush('a')
+      await world.env.clock.sleep(120_000)
+      await clean(world, topic)
+      assert.deepEqual([world.objects.uploads, await world.objects.list(`${location}/_bayou_uploads/`)], [0, []])
+    }))
+}
+
+test('an upload is complete although the reply that says so is lost', () =>
+  World.run(async ({ objects, env }) => {
+    const store = new FaultyStore(objects, env)
+    const upload = new FileUpload(store, location, 'data/a.parquet')
+    await upload.add(part)
+    store.rules = [{ operations: ['put'], loseReply: 1 }]
+    await upload.complete()
+    assert.deepEqual(
+      (await objects.list(location)).map(({ key, bytes }) => [key, bytes]),
+      [[`${location}/data/a.parquet`, part.length]],
+    )
+  }))
