@@ -3,7 +3,7 @@
  * afterwards.
  */
 import { AssertionError } from 'node:assert'
-import { mergedBytesMax } from '../../storage/delta/merge-plan.ts'
+import { mergedBytesMax } from '../../storage/delta/file-weight.ts'
 import type { Env } from '../../storage/env.ts'
 import { listPages } from '../../storage/objects/list-pages.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'

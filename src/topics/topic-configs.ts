@@ -225,7 +225,7 @@ export const topicConfigs: readonly TopicConfigDefinition[] = [
     setting: 'log.segment.bytes',
     check: int(1024 * 1024),
     documentation:
-      'Size in bytes up to which data files are merged, at most 64 MiB: retention removes whole files. The newest records of a compacted topic are not compacted until there are so many bytes of them, like the active segment in Kafka.',
+      'Size in bytes up to which data files are merged, at most 64 MiB, or 240 MiB for a busy topic if the value allows that: retention removes whole files. The newest records of a compacted topic are not compacted until there are so many bytes of them, like the active segment in Kafka.',
   },
   withoutEffect('segment.index.bytes', 'int', '10485760', int(4), INDEX_FILES),
   withoutEffect('segment.jitter.ms', 'long', '0', long(0n), 'data files are written with every flush.'),

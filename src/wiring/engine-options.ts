@@ -1,5 +1,5 @@
 /** Converts the settings of a broker to the options of its storage engine. */
-import { mergedBytesMax } from '../../storage/delta/merge-plan.ts'
+import { mergedBytesMax } from '../../storage/delta/file-weight.ts'
 import type { EngineOptions } from '../../storage/engine/engine-dependencies.ts'
 import { isBucketAddress } from '../../storage/objects/bucket/address.ts'
 import type { LaneBudget } from '../../storage/lane/types.ts'

@@ -6,8 +6,11 @@
 import type { AddFile } from './actions.ts'
 import type { TableFile } from './table-file.ts'
 
+/** The largest file that a merge builds in memory. Heavier files are not merged again. */
+export const mergedBytesMax = 64 * 1024 * 1024
+
 const unpackedKey = 'bayou.unpacked'
-/** A file weighs at least this part of its decoded rows. So a merged file has at most 2 GiB of them. */
+/** A file weighs at least this part of its decoded rows. So a file of `mergedBytesMax` has at most 2 GiB of them. */
 const EXPANSION_MAX = 32
 /** Files with fewer bytes of decoded rows do no harm, whatever their ratio. */
 const TAGGED_BYTES_MIN = 1024 * 1024

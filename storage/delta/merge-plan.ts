@@ -17,13 +17,10 @@ import type { AddFile } from './actions.ts'
 import type { TableChange } from './change.ts'
 import { dayEndsOf } from './day-ends.ts'
 import { DeltaError } from './errors.ts'
-import { weightOf } from './file-weight.ts'
+import { mergedBytesMax, weightOf } from './file-weight.ts'
 import { newestRecordMs } from './snapshot.ts'
 import { isOwnDataFile } from '../paths.ts'
 import type { SnapshotView, TableFile } from './snapshot.ts'
-
-/** Largest merged file: it is built in memory. */
-export const mergedBytesMax = 64 * 1024 * 1024
 
 export interface MergePlanOptions {
   /** Smallest number of files in a run. A run that fills half of the target may have fewer. Default 32. */
@@ -41,6 +38,8 @@ export interface MergePlanOptions {
   readonly growth?: number
   /** Prefers the run with the largest files, which takes the small ones between them along. */
   readonly largestFirst?: boolean
+  /** Files that wait for a bulk merge (`bulk-plan.ts`). They end a run. */
+  readonly isReserved?: (file: TableFile) => boolean
 }
 
 /** Options for a table that gets no more records: waiting for more files would leave its small ones unmerged forever. */
@@ -61,7 +60,7 @@ export interface MergePlan {
  * other partitions share are left to `planArrangement`.
  */
 export function planMerge(snapshot: SnapshotView, partition: number, options: MergePlanOptions = {}): MergePlan | null {
-  return cheapestRun(snapshot.unsharedFiles(partition), options)
+  return cheapestRun(snapshot.mergeCandidates(partition), options)
 }
 
 function cheapestRun(files: readonly TableFile[], options: MergePlanOptions): MergePlan | null {
@@ -70,7 +69,7 @@ function cheapestRun(files: readonly TableFile[], options: MergePlanOptions): Me
   const filesMax = options.filesMax ?? 1024
   const targetBytes = options.targetBytes ?? mergedBytesMax
   const growth = options.growth ?? 8
-  const most = { targetBytes, filesMax, spanMs: options.spanMs ?? Infinity, dayEnds: dayEndsOf(files) }
+  const most = { ...options, targetBytes, filesMax, spanMs: options.spanMs ?? Infinity, dayEnds: dayEndsOf(files) }
   for (const run of most.dayEnds.size === 0 ? [] : runs(files, { ...most, limit: targetBytes / 2 }))
     if (run.length > 1 && most.dayEnds.has(run.at(-1)!)) return planOf(run)
   // Small files first: merging them costs least, and readers gain most from it.
@@ -106,28 +105,39 @@ export interface ArrangementPlan extends MergePlan {
 export function planArrangement(
   snapshot: SnapshotView,
   options: MergePlanOptions = {},
-  shared: readonly TableFile[] = snapshot.sharedFiles(),
+  shared: readonly TableFile[] = snapshot.smallSharedFiles(),
 ): ArrangementPlan | null {
   const targetBytes = options.targetBytes ?? mergedBytesMax
-  const byBlock = new Map<string, { readonly size: number; readonly files: TableFile[] }>()
-  for (const file of shared) {
-    const { first, last } = snapshot.partitionSpan(file)!
-    const { size, index } = blockOf(first, last)
-    const block = byBlock.get(`${size}/${index}`)
-    if (block === undefined) byBlock.set(`${size}/${index}`, { size, files: [file] })
-    else block.files.push(file)
-  }
-  for (const { size, files } of byBlock.values()) {
-    files.sort((a, b) => a.modifiedMs - b.modifiedMs || (a.key < b.key ? -1 : 1))
+  for (const { size, files } of byBlock(snapshot, shared)) {
     const small = cheapestRun(files, options)
     if (small !== null) return { ...small, blockPartitions: small.bytes < targetBytes / 4 ? Infinity : size / BLOCK_PARTS }
-    const most = { targetBytes, filesMax: options.filesMax ?? 1024, spanMs: options.spanMs ?? Infinity, dayEnds: dayEndsOf(files) }
+    const most = {
+      ...options,
+      targetBytes,
+      filesMax: options.filesMax ?? 1024,
+      spanMs: options.spanMs ?? Infinity,
+      dayEnds: dayEndsOf(files),
+    }
     for (const run of runs(files, { ...most, limit: targetBytes })) {
       const plan = planOf(run)
       if (run.length > 1 && plan.bytes >= targetBytes / 2) return { ...plan, blockPartitions: size / BLOCK_PARTS }
     }
   }
   return null
+}
+
+/** Groups shared files by the smallest block that has their partitions, in the order in which they were written. */
+export function byBlock(snapshot: SnapshotView, shared: readonly TableFile[]): { readonly size: number; readonly files: TableFile[] }[] {
+  const blocks = new Map<string, { readonly size: number; readonly files: TableFile[] }>()
+  for (const file of shared) {
+    const { first, last } = snapshot.partitionSpan(file)!
+    const { size, index } = blockOf(first, last)
+    const block = blocks.get(`${size}/${index}`)
+    if (block === undefined) blocks.set(`${size}/${index}`, { size, files: [file] })
+    else block.files.push(file)
+  }
+  for (const { files } of blocks.values()) files.sort((a, b) => a.modifiedMs - b.modifiedMs || (a.key < b.key ? -1 : 1))
+  return [...blocks.values()]
 }
 
 /**
@@ -178,7 +188,7 @@ export function mergeChange(
  */
 function* runs(
   files: readonly TableFile[],
-  most: { limit: number; targetBytes: number; filesMax: number; spanMs: number; dayEnds: ReadonlySet<TableFile> },
+  most: MergePlanOptions & { limit: number; targetBytes: number; filesMax: number; spanMs: number; dayEnds: ReadonlySet<TableFile> },
 ): Generator<TableFile[]> {
   let run: TableFile[] = []
   let bytes = 0
@@ -187,7 +197,7 @@ function* runs(
   let expiresMs = -Infinity
   for (const file of files) {
     if (file.range.kind !== 'known') continue
-    const fits = isMergeable(file) && weightOf(file) <= most.limit
+    const fits = weightOf(file) <= most.limit && most.isReserved?.(file) !== true && isMergeable(file)
     expiresMs = Math.max(expiresMs, newestRecordMs(file))
     const isTooFar = run.length > 0 && (expiresMs - firstExpiresMs > most.spanMs || most.dayEnds.has(run.at(-1)!))
     payloadBytes += file.payloadBytes ?? 0

@@ -4,12 +4,11 @@
  * looked up.
  */
 import type { FileSlice } from '../parquet/file-slices.ts'
-import { findSlice, packSlices, unpackSlices } from '../parquet/packed-slices.ts'
-import type { PackedSlices } from '../parquet/packed-slices.ts'
+import { indexOfSlice, packSlices, unpackSlices } from '../parquet/packed-slices.ts'
+import { SliceView, sliceWeight } from './slice-view.ts'
+import type { SlicedFile } from './slice-view.ts'
 import type { TableFile } from './table-file.ts'
 
-/** Approximate bytes that a row's offset, timestamp and lengths take in a file. */
-const ROW_BYTES = 8
 /**
  * Limits on deferred indexing, because one turn of the event loop may look up all partitions. Beyond them, the oldest files are indexed at
  * once.
@@ -28,16 +27,13 @@ export interface PartitionSpan {
   readonly last: number
 }
 
-interface SharedFile {
-  readonly file: TableFile
+interface SharedFile extends SlicedFile {
   /** Sequence number in the order of addition, from 1. */
   readonly serial: number
-  readonly slices: PackedSlices
   readonly count: number
   readonly span: PartitionSpan
-  readonly weight: number
-  /** The slices that are in the index, by partition. */
-  readonly indexed: Map<number, TableFile>
+  /** The view of each slice; null while it is not in the index. */
+  readonly indexed: (TableFile | null)[]
 }
 
 export class SharedFiles {
@@ -67,8 +63,8 @@ export class SharedFiles {
       slices: packSlices(slices),
       count: slices.length,
       span: { first: slices[0]!.partition, last: slices.at(-1)!.partition },
-      weight: slices.reduce((sum, slice) => sum + weightOf(slice), 0),
-      indexed: new Map(),
+      weight: slices.reduce((sum, slice) => sum + sliceWeight(slice.payloadBytes, slice.rows), 0),
+      indexed: slices.map(() => null),
     }
     this.#files.set(file.key, shared)
     this.#deferred.add(shared)
@@ -84,7 +80,7 @@ export class SharedFiles {
     if (shared === undefined) return
     this.#files.delete(key)
     if (this.#deferred.delete(shared)) this.#deferredSlices -= shared.count
-    for (const slice of shared.indexed.values()) this.#index.remove(slice)
+    for (const slice of shared.indexed) if (slice !== null) this.#index.remove(slice)
   }
 
   /** Must be called before the index of a partition is read. */
@@ -93,8 +89,8 @@ export class SharedFiles {
     if (upTo === this.#serial || this.#deferred.size === 0) return
     this.#indexedUpTo.set(partition, this.#serial)
     for (const shared of this.#deferred) {
-      const slice = shared.serial > upTo ? findSlice(shared.slices, partition) : null
-      if (slice !== null) this.#indexSlice(shared, slice)
+      const index = shared.serial > upTo ? indexOfSlice(shared.slices, partition) : -1
+      if (index >= 0) this.#indexSlice(shared, index)
     }
   }
 
@@ -120,31 +116,11 @@ export class SharedFiles {
 
   #indexFile(shared: SharedFile): TableFile[] {
     if (this.#deferred.delete(shared)) this.#deferredSlices -= shared.count
-    return unpackSlices(shared.slices).map(slice => shared.indexed.get(slice.partition) ?? this.#indexSlice(shared, slice))
+    return shared.indexed.map((_, index) => this.#indexSlice(shared, index))
   }
 
-  #indexSlice({ file, weight, indexed }: SharedFile, slice: FileSlice): TableFile {
-    const { partition, firstOffset: first, lastOffset: last, rows: records, nullValues, timestamps } = slice
-    const view: TableFile = {
-      ...file,
-      partition,
-      isShared: true,
-      bytes: Math.round((file.objectBytes * weightOf(slice)) / weight),
-      records,
-      range: { kind: 'known', first, last },
-      first,
-      last,
-      nullValues,
-      minTimestampMs: timestamps?.minMs,
-      maxTimestampMs: timestamps?.maxMs,
-    }
-    indexed.set(partition, view)
-    this.#index.add(view)
-    return view
+  #indexSlice(shared: SharedFile, index: number): TableFile {
+    if (shared.indexed[index] === null) this.#index.add((shared.indexed[index] = new SliceView(shared, index)))
+    return shared.indexed[index]!
   }
-}
-
-/** Bytes that a slice takes in its file, roughly and before compression. */
-function weightOf({ payloadBytes, rows }: FileSlice): number {
-  return payloadBytes + rows * ROW_BYTES
 }

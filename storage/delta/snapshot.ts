@@ -16,7 +16,7 @@ import { decodePath, detailBytesOf, fileKey, isAbsolutePath } from './actions.ts
 import { decodeSlices, slicesKey } from '../parquet/file-slices.ts'
 import type { FileSlice } from '../parquet/file-slices.ts'
 import { isOwnDataFile } from '../paths.ts'
-import { expansionOf } from './file-weight.ts'
+import { expansionOf, mergedBytesMax, weightOf } from './file-weight.ts'
 import { ForeignFiles, changesRows, copiesRows, isEdit, isOwnCommit, originOf } from './foreign-files.ts'
 import type { FileOrigin } from './foreign-files.ts'
 import { OffsetIndex } from './offset-index.ts'
@@ -110,10 +110,12 @@ export interface SnapshotView {
   fileByKey(key: string): TableFile | undefined
   /** Numbers of the partitions that have files, in no particular order. */
   partitions(): number[]
-  /** Like `partitions`, but cheaper: partitions whose files are all shared may be missing. */
-  unsharedPartitions(): number[]
-  /** Like `files`, without shared files and those whose range is unknown. */
-  unsharedFiles(partition: number): TableFile[]
+  /** The partitions that have several small files of their own. A *small* file weighs at most `mergedBytesMax`, and may be merged. */
+  partitionsToMerge(): number[]
+  /** The small files that a partition has to itself, by first offset. If a large file follows one of them, that is listed too. */
+  mergeCandidates(partition: number): TableFile[]
+  /** Like `sharedFiles`, only the small ones. */
+  smallSharedFiles(): TableFile[]
   /** The first and the last partition of a shared file; undefined if it is gone. */
   partitionSpan(file: TableFile): PartitionSpan | undefined
   txn(appId: string): number | undefined
@@ -147,6 +149,8 @@ export interface SnapshotView {
 
 interface PartitionFiles {
   readonly ranged: OffsetIndex<TableFile>
+  /** Those of `ranged` that are small and not shared, so that planning merges does not take longer as the table grows. */
+  small?: OffsetIndex<TableFile>
   readonly unknown: Map<string, TableFile>
   readonly appends: Map<string, TableFile>
 }
@@ -156,6 +160,7 @@ export class Snapshot implements SnapshotView {
   readonly #files = new Map<string, TableFile>()
   readonly #partitions = new Map<number, PartitionFiles>()
   readonly #strays = new Map<string, TableFile>()
+  readonly #smallShared = new Set<string>()
   readonly #shared = new SharedFiles({
     add: slice => this.#partition(slice.partition!).ranged.add(slice),
     remove: slice => this.#dropFrom(slice.partition!, slice),
@@ -269,16 +274,26 @@ export class Snapshot implements SnapshotView {
     return [...this.#partitions.keys()]
   }
 
-  unsharedFiles(partition: number): TableFile[] {
-    return (this.#partitions.get(partition)?.ranged.toArray() ?? []).filter(file => !file.isShared)
+  mergeCandidates(partition: number): TableFile[] {
+    const files = this.#partitions.get(partition)
+    const small = files?.small?.toArray() ?? []
+    return small.flatMap((file, at) => {
+      const hasGap = (small[at + 1]?.first ?? 0) > file.last + 1
+      const next = hasGap ? files!.ranged.after(file.last) : undefined
+      return next === undefined || next.isShared || isSmall(next) ? file : [file, next]
+    })
+  }
+
+  smallSharedFiles(): TableFile[] {
+    return Array.from(this.#smallShared, key => this.#files.get(key)!)
   }
 
   partitionSpan(file: TableFile): PartitionSpan | undefined {
     return this.#shared.span(file.key)
   }
 
-  unsharedPartitions(): number[] {
-    return [...this.#partitions.keys()]
+  partitionsToMerge(): number[] {
+    return [...this.#partitions.keys()].filter(partition => (this.#partitions.get(partition)!.small?.size ?? 0) > 1)
   }
 
   txn(appId: string): number | undefined {
@@ -479,7 +494,8 @@ export class Snapshot implements SnapshotView {
     this.#files.set(file.key, { ...file, nullOffsets, isShared: slices.length > 0, payloadBytes })
     this.#bytes += file.objectBytes
     if (slices.length === 0) this.#strays.set(file.key, file)
-    else this.#shared.add({ ...file, nullOffsets }, slices)
+    else this.#shared.add(this.#files.get(file.key)!, slices)
+    if (slices.length > 0 && isSmall(file)) this.#smallShared.add(file.key)
   }
 
   #putUnplaced(file: TableFile, { partitions }: ReadStats): void {
@@ -504,6 +520,7 @@ export class Snapshot implements SnapshotView {
       return
     }
     const partition = this.#partition(file.partition)
+    if (file.range.kind === 'known' && isSmall(file)) (partition.small ??= new OffsetIndex()).add(file)
     if (file.range.kind === 'known') partition.ranged.add(file)
     else if (file.range.kind === 'none') partition.appends.set(file.key, file)
     else partition.unknown.set(file.key, file)
@@ -516,6 +533,7 @@ export class Snapshot implements SnapshotView {
       this.#strays.delete(file.key)
       this.#unplaced.delete(file.key)
       this.#shared.remove(file.key)
+      this.#smallShared.delete(file.key)
       return
     }
     this.#dropFrom(file.partition, file)
@@ -523,6 +541,7 @@ export class Snapshot implements SnapshotView {
 
   #dropFrom(number: number, file: TableFile): void {
     const partition = this.#partition(number)
+    if (file.range.kind === 'known' && !file.isShared) partition.small?.remove(file)
     if (file.range.kind === 'known') partition.ranged.remove(file)
     else if (file.range.kind === 'none') partition.appends.delete(file.key)
     else partition.unknown.delete(file.key)
@@ -552,6 +571,10 @@ export function dataFileKey(location: string, file: { readonly path: string }): 
   const path = decodePath(file.path)
   // With `..`, the writer of one table could make the broker serve the files of another.
   return isAbsolutePath(path) || `/${path}/`.includes('/../') ? null : `${location}/${path}`
+}
+
+function isSmall(file: TableFile): boolean {
+  return weightOf(file) <= mergedBytesMax
 }
 
 function ownFirst(files: TableFile[]): TableFile[] {

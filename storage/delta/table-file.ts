@@ -24,7 +24,7 @@ export interface TableFile {
   /** Size of the object in the store. */
   readonly objectBytes: number
   /** Uncompressed bytes of keys, values and headers. Only set for shared files as a whole. */
-  readonly payloadBytes?: number
+  readonly payloadBytes?: number | undefined
   /** How many times larger the decoded rows are than the file. Only set if the ratio is unusually high (`file-weight.ts`). */
   readonly expansion?: number | undefined
   readonly modifiedMs: number
@@ -53,11 +53,11 @@ export interface TableFile {
    * A file with typed columns that an earlier release or another program has written: it lacks the tag which states that its Parquet
    * definition levels are correct.
    */
-  readonly hasUncheckedLevels?: boolean
+  readonly hasUncheckedLevels?: boolean | undefined
   /** How its rows were typed (`values/auto/marks.ts`). Empty if that is not known, and undefined for a file of Bayou without typed columns. */
   readonly marks?: string | undefined
   /** A file of another program whose statistics say that no message is in `value`. */
-  readonly hasOnlyColumns?: boolean
+  readonly hasOnlyColumns?: boolean | undefined
   /** The value of the file's `currentTag`. */
   readonly current?: string | undefined
   /** Names rows that are deleted although they are in the file; null if there are none. */

@@ -87,6 +87,7 @@ export interface EngineDependencies {
     | 'lacksLeaves'
     | 'mergeByOffset'
     | 'mergeShared'
+    | 'mergeBulk'
     | 'collectKeys'
     | 'countSuperseded'
     | 'searchTombstones'

@@ -57,14 +57,14 @@ export async function* separate(shard: RewrittenShard, files: readonly TableFile
 }
 
 /**
- * Splits files of Bayou that have rows of this shard and of others into one for each shard, which can then be merged with their neighbours.
+ * Splits small files of Bayou that have rows of this shard and of others into one for each shard, which can then be merged with their neighbours.
  * Returns the files that it has replaced.
  */
 export async function* splitByShard(shard: RewrittenShard): JobSteps<TableFile[]> {
   const { table } = shard
   const replaced: TableFile[] = []
   const isSpanning = (file: TableFile): boolean => isMergeable(file) && partOf(shard, file) === 'some' && isFit(shard, file, 'all')
-  for (const file of table.snapshot.sharedFiles().filter(isSpanning)) {
+  for (const file of table.snapshot.smallSharedFiles().filter(isSpanning)) {
     // Another shard may already have split this file.
     await table.catchUp(0)
     if (table.snapshot.repeating().length > 0) break

@@ -71,8 +71,9 @@ export interface MaintainedTable {
   readonly nowMs: number
   /** Requests another maintenance pass after this one. */
   requestPass(): void
-  /** While a job is behind, the lag of maintenance counts from the time when it fell behind, also between its steps. */
-  setBehind(job: MaintenanceJob, isBehind: boolean): void
+  /** While a job is behind, the lag of maintenance counts from `sinceMs` (by default, when it fell behind), also between its steps. */
+  setBehind(job: MaintenanceJob, isBehind: boolean, sinceMs?: number): void
+  behindSinceMs(job: MaintenanceJob): number | null
   isBehind(job: MaintenanceJob): boolean
 }
 
@@ -129,6 +130,7 @@ export interface MaintenanceDependencies extends RewritingDependencies {
     | 'lacksLeaves'
     | 'mergeByOffset'
     | 'mergeShared'
+    | 'mergeBulk'
     | 'collectKeys'
     | 'countSuperseded'
     | 'searchTombstones'
@@ -142,4 +144,6 @@ export interface MaintenanceDependencies extends RewritingDependencies {
   readonly budget: MaintenanceBudget
   /** Claims memory that a job keeps from one step to the next. Absent outside of the steps of the scheduler. */
   readonly reservePassBytes?: (bytes: number) => Claim
+  /** Claims the turn for a bulk merge. Absent like `reservePassBytes`. */
+  readonly reserveBulkMerge?: () => Claim
 }

@@ -4,7 +4,7 @@
  *
  * Erasure and deletion are urgent. They wait only for the step that their table has begun, which then becomes urgent too.
  */
-import { mergedBytesMax } from '../delta/merge-plan.ts'
+import { mergedBytesMax } from '../delta/file-weight.ts'
 import type { Clock } from '../env.ts'
 import { Allowance } from '../tasks/allowance.ts'
 import type { Claim } from '../tasks/allowance.ts'
@@ -54,15 +54,23 @@ interface DueWork {
   readonly shard: ScheduledShard
 }
 
+function oldestOf(all: Iterable<DueWork>): DueWork | undefined {
+  let oldest: DueWork | undefined
+  for (const work of all) if (oldest === undefined || work.sinceMs < oldest.sinceMs) oldest = work
+  return oldest
+}
+
 /** What the maintenance of all tables shares. */
 export class MaintenanceBudget {
   readonly tables = new Allowance(TABLES_AT_ONCE)
   readonly threads: Allowance
+  /** A bulk merge may take a minute, so it does not hold one of `threads`, for which the short jobs of all tables wait. */
+  readonly bulkMerges: Allowance
   /** Memory for the files that are being rewritten: their successors are built in memory. */
   readonly bytes: Allowance
   /** Memory for the passes of compaction by key, which keep it from one step to the next. */
   readonly passBytes: Allowance
-  /** Updated by the schedulers: all work that is due, oldest first, and the schedulers that have such work. */
+  /** Updated by the schedulers: all work that is due, and the schedulers that have such work. */
   readonly due = { work: new Set<DueWork>(), tables: new Set<TableScheduler>() }
   /** The size that merges and compaction by key aim at. It is halved whenever the store refuses a merged file as too large. */
   mergedBytes: number
@@ -73,6 +81,7 @@ export class MaintenanceBudget {
   constructor({ threads = 1, keyBytesMax = 0, mergedBytes = mergedBytesMax }: BudgetLimits) {
     this.mergedBytes = mergedBytes
     this.threads = new Allowance(threads)
+    this.bulkMerges = new Allowance(threads)
     this.bytes = new Allowance(threads * mergedBytesMax + SPARE_BYTES)
     this.passBytes = new Allowance(keyBytesMax + SPARE_BYTES)
   }
@@ -95,7 +104,7 @@ export class MaintenanceBudget {
   }
 
   backlog(nowMs: number): MaintenanceBacklog {
-    const [oldest] = this.due.work
+    const oldest = oldestOf(this.due.work)
     return { tables: this.due.tables.size, lagMs: nowMs - (oldest?.sinceMs ?? nowMs), topic: oldest?.shard.name ?? null }
   }
 }
@@ -108,8 +117,9 @@ export class TableScheduler {
   readonly #steps = new Serial()
   readonly #urgent = new Set<Promise<unknown>>()
   readonly #claims = new Set<Claim>()
-  /** The work that is due and not done, oldest first. */
+  /** The work that is due and not done. */
   readonly #due = new Set<DueWork>()
+  readonly #behind = new Map<object, DueWork>()
 
   constructor(budget: MaintenanceBudget, clock: Pick<Clock, 'monotonic'>, shard: ScheduledShard) {
     this.#budget = budget
@@ -121,7 +131,7 @@ export class TableScheduler {
 
   /** Age of the oldest step that is due and not done; 0 if there is none. */
   get lagMs(): number {
-    const [oldest] = this.#due
+    const oldest = oldestOf(this.#due)
     return oldest === undefined ? 0 : this.#clock.monotonic() - oldest.sinceMs
   }
 
@@ -152,15 +162,31 @@ export class TableScheduler {
   /** Counts a wait in `lagMs`. Settles as `waiting` does. */
   async whileDue<T>(waiting: Promise<T>): Promise<T> {
     if (this.#shard.scope.isClosed) return await waiting
-    const work = { sinceMs: this.#clock.monotonic(), shard: this.#shard }
-    this.#due.add(work)
-    this.#budget.due.work.add(work)
-    this.#budget.due.tables.add(this)
+    const work = this.#note(this.#clock.monotonic())
     try {
       return await waiting
     } finally {
       this.#forget(work)
     }
+  }
+
+  behindSinceMs(job: object): number | null {
+    return this.#behind.get(job)?.sinceMs ?? null
+  }
+
+  /** Notes since when a job has work that it has not asked a step for yet; null if it has none. That counts in `lagMs`. */
+  setBehind(job: object, sinceMs: number | null): void {
+    if (this.#behind.has(job)) this.#forget(this.#behind.get(job)!)
+    if (sinceMs === null || this.#shard.scope.isClosed) this.#behind.delete(job)
+    else this.#behind.set(job, this.#note(sinceMs))
+  }
+
+  #note(sinceMs: number): DueWork {
+    const work = { sinceMs, shard: this.#shard }
+    this.#due.add(work)
+    this.#budget.due.work.add(work)
+    this.#budget.due.tables.add(this)
+    return work
   }
 
   #forget(work: DueWork): void {

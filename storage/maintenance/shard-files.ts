@@ -23,3 +23,12 @@ export function partOf(shard: RewrittenShard, file: TableFile): 'all' | 'none' |
 export function isOfShard(shard: RewrittenShard, file: TableFile): boolean {
   return file.isShared ? partOf(shard, file) === 'all' : file.partition !== null && owns(shard, file.partition)
 }
+
+/** What the shard may merge: its small shared files, and its partitions with small files of their own. */
+export function smallFilesOf(shard: RewrittenShard): { readonly shared: TableFile[]; readonly partitions: number[] } {
+  const { snapshot } = shard.table
+  return {
+    shared: snapshot.smallSharedFiles().filter(file => partOf(shard, file) === 'all'),
+    partitions: snapshot.partitionsToMerge().filter(partition => owns(shard, partition)),
+  }
+}

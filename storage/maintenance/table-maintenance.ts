@@ -61,8 +61,6 @@ export class TableMaintenance implements MaintainedTable {
   readonly #scheduler: TableScheduler
   readonly #firstJobs = new Runs(() => this.#runAll(firstJobs))
   readonly #passes = new Runs(() => this.#pass())
-  /** The jobs that are behind, each with the function that ends its lag. */
-  readonly #behind = new Map<MaintenanceJob, () => void>()
   #upkeep: TableUpkeep | undefined
   #wasChecked = false
   #isDeletionQueued = false
@@ -152,14 +150,15 @@ export class TableMaintenance implements MaintainedTable {
   }
 
   isBehind(job: MaintenanceJob): boolean {
-    return this.#behind.has(job)
+    return this.behindSinceMs(job) !== null
   }
 
-  setBehind(job: MaintenanceJob, isBehind: boolean): void {
-    if (isBehind === this.isBehind(job)) return
-    this.#behind.get(job)?.()
-    this.#behind.delete(job)
-    if (isBehind) void this.#scheduler.whileDue(new Promise<void>(caughtUp => this.#behind.set(job, caughtUp)))
+  behindSinceMs(job: MaintenanceJob): number | null {
+    return this.#scheduler.behindSinceMs(job)
+  }
+
+  setBehind(job: MaintenanceJob, isBehind: boolean, sinceMs = this.behindSinceMs(job) ?? this.nowMs): void {
+    this.#scheduler.setBehind(job, isBehind ? sinceMs : null)
   }
 
   async #pass(): Promise<void> {
@@ -226,12 +225,15 @@ function withinBudget(deps: MaintenanceDependencies, scheduler: TableScheduler):
   const jobs = deps.parquet as Record<JobName, (request: object) => Promise<unknown>>
   const parquet = new Proxy(deps.parquet, {
     get: (_, name: JobName) => (request: object) =>
-      parquetJobs[name].priority === 'long' ? scheduler.holding(budget.threads, 1, () => jobs[name](request)) : jobs[name](request),
+      parquetJobs[name].priority === 'long' && name !== 'mergeBulk'
+        ? scheduler.holding(budget.threads, 1, () => jobs[name](request))
+        : jobs[name](request),
   })
   return {
     ...deps,
     parquet,
     withBytes: (bytes, task) => scheduler.holding(budget.bytes, bytes, task),
+    reserveBulkMerge: () => scheduler.reserve(budget.bulkMerges, 1),
     reservePassBytes: bytes => scheduler.reserve(budget.passBytes, bytes),
   }
 }

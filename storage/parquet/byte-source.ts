@@ -27,20 +27,24 @@ export function rangeReaderOf(input: ParquetInput): RangeReader {
 }
 
 /** Bytes at the end of a file that `readFooter` reads first. Most footers fit, so one read is enough. */
+export function tailBytesOf(fileBytes: number): number {
+  return fileBytes > 64 * 1024 * 1024 ? 4 * tailBytes : tailBytes
+}
+
 export const tailBytes = 64 * 1024
 const footerBytesMax = 64 * 1024 * 1024
 /** A range is a row group at most. */
 const rangeBytesMax = 1024 * 1024 * 1024
 
 /** Throws ParquetFormatError if the file is no Parquet file, and what `read` rejects with. */
-export async function readFooter(file: RangeReader): Promise<ParquetFooter> {
-  const tailStart = Math.max(0, file.size - tailBytes)
+export async function readFooter(file: RangeReader, parse = parseFooter): Promise<ParquetFooter> {
+  const tailStart = Math.max(0, file.size - tailBytesOf(file.size))
   const tail = await readExactly(file, tailStart, file.size)
   const length = footerLength(tail)
   const end = file.size - footerTailBytes
   const start = end - length
   if (start < 4 || length > footerBytesMax) throw new ParquetFormatError(`no Parquet file: a footer of ${length} bytes in ${file.size}`)
-  return parseFooter(start >= tailStart ? tail.subarray(start - tailStart, end - tailStart) : await readExactly(file, start, end))
+  return parse(start >= tailStart ? tail.subarray(start - tailStart, end - tailStart) : await readExactly(file, start, end))
 }
 
 /** The bytes [start, end). Throws ParquetFormatError when the file is shorter than its metadata says. */

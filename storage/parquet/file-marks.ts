@@ -16,9 +16,8 @@ import {
 import { parsedCandidateMark, printCandidateMarks } from '../values/auto/candidate-marks.ts'
 import type { CandidateMark } from '../values/auto/candidate-types.ts'
 import { isLackMark, withFewLacks } from '../values/lack-marks.ts'
-import { keyValueOf } from './format/footer.ts'
+import { createdBy, keyValueOf } from './format/footer.ts'
 import type { ParquetFooter } from './format/footer.ts'
-import { createdBy } from './format/row-group-writer.ts'
 import { bytesField } from './format/thrift-compact.ts'
 import { hasTemplates, typedSchemaOf } from './format/typed-reader.ts'
 

@@ -20,8 +20,8 @@ export class InlineParquet extends JobRunner implements ParquetCodec {
   /** Working memory that no job uses at the moment. */
   readonly #columns: RowColumns[] = []
 
-  run(name: JobName, { options, files, batches }: JobInput): Promise<unknown> {
-    return this.runWith(name, options, { files: files.map(rangeReaderOf), batches: [batches], pause: undefined })
+  run(name: JobName, { options, files, batches, write }: JobInput): Promise<unknown> {
+    return this.runWith(name, options, { files: files.map(rangeReaderOf), batches: [batches], pause: undefined, ...(write && { write }) })
   }
 
   async runWith(name: JobName, options: object, context: Omit<JobContext, 'withColumns'>): Promise<unknown> {

@@ -1,4 +1,5 @@
 /** Merges several files of one partition into one and keeps every row as it is; `merge-by-key.ts` leaves rows out. */
+import { atOnce } from '../tasks/at-once.ts'
 import { pathName } from '../values/schema-growth.ts'
 import type { ColumnPath } from '../values/schema-growth.ts'
 import { TypedColumns } from '../values/typed-columns.ts'
@@ -10,14 +11,16 @@ import { numberField, structField } from './format/thrift-compact.ts'
 import { hasTemplates, typedSchemaOf } from './format/typed-reader.ts'
 import { missingLeaves } from './map-leaves.ts'
 import type { MapLeaf, MapLeavesOptions } from './map-leaves.ts'
-import { forEachOrdered, openFile, rowGroupOffsets } from './ordered-rows.ts'
+import { forEachOrdered, groupsInOrder, openFile, rowGroupOffsets } from './ordered-rows.ts'
 import type { OpenFile } from './ordered-rows.ts'
 import { hasPosition } from './positions.ts'
 import type { Positions } from './positions.ts'
+import { ReadAhead, readsAtOnce } from './read-ahead.ts'
 import type { RowColumns } from './row-columns.ts'
 import { copyRow, offsetAt } from './row-view.ts'
 import type { RowView } from './row-view.ts'
-import { TopicFileWriter, rowGroupBytesDefault, rowGroupRowsDefault } from './topic-file-writer.ts'
+import { rowGroupBytesDefault, rowGroupRowsDefault } from './row-group-sizes.ts'
+import { TopicFileWriter } from './topic-file-writer.ts'
 import type { FileLayout, WrittenFile } from './topic-file-writer.ts'
 
 export interface OffsetMergeOptions extends MapLeavesOptions {
@@ -40,11 +43,13 @@ export async function mergeByOffset(
   wanted: FileLayout & OffsetMergeOptions & Pauses,
   columns: RowColumns,
 ): Promise<WrittenFile> {
-  const files = await openMergeable(readers)
+  const ahead = new ReadAhead()
+  const files = await openMergeable(readers.map(reader => ahead.reader(reader)))
   const layout = layoutFor(files, wanted)
   const writer = new TopicFileWriter(columns, { ...mergedLayout, ...layout }, typedColumnsOf(files, [], layout.mapLeaves))
   for (const { footer } of files) writer.addSource(footer)
   const { fromOffset = 0, endOffset = Number.MAX_SAFE_INTEGER, without } = layout
+  ahead.expect(groupsInOrder(files, { fromOffset, endOffset, partitionColumn: layout.partitionColumn }))
   await forEachOrdered(files, { ...wholeFile(layout, writer), fromOffset, endOffset }, (view, order) => {
     for (const row of order)
       if (without === undefined || !hasPosition(without.positions, without.partition, offsetAt(view, row)!)) writeRow(view, row, writer)
@@ -75,7 +80,10 @@ const EXPANDED_BYTES_MAX = 64 * 1024 * 1024
 export function layoutFor<T extends FileLayout>(files: readonly OpenFile[], wanted: T): T {
   if (wanted.compression === 'zstd') return wanted
   const plainBytes = { snappy: 0, stronger: 0 }
-  for (const { struct } of files.flatMap(({ footer }) => footer.rowGroups.flatMap(({ chunks }) => chunks))) {
+  for (const { struct } of files
+    .flatMap(({ footer }) => footer.rowGroups)
+    .values()
+    .flatMap(({ chunks }) => chunks)) {
     const meta = structField(struct, columnChunk.metaData)!
     const codec = numberField(meta, columnMeta.codec)
     if (codec !== codecNumberOf('none'))
@@ -108,11 +116,10 @@ export function wholeFile(layout: FileLayout & Pauses, writer: TopicFileWriter) 
  */
 export async function openMergeable(readers: readonly RangeReader[]): Promise<OpenFile[]> {
   const files: OpenFile[] = []
-  for (const reader of readers) {
-    const file = await openFile(reader)
+  await atOnce(readsAtOnce, [...readers.entries()], async ([at, reader]) => void (files[at] = await openFile(reader)))
+  for (const file of files) {
     const withoutOffset = (await rowGroupOffsets(file)).reduce((sum, group) => sum + group.rowsWithoutOffset, 0)
     if (withoutOffset > 0) throw new NotMergeableError(`${withoutOffset} rows without an offset would be lost`)
-    files.push(file)
   }
   return files
 }

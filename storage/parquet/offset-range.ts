@@ -13,7 +13,7 @@ import { numberField, structField, structList } from './format/thrift-compact.ts
 import { forEachOrdered, openFile, rowGroupOffsets } from './ordered-rows.ts'
 import type { OpenFile } from './ordered-rows.ts'
 import { timestampMsAt } from './row-view.ts'
-import { rowGroupBytesDefault, rowGroupRowsDefault } from './topic-file-writer.ts'
+import { rowGroupBytesDefault, rowGroupRowsDefault } from './row-group-sizes.ts'
 
 export interface OffsetRange {
   readonly rows: number

@@ -15,7 +15,7 @@ import type { RangeReader } from './byte-source.ts'
 import { DeletedRows } from './deleted-rows.ts'
 import { slicesIn } from './file-slices.ts'
 import type { FileSlice } from './file-slices.ts'
-import { partitionRange } from './format/footer.ts'
+import { outlineFooter, partitionRange } from './format/footer.ts'
 import type { ParquetFooter, RowGroup } from './format/footer.ts'
 import type { RowSpan } from './parquet-library.ts'
 import { RowColumns } from './row-columns.ts'
@@ -72,7 +72,7 @@ export interface OpenFile {
 
 /** Throws ParquetFormatError, and whatever the reader rejects with. */
 export async function openFile(reader: RangeReader): Promise<OpenFile> {
-  const footer = await readFooter(reader)
+  const footer = await readFooter(reader, outlineFooter)
   const { deletionVector } = reader
   const slices = slicesIn(footer)
   return {
@@ -153,6 +153,26 @@ export async function forEachOrdered(files: readonly OpenFile[], options: Ordere
   }
 }
 
+/** The row groups that `forEachOrdered` will read, in that order, as far as the footers tell. */
+export function groupsInOrder(
+  files: readonly OpenFile[],
+  { fromOffset, endOffset, partitionColumn: partition }: Omit<OrderedRowsOptions, 'chunkBytes'>,
+): { readonly file: OpenFile; readonly group: RowGroup }[] {
+  const found: { file: OpenFile; group: RowGroup; min: number }[] = []
+  for (const file of files) {
+    for (const group of file.footer.rowGroups) {
+      const rows = rowsOf(file, group, partition)
+      const bounds = rows === null ? null : statedBounds(file, group, rows, partition)
+      if (bounds !== null && bounds.max >= fromOffset && bounds.min < endOffset) found.push({ file, group, min: bounds.min })
+    }
+  }
+  return found.sort((a, b) => a.min - b.min)
+}
+
+function statedBounds(file: OpenFile, meta: RowGroup, rows: PartitionRows, partition?: number): { min: number; max: number } | null {
+  return rows !== 'by column' && rows.count === meta.rows ? meta.offsets : boundsInSlice(file, meta, partition)
+}
+
 /** Most row groups with interleaved offsets that stay decoded from one chunk to the next. */
 const decodedGroupsMax = 8
 /** Limit on the memory for copies of interleaved rows. Chunks are planned by stored sizes, which may be far below the decoded ones. */
@@ -231,7 +251,9 @@ function spansOf(slices: readonly FileSlice[]): Map<number, SliceSpan> {
 }
 
 function firstRowOf({ rowGroups }: ParquetFooter, meta: RowGroup): number {
-  return rowGroups.slice(0, meta.index).reduce((sum, group) => sum + group.rows, 0)
+  let rows = 0
+  for (let index = 0; index < meta.index; index++) rows += rowGroups[index]!.rows
+  return rows
 }
 
 const noOffsets = new Float64Array(0)
@@ -265,9 +287,7 @@ class Group {
 
   /** The bounds may be wider than the offsets until these are loaded. `max` is below `min` afterwards when no row has an offset. */
   async loadBounds(): Promise<void> {
-    const { offsets: statistics, rows } = this.meta
-    const isWhole = this.#rows !== 'by column' && this.#rows.count === rows
-    const bounds = isWhole ? statistics : boundsInSlice(this.file, this.meta, this.#partition)
+    const bounds = statedBounds(this.file, this.meta, this.#rows, this.#partition)
     if (bounds === null) await this.loadOffsets()
     else {
       this.min = bounds.min

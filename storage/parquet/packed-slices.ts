@@ -7,11 +7,21 @@ import type { FileSlice } from './file-slices.ts'
 export type PackedSlices = Float64Array
 
 /** Numbers per slice. The timestamps are NaN if the slice has none. */
-const WIDTH = 8
+export const sliceWidth = 8
+export const sliceFields = {
+  partition: 0,
+  rows: 1,
+  firstOffset: 2,
+  lastOffset: 3,
+  payloadBytes: 4,
+  nullValues: 5,
+  minMs: 6,
+  maxMs: 7,
+} as const
 
 /** Keeps the order, and every number as it is. */
 export function packSlices(slices: readonly FileSlice[]): PackedSlices {
-  const packed = new Float64Array(slices.length * WIDTH)
+  const packed = new Float64Array(slices.length * sliceWidth)
   let at = 0
   for (const slice of slices) {
     packed[at++] = slice.partition
@@ -29,20 +39,20 @@ export function packSlices(slices: readonly FileSlice[]): PackedSlices {
 /** The reverse of `packSlices`. */
 export function unpackSlices(packed: PackedSlices): FileSlice[] {
   const slices: FileSlice[] = []
-  for (let at = 0; at < packed.length; at += WIDTH) slices.push(sliceAt(packed, at))
+  for (let at = 0; at < packed.length; at += sliceWidth) slices.push(sliceAt(packed, at))
   return slices
 }
 
-/** Returns the slice of a partition, or null if it has none. The slices must be in the order of their partitions. */
-export function findSlice(packed: PackedSlices, partition: number): FileSlice | null {
+/** Returns the index of a partition's slice, or -1 if it has none. The slices must be in the order of their partitions. */
+export function indexOfSlice(packed: PackedSlices, partition: number): number {
   let low = 0
-  let high = packed.length / WIDTH
+  let high = packed.length / sliceWidth
   while (low < high) {
     const middle = (low + high) >>> 1
-    if (packed[middle * WIDTH]! < partition) low = middle + 1
+    if (packed[middle * sliceWidth]! < partition) low = middle + 1
     else high = middle
   }
-  return packed[low * WIDTH] === partition ? sliceAt(packed, low * WIDTH) : null
+  return packed[low * sliceWidth] === partition ? low : -1
 }
 
 function sliceAt(packed: PackedSlices, at: number): FileSlice {

@@ -12,6 +12,7 @@ import type { NewestTimeOptions, RowsAsRecordsOptions } from './foreign/rows-as-
 import type { LatestRowsOptions } from '../current/latest-rows.ts'
 import type { MapLeavesOptions } from './map-leaves.ts'
 import type { CollectKeysOptions, KeyMergeOptions, SupersededOptions } from './merge-by-key.ts'
+import type { BulkMergeOptions, FilePart } from './merge-bulk.ts'
 import type { SharedMergeOptions } from './merge-shared.ts'
 import type { OffsetMergeOptions } from './merge.ts'
 import type { TombstoneSearch } from './needed-tombstones.ts'
@@ -38,7 +39,7 @@ export interface ParquetJob<Code = unknown, Request = object, Result = unknown, 
   unpack?(packed: Packed): NoInfer<Result>
 }
 
-export interface JobContext {
+export interface JobContext extends Partial<Output> {
   readonly files: readonly RangeReader[]
   /** In chunks, each of which becomes invalid when the next one is requested. */
   readonly batches: Iterable<readonly Uint8Array[]> | AsyncIterable<readonly Uint8Array[]>
@@ -46,6 +47,11 @@ export interface JobContext {
   readonly pause: (() => Promise<void>) | undefined
   /** Lends working memory. */
   readonly withColumns: <T>(use: (columns: RowColumns) => Promise<T>) => Promise<T>
+}
+
+interface Output {
+  /** Takes a part of the job's result, with its memory. The job goes on when this resolves, and fails if it rejects. */
+  readonly write: (part: FilePart) => Promise<void>
 }
 
 interface OneFile {
@@ -148,6 +154,14 @@ const jobs = {
     run: ({ mergeShared }, request: Files & FileLayout & SharedMergeOptions, { files, pause, withColumns }) =>
       withColumns<readonly WrittenFile[]>(columns => mergeShared(files, { ...request, pause }, columns)),
     transfers: files => files.flatMap(largePieces),
+  }),
+  /** Merges `files` into large ones, which it hands to `write` in parts. Throws as `mergeByOffset`. */
+  mergeBulk: job({
+    pool: 'own',
+    priority: 'long',
+    code: () => import('./merge-bulk.ts'),
+    run: ({ mergeBulk }, request: Files & FileLayout & BulkMergeOptions & Output, { files, pause, withColumns, write }) =>
+      withColumns(columns => mergeBulk(files, { ...request, pause }, columns, write!)),
   }),
   /** Backfills the typed columns of a file's rows, or of as many as fit into one output file. Throws the same errors as `mergeByOffset`. */
   backfill: job({
@@ -296,7 +310,7 @@ export const parquetJobs: Readonly<Record<JobName, ParquetJob>> = jobs
 export const jobNames = Object.keys(jobs) as readonly JobName[]
 
 /** A request, with its files and batches apart from the options, which are plain data. */
-export interface JobInput extends Files, Required<Batches> {
+export interface JobInput extends Files, Required<Batches>, Partial<Output> {
   readonly options: object
   readonly ownsBytes: boolean
 }
@@ -307,9 +321,16 @@ abstract class Runner {
 
 for (const name of jobNames) {
   Object.assign(Runner.prototype, {
-    [name](this: Runner, request: Partial<Files & OverlappingFiles & Batches>) {
-      const { file, files = [], batches = [], prompt = false, ownsBytes = false, ...options } = request
-      return this.run(name, { options, files: file === undefined ? files : inputsOf(file), batches, prompt, ownsBytes })
+    [name](this: Runner, request: Partial<Files & OverlappingFiles & Batches & Output>) {
+      const { file, files = [], batches = [], prompt = false, ownsBytes = false, write, ...options } = request
+      return this.run(name, {
+        options,
+        files: file === undefined ? files : inputsOf(file),
+        batches,
+        prompt,
+        ownsBytes,
+        ...(write && { write }),
+      })
     },
   })
 }

@@ -5,7 +5,8 @@
 import type { RowGroup } from './format/footer.ts'
 import type { OpenFile } from './ordered-rows.ts'
 import { RowGroupReader } from './row-group-reader.ts'
-import { rowBytes } from './topic-file-writer.ts'
+import type { RowGroupOptions } from './row-group-reader.ts'
+import { rowBytes } from './row-group-sizes.ts'
 
 export interface FileWithCachedGroups extends OpenFile {
   readonly cachedGroups: Map<number, RowGroupReader>
@@ -15,20 +16,22 @@ export interface FileWithCachedGroups extends OpenFile {
 const BYTES_MAX = 384 * 1024 * 1024
 
 export class RowGroupCache {
-  readonly #asStored: boolean
+  readonly #options: RowGroupOptions
+  readonly #bytesMax: number
   #bytes = 0
 
   /** With `asStored`, readers return typed columns as they are stored. Otherwise they rebuild the values of messages from them. */
-  constructor({ asStored } = { asStored: true }) {
-    this.#asStored = asStored
+  constructor(options: Omit<RowGroupOptions, 'isNarrow'> = { asStored: true }, bytesMax = BYTES_MAX) {
+    this.#options = { ...options, isNarrow: false }
+    this.#bytesMax = bytesMax
   }
 
   /** Adds a row group to the cache and returns its reader. Returns null if the cache would then exceed `bytesMax`. */
-  keep(file: FileWithCachedGroups, group: RowGroup, bytesMax = BYTES_MAX): RowGroupReader | null {
+  keep(file: FileWithCachedGroups, group: RowGroup, bytesMax = this.#bytesMax): RowGroupReader | null {
     const bytes = decodedBytesOf(file, group)
     if (this.#bytes + bytes > bytesMax) return null
     this.#bytes += bytes
-    const reader = new RowGroupReader(file.reader, file.footer, group, { isNarrow: false, asStored: this.#asStored })
+    const reader = new RowGroupReader(file.reader, file.footer, group, this.#options)
     file.cachedGroups.set(group.index, reader)
     return reader
   }

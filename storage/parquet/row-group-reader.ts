@@ -8,8 +8,9 @@ import type { ColumnView } from './arrow-views.ts'
 import { UnsupportedColumnError } from './errors.ts'
 import type { TypedRows } from '../values/typed-columns.ts'
 import { readColumn } from './format/column-reader.ts'
-import { columnChunk, columnMeta, excerpt, footerOf } from './format/footer.ts'
+import { columnChunk, columnMeta, excerpt, footerOf, parsedGroup } from './format/footer.ts'
 import type { ColumnChunk, ParquetFooter, RowGroup } from './format/footer.ts'
+import { codecUncompressed } from './format/page-codec.ts'
 import { PagedColumn } from './format/paged-column.ts'
 import { sectionsOf } from './format/sections.ts'
 import type { Section } from './format/sections.ts'
@@ -51,6 +52,8 @@ export interface RowGroupOptions {
   readonly isNarrow: boolean
   /** Typed columns are wanted as they are stored. Otherwise the values of messages are made of them. */
   readonly asStored: boolean
+  /** The first read decodes all columns as they are stored, and frees the fetched bytes. For a row group that is kept for long. */
+  readonly keepsOnlyDecoded?: boolean
 }
 
 /** Limits on the rows of a scan between two pauses. */
@@ -66,10 +69,14 @@ export function* spansOf({ rows, uncompressedBytes }: RowGroup): Generator<RowSp
 export class RowGroupReader {
   readonly #reader: RangeReader
   readonly #footer: ParquetFooter
-  readonly #meta: RowGroup
+  readonly #group: RowGroup
+  #parsed: RowGroup | null = null
   readonly #isNarrow: boolean
   readonly #asStored: boolean
   readonly #hasTypedValues: boolean
+  #awaitsDecoding: boolean
+  /** No decoded column lies in the fetched bytes, which are gone. */
+  #ownsColumns = false
   #typedGroup: TypedGroup | null = null
   #values: RestoredValues | null = null
   #sections: readonly Section[] | null = null
@@ -79,18 +86,24 @@ export class RowGroupReader {
   /** Columns that are decoded page by page; null for one that has to be decoded whole. */
   readonly #paged = new Map<string, PagedColumn | null>()
 
-  constructor(reader: RangeReader, footer: ParquetFooter, meta: RowGroup, { isNarrow, asStored }: RowGroupOptions) {
+  constructor(reader: RangeReader, footer: ParquetFooter, meta: RowGroup, { isNarrow, asStored, keepsOnlyDecoded }: RowGroupOptions) {
+    this.#awaitsDecoding = keepsOnlyDecoded === true
     this.#reader = reader
     this.#footer = footer
-    this.#meta = meta
+    this.#group = meta
     this.#isNarrow = isNarrow
     this.#asStored = asStored
     this.#hasTypedValues = hasTemplates(footer) || (asStored && typedSchemaOf(footer).leaves.length > 0)
   }
 
+  get #meta(): RowGroup {
+    return (this.#parsed ??= parsedGroup(this.#group))
+  }
+
   /** Decodes all rows of small columns, such as offsets, and calls `visit` with one part of them after the other. */
   async readSmall(columns: ReadonlySet<string>, visit: (view: RowView) => void): Promise<void> {
     const decoded = await this.#decoded(columns)
+    if (this.#awaitsDecoding) await this.#keepOnlyDecoded()
     const { rows } = this.#meta
     if (decoded !== null) return visit(rowView(decoded, rows))
     const file = await this.#excerpt(columns)
@@ -174,6 +187,7 @@ export class RowGroupReader {
 
   /** Leaves the decoded columns to the garbage collector. They are decoded again if they are needed, without another fetch. */
   forgetDecoded(): void {
+    if (this.#ownsColumns) return
     this.#paged.clear()
     this.#sections = null
     this.#columns.clear()
@@ -190,14 +204,26 @@ export class RowGroupReader {
     this.#paged.clear()
     for (const view of this.#columns.values()) {
       // Values of a page that was not compressed lie in the bytes of the file, which belong to the caller.
-      if (view?.kind === 'bytes' && this.#bytes !== null && view.bytes.buffer !== this.#bytes.buffer) release(view.bytes)
+      if (view?.kind === 'bytes' && (this.#ownsColumns || (this.#bytes !== null && view.bytes.buffer !== this.#bytes.buffer)))
+        release(view.bytes)
     }
     // The templates of typed values are used after their row group, and lie in its bytes unless these are compressed.
     if (this.#bytes !== null && !this.#hasTypedValues) this.#reader.spent?.(this.#bytes)
-    this.#bytes = null
+    this.#bytes = this.#parsed = null
     this.#sections = null
     this.#columns.clear()
     this.#typedGroup = this.#values = null
+  }
+
+  async #keepOnlyDecoded(): Promise<void> {
+    this.#awaitsDecoding = false
+    const isCompressed = this.#meta.chunks.every(
+      ({ struct }) => numberField(structField(struct, columnChunk.metaData)!, columnMeta.codec) !== codecUncompressed,
+    )
+    if (!isCompressed || (await this.readStored()) === null || this.#bytes === null) return
+    this.#reader.spent?.(this.#bytes)
+    this.#bytes = null
+    this.#ownsColumns = true
   }
 
   /** Decodes a span of rows of a file with typed columns: in one part as they are stored, or else in parts of limited size. */

@@ -18,6 +18,7 @@ import type { PageCompression } from './format/page-codec.ts'
 import type { NullCounts, Range, RowColumns } from './row-columns.ts'
 import { packed, writeRowGroup, writeTopicFile } from './format/row-group-writer.ts'
 import type { ChangeType, WrittenRowGroup } from './format/row-group-writer.ts'
+import { borderShare, rowBytes, rowGroupBytesDefault, rowGroupRowsDefault } from './row-group-sizes.ts'
 import { topicColumns } from './topic-schema.ts'
 import type { TopicColumn } from './topic-schema.ts'
 
@@ -46,15 +47,6 @@ export interface FileLayout {
   /** If set, the file belongs to the table's change data feed, and all its rows record this change. */
   readonly changeType?: ChangeType
 }
-
-export const rowGroupRowsDefault = 128 * 1024
-export const rowGroupBytesDefault = 8 * 1024 * 1024
-/**
- * A row group ends at a partition boundary once it has this share of its full size, so that readers of one partition decode little else.
- */
-const borderShare = 1 / 16
-/** Memory of a decoded row besides its key, value and headers. */
-export const rowBytes = 32
 
 /** A Parquet file with its statistics for the Delta log. */
 export interface WrittenFile {
@@ -162,6 +154,14 @@ export class TopicFileWriter {
   /** Number of row groups that are finished. */
   get rowGroups(): number {
     return this.#rowGroups.length
+  }
+
+  /** Returns the pages of the row groups that were finished since the last call. `finish` then leaves them out of the file. */
+  takePages(): Uint8Array[] {
+    return this.#rowGroups.flatMap((group, at) => {
+      if (group.pages.length > 0) this.#rowGroups[at] = { ...group, pages: [] }
+      return group.pages
+    })
   }
 
   finish(): WrittenFile {

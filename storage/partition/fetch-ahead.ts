@@ -4,7 +4,7 @@
  * a reader returns belongs to its caller.
  */
 import type { ObjectStore } from '../objects/object-store.ts'
-import { tailBytes } from '../parquet/byte-source.ts'
+import { tailBytes, tailBytesOf } from '../parquet/byte-source.ts'
 import type { RangeReader } from '../parquet/byte-source.ts'
 import { release } from '../parquet/release.ts'
 
@@ -62,13 +62,13 @@ export class FetchAhead {
   }
 
   async #tail(file: DataFile, start: number): Promise<Uint8Array> {
-    const known = file.size - start === Math.min(file.size, tailBytes) ? await this.#keepTail(file) : null
+    const known = file.size - start === Math.min(file.size, tailBytesOf(file.size)) ? await this.#keepTail(file) : null
     return known?.slice() ?? (await this.#get(file.key, start, file.size))
   }
 
   #keepTail(file: DataFile): Promise<Uint8Array | null> {
     let tail = this.#tails.get(file.key)
-    if (tail === undefined) tail = this.#try(file.key, Math.max(0, file.size - tailBytes), file.size)
+    if (tail === undefined) tail = this.#try(file.key, Math.max(0, file.size - tailBytesOf(file.size)), file.size)
     this.#tails.delete(file.key)
     this.#tails.set(file.key, tail)
     for (const oldest of this.#tails.keys()) {

@@ -8,7 +8,7 @@ import type { SnapshotView, TableFile } from '../delta/snapshot.ts'
 import { dataFileKey } from '../delta/snapshot.ts'
 import type { DeltaTable } from '../delta/table.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
-import { tailBytes } from '../parquet/byte-source.ts'
+import { tailBytesOf } from '../parquet/byte-source.ts'
 import type { ParquetInput } from '../parquet/byte-source.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import { isOwnDataFile } from '../paths.ts'
@@ -121,7 +121,7 @@ export class TableFiles {
       if (share.ownAheadBytes < AHEAD_BYTES_MIN) return
       // A reader that is already inside the file prefetches by itself. Only the footer tells where a partition begins in a shared file.
       if (file.first >= from) {
-        this.#cache.prefetch(data, data.size - tailBytes, data.size)
+        this.#cache.prefetch(data, data.size - tailBytesOf(data.size), data.size)
         if (!file.isShared) this.#cache.prefetch(data, 0, Math.ceil((left * share.ownAheadBytes) / PIECE_BYTES) * PIECE_BYTES)
       }
       left -= bytesFrom(file, from) / share.ownAheadBytes

@@ -1,6 +1,7 @@
 /** The things that a user waits for. Each scene prepares a bucket for its size, and returns the requests of the wait. */
 import assert from 'node:assert/strict'
 import type { StoreRequest } from '../simulation/simulated-s3.ts'
+import { DAY, Week } from '../simulation/week/week.ts'
 import type { Process } from '../together/world.ts'
 import type { Bucket } from './bucket.ts'
 import { commit, consume, createTopics, events, join, send, upTo } from './clients.ts'
@@ -174,4 +175,17 @@ export const scenes = {
     await idle(15)
     return await bucket.requestsOf(() => idle(60))
   },
+
+  // Only tables: flushes are a model, and a merge makes one request for each file that it reads, and one part for each that it writes.
+  'an hour of the eighth day, by kB/s': (bucket, size) => bucket.env.external(eighthDay(size)),
 } satisfies Record<string, Scene>
+
+async function eighthDay(kilobytesPerSecond: number): Promise<StoreRequest[]> {
+  const requests: StoreRequest[] = []
+  const week = await Week.start({ bytesPerSecond: kilobytesPerSecond * 1000, historyMs: 7 * DAY, onRequest: one => requests.push(one) })
+  await week.pass(90 * MINUTE_MS)
+  requests.length = 0
+  const { lagMs } = await week.pass(60 * MINUTE_MS)
+  assert.deepEqual([week.problems, lagMs < MINUTE_MS], [[], true])
+  return requests
+}

@@ -135,7 +135,7 @@ groups:
           severity: warning
         annotations:
           summary: The maintenance of tables is behind.
-          description: '{{ $labels.instance }} has had a step due for {{ $value | humanizeDuration }}, so small files and old rows pile up. Check the latency of the store, or raise table.worker.threads.'
+          description: '{{ $labels.instance }} has had a step due for {{ $value | humanizeDuration }}, so small files and old rows pile up. Check the latency of the store, raise table.worker.threads, or add brokers.'
 
       - alert: BayouCurrentTableLags
         expr: bayou_current_table_lag_seconds{job="bayou"} > 900

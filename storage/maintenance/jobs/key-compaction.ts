@@ -6,7 +6,8 @@
  */
 import { cleanAppId, restoredAppId } from '../../delta/app-ids.ts'
 import type { CheckpointEngine } from '../../delta/checkpoint-engine.ts'
-import { isMergeable, mergedBytesMax } from '../../delta/merge-plan.ts'
+import { mergedBytesMax } from '../../delta/file-weight.ts'
+import { isMergeable } from '../../delta/merge-plan.ts'
 import { isAppendOnly } from '../../delta/schema.ts'
 import { dataFileKey } from '../../delta/snapshot.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
@@ -157,7 +158,8 @@ async function* separatedPlan(
   { env, options }: KeyCompactionDependencies,
 ): JobSteps<CleaningPlan | null> {
   const plan = planOf(shard, log, view, env.clock.now())
-  const isLarge = (file: TableFile): boolean => !isOwnDataFile(file.key) && file.objectBytes > (options.wholeBytesMax ?? mergedBytesMax)
+  const isLarge = (file: TableFile): boolean =>
+    file.objectBytes > (isOwnDataFile(file.key) ? mergedBytesMax : (options.wholeBytesMax ?? mergedBytesMax))
   const joined = plan?.files.filter(file => file.isShared || isLarge(file)) ?? []
   if (joined.length === 0) return plan
   yield* separate(shard, joined)

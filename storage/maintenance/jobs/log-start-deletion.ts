@@ -20,7 +20,7 @@ import type { MaintainedShard, MaintenanceDependencies, MaintenanceJob } from '.
 import { pause } from '../rewriter/step.ts'
 import type { Rewrite, JobSteps } from '../rewriter/step.ts'
 import { isFit } from '../rewriter/unfit-files.ts'
-import { owns, partOf } from '../shard-files.ts'
+import { owns } from '../shard-files.ts'
 import { locateRows } from './locate-rows.ts'
 
 export const deletionJob: MaintenanceJob = {
@@ -139,24 +139,25 @@ function filesBelowLogStarts(shard: MaintainedShard, logStarts: LogStarts, nowMs
   const keptFromMs = historyFromMs(shard.config, nowMs)
   const hasHistory = keptFromMs !== Infinity
   const isHistory = hasHistory ? historyTest(snapshot, keptFromMs) : () => false
+  const shared = new Set<TableFile>()
   for (const [partition, logStartOffset] of logStarts) {
     if (logStartOffset === 0) continue
-    for (const file of snapshot.files(partition)) {
-      if (file.isShared) continue
+    for (const file of snapshot.filesFrom(partition, 0)) {
+      if (file.first >= logStartOffset) break
+      if (file.isShared) shared.add(snapshot.fileByKey(file.key)!)
       // Rows without an offset are not below the log start, and consumers have not seen them.
-      if (file.range.kind !== 'known' || file.first >= logStartOffset || (file.nullOffsets ?? 0) > 0) continue
+      if (file.isShared || (file.nullOffsets ?? 0) > 0) continue
       if (isHistory(file)) continue
       if (file.last < logStartOffset) whole.push(file)
       else if (!hasHistory && isFit(shard, file, 'from')) cut.push(file)
     }
   }
   const published = new Map<string, TxnStep>()
-  for (const file of snapshot.sharedFiles()) {
-    if ((file.nullOffsets ?? 0) > 0 || partOf(shard, file) === 'none') continue
+  for (const file of shared) {
+    if ((file.nullOffsets ?? 0) > 0 || isHistory(file)) continue
     const slices = snapshot.slicesOf(file)
     const own = slices.filter(slice => owns(shard, slice.partition!))
     const below = own.filter(slice => slice.first < (logStarts.get(slice.partition!) ?? 0))
-    if (below.length === 0 || isHistory(file)) continue
     const isBelow = ({ partition, last }: TableFile): boolean =>
       last < ((owns(shard, partition!) ? logStarts.get(partition!) : snapshot.txn(logStartAppId(shard.topicId, partition!))) ?? 0)
     if (slices.every(isBelow)) whole.push(file)

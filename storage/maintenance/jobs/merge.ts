@@ -1,24 +1,33 @@
 /**
- * Merges small data files. Once the table has gone quiet, it runs every merge that is worthwhile. `delta/merge-plan.ts` chooses the files.
+ * Merges small data files. Once the table has gone quiet, it runs every merge that is worthwhile. `delta/bulk-plan.ts` and
+ * `delta/merge-plan.ts` choose the files.
  */
+import type { BulkPlan } from '../../delta/bulk-plan.ts'
 import { planArrangement, planMerge, planOf, quietTable } from '../../delta/merge-plan.ts'
-import type { MergePlan } from '../../delta/merge-plan.ts'
+import type { MergePlan, MergePlanOptions } from '../../delta/merge-plan.ts'
 import { isClosing } from '../../delta/typing.ts'
 import { StoreError, isTooLarge } from '../../objects/object-store.ts'
 import { TimeSlice } from '../../tasks/time-slices.ts'
 import { mergeOf, splitByShard } from '../arrangement.ts'
+import { BulkMerges } from '../bulk-merges.ts'
 import type { MaintainedTable, MaintenanceDependencies, MaintenanceJob } from '../job.ts'
 import type { JobSteps } from '../rewriter/step.ts'
-import { owns, partOf } from '../shard-files.ts'
+import { newestModifiedMs } from '../rewriting.ts'
+import { smallFilesOf } from '../shard-files.ts'
 
 /** A table is quiet after this long without a commit of ours, if no records wait for a flush. */
 const QUIET_MS = 2 * 60_000
 /** Maximum merges per partition and maintenance pass, so that other jobs can run too. */
 const MERGES_PER_PASS = 8
+const BYTES_PER_PASS = 1024 ** 3
+/** Merges that are due for longer no longer give way to clients, or they would never catch up. */
+const POSTPONED_MS_MAX = 60_000
 /** A merge counts as large if it has at least this fraction of the target size. Large merges may be postponed in favour of clients. */
 const LARGE_MERGE_SHARE = 1 / 4
 /** Lower bound of `segment.ms` for merging: a shorter span would leave countless small files. */
 const MERGED_SPAN_MS_MIN = 60_000
+
+const bulkMerges = new WeakMap<MaintainedTable, BulkMerges>()
 
 export const mergeJob: MaintenanceJob = {
   name: 'compaction',
@@ -32,7 +41,10 @@ export const mergeJob: MaintenanceJob = {
       table.awaitsCheckpoint = true
     }
     try {
-      return deps.options.mergesFiles ? yield* merge(table, isQuiet, deps) : null
+      const done = deps.options.mergesFiles ? yield* merge(table, isQuiet, deps) : null
+      // The table stays quiet for the pass that does the rest.
+      if (table.isBehind(mergeJob)) table.committedAtMs ??= committedAtMs
+      return done
     } catch (error) {
       if (isTooLarge(error)) deps.budget.mergedBytes /= 2
       // Keep the merge pending, because there may be no further commit to make it due again.
@@ -58,35 +70,55 @@ async function* merge(table: MaintainedTable, isQuiet: boolean, deps: Maintenanc
     targetBytes: Math.min(shard.config.segment.bytes, budget.mergedBytes),
     spanMs: Math.max(shard.config.segment.ms, MERGED_SPAN_MS_MIN),
   }
-  const isDue = isQuiet || table.merges === 'due'
+  const behindSinceMs = table.behindSinceMs(mergeJob) ?? table.nowMs
+  const isDue = isQuiet || table.merges === 'due' || table.nowMs - behindSinceMs > POSTPONED_MS_MAX
   table.merges = 'done'
-  const mayRun = (plan: MergePlan, merges: number): boolean => {
-    const givesWay = !isDue && plan.bytes >= limits.targetBytes * LARGE_MERGE_SHARE && budget.givesWay(table.nowMs)
-    if (merges < MERGES_PER_PASS && !givesWay) return true
-    if (givesWay) table.merges = 'left'
-    else table.requestPass()
-    return false
+  if (!bulkMerges.has(table)) bulkMerges.set(table, new BulkMerges(shard, deps))
+  const bulk = bulkMerges.get(table)!
+  const done = { files: 0, bytes: 0 }
+  const left = new Set<MergePlan>()
+  const count = ({ files, bytes }: MergePlan): void => {
+    done.files += files.length
+    done.bytes += bytes
   }
-  const split = shard.isSplit ? yield* splitByShard(shard) : []
-  let files = split.length
-  let bytes = planOf(split).bytes
-  for (let merges = 0; ; merges++) {
-    const { snapshot } = shard.table
-    const own = snapshot.sharedFiles().filter(file => partOf(shard, file) === 'all')
-    const plan = planArrangement(snapshot, limits, own)
-    if (plan === null || !mayRun(plan, merges) || !(yield mergeOf(plan.files, plan.blockPartitions)).isDone) break
-    files += plan.files.length
-    bytes += plan.bytes
-  }
-  const timeSlice = new TimeSlice(env.clock)
-  for (const partition of shard.table.snapshot.unsharedPartitions().filter(one => owns(shard, one))) {
-    if (timeSlice.isOver) await timeSlice.next()
-    for (let merges = 0; ; merges++) {
-      const plan = planMerge(shard.table.snapshot, partition, limits)
-      if (plan === null || !mayRun(plan, merges) || !(yield mergeOf(plan.files)).isDone) break
-      files += plan.files.length
-      bytes += plan.bytes
+
+  /** Runs the merges that `next` plans, up to the limit of a pass. */
+  async function* series<Plan extends MergePlan>(next: () => Plan | null, run: (plan: Plan) => JobSteps<boolean>): JobSteps<void> {
+    const endBytes = done.bytes + BYTES_PER_PASS
+    for (let merges = 0, plan = next(); plan !== null; merges++, plan = next()) {
+      left.add(plan)
+      if (!isDue && plan.bytes >= limits.targetBytes * LARGE_MERGE_SHARE && budget.givesWay(table.nowMs))
+        return void (table.merges = 'left')
+      if (merges === MERGES_PER_PASS || done.bytes >= endBytes) return table.requestPass()
+      const isMerged = yield* run(plan)
+      left.delete(plan)
+      if (!isMerged) return
+      count(plan)
     }
   }
-  return files === 0 ? null : { files, bytes }
+
+  try {
+    if (shard.isSplit) count(planOf(yield* splitByShard(shard)))
+    const planBulk = (): BulkPlan => bulk.plan({ spanMs: limits.spanMs, isQuiet })
+    yield* series(
+      () => planBulk().due[0] ?? null,
+      plan => bulk.run(plan),
+    )
+    const ordinary = (): MergePlanOptions => ({ ...limits, isReserved: planBulk().isReserved })
+    yield* series(() => planArrangement(shard.table.snapshot, ordinary(), smallFilesOf(shard).shared), inMemory)
+    const [options, timeSlice] = [ordinary(), new TimeSlice(env.clock)]
+    for (const partition of smallFilesOf(shard).partitions) {
+      if (timeSlice.isOver) await timeSlice.next()
+      yield* series(() => planMerge(shard.table.snapshot, partition, options), inMemory)
+    }
+  } finally {
+    // A merge is due since its last file was written, but not since before the last pass that left none.
+    const ageMs = left.values().reduce((most, { files }) => Math.max(most, env.clock.now() - newestModifiedMs(files)), 0)
+    table.setBehind(mergeJob, left.size > 0, Math.max(behindSinceMs, table.nowMs - ageMs))
+  }
+  return done.files === 0 ? null : done
+}
+
+async function* inMemory({ files, blockPartitions }: MergePlan & { readonly blockPartitions?: number }): JobSteps<boolean> {
+  return (yield mergeOf(files, blockPartitions)).isDone
 }

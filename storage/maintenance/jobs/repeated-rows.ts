@@ -3,7 +3,8 @@
  * files that it added. No file is rewritten, because the old ones stay in the store for a while. If a VACUUM has deleted them, the files
  * with both copies of the rows are merged instead.
  */
-import { isMergeable, mergedBytesMax } from '../../delta/merge-plan.ts'
+import { mergedBytesMax } from '../../delta/file-weight.ts'
+import { isMergeable } from '../../delta/merge-plan.ts'
 import { damageMessages } from '../../delta/foreign-files.ts'
 import { isLasting } from '../../delta/locate-files.ts'
 import { addOf } from '../../delta/lost-log.ts'

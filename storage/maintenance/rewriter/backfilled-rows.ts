@@ -1,5 +1,5 @@
 /** Derives the typed columns for the rows of one data file, as a flush would now. */
-import { mergedBytesMax } from '../../delta/merge-plan.ts'
+import { mergedBytesMax } from '../../delta/file-weight.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
 import { encodeGrowing } from '../../flush/growing-columns.ts'
 import { assertLed } from '../../flush/table-position.ts'

@@ -4,8 +4,7 @@
  * (successors), writes change data, commits, and remembers the files that cannot be rewritten (unfit files).
  */
 import type { TableChange } from '../../delta/change.ts'
-import { mergedBytesMax } from '../../delta/merge-plan.ts'
-import { weightOf } from '../../delta/file-weight.ts'
+import { mergedBytesMax, weightOf } from '../../delta/file-weight.ts'
 import { isLasting } from '../../delta/locate-files.ts'
 import { hasChangeDataFeed } from '../../delta/schema.ts'
 import type { TableFile } from '../../delta/snapshot.ts'

@@ -6,6 +6,7 @@ import type { GrowingColumns } from '../../flush/growing-columns.ts'
 import type { TypedEncoding } from '../../flush/typed-encoding.ts'
 import type { ParquetInput } from '../../parquet/byte-source.ts'
 import type { MapLeaf } from '../../parquet/map-leaves.ts'
+import type { BulkMergeOptions } from '../../parquet/merge-bulk.ts'
 import type { KeyMergeOptions } from '../../parquet/merge-by-key.ts'
 import type { ParquetCodec } from '../../parquet/parquet-codec.ts'
 import type { Positions } from '../../parquet/positions.ts'
@@ -16,7 +17,7 @@ import type { ColumnPath } from '../../values/value-fields.ts'
 import type { NewChangeFile, NewFile, RewritingDependencies } from '../rewriting.ts'
 
 export interface RewriterDependencies extends RewritingDependencies {
-  readonly parquet: Pick<ParquetCodec, 'mergeByOffset' | 'mergeShared' | 'mergeByKey' | 'backfill'>
+  readonly parquet: Pick<ParquetCodec, 'mergeByOffset' | 'mergeShared' | 'mergeBulk' | 'mergeByKey' | 'backfill'>
   readonly options: RewriterOptions
 }
 
@@ -56,6 +57,8 @@ export interface Rewrite {
    * counts. Default: that of the newest of `files`.
    */
   readonly modifiedMs?: number
+  /** Makes it a bulk merge, whose successors are never in memory as a whole. Only for `all` rows of Bayou's own files. */
+  readonly bulk?: BulkMergeOptions
   /** The files, if the job has opened them already with `openFiles`. */
   readonly opened?: readonly ParquetInput[]
   /** If this returns false, the successors are dropped and the files stay. */

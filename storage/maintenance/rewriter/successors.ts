@@ -1,6 +1,7 @@
 /** Builds the successors of files (the new files that replace them), checks their rows, and writes them to the store. */
 import type { AddFile } from '../../delta/actions.ts'
-import { isMergeable, mergedBytesMax } from '../../delta/merge-plan.ts'
+import { mergedBytesMax } from '../../delta/file-weight.ts'
+import { isMergeable } from '../../delta/merge-plan.ts'
 import { isLasting } from '../../delta/locate-files.ts'
 import { dataFileKey } from '../../delta/snapshot.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
@@ -16,6 +17,7 @@ import { changeFileKey, newestModifiedMs, openFiles, writeChangedRows, writeFile
 import type { NewChangeFile, NewFile, RewritingDependencies, RewrittenShard } from '../rewriting.ts'
 import { piecesOf } from './pieces.ts'
 import { backfilledParts } from './backfilled-rows.ts'
+import { uploadSuccessors } from './bulk-successors.ts'
 import { RowCheck, keepsAll } from './row-check.ts'
 import type { Rewrite, RewriterDependencies, Staged } from './step.ts'
 import { obstacleOf, rememberUnfit } from './unfit-files.ts'
@@ -51,6 +53,7 @@ export async function writeSuccessors(
   const { files, rows, modifiedMs = newestModifiedMs(files) } = rewrite
   const check = await RowCheck.of(table.snapshot, files, rows, deps.env.clock)
   if (!files.every(({ path }) => table.snapshot.hasFile(path))) return null
+  if (rewrite.bulk !== undefined) return { files, adds: await uploadSuccessors(shard, files, rewrite.bulk, check, deps), held: [] }
   const partition = files[0]!.partition ?? -1
   const adds: AddFile[] = []
   const changes: NewChangeFile[] = []

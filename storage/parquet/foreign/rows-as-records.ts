@@ -115,7 +115,7 @@ type Take = (offset: number, message: Message) => boolean
 /** Throws ParquetFormatError, and whatever a reader rejects with. */
 export async function rowsAsRecords(readers: readonly RangeReader[], options: RowsAsRecordsOptions): Promise<RecordsOfRows> {
   const { places, fromOffset, endOffset, maxBytes } = options
-  const footers = await Promise.all(readers.map(readFooter))
+  const footers = await Promise.all(readers.map(file => readFooter(file)))
   const selection = new RowSelection(fromOffset, endOffset, Math.min(ROWS_MAX, rowsFor(maxBytes, footers)))
   for (const [file, { rows }] of footers.entries()) {
     const { deletionVector } = readers[file]!

@@ -24,7 +24,9 @@ import {
   listOf,
   numberField,
   patched,
+  readThriftOutline,
   readThriftStruct,
+  readThriftStructs,
   structField,
   structList,
   thriftType,
@@ -64,11 +66,13 @@ export interface ColumnChunk {
 
 /** The bytes "PAR1" at both ends of a file. */
 export const magic = Uint8Array.of(0x50, 0x41, 0x52, 0x31)
+export const createdBy = 'bayou'
+const outlinedBytesMin = 4096
 /** Length and magic after the footer. */
 export const footerTailBytes = 8
 const text = new TextDecoder('utf-8', { ignoreBOM: true })
 
-const fileMetaData = { schema: 2, rows: 3, rowGroups: 4, keyValues: 5, columnOrders: 7 } as const
+const fileMetaData = { schema: 2, rows: 3, rowGroups: 4, keyValues: 5, createdBy: 6, columnOrders: 7 } as const
 export const schemaElement = { type: 1, repetition: 3, name: 4, children: 5, converted: 6, logical: 10 } as const
 const rowGroupField = { columns: 1, totalBytes: 2, rows: 3, sortingColumns: 4, fileOffset: 5, compressedBytes: 6, ordinal: 7 } as const
 export const columnChunk = {
@@ -123,14 +127,30 @@ export function footerOf(file: Uint8Array): ParquetFooter {
 
 /** Footer from its own bytes (without length and magic). Throws ParquetFormatError. */
 export function parseFooter(bytes: Uint8Array): ParquetFooter {
-  let metadata: ThriftStruct
+  return footerFrom(thriftOf(bytes), parseRowGroup)
+}
+
+/**
+ * Like `parseFooter`, but the column chunks of a large footer of ours are parsed when they are used, and are not in `metadata`. Parsed
+ * chunks take thirty times the memory of their bytes, and a consumer needs those of one row group.
+ */
+export function outlineFooter(bytes: Uint8Array): ParquetFooter {
+  const metadata = bytes.length < outlinedBytesMin ? null : thriftOf(bytes, readThriftOutline)
+  if (metadata === null || text.decode(bytesField(metadata, fileMetaData.createdBy)) !== createdBy) return parseFooter(bytes)
+  return footerFrom(metadata, (group, index, leaves) => new OutlinedRowGroup(group, index, leaves))
+}
+
+function thriftOf(bytes: Uint8Array, read = readThriftStruct): ThriftStruct {
   try {
-    metadata = readThriftStruct(bytes)
+    return read(bytes)
   } catch (cause) {
     throw new ParquetFormatError('damaged Parquet footer', { cause })
   }
+}
+
+function footerFrom(metadata: ThriftStruct, rowGroupOf: typeof parseRowGroup): ParquetFooter {
   const leaves = leavesOf(metadata)
-  const rowGroups = structList(metadata, fileMetaData.rowGroups).map((group, index) => parseRowGroup(group, index, leaves))
+  const rowGroups = structList(metadata, fileMetaData.rowGroups).map((group, index) => rowGroupOf(group, index, leaves))
   const counts = rowGroups.map(group => group.rows)
   // Readers go by the row groups; the total in the footer is 0 in some files.
   const rows = counts.reduce((sum, count) => sum + count, 0)
@@ -361,6 +381,75 @@ function parseRowGroup(group: ThriftStruct, index: number, leaves: readonly stri
   return { index, rows: numberField(group, rowGroupField.rows) ?? 0, start, end, uncompressedBytes, decodedBytes, offsets, chunks }
 }
 
+/** Returns a row group as plain data, which can be copied, and whose chunks stay the same objects. Throws ParquetFormatError. */
+export function parsedGroup(group: RowGroup): RowGroup {
+  return group instanceof OutlinedRowGroup ? group.parsed() : group
+}
+
+/** A row group of `outlineFooter`. Its getters throw ParquetFormatError. */
+class OutlinedRowGroup implements RowGroup {
+  /** Row groups are decoded one after the other, so only the last one stays parsed. */
+  static #last: { readonly of: OutlinedRowGroup; readonly parsed: RowGroup } | undefined
+  readonly index: number
+  readonly rows: number
+  readonly offsets: RowGroup['offsets']
+  readonly partitions: RowGroup['offsets']
+  readonly #leaves: readonly string[]
+  /** The structs of the chunks, one after the other. */
+  readonly #bytes: Uint8Array
+  #sizes: Omit<RowGroup, 'chunks'> | undefined
+
+  /** Takes the chunks out of `struct`. */
+  constructor(struct: ThriftStruct, index: number, leaves: readonly string[]) {
+    const chunks = listField(struct, rowGroupField.columns).filter(chunk => chunk instanceof Uint8Array)
+    if (chunks.length !== leaves.length) throw new ParquetFormatError('damaged Parquet footer: a row group lacks columns')
+    const boundsOf = (column: string): RowGroup['offsets'] => {
+      const chunk = chunks[leaves.indexOf(column)]
+      const meta = chunk && structField(thriftOf(chunk), columnChunk.metaData)
+      return meta === undefined ? null : integerStatistics(meta)
+    }
+    this.index = index
+    this.rows = numberField(struct, rowGroupField.rows) ?? 0
+    this.offsets = plausible(boundsOf('offset'))
+    this.partitions = boundsOf('partition')
+    this.#leaves = leaves
+    const [first = magic] = chunks
+    this.#bytes = new Uint8Array(
+      first.buffer,
+      first.byteOffset,
+      chunks.reduce((sum, { length }) => sum + length, 0),
+    )
+    struct.delete(rowGroupField.columns)
+    struct.delete(rowGroupField.sortingColumns)
+  }
+
+  get start(): number {
+    return (this.#sizes ?? this.parsed()).start
+  }
+  get end(): number {
+    return (this.#sizes ?? this.parsed()).end
+  }
+  get uncompressedBytes(): number {
+    return (this.#sizes ?? this.parsed()).uncompressedBytes
+  }
+  get decodedBytes(): number {
+    return (this.#sizes ?? this.parsed()).decodedBytes
+  }
+  get chunks(): readonly ColumnChunk[] {
+    return this.parsed().chunks
+  }
+
+  parsed(): RowGroup {
+    if (OutlinedRowGroup.#last?.of === this) return OutlinedRowGroup.#last.parsed
+    const struct = thriftOf(this.#bytes, bytes => new Map([[rowGroupField.columns, listOf(thriftType.struct, readThriftStructs(bytes))]]))
+    const parsed = parseRowGroup(struct.set(rowGroupField.rows, i64Field(this.rows)), this.index, this.#leaves)
+    const { chunks: _, ...sizes } = parsed
+    this.#sizes = sizes
+    OutlinedRowGroup.#last = { of: this, parsed }
+    return parsed
+  }
+}
+
 function decodedBytesOf(meta: ThriftStruct): number {
   const sizes = structField(meta, columnMeta.sizeStatistics)
   const unencoded = sizes === undefined ? 0 : (numberField(sizes, sizeStatistics.unencodedBytes) ?? 0)
@@ -394,6 +483,7 @@ function integer(bytes: Uint8Array | undefined): number | null {
 
 /** Bounds of the column `partition` in a row group; null if they are not known. */
 export function partitionRange({ columns }: ParquetFooter, group: RowGroup): { min: number; max: number; nulls: number | null } | null {
+  if (group instanceof OutlinedRowGroup) return group.partitions
   const chunk = columns.includes('partition') ? group.chunks.find(({ column }) => column === 'partition') : undefined
   const meta = chunk === undefined ? undefined : structField(chunk.struct, columnChunk.metaData)
   return meta === undefined ? null : integerStatistics(meta)

@@ -12,7 +12,7 @@ import type { Bounds } from './bounds.ts'
 import { Chunk, chunkStruct, encoding } from './column-chunk.ts'
 import type { ChunkSummary, Leaf, PageCodec, Statistics, WrittenChunk } from './column-chunk.ts'
 import { withFieldIds } from './field-ids.ts'
-import { concatenate, footerBytes, keyValueList, magic } from './footer.ts'
+import { concatenate, createdBy, footerBytes, keyValueList, magic } from './footer.ts'
 import {
   annotations,
   binary,
@@ -42,8 +42,6 @@ const pageBytes = 1024 * 1024
 const wholeBytesMax = 8 * 1024 * 1024
 /** Smaller pages may share their buffer with other data, so they are copied. */
 const pieceBytesMin = 256 * 1024
-
-export const createdBy = 'bayou'
 
 /** The kind of change that the rows of a change data file record. */
 export type ChangeType = 'delete' | 'update_preimage' | 'update_postimage'

@@ -1,7 +1,7 @@
 /** Reads the schema in a footer, and makes footers with a changed one. Source: parquet.thrift (SchemaElement). */
 import { ParquetFormatError } from '../errors.ts'
 import { binary, repetition } from './footer-structs.ts'
-import { schemaElement, topLevelColumns } from './footer.ts'
+import { schemaElement, topLevelColumns, parsedGroup } from './footer.ts'
 import type { ParquetFooter } from './footer.ts'
 import { listOf, numberField, patched, structList, thriftType } from './thrift-compact.ts'
 import type { ThriftStruct } from './thrift-compact.ts'
@@ -25,7 +25,7 @@ export function withColumnNames(footer: ParquetFooter, names: readonly string[])
     return elements.slice(from, to).flatMap(element => (childrenOf(element) === 0 ? [names[i]!] : []))
   })
   const rowGroups = footer.rowGroups.map(group => ({
-    ...group,
+    ...parsedGroup(group),
     chunks: group.chunks.map((chunk, i) => ({ ...chunk, column: leaves[i]! })),
   }))
   return { ...withSchema(footer, elements), columns: [...new Set(leaves)], rowGroups }

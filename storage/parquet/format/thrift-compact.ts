@@ -64,6 +64,14 @@ export function readThriftPrefix(bytes: Uint8Array): { readonly struct: ThriftSt
   return { struct: reader.struct(0), end: reader.position }
 }
 
+/** As `readThriftStruct`, for structs that follow each other. */
+export function readThriftStructs(bytes: Uint8Array): ThriftStruct[] {
+  const reader = new Reader(bytes)
+  const structs: ThriftStruct[] = []
+  while (reader.position < bytes.length) structs.push(reader.struct(0))
+  return structs
+}
+
 export function writeThriftStruct(struct: ThriftStruct): Uint8Array {
   const writer = new Writer()
   writer.struct(struct)

@@ -18,7 +18,7 @@ if (parentPort === null) throw new Error('parquet-worker runs in a worker thread
 stepBack()
 const port = parentPort
 const parquet = new InlineParquet()
-const asks = new Map<number, { resolve(value: unknown): void; reject(error: unknown): void }>()
+const asks = new Map<number, { job: number; resolve(value: unknown): void; reject(error: unknown): void }>()
 let lastAsk = 0
 
 /** A read failed in the caller's thread. The original error stays there, and the pool finds it by the request number `ask`. */
@@ -55,7 +55,7 @@ function settle(ask: number) {
 function question(job: number, what: Ask, transfer: ArrayBuffer[] = []): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const ask = ++lastAsk
-    asks.set(ask, { resolve, reject })
+    asks.set(ask, { job, resolve, reject })
     send({ kind: 'ask', job, ask, what }, transfer)
   })
 }
@@ -88,6 +88,8 @@ async function run(message: Job): Promise<void> {
   const isUrgent = parquetJobs[message.name].priority === 'urgent'
   if (isUrgent) urgentJobs++
   await runJob(message)
+  // The pool does not answer what a job has asked for ahead and not waited for.
+  for (const [ask, { job }] of asks) if (job === message.job) asks.delete(ask)
   if (!isUrgent) return
   urgentJobs--
   for (const goOn of waitingLongJobs.splice(0)) goOn()
@@ -125,6 +127,7 @@ async function work({ job, name, options, files, batches }: Job): Promise<unknow
     files: priority === 'long' ? readers.map(readCourteously) : readers,
     batches: batches === null ? batchChunks(job) : [batchesIn(batches)],
     pause: courtesy,
+    write: async part => void (await question(job, { kind: 'write', part }, [part.bytes.buffer])),
   })
   for (const bytes of toRelease) release(bytes)
   return result

@@ -288,7 +288,10 @@ class Thread {
   async #answer(job: Job, ask: number, what: Ask): Promise<void> {
     const transfer: ArrayBuffer[] = []
     try {
-      const value = what.kind === 'batches' ? this.#nextChunk(job, what.spent, transfer) : await readRange(job, what, transfer)
+      const value =
+        what.kind === 'batches'
+          ? this.#nextChunk(job, what.spent, transfer)
+          : await (what.kind === 'write' ? job.write!(what.part) : readRange(job, what, transfer))
       if (this.#jobs.has(job.id)) this.#send({ kind: 'answer', job: job.id, ask, value }, transfer)
     } catch (error) {
       job.refusals.set(ask, error)

@@ -1,4 +1,5 @@
 /** Messages between `ParquetWorkers`, the pool that runs Parquet jobs, and its worker threads. */
+import type { FilePart } from '../merge-bulk.ts'
 import type { JobName } from '../parquet-jobs.ts'
 
 /** A file as a message: its bytes, or its size. In the second case the worker requests ranges of it, by its index in the job. */
@@ -24,6 +25,7 @@ export type FromWorker =
   | { readonly kind: 'ask'; readonly job: number; readonly ask: number; readonly what: Ask }
 
 export type Ask =
+  | { readonly kind: 'write'; readonly part: FilePart }
   | { readonly kind: 'range'; readonly file: number; readonly start: number; readonly end: number }
   /** `spent` is the memory of the previous chunk, which is reused for the next one instead of becoming garbage. */
   | { readonly kind: 'batches'; readonly spent: ArrayBuffer | null }

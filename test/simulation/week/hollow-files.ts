@@ -4,11 +4,13 @@
  */
 import type { Clock } from '../../../storage/env.ts'
 import { bodyBytes } from '../../../storage/objects/keys.ts'
+import type { MultipartStep } from '../../../storage/objects/object-store.ts'
 import { RetryingStore } from '../../../storage/objects/retrying-store.ts'
 import { rangeReaderOf } from '../../../storage/parquet/byte-source.ts'
 import type { ParquetInput } from '../../../storage/parquet/byte-source.ts'
 import { decodeSlices, encodeSlices } from '../../../storage/parquet/file-slices.ts'
 import type { FileSlice } from '../../../storage/parquet/file-slices.ts'
+import type { BulkMergeOptions, FilePart } from '../../../storage/parquet/merge-bulk.ts'
 import type { SharedMergeOptions } from '../../../storage/parquet/merge-shared.ts'
 import type { OffsetMergeOptions } from '../../../storage/parquet/merge.ts'
 import type { WrittenFile } from '../../../storage/parquet/topic-file-writer.ts'
@@ -60,12 +62,19 @@ export class HollowStore extends RetryingStore {
   readonly #sizes = new Map<string, number>()
 
   override async put(key: string, body: readonly Uint8Array[]): Promise<void> {
-    if (!key.includes('/data/')) return await super.put(key, body)
+    await super.put(key, /\/data\/.*parquet$/.test(key) ? this.#counted(key, body) : body)
+  }
+
+  override async multipart(key: string, step: MultipartStep): Promise<string> {
+    return await super.multipart(key, step.kind === 'part' ? { ...step, body: this.#counted(key, step.body) } : step)
+  }
+
+  #counted(key: string, body: readonly Uint8Array[]): Uint8Array[] {
     const bytes = bodyBytes(body)
     this.writtenBytes += bytes
     this.storedBytes += bytes - (this.#sizes.get(key) ?? 0)
     this.#sizes.set(key, bytes)
-    await super.put(key, [body[0]!.subarray()])
+    return [body[0]!.subarray()]
   }
 
   override async delete(keys: readonly string[]): Promise<void> {
@@ -105,6 +114,15 @@ export class HollowParquet {
     })
     const blocks = Map.groupBy(slices, ({ partition }) => Math.floor(partition / blockPartitions))
     return await Promise.all(Array.from(blocks.values(), block => this.#write(block)))
+  }
+
+  /** Each file is one part. */
+  async mergeBulk({ files, outputs, write }: Files & BulkMergeOptions & { write: (part: FilePart) => Promise<void> }): Promise<void> {
+    const slices = new Map((await joined(files)).map(slice => [slice.partition, slice]))
+    for (const output of outputs) {
+      const file = await this.#write(output.flatMap(rows => within(slices.get(rows.partition)!, rows.fromOffset, rows.endOffset)))
+      await write({ bytes: file.parquet![0] as Uint8Array<ArrayBuffer>, ends: file })
+    }
   }
 
   async #write(slices: readonly FileSlice[]): Promise<WrittenFile> {

@@ -185,10 +185,10 @@ test('every look-up sees the slices of all live files, whatever was added, remov
             break
           case 'unshared':
             assert.deepEqual(
-              shown(snapshot.unsharedFiles(partition)),
+              shown(snapshot.mergeCandidates(partition)),
               where(slice => !slice.isShared),
             )
-            assert.ok(own.every(({ isShared }) => isShared) || snapshot.unsharedPartitions().includes(partition))
+            assert.ok(own.filter(({ isShared }) => !isShared).length < 2 || snapshot.partitionsToMerge().includes(partition))
             break
           case 'slicesOf': {
             if (picked === undefined || picked.slices.length === 1) break

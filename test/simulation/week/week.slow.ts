@@ -1,0 +1,81 @@
+/** Maintenance keeps up with steady traffic, and says so if it does not. */
+import assert from 'node:assert/strict'
+import { mock, test } from 'node:test'
+import { bulkFileBytesMax } from '../../../storage/delta/bulk-plan.ts'
+import { mergedBytesMax } from '../../../storage/delta/file-weight.ts'
+import { StoreError } from '../../../storage/objects/object-store.ts'
+import { DAY, HOUR, MINUTE, Week } from './week.ts'
+
+const cheap = { flushesPerCommit: 16, hasUpkeep: false }
+const sizesOf = (week: Week): number[] => Array.from(week.topics[0]!.table.snapshot.allFiles(), ({ bytes }) => bytes)
+
+for (const [partitions, compression] of [
+  [1, 1],
+  [4, 1],
+  [48, 1],
+  [200, 1],
+  [200, 4],
+] as const) {
+  test(`12 TB in ${partitions} partitions, compressed ${compression}:1, are 100,000 files at most, and are written twice`, async t => {
+    const week = await Week.start({ ...cheap, partitions, compression })
+    const { writes } = await week.pass(15 * MINUTE)
+    const large = sizesOf(week).filter(bytes => bytes > mergedBytesMax)
+    const files = (12e12 * large.length) / large.reduce((sum, bytes) => sum + bytes)
+    t.diagnostic(`${files.toFixed(0)} files, ${writes.toFixed(2)} writes`)
+    assert.ok(files <= 100_000 && writes <= 2 && Math.max(...large) <= bulkFileBytesMax)
+    assert.ok(sizesOf(week).length - large.length < 200)
+    assert.deepEqual(week.problems, [])
+  })
+}
+
+test('files and lag are flat once retention has begun, also across midnight', async () => {
+  const week = await Week.start({ ...cheap, topics: 3, partitions: 8, bytesPerSecond: 3e6, config: { retention: { ms: HOUR, bytes: -1 } } })
+  await week.pass(HOUR)
+  for (let n = 0; n < 4; n++) {
+    const { files, liveBytes, lagMs, writes } = await week.pass(HOUR / 2)
+    assert.ok(files < 3 * 180 && liveBytes < 1.3 * 10.8e9 && lagMs < MINUTE && writes <= 2.5, `${files} ${liveBytes} ${lagMs} ${writes}`)
+  }
+  assert.deepEqual(week.problems, [])
+})
+
+test('the lag grows while merges are slower than producers, and ends when they have caught up', async () => {
+  const week = await Week.start({ ...cheap, partitions: 4, bytesPerSecond: 5e6, mergedBytesPerSecond: 2.5e6 })
+  const { lagMs } = await week.pass(45 * MINUTE)
+  assert.ok(lagMs > 15 * MINUTE && lagMs < 35 * MINUTE, `${lagMs} ms`)
+  week.parquet.bytesPerSecond = 100e6
+  week.topics[0]!.isProducing = false
+  await week.pass(15 * MINUTE)
+  assert.equal((await week.pass(MINUTE)).lagMs, 0)
+  assert.ok(sizesOf(week).length < 110)
+})
+
+test('merges keep up although producers have to wait all the time', async () => {
+  const week = await Week.start({ ...cheap, partitions: 1, bytesPerSecond: 70e6 })
+  week.deps.budget.giveWay(DAY)
+  assert.ok((await week.pass(20 * MINUTE)).lagMs < 3 * MINUTE)
+})
+
+for (const [what, kind] of [
+  ['begin', 'unsupported'],
+  ['abort', 'denied'],
+  ['part', 'too-large'],
+  ['complete', 'unavailable'],
+] as const) {
+  test(`merges write smaller files if the step "${what}" of uploads fails as ${kind}`, async () => {
+    const week = await Week.start({ ...cheap, partitions: 1, bytesPerSecond: 5e6 })
+    const multipart = week.objects.multipart.bind(week.objects)
+    mock.method(week.objects, 'multipart', (key, step) =>
+      step.kind === what ? Promise.reject(new StoreError(kind, 'no')) : multipart(key, step),
+    )
+    const { files, liveBytes, storedBytes } = await week.pass(5 * MINUTE)
+    assert.ok(files < 60 && Math.max(...sizesOf(week)) <= mergedBytesMax, `${files} files`)
+    assert.equal(week.problems.filter(text => text.includes('large data files cannot be written')).length, 1)
+    assert.deepEqual([week.objects.uploads, storedBytes], [what === 'abort' ? 1 : 0, liveBytes])
+  })
+}
+
+test('with retention by size, each partition gets files of its own', async () => {
+  const week = await Week.start({ ...cheap, partitions: 8, bytesPerSecond: 5e6, config: { retention: { ms: -1, bytes: 1e12 } } })
+  await week.pass(3 * MINUTE)
+  assert.ok(week.topics[0]!.table.snapshot.sharedFiles().length < 32 && Math.max(...sizesOf(week)) <= mergedBytesMax)
+})
