@@ -64,19 +64,30 @@ export interface PackedStats {
  * joined with NUL, which JSON text never contains.
  */
 const VALUE = /(?<=[^\\]":)("(?:[^"\\]|\\.)*"|[^,{}"]+)/
-const sharedNames = new Map<string, string>()
+/** `pattern` matches all statistics with these names, and captures their values. That is several times as fast as a split. */
+const sharedNames = new Map<string, { readonly names: string; uses: number; pattern?: RegExp }>()
 const SHARED_NAMES_MAX = 4096
+/** Names get a pattern when so many files have had them, unless they are too many. */
+const [PATTERN_USES, PATTERN_PARTS_MAX] = [256, 1000]
+let lastNames: { readonly names: string; readonly pattern?: RegExp } | undefined
 /** Matches the end of statistics that cover only the columns of the topic schema. */
 const ONLY_TOPIC_COLUMNS = /"nullCount":\{(?:"(?:partition|offset|timestamp|value|valueTemplate)":\d+,?)*\}\}$/
 
 /** Returns undefined if there is nothing about typed columns, or more than Bayou writes. */
 export function packStats(stats: string | undefined): PackedStats | undefined {
   if (stats === undefined || stats.length > 4 * CHARACTERS_MAX || ONLY_TOPIC_COLUMNS.test(stats)) return undefined
+  const values = lastNames?.pattern?.exec(stats)?.slice(1)
+  if (values !== undefined) return { names: lastNames!.names, values: values.join('\0') }
   const parts = stats.split(VALUE)
   const names = parts.filter((_, at) => at % 2 === 0).join('\0')
   if (sharedNames.size === SHARED_NAMES_MAX) sharedNames.clear()
-  if (!sharedNames.has(names)) sharedNames.set(names, names)
-  return { names: sharedNames.get(names)!, values: parts.filter((_, at) => at % 2 === 1).join('\0') }
+  if (!sharedNames.has(names)) sharedNames.set(names, { names, uses: 0 })
+  const shared = (lastNames = sharedNames.get(names)!)
+  if (++shared.uses === PATTERN_USES && parts.length <= PATTERN_PARTS_MAX) {
+    const sources = parts.map((part, at) => (at % 2 === 0 ? part.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&') : VALUE.source))
+    shared.pattern = new RegExp(`^${sources.join('')}$`)
+  }
+  return { names: shared.names, values: parts.filter((_, at) => at % 2 === 1).join('\0') }
 }
 
 /** What the log says about a column of a file. Bounds of timestamps are up to a millisecond wider than the values. */

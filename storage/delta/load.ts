@@ -137,7 +137,8 @@ export async function loadTable(
     const base = checkpoint?.version ?? -1
     const commitBytes = listing.commitBytes.reduce((sum, bytes, at) => sum + (listing.commits[at]! > base ? bytes : 0), 0)
     if (isLargeLog(checkpoint?.bytes ?? 0, commitBytes)) await beforeLargeLog?.(Math.max(base, listing.commits.at(-1) ?? base))
-    const snapshot = new Snapshot(columnStatsOf)
+    const snapshot = new Snapshot()
+    snapshot.columnStatsOf = columnStatsOf
     let tombstones = 0
     if (checkpoint !== null) {
       for (const part of (await readCheckpoint(store, location, checkpoint, engine)).parts) {
@@ -185,6 +186,7 @@ export async function loadTable(
       else newest.set(commitInfo.bayouJoint === true ? 'joint' : (commitInfo.bayouShard ?? 0), { version, commit })
     }
     if (!snapshot.isComplete) throw new DeltaError('corrupt', `${location}: the log has no protocol or no metadata`)
+    snapshot.columnStatsOf = undefined
     return { snapshot, checkpointVersion: checkpoint?.version ?? -1, tombstones, commitIds, newestOwn: [...newest.values()], others }
   }
 }

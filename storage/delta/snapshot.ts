@@ -35,6 +35,14 @@ export type { TableFile }
 /** Returns the `columnStats` of one of Bayou's files. `key` is its decoded path. */
 export type ColumnStatsOf = (stats: string | undefined, key: string) => PackedStats | undefined
 
+/** Takes the statistics from another version of the table, to save their memory. Those of a file with a deletion vector may be narrower. */
+export function sharingColumnStats(fileByKey: (key: string) => TableFile | undefined): ColumnStatsOf {
+  return (stats, key) => {
+    const known = fileByKey(key)
+    return (known?.deletionVector === null ? known.columnStats : undefined) ?? packStats(stats)
+  }
+}
+
 /** So many bytes of a log are applied in one turn of the event loop. */
 export const stepBytes = 128 * 1024
 /** About the size of an add action without statistics and tags. */
@@ -176,11 +184,8 @@ export class Snapshot implements SnapshotView {
   #bytes = 0
   rowsChangedAt = -1
   rowsEpoch = 0
-  readonly #columnStatsOf: ColumnStatsOf
-
-  constructor(columnStatsOf: ColumnStatsOf = packStats) {
-    this.#columnStatsOf = columnStatsOf
-  }
+  /** Set during a load only, because it may refer to another snapshot. */
+  columnStatsOf: ColumnStatsOf | undefined
 
   get version(): number {
     return this.#version
@@ -471,7 +476,7 @@ export class Snapshot implements SnapshotView {
     // Ignore the offsets that appended rows claim: Bayou did not assign them.
     const isNew = this.foreign.added(decodePath(add.path), origin, stated.range.kind === 'known')
     const stats: ReadStats = isNew ? { ...stated, range: { kind: 'none' }, nullOffsets: stated.records } : stated
-    const file = tableFile(add, stats, addedAt, this.#columnStatsOf)
+    const file = tableFile(add, stats, addedAt, this.columnStatsOf ?? packStats)
     const old = this.#files.get(file.key)
     if (old !== undefined) this.#drop(old)
     if (!layoutOfFile(file).sharesFiles || file.partition !== null || file.range.kind === 'none') {
@@ -617,6 +622,17 @@ function tableFile(add: AddFile, stats: ReadStats, addedAt: number, columnStatsO
     addedAt,
   }
 }
+
+/**
+ * Fixes the hidden class of all files, by having no number in the numeric fields. Otherwise V8 changes the class when such a field first
+ * exceeds a small integer, and the next walk over a large table migrates every file, which blocks the event loop for a second.
+ */
+export const firstTableFile: unknown = tableFile(
+  { path: '', partitionValues: {} } as AddFile,
+  { range: { kind: 'known' } } as ReadStats,
+  undefined as never,
+  packStats,
+)
 
 function sliceOf({ partition, bytes, records, first, last, nullValues, minTimestampMs, maxTimestampMs }: TableFile): FileSlice {
   return {

@@ -27,6 +27,7 @@ import type { TableConfig } from './schema.ts'
 import { shareOf } from './shard-commits.ts'
 import { gatherRemains, withShard } from './shard-remains.ts'
 import type { LogPosition, ShardRemains } from './shard-remains.ts'
+import { sharingColumnStats } from './snapshot.ts'
 import type { Snapshot } from './snapshot.ts'
 import type { TableOptions, TableOwner } from './table-options.ts'
 
@@ -96,6 +97,7 @@ export class TableLoader {
     const load = (): Promise<LoadedTable> =>
       loadTable(this.#store, this.#env.clock, this.#location, checkpoints, {
         shard: this.#owner.partitions,
+        columnStatsOf: sharingColumnStats(key => known?.fileByKey(key)),
         beforeLargeLog: version => this.#owner.beforeLargeLog?.(version),
       })
     try {

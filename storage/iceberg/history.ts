@@ -6,12 +6,11 @@
 import { crc32 } from 'node:zlib'
 import type { AddFile, Commit } from '../delta/actions.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
-import { packStats } from '../delta/column-stats.ts'
-import type { PackedStats } from '../delta/column-stats.ts'
 import { DeltaError } from '../delta/errors.ts'
 import { isOwnCommit } from '../delta/foreign-files.ts'
 import { loadTable, readCommits } from '../delta/load.ts'
-import { Snapshot, dataFileKey } from '../delta/snapshot.ts'
+import { Snapshot, dataFileKey, sharingColumnStats } from '../delta/snapshot.ts'
+import type { TableFile } from '../delta/snapshot.ts'
 import { stateOf } from '../delta/table-state.ts'
 import type { TableState } from '../delta/table-state.ts'
 import type { Env } from '../env.ts'
@@ -195,14 +194,14 @@ async function stateAt(
   version: number,
   { store, env, checkpoints }: HistoryDependencies,
 ): Promise<TableState> {
-  const known = new Map<string, PackedStats | undefined>()
+  const known = new Map<string, TableFile>()
   await runInSlices(
     env.clock,
-    eachInSteps(files, ({ key, columnStats }) => known.set(key, columnStats)),
+    eachInSteps(files, file => known.set(file.key, file)),
   )
   const { snapshot } = await loadTable(store, env.clock, location, checkpoints, {
     toVersion: version,
-    columnStatsOf: (stats, key) => known.get(key) ?? packStats(stats),
+    columnStatsOf: sharingColumnStats(key => known.get(key)),
   })
   if (snapshot.version !== version) throw new DeltaError('truncated', `${location}: version ${version} is gone`)
   return stateOf({ location, snapshot })

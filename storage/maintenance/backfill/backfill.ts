@@ -33,6 +33,7 @@ import { typingProgress } from '../../delta/typing-progress.ts'
 import { declaredFieldsOf, valueFieldsOf } from '../../delta/value-columns.ts'
 import { FileGoneError } from '../../partition/fetch-ahead.ts'
 import { Serial } from '../../tasks/serial.ts'
+import { STEP_ITEMS } from '../../tasks/time-slices.ts'
 import type { ColumnPlan } from '../../values/auto/column-plan.ts'
 import { expectedGaps, formatHash, isGap, shortHash } from '../../values/auto/marks.ts'
 import type { CandidateType } from '../../values/auto/candidate-types.ts'
@@ -140,6 +141,7 @@ export class Backfill {
       if (this.#snapshot.version === version) throw error
       this.state = 'more'
     }
+    await this.#yieldIfLarge()
     this.#measure()
     return this.#done.files === 0 ? null : this.#done
   }
@@ -152,13 +154,18 @@ export class Backfill {
       return (await this.#commit(null)) ? 'done' : 'more'
     }
     if (scope.isClosed || table.suspended !== null || !(await encoding.mayWrite(config.values))) return 'later'
+    await this.#yieldIfLarge()
     const before = this.#typing
     const [columns, seen] = [valueFieldsOf(this.#snapshot.metadata), [...this.#snapshot.allFiles()]]
     const winners = this.#winningTypesIn(seen, before)
     const plan = await this.#plans.plan(columns, marksIn(seen), before?.expected ?? {}, winners)
     if (plan === null) return 'later'
-    if (!isSameTyping(before, this.#typing) || this.#shard.config.values !== config.values) return 'more'
+    const isOutdated = (): boolean => !isSameTyping(before, this.#typing) || this.#shard.config.values !== config.values
+    await this.#yieldIfLarge()
+    if (isOutdated()) return 'more'
     let typing = this.#planned(plan, winners)
+    await this.#yieldIfLarge()
+    if (isOutdated()) return 'more'
     const isStale = stalenessUnder(typing)
     const all = [...this.#snapshot.allFiles()]
     const files = all.filter(typing.swap === undefined ? file => file.range.kind !== 'none' && isStale(file) : isTyped)
@@ -183,6 +190,11 @@ export class Backfill {
     return await (typing.swap === undefined ? this.#replace(work, typing) : this.#stage(typing, plan))
   }
 
+  /** Planning walks all files a dozen times, which is too long for one turn of the event loop if they are many. */
+  async #yieldIfLarge(): Promise<void> {
+    if (this.#snapshot.fileCount > 10 * STEP_ITEMS) await this.#deps.env.clock.sleep(0)
+  }
+
   get #awaitsRepair(): boolean {
     return (this.#takesAppendedRows && this.#snapshot.misleadsReaders) || this.#snapshot.repeating().length > 0
   }
@@ -195,6 +207,7 @@ export class Backfill {
     const shard = this.#shard
     const isFit = (file: TableFile): boolean =>
       file.objectBytes <= this.#budget && this.#isReady(file) && this.#failureOf(file) === undefined
+    await this.#yieldIfLarge()
     const file = filesToRecount(files).find(isFit)
     if (file === undefined || columnFlawsIn({ metadata: this.#snapshot.metadata, files }).length === 0) return 'done'
     if (this.#awaitsRepair) return 'later'

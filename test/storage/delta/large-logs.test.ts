@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseCommit } from '../../../storage/delta/actions.ts'
 import type { AddFile } from '../../../storage/delta/actions.ts'
+import { packStats } from '../../../storage/delta/column-stats.ts'
 import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
 import { loadTable, readLogBytes } from '../../../storage/delta/load.ts'
 import { checkpointKey } from '../../../storage/delta/log-files.ts'
@@ -73,4 +74,16 @@ test('callers that open a table at the same time share one load', async () => {
   const outcomes = await Promise.all([table.open(topicId), table.create({ topicId }, 'create'), table.open(topicId)])
   assert.ok(outcomes.every(({ kind }) => kind === 'exists'))
   assert.equal(loads, 1)
+})
+
+test('statistics are packed alike before and after their names have become common', () => {
+  for (const name of ['a', 'a.*(b)[$&', 'q"\\', 'é\n']) {
+    const values = [0, -1.5e300, '', 'x","y":"z', '\\', '}{,', null, { nested: 1 }]
+    const all = values.map(value => JSON.stringify({ minValues: { [name]: value, b: 1 }, nullCount: { [name]: 0 } }))
+    const first = all.map(packStats)
+    for (const [at, stats] of all.entries()) {
+      for (let n = 0; n < 300; n++) packStats(all[0])
+      assert.deepEqual(packStats(stats), first[at], stats)
+    }
+  }
 })
