@@ -114,7 +114,7 @@ const searches = [
   ...matching('test/{model/model,transactions/simulation}.slow.ts'),
   ...matching('test/storage/{appended/{simulation,split-topics},attached/rewrites,engine/transactions,flush/replaced-commits}.slow.ts'),
   ...matching('test/storage/{{lane,delta}/simulation,values/{documents,json-forms,sections},partition/producer-model}.slow.ts'),
-  ...matching('test/{storage/cluster/{balance,heartbeats},config/yaml-settings,simulation/{quiet-topic,wide/wide}}.slow.ts'),
+  ...matching('test/{storage/cluster/{balance,heartbeats},config/yaml-settings,simulation/{quiet-topic,wide/wide,wide/buffered}}.slow.ts'),
 ]
 /** The slow tests of all folders that have no suite of their own. */
 export const featureTests = matching(

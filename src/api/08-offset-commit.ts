@@ -1,5 +1,5 @@
 /**
- * OffsetCommit (key 8, versions 0–10): answers when the offsets are durable. Offsets of topics that do not exist are refused one by one.
+ * OffsetCommit (key 8, versions 0–10): answers when the offsets are durable or buffered. Offsets of unknown topics are refused one by one.
  * The retention time of v2–v4 is honoured (Kafka does, too); v10 names topics by id (KIP-516). Offsets of v0, which Kafka kept
  * in ZooKeeper, are stored like all others. Left out: the commit timestamp of v1; offsets expire by the time of the broker.
  */
@@ -7,6 +7,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
 import type { OffsetCommitRequest, OffsetCommitResponse } from '../../protocol/messages/08-offset-commit.ts'
 import { ownerOf } from '../quotas/shares.ts'
+import { parkCommit } from './common/parked-commits.ts'
 import type { ApiHandler } from './common/services.ts'
 
 /** From this version on, clients know GROUP_ID_NOT_FOUND (KIP-848). */
@@ -19,6 +20,7 @@ export const offsetCommit: ApiHandler<OffsetCommitRequest, OffsetCommitResponse>
   async handle(request, broker, context) {
     const { apiVersion, principal } = context
     const sinceMs = broker.env.clock.monotonic()
+    parkCommit(request, broker, context)
     const topics = await broker.groups.offsets.commit({
       owner: ownerOf(principal),
       groupId: request.groupId,
@@ -29,11 +31,8 @@ export const offsetCommit: ApiHandler<OffsetCommitRequest, OffsetCommitResponse>
       retentionMs: request.retentionTimeMs,
       topics: request.topics,
     })
-    const [topic] = request.topics
-    if (request.topics.length === 1 && topic!.partitions.length === 1 && topics[0]?.partitions?.[0]?.errorCode === KafkaError.NONE) {
-      const { partitionIndex, committedOffset } = topic!.partitions[0]!
-      broker.waitingClients.committed(context, `${topic!.name || topic!.topicId} ${partitionIndex}`, committedOffset, sinceMs)
-    }
+    if (topics.every(({ partitions }) => partitions.every(({ errorCode }) => errorCode === KafkaError.NONE)))
+      broker.waitingConsumers.committed(context, request, sinceMs)
     return { topics }
   },
 

@@ -29,6 +29,7 @@ import { isInternalTopic, reservedNameProblem, topicNameProblem } from '../topic
 import { wake } from '../cluster/wake.ts'
 import { laneStoreOptions } from '../config/store-settings.ts'
 import { realEnv as env } from '../runtime/real-env.ts'
+import { awaitBufferedCommits } from './buffered-commits.ts'
 import { groupsOf, leftOutOf } from './left-out.ts'
 import type { LeftOut } from './left-out.ts'
 import { assertApart } from './places.ts'
@@ -75,6 +76,7 @@ export async function backUp(places: Places, url: string, options: BackupOptions
   })
   const owner: Owner = { clusterId: journal.state.clusterId!, store: main.url, wasAt: at => wasAt(main, at) }
   const target = await openTarget(open, places, { warn: options.warn, owner })
+  await awaitBufferedCommits(journal.state, env.clock)
   const backup = await createBackup({ store, env, journal, checkpoints, transactions: transactionLogOf(store) }, target, options)
   try {
     const isOver = lacksFiles(backup) ? await expiryRuleOf(target, options.warn) : hasExpired

@@ -36,6 +36,6 @@ export const connectionSettings = {
     64,
     1,
     10_000,
-    'Most requests of one connection that are processed at a time. Unless it is set, Produce requests that wait for the store do not count: queued.max.request.bytes limits them.',
+    'Most requests of one connection that are processed at a time. Unless it is set, Produce and OffsetCommit requests that wait for the store do not count: queued.max.request.bytes limits them.',
   ),
 }

@@ -1,9 +1,15 @@
-/** Settings for share and streams groups. Most are defaults of group configs, with the range in which a group may choose its own value. */
+/** Settings for groups. Most are defaults of group configs, with the range in which a group may choose its own value. */
 import { flag, integer, kafka, text } from './setting.ts'
 import type { Setting } from './setting.ts'
 
 const MiB = 1024 * 1024
 const int32Max = 2_147_483_647
+
+/** The group config whose default is `group.commit.durability`. */
+export const COMMIT_DURABILITY = 'bayou.commit.durability'
+export const commitDurabilities = ['durable', 'buffered'] as const
+/** With `buffered`, a crash can undo the commits of this many milliseconds. */
+export const BUFFERED_COMMITS_MS = 1000
 
 type Ranged<Type extends string, Name extends string> = Record<`group.${Type}.${'' | 'min.' | 'max.'}${Name}`, Setting<number>>
 

@@ -10,7 +10,7 @@ import { linkSettings } from './link-settings.ts'
 import { catalogSettings } from './catalog-settings.ts'
 import { clusterSettings } from './cluster-settings.ts'
 import { connectionSettings } from './connection-settings.ts'
-import { shareSettings, streamsSettings } from './group-settings.ts'
+import { commitDurabilities, shareSettings, streamsSettings } from './group-settings.ts'
 import { httpSettings } from './http-settings.ts'
 import { sqlSettings } from './sql-settings.ts'
 import { schemaSettings } from './schema-settings.ts'
@@ -323,6 +323,11 @@ const clientSettings = {
   ),
   'offset.metadata.max.bytes': kafka(integer(4096, 0, int32Max, 'Largest metadata text of a committed offset, in bytes.')),
   'offsets.retention.check.interval.ms': kafka(long(10 * minute, 1, 'Milliseconds between two searches for expired offsets.')),
+  'group.commit.durability': oneOf(
+    'durable',
+    commitDurabilities,
+    'When a commit of offsets is answered: once it is in the store (durable), or at once if it moves forward (buffered). With buffered, a crash of a broker can undo the last second of commits, so that their records are read again.',
+  ),
   'offsets.commit.timeout.ms': kafka(
     integer(5 * second, 1, int32Max, 'Milliseconds for which a commit of offsets may wait for the object store.'),
   ),

@@ -1,4 +1,4 @@
-/** Says what limits a producer that waits for its acknowledgements, and what would lift the limit. */
+/** Reports of clients that are held back. For a producer, says what limits it, and what would lift the limit. */
 import type { Config } from '../config/settings.ts'
 import { monthSeconds } from './bill.ts'
 import type { WriteBudget } from './budget.ts'
@@ -12,6 +12,30 @@ export interface Limit {
   readonly remedy: 'cost.budget.dollars' | 'lane.interval.ms' | 'client'
   readonly message: string
   readonly advice: string
+}
+
+export interface Client {
+  readonly clientId: string | null
+  readonly clientHost: string
+  /** The same object for the life of a connection, so it serves as the connection's key. */
+  readonly clientSoftware: { readonly name: string }
+}
+
+export interface HeldBack extends Limit {
+  readonly clientId: string
+  readonly host: string
+  readonly role: 'producer' | 'consumer'
+}
+
+export const SHOWN_MS = 300_000
+export const LOG_EVERY_MS = 3_600_000
+/** The number of reports is limited, because clients choose their ids and each report becomes a metric series. */
+export const REPORTS_MAX = 20
+export const ID_LENGTH_MAX = 100
+
+/** How reports name a client. */
+export function namesOf({ clientId, clientHost }: Client): Pick<HeldBack, 'clientId' | 'host'> {
+  return { clientId: (clientId ?? '').slice(0, ID_LENGTH_MAX), host: clientHost.replace(/^\//, '') }
 }
 
 /** If the lane's pacing accounts for less than this fraction of the client's time, the store is the limit. */

@@ -1,30 +1,16 @@
 /**
  * Tracks the producers that wait for each acknowledgement (ADR 86). Their writes may use the *reserve*: the part of the cost budget for
  * writes that pauses have left unspent. A producer that has waited for a minute without a break cannot send faster and probably has a
- * growing queue, so it is reported. So is a consumer that is slowed down by waiting for its offset commits.
+ * growing queue, so it is reported.
  */
 import type { Clock } from '../../storage/env.ts'
 import type { Config } from '../config/settings.ts'
 import type { WriteBudget } from './budget.ts'
-import { CommitCycle } from './commit-cycle.ts'
-import { limitOf } from './held-back.ts'
-import type { Limit } from './held-back.ts'
+import { LOG_EVERY_MS, REPORTS_MAX, SHOWN_MS, limitOf, namesOf } from './held-back.ts'
+import type { Client, HeldBack, Limit } from './held-back.ts'
 import type { Providers } from './providers.ts'
 import { AckRounds } from './ack-rounds.ts'
 import type { Spell } from './ack-rounds.ts'
-
-export interface Client {
-  readonly clientId: string | null
-  readonly clientHost: string
-  /** The same object for the life of a connection, so it serves as the connection's key. */
-  readonly clientSoftware: { readonly name: string }
-}
-
-export interface HeldBack extends Limit {
-  readonly clientId: string
-  readonly host: string
-  readonly role: 'producer' | 'consumer'
-}
 
 export interface WaitingClientsDeps {
   readonly config: Config
@@ -52,17 +38,11 @@ const OWN_PART_MAX = 1 / 3
  * rounds, a client that sends after each 5 ms linger (the default of Java and librdkafka) only seems to wait.
  */
 const ROUND_MS_MIN = 10
-const SHOWN_MS = 300_000
-const LOG_EVERY_MS = 3_600_000
-/** The number of reports is limited, because clients choose their ids and each report becomes a metric series. */
-export const REPORTS_MAX = 20
-const ID_LENGTH_MAX = 100
 
 export class WaitingClients {
   readonly #deps: WaitingClientsDeps
   readonly #rounds = new WeakMap<object, AckRounds>()
-  readonly #cycles = new WeakMap<object, CommitCycle>()
-  /** By host, client id and role. */
+  /** By host and client id. */
   readonly #reports = new Map<string, Report>()
 
   constructor(deps: WaitingClientsDeps) {
@@ -85,19 +65,7 @@ export class WaitingClients {
     const { spell } = rounds
     if (spell === null || nowMs - spell.sinceMs < HELD_MS) return
     rounds.restartSpell(nowMs)
-    if (isAtLimit(spell, nowMs - spell.sinceMs))
-      this.#report(producer, 'producer', limitOf(spell, nowMs - spell.sinceMs, this.#deps), nowMs)
-  }
-
-  /** To be called when a commit of one partition has succeeded. `sinceMs`: the monotonic time of its request. */
-  committed(consumer: Client, partition: string, offset: number, sinceMs: number): void {
-    const nowMs = this.#deps.clock.monotonic()
-    const cycle = this.#cycles.get(consumer.clientSoftware) ?? new CommitCycle(sinceMs)
-    cycle.add(partition, offset, nowMs - sinceMs)
-    const isOver = nowMs - cycle.sinceMs >= HELD_MS
-    this.#cycles.set(consumer.clientSoftware, isOver ? new CommitCycle(nowMs) : cycle)
-    const limit = isOver ? cycle.limitAt(nowMs) : null
-    if (limit !== null) this.#report(consumer, 'consumer', limit, nowMs)
+    if (isAtLimit(spell, nowMs - spell.sinceMs)) this.#report(producer, limitOf(spell, nowMs - spell.sinceMs, this.#deps), nowMs)
   }
 
   /** The clients that were held back in the last minutes. */
@@ -107,11 +75,11 @@ export class WaitingClients {
     return Array.from(this.#reports.values(), ({ held, atMs }) => ({ ...held, ageMs: nowMs - atMs }))
   }
 
-  #report(client: Client, role: HeldBack['role'], limit: Limit, nowMs: number): void {
+  #report(client: Client, limit: Limit, nowMs: number): void {
     if (client.clientSoftware.name === this.#deps.ownSoftware) return
-    const held = { clientId: (client.clientId ?? '').slice(0, ID_LENGTH_MAX), host: client.clientHost.replace(/^\//, ''), role, ...limit }
+    const held: HeldBack = { ...namesOf(client), role: 'producer', ...limit }
     const { clientId, host, remedy, message, advice } = held
-    const key = `${host} ${role} ${clientId}`
+    const key = `${host} ${clientId}`
     this.#forget(nowMs)
     const known = this.#reports.get(key)
     if (known === undefined && this.#reports.size >= REPORTS_MAX) return
@@ -119,8 +87,7 @@ export class WaitingClients {
     this.#reports.set(key, { held, atMs: nowMs, loggedAtMs: isLogged ? known.loggedAtMs : nowMs })
     if (isLogged) return
     const fields = { clientId, client: `/${host}`, recordsPerSecond: Math.round(held.recordsPerSecond), reason: message, advice }
-    if (role === 'producer') this.#deps.log.warn(fields, 'a producer is held back, because it waits for each acknowledgement')
-    else this.#deps.log.warn(fields, 'a consumer is held back, because it waits for a commit after each partition')
+    this.#deps.log.warn(fields, 'a producer is held back, because it waits for each acknowledgement')
   }
 
   #forget(nowMs: number): void {

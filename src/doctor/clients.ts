@@ -1,5 +1,5 @@
 /** Finds clients that waste time or money, and names the setting to change in their library. */
-import type { HeldBack } from '../cost/waiting-clients.ts'
+import type { HeldBack } from '../cost/held-back.ts'
 import type { ClientCounts, ClientUse } from '../metrics/client-usage.ts'
 import type { Finding } from './finding.ts'
 

@@ -1,11 +1,14 @@
 /** Forwards the requests of groups and transactions to their coordinator, and repeats them while it moves or loads. */
 import { KafkaError } from '../../protocol/errors.ts'
+import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
+import type { OffsetCommitRequest } from '../../protocol/messages/08-offset-commit.ts'
 import { DescribeTransactions } from '../../protocol/messages/65-describe-transactions.ts'
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import { describeTransactions } from '../api/65-describe-transactions.ts'
 import { bundlesNamed, coordinatedApis, isListing } from '../api/routing/coordinated.ts'
 import type { Coordinated } from '../api/routing/coordinated.ts'
+import { parkCommit } from '../api/common/parked-commits.ts'
 import { RepeatRequest, repeatable, sendCopy } from '../api/common/repeated-request.ts'
 import type { TransactionRequest } from '../api/common/repeated-request.ts'
 import { bundleOfTransaction } from '../topics/coordinator-placement.ts'
@@ -95,8 +98,11 @@ export function toCoordinator(handler: RegisteredHandler): (request: unknown, ca
     const bundles = bundlesFor(api, request, call)
     const to = leaderOf(call.broker, bundles()[0]!)
     const account = `requests for ${to}`
-    const start = async (lease: Lease | null): Promise<unknown> =>
-      lease === null ? notCoordinator(request, call) : await deliver(request, call, client, bundles).finally(() => lease.release(account))
+    const start = async (lease: Lease | null): Promise<unknown> => {
+      if (lease === null) return notCoordinator(request, call)
+      if (handler.api.key === OffsetCommit.key) parkCommit(request as OffsetCommitRequest, call.broker, call.context)
+      return await deliver(request, call, client, bundles).finally(() => lease.release(account))
+    }
     return client.admit(call.context, new Set(to === call.broker.engine.incarnation ? [] : [account]), start)
   }
 }

@@ -217,7 +217,7 @@ export class ConsumerPartition {
 
   /** Answers when the records are durable. Without records it still waits for earlier writes, because the reply may show their changes. */
   answer(entry: GroupEntry, records: readonly RecordBytes[], done: (errorCode: number) => void): void {
-    if (records.length > 0 || entry.writes > 0 || entry.unconfirmed) this.#write(entry, records, done)
+    if (records.length > 0 || entry.changes > 0 || entry.unconfirmed) this.#write(entry, records, done)
     else done(KafkaError.NONE)
   }
 

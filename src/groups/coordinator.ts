@@ -58,6 +58,9 @@ export class GroupCoordinator {
       topics,
       metadataMax: config['offset.metadata.max.bytes'] ?? 4096,
       retentionMs: config['offsets.retention.minutes'] * 60_000,
+      log: options.log,
+      groupConfig: options.groupConfig,
+      boundsOf: options.boundsOf,
       leadership: options.leadership ?? null,
       metrics: options.metrics ?? {},
     })

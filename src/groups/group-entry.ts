@@ -43,6 +43,8 @@ export interface GroupEntry {
   durable: GroupMetadata | null
   /** The number of unfinished writes of this group. The group must not be dropped while there are any. */
   writes: number
+  /** Those of the writes that have records, except the forward commits of a group whose commits are buffered. */
+  changes: number
   /** The last write of `consumer` or `managed` has timed out, so memory may still be ahead of the log. */
   unconfirmed: boolean
   timer: Timer | null
@@ -66,6 +68,7 @@ export function newEntry(group: Group, offsets: OffsetTable): GroupEntry {
     persisted: false,
     durable: null,
     writes: 0,
+    changes: 0,
     unconfirmed: false,
     timer: null,
     timerAtMs: Infinity,

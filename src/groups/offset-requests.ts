@@ -8,20 +8,26 @@ import type { Clock } from '../../storage/env.ts'
 import type { TransactionMarker } from '../../storage/partition/types.ts'
 import { TimeSlice } from '../../storage/tasks/time-slices.ts'
 import type { TopicId } from '../../storage/types.ts'
+import { COMMIT_DURABILITY } from '../config/group-settings.ts'
+import type { PartitionLag } from '../cost/waiting-consumers.ts'
 import type { Owner } from '../quotas/shares.ts'
 import { CONSUMER_PROTOCOL_TYPE } from './classic/consumer-protocol.ts'
 import { admitCommit, admitTransactionalCommit } from './classic/group.ts'
 import { subscribedTopicsOf } from './classic/subscription.ts'
 import { admitConsumerFetch, subscribesTo } from './consumer/consumer-group.ts'
+import { isFree } from './group-entry.ts'
 import type { GroupEntry } from './group-entry.ts'
 import type { GroupPartitions } from './group-partitions.ts'
+import { REWRITE_SHARE } from './offset-table.ts'
 import type { PendingOffsets } from './pending-offsets.ts'
-import type { GroupMetrics, LeadershipCheck, TopicIndex } from './ports.ts'
-import { assignedPartitions } from './progress.ts'
+import type { GroupCoordinatorOptions, GroupMetrics, LeadershipCheck, TopicIndex } from './ports.ts'
+import { assignedPartitions, recordsBehind } from './progress.ts'
 import type { TopicProgress } from './progress.ts'
 import type { Producer } from './record-log.ts'
 import type { CommittedOffset, OffsetCommit } from './records.ts'
 import type { GroupPartition } from './partition.ts'
+import { resumeWithinLogs } from './undone-offsets.ts'
+import type { InheritedOffset } from './undone-offsets.ts'
 
 export interface CommitRequest {
   readonly groupId: string
@@ -102,10 +108,7 @@ const COPIED_EPOCH = -0x8000_0000
  */
 const SOURCE_RETENTION_MS = 24 * 3_600_000
 
-/** An unchanged offset is written again after this share of the retention time, and so expires at most that much earlier. */
-const REWRITE_SHARE = 0.01
-
-export interface OffsetRequestsOptions {
+export interface OffsetRequestsOptions extends Pick<GroupCoordinatorOptions, 'log' | 'groupConfig' | 'boundsOf'> {
   readonly clock: Clock
   readonly topics: TopicIndex
   /** Longer metadata of an offset is refused. */
@@ -124,7 +127,15 @@ export class OffsetRequests {
     this.#options = options
   }
 
-  /** Resolves when the offsets are durable. Partitions that do not exist are refused one by one; all others succeed or fail together. */
+  /** Whether the commits of a group may be answered before they are durable (ADR 134). */
+  isBuffered(groupId: string): boolean {
+    return this.#options.groupConfig(groupId, COMMIT_DURABILITY) === 'buffered'
+  }
+
+  /**
+   * Resolves when the offsets are durable or buffered. Partitions that do not exist are refused one by one; all others succeed or fail
+   * together.
+   */
   commit(request: CommitRequest): Promise<CommitTopicReply[]> {
     return this.#commit(request, commits => this.#commitTo(request, commits))
   }
@@ -172,7 +183,7 @@ export class OffsetRequests {
     if (found.kind === 'unavailable') return { errorCode: found.errorCode, topics: [] }
     const { statePartition } = found
     const moving = statePartition.placeOffsets(groupId)
-    if (requireStable || moving !== null) {
+    if (requireStable || moving !== null || statePartition.hasBuffered(groupId)) {
       let errorCode = moving === null ? KafkaError.NONE : await moving
       if (errorCode === KafkaError.NONE)
         errorCode = await (statePartition.placeOffsets(groupId) ?? new Promise<number>(done => statePartition.barrier(done)))
@@ -186,10 +197,12 @@ export class OffsetRequests {
     const refusal = consumer === null ? KafkaError.NONE : admitConsumerFetch(consumer, member.memberId, member.memberEpoch)
     if (refusal !== KafkaError.NONE) return { errorCode: refusal, topics: [] }
     const pending = requireStable ? statePartition.pending : null
-    return {
-      errorCode: KafkaError.NONE,
-      topics: topics === null ? this.#allOffsets(entry, pending) : await this.#someOffsets(entry, topics, pending),
-    }
+    if (topics === null) return { errorCode: KafkaError.NONE, topics: this.#allOffsets(entry, pending) }
+    const inherited: InheritedOffset[] | undefined = entry !== undefined && !isFree(entry) && this.isBuffered(groupId) ? [] : undefined
+    const replies = await this.#someOffsets(entry, topics, pending, inherited)
+    if (inherited !== undefined && !(await resumeWithinLogs(groupId, inherited, this.#options)))
+      return { errorCode: KafkaError.COORDINATOR_LOAD_IN_PROGRESS, topics: [] }
+    return { errorCode: KafkaError.NONE, topics: replies }
   }
 
   /**
@@ -326,6 +339,7 @@ export class OffsetRequests {
           commitTimestampMs: nowMs,
           expireTimestampMs,
           topicId: found.id,
+          isOwn: true,
         }
         commits.set(`${partition.partitionIndex}/${found.name}`, { topic: found.name, partition: partition.partitionIndex, value })
         return KafkaError.NONE
@@ -352,7 +366,10 @@ export class OffsetRequests {
       if (!statePartition.admitsOffsets(request.groupId, commits, request.owner)) return KafkaError.INVALID_COMMIT_OFFSET_SIZE
       return (
         this.#confirmUnchanged(statePartition, request.groupId, commits) ??
-        new Promise<number>(done => statePartition.commit(request.groupId, commits, done))
+        new Promise<number>(done => {
+          if (this.isBuffered(request.groupId)) statePartition.commitBuffered(request.groupId, commits, done)
+          else statePartition.commit(request.groupId, commits, done)
+        })
       )
     })
   }
@@ -383,12 +400,13 @@ export class OffsetRequests {
 
   /**
    * Returns the offsets of the named partitions. Works in time slices, since a request may name very many. Partitions with an offset in
-   * `pending` (an open transaction) get UNSTABLE_OFFSET_COMMIT.
+   * `pending` (an open transaction) get UNSTABLE_OFFSET_COMMIT. `inherited` receives the offsets that an earlier coordinator has stored.
    */
   async #someOffsets(
     entry: GroupEntry | undefined,
     topics: readonly FetchTopic[],
     pending: PendingOffsets | null,
+    inherited?: InheritedOffset[],
   ): Promise<FetchTopicReply[]> {
     const timeSlice = new TimeSlice(this.#options.clock)
     const replies: FetchTopicReply[] = []
@@ -406,6 +424,8 @@ export class OffsetRequests {
         const offset = entry?.offsets.get(name, partitionIndex)
         const current = offset !== undefined && errorCode === KafkaError.NONE && belongsTo(offset, found?.id)
         partitions.push(current ? fetched(partitionIndex, offset) : { ...nothingFetched(partitionIndex), errorCode })
+        if (current && found !== undefined && offset.isOwn !== true && offset.offset >= 0)
+          inherited?.push({ topicId: found.id, reply: partitions.at(-1)! })
       }
       replies.push({ name: topic.name, topicId: topic.topicId, partitions })
     }
@@ -419,24 +439,42 @@ export class OffsetRequests {
 
   /** Yields the progress of all loaded groups in each of their topics, except deleted topics. */
   *progress(): Generator<TopicProgress, void> {
-    const { topics } = this.#options
-    for (const statePartition of this.#loadedPartitions.loaded()) {
-      for (const entry of statePartition.entries()) {
-        const byTopic = new Map<TopicId, Map<number, number | null>>()
-        for (const [topicId, partitions] of assignedPartitions(entry, topics))
-          byTopic.set(topicId, new Map(partitions.map(partition => [partition, null])))
-        for (const [name, partitions] of entry.offsets.topics()) {
-          const topicId = topics.resolve(name)?.id
-          if (topicId === undefined) continue
-          const offsets = byTopic.get(topicId) ?? new Map<number, number | null>()
-          // A negative offset stands for none.
-          for (const [partition, value] of partitions)
-            if (belongsTo(value, topicId) && value.offset >= 0) offsets.set(partition, value.offset)
-          byTopic.set(topicId, offsets)
-        }
-        for (const [topicId, offsets] of byTopic) if (offsets.size > 0) yield { groupId: entry.group.id, topicId, offsets }
+    for (const statePartition of this.#loadedPartitions.loaded())
+      for (const entry of statePartition.entries()) yield* this.#progressOf(entry)
+  }
+
+  /** The lag of one group in each of its partitions. Null if this broker does not have the group, or a leader does not answer. */
+  async lagOf(groupId: string): Promise<PartitionLag[] | null> {
+    const { topics, boundsOf } = this.#options
+    const found = await this.#loadedPartitions.of(groupId)
+    const entry = found.kind === 'ready' ? found.statePartition.get(groupId) : undefined
+    if (entry === undefined) return null
+    const bounds = await boundsOf(new Set(this.#progressOf(entry).map(({ topicId }) => topicId)))
+    const lags: PartitionLag[] = []
+    for (const { topicId, offsets } of this.#progressOf(entry)) {
+      for (const [partition, offset] of offsets) {
+        const log = bounds.of(topicId, partition)
+        if (log === null) return null
+        lags.push({ topic: topics.byId(topicId)!.name, topicId, partition, records: recordsBehind(offset, log) })
       }
     }
+    return lags
+  }
+
+  *#progressOf(entry: GroupEntry): Generator<TopicProgress, void> {
+    const { topics } = this.#options
+    const byTopic = new Map<TopicId, Map<number, number | null>>()
+    for (const [topicId, partitions] of assignedPartitions(entry, topics))
+      byTopic.set(topicId, new Map(partitions.map(partition => [partition, null])))
+    for (const [name, partitions] of entry.offsets.topics()) {
+      const topicId = topics.resolve(name)?.id
+      if (topicId === undefined) continue
+      const offsets = byTopic.get(topicId) ?? new Map<number, number | null>()
+      // A negative offset stands for none.
+      for (const [partition, value] of partitions) if (belongsTo(value, topicId) && value.offset >= 0) offsets.set(partition, value.offset)
+      byTopic.set(topicId, offsets)
+    }
+    for (const [topicId, offsets] of byTopic) if (offsets.size > 0) yield { groupId: entry.group.id, topicId, offsets }
   }
 
   #allOffsets(entry: GroupEntry | undefined, pending: PendingOffsets | null): FetchTopicReply[] {

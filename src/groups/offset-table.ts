@@ -4,6 +4,9 @@ import type { CommittedOffset } from './records.ts'
 /** Estimated bytes of the objects and maps of one offset. */
 const OFFSET_OVERHEAD = 200
 
+/** An offset is written again after this share of its retention time, and so expires at most that much earlier than its last commit. */
+export const REWRITE_SHARE = 0.01
+
 export class OffsetTable {
   readonly #topics = new Map<string, Map<number, CommittedOffset>>()
   #size = 0

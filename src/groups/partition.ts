@@ -13,6 +13,7 @@ import { consumerTombstones } from './consumer/records.ts'
 import type { TopicMatchers } from './consumer/topic-matchers.ts'
 import { JOIN_EPOCH } from './consumer/types.ts'
 import type { ConsumerGroup, ConsumerLimits, HeartbeatReply, HeartbeatRequest } from './consumer/types.ts'
+import { CommitBuffer } from './commit-buffer.ts'
 import { ConsumerPartition } from './consumer-partition.ts'
 import { heartbeat, step } from './classic/group.ts'
 import { failedJoin, failedSync } from './classic/replies.ts'
@@ -83,6 +84,7 @@ export class GroupPartition {
   readonly managed: ManagedPartition
   readonly #options: GroupPartitionOptions
   readonly #records: RecordLog
+  readonly #buffer: CommitBuffer
   readonly #groups = new Map<string, GroupEntry>()
   readonly #consumers: ConsumerPartition
   readonly #snapshots: PartitionSnapshots
@@ -103,6 +105,7 @@ export class GroupPartition {
       onLost: options.onLost,
       onBug: error => options.log.error({ err: error }, 'a bug in the group coordinator; it goes on'),
     })
+    this.#buffer = new CommitBuffer({ ...options, clock: options.env.clock, write: this.#writeOffsets.bind(this) })
     this.#pendingSize = new PendingSize(options.size)
     this.#snapshots = new PartitionSnapshots(options.snapshots)
     this.#consumers = new ConsumerPartition({
@@ -259,7 +262,13 @@ export class GroupPartition {
     if (entry.lost) return done(members.map(() => KafkaError.COORDINATOR_NOT_AVAILABLE))
     const { consumer } = entry
     if (hasConsumers(consumer)) this.#change(entry, () => this.#consumers.leave(entry, consumer, members, done))
-    else this.dispatch(entry, { kind: 'leave', members, done })
+    else this.dispatch(entry, { kind: 'leave', members, done: errorCodes => this.#answerLeave(groupId, errorCodes, done) })
+  }
+
+  /** A member that has left can rely on its commits. Unlike the other protocols, the classic one waits for no write of its own. */
+  #answerLeave(groupId: string, errorCodes: readonly number[], done: (errorCodes: readonly number[]) => void): void {
+    if (this.hasBuffered(groupId)) this.barrier(errorCode => done(errorCodes.map(own => own || errorCode)))
+    else done(errorCodes)
   }
 
   /** Handles a heartbeat of the consumer protocol, with any epoch. Calls `done` when its changes are durable. */
@@ -345,9 +354,31 @@ export class GroupPartition {
   /** Writes offsets, which become visible when they are durable. */
   commit(groupId: string, commits: readonly OffsetCommit[], done: (errorCode: number) => void): void {
     void this.placeOffsets(groupId)
+    this.#writeOffsets(this.getOrCreate(groupId), commits, false, done)
+  }
+
+  /** Like `commit`, but a member of a stable group may get its answer before the offsets are durable. */
+  commitBuffered(groupId: string, commits: readonly OffsetCommit[], done: (errorCode: number) => void): void {
+    void this.placeOffsets(groupId)
+    const entry = this.getOrCreate(groupId)
+    const isStable = (entry.consumer ?? entry.managed) === null ? entry.group.phase === 'Stable' : !isFree(entry)
+    const isInTransaction = commits.some(({ topic, partition }) => this.#pending.has(groupId, topic, partition))
+    this.#buffer.commit(entry, commits, isStable && !isInTransaction && !entry.lost && !this.#records.isInDoubt, done)
+  }
+
+  /** Whether the group may have commits that were answered, and are durable only after a `barrier`. */
+  hasBuffered(groupId: string): boolean {
+    const entry = this.#groups.get(groupId)
+    return entry !== undefined && this.#buffer.has(entry)
+  }
+
+  #writeOffsets(writer: GroupEntry, commits: readonly OffsetCommit[], isForward: boolean, done: (errorCode: number) => void): void {
+    const groupId = writer.group.id
     const records = commits.map(({ topic, partition, value }) => offsetRecord(groupId, topic, partition, value))
-    this.#write(this.getOrCreate(groupId), records, {
+    this.#write(writer, records, {
+      isForward,
       apply: recordOffset => {
+        if (this.#closed) return
         // After a timeout the group may have been forgotten before its records became durable.
         const entry = this.getOrCreate(groupId)
         for (const commit of commits) {
@@ -441,6 +472,7 @@ export class GroupPartition {
 
   /** Calls back when every write so far is durable or has failed. */
   barrier(done: (errorCode: number) => void): void {
+    this.#buffer.drain()
     this.#records.barrier(done)
   }
 
@@ -448,6 +480,7 @@ export class GroupPartition {
   close(errorCode: number, stillOurs: boolean): void {
     if (this.#closed) return
     this.#closed = true
+    this.#buffer.drain()
     if (stillOurs) this.#records.refuse()
     else this.#records.close()
     for (const entry of this.#groups.values()) {
@@ -543,13 +576,17 @@ export class GroupPartition {
     if (isFree(entry) && entry.writes === 0 && entry.offsets.size === 0 && !this.#pending.hasGroup(entry.group.id)) this.#drop(entry)
   }
 
-  #write(entry: GroupEntry, records: readonly RecordBytes[], on: Omit<Write, 'records'>): void {
+  #write(entry: GroupEntry, records: readonly RecordBytes[], on: Omit<Write, 'records'> & { readonly isForward?: boolean }): void {
+    this.#buffer.drain()
+    const changes = records.length === 0 || on.isForward === true ? 0 : 1
     entry.writes++
+    entry.changes += changes
     this.#records.append({
       ...on,
       records,
       done: errorCode => {
         entry.writes--
+        entry.changes -= changes
         on.done(errorCode)
         this.#count(entry)
         if (entry.lost) this.#consumers.restoreIfLost(entry)

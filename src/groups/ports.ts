@@ -59,6 +59,11 @@ export interface LeadershipCheck {
   confirm(partition: number): Promise<number> | null
 }
 
+/** Asks the leaders of these topics where their logs begin and end. The result gives null for a partition whose leader has not told. */
+export type BoundsOf = (
+  topicIds: ReadonlySet<TopicId>,
+) => Promise<{ of(topicId: TopicId, partition: number): { readonly logStartOffset: number; readonly highWatermark: number } | null }>
+
 export interface GroupCoordinatorOptions {
   readonly env: Env
   /** The clock for the timeouts of sessions and rebalances. Defaults to `env.clock`. */
@@ -69,9 +74,10 @@ export interface GroupCoordinatorOptions {
   /** If set, commits that change nothing are not written. */
   readonly leadership?: LeadershipCheck
   readonly topics: TopicIndex
+  readonly boundsOf: BoundsOf
   /** A group's own value of a config; null if it has none. */
   readonly ownConfig?: (groupId: string, name: 'consumer.session.timeout.ms' | 'consumer.heartbeat.interval.ms') => string | null
-  /** Returns a config of a share group or streams group, or its default. */
+  /** Returns a config of a group, or its default. */
   readonly groupConfig: (groupId: string, name: string) => string
   /** Deletes the delivery state of a share group, and resolves with an error code. */
   readonly deleteShareState: (groupId: string) => Promise<number>

@@ -15,6 +15,11 @@ export interface TopicProgress {
   readonly offsets: ReadonlyMap<number, number | null>
 }
 
+/** The records of a log that a group with this committed offset has yet to read. */
+export function recordsBehind(offset: number | null, log: { readonly logStartOffset: number; readonly highWatermark: number }): number {
+  return Math.max(0, log.highWatermark - Math.max(offset ?? 0, log.logStartOffset))
+}
+
 /** Assigned partitions by the id of their topic. A classic group can name partitions that do not exist; those are left out. */
 export function assignedPartitions(entry: GroupEntry, topics: TopicIndex): Map<TopicId, number[]> {
   const found = new Map<TopicId, number[]>()

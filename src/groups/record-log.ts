@@ -160,8 +160,9 @@ export class RecordLog {
     this.#appliedRecords = 0
   }
 
-  /** Refuses new writes. Those that have begun are finished. */
+  /** Refuses new writes. Those that have begun are appended now, before a move seals the log, and are finished. */
   refuse(): void {
+    if (this.#queue.length > 0) this.#flush()
     this.#refusing = true
   }
 

@@ -69,7 +69,10 @@ const groupMetadataValue = struct({
 })
 
 /** A committed offset as it is stored. `leaderEpoch` and `expireTimestampMs` are -1 when unknown, `topicId` the zero UUID. */
-export type CommittedOffset = OutOf<typeof offsetCommitValue>
+export type CommittedOffset = OutOf<typeof offsetCommitValue> & {
+  /** Set if this coordinator has taken the commit itself, so that no crash has undone a later one. It is only in memory. */
+  readonly isOwn?: true
+}
 
 export type GroupRecord =
   | {

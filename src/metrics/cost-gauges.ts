@@ -18,18 +18,18 @@ export function watchCostGauges({ registry }: Metrics, config: Config, { main, l
   const gauge: Gauge = new Gauge({ name, help, labelNames: Object.keys(labels), registers: [registry], collect })
 }
 
-export function watchHeldBack({ registry }: Metrics, clients: Pick<WaitingClients, 'heldBack'>): void {
+export function watchHeldBack({ registry }: Metrics, ...sources: Pick<WaitingClients, 'heldBack'>[]): void {
   const name = 'bayou_held_back_records_per_second'
   registry.removeSingleMetric(name)
   const gauge: Gauge<'client' | 'host' | 'role' | 'remedy'> = new Gauge({
     name,
-    help: 'Rate of a producer or consumer that has waited for each acknowledgement or commit for a minute, by client id, address and what would lift the limit',
+    help: 'Rate of a producer or consumer that is held back by waiting for its acknowledgements or commits, by client id, address and what would lift the limit',
     labelNames: ['client', 'host', 'role', 'remedy'],
     registers: [registry],
     collect() {
       gauge.reset()
-      for (const { clientId, host, role, remedy, recordsPerSecond } of clients.heldBack())
-        gauge.set({ client: printable(clientId), host, role, remedy }, recordsPerSecond)
+      for (const { clientId, host, role, remedy, recordsPerSecond } of sources.flatMap(source => source.heldBack()))
+        gauge.inc({ client: printable(clientId), host, role, remedy }, recordsPerSecond)
     },
   })
 }

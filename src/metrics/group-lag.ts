@@ -12,6 +12,7 @@ import { TimeSlice } from '../../storage/tasks/time-slices.ts'
 import type { TopicId } from '../../storage/types.ts'
 import { printable } from '../config/printable.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
+import { recordsBehind } from '../groups/progress.ts'
 import type { Logger } from '../logging/logging.ts'
 import type { ShareCoordinator } from '../share/coordinator.ts'
 import { LogBounds } from '../share/log-bounds.ts'
@@ -116,7 +117,7 @@ function* progressOf(groups: GroupCoordinator, shares: ShareCoordinator): Genera
   for (const { groupId, topicId, offsets } of groups.offsets.progress()) {
     const partitions = Array.from(offsets, ([partition, offset]) => ({
       partition,
-      lagIn: (log: Bounds) => Math.max(0, log.highWatermark - Math.max(offset ?? 0, log.logStartOffset)),
+      lagIn: (log: Bounds) => recordsBehind(offset, log),
     }))
     yield { groupId, topicId, partitions }
   }

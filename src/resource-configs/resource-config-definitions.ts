@@ -1,7 +1,7 @@
 /** The configs of groups (KIP-848) and of subscriptions to client metrics (KIP-714): names, defaults, and checks with Kafka's messages. */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { ResourceKind } from '../../storage/journal/entries.ts'
-import { heartbeatGroupTypes, rangedGroupConfigs } from '../config/group-settings.ts'
+import { COMMIT_DURABILITY, commitDurabilities, heartbeatGroupTypes, rangedGroupConfigs } from '../config/group-settings.ts'
 import { settingOf } from '../config/settings.ts'
 import type { Config, SettingName } from '../config/settings.ts'
 import { emptyItemMessage, flag, hasEmptyItem, int, listItems, offsetReset, oneOf } from '../metadata/config-values.ts'
@@ -41,9 +41,18 @@ const CLIENT_ATTRIBUTES: ReadonlySet<string> = new Set([
   'client_source_port',
 ])
 
+const commitDurability: ResourceConfigDefinition = {
+  name: COMMIT_DURABILITY,
+  type: 'string',
+  default: 'group.commit.durability',
+  check: value => checked(COMMIT_DURABILITY, value, oneOf(commitDurabilities)),
+  documentation: settingOf('group.commit.durability').doc,
+}
+
 export const resourceConfigs: Readonly<Record<ConfigurableKind, readonly ResourceConfigDefinition[]>> = {
   group: [
     ...rangedGroupConfigs.map(withinSettings),
+    commitDurability,
     ...heartbeatGroupTypes.map(type =>
       plain(
         `${type}.assignment.interval.ms`,

@@ -15,7 +15,7 @@ import type { Attempt } from './authentication-queue.ts'
 import type { Client, ConnectionLimits } from './connection-options.ts'
 import { withDirectReads } from './direct-reads.ts'
 import type { Dispatcher } from './dispatch.ts'
-import { Exchange, parkedBytes } from './exchange.ts'
+import { Exchange } from './exchange.ts'
 import type { ExchangeOwner } from './exchange.ts'
 import { FrameAssembler, FrameLengthError } from './frame-assembler.ts'
 import type { ClientConnection, Endpoint } from './handler.ts'
@@ -193,14 +193,14 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     this.#holds.whenNotHeld(exchange, task)
   }
 
-  park(exchange: Exchange): void {
+  park(exchange: Exchange, bytes: number): void {
     const { inflightMax, countsParked } = this.#deps.limits
     if (countsParked === true || this.#state !== 'open') return
     exchange.isParked = true
     // Only parked requests beyond `inflightMax` are charged more than their frames, so that a small budget still admits that many.
     if (++this.#parked >= inflightMax) {
-      exchange.heldBytes += parkedBytes
-      this.#acquire(parkedBytes)
+      exchange.heldBytes += bytes
+      this.#acquire(bytes)
     }
     // Resume in a microtask, so that earlier requests that waited together with this one go first.
     if (this.#paused && !this.#parsing) queueMicrotask(() => this.#guard(() => this.#proceed()))

@@ -9,7 +9,7 @@ import { slackBytesMax } from './frame-assembler.ts'
 /** Frames smaller than this are left to the garbage collector. Those of Java's producer are just below 16 KiB by default. */
 const memoryBytesMin = 8 * 1024
 
-/** Estimated memory of a Produce request that waits, besides its frame. */
+/** Estimated memory of a request that waits, besides its frame. */
 export const parkedBytes = 4096
 
 /** What an exchange needs of its connection. */
@@ -25,7 +25,7 @@ export interface ExchangeOwner {
   readonly answerBytesMax: number
   holdLater(): () => void
   whenNotHeld(exchange: Exchange, task: () => void): void
-  park(exchange: Exchange): void
+  park(exchange: Exchange, bytes: number): void
   /** Starts no later request for this time. */
   pause(ms: number): void
   /** Called when the exchange has its response, which is sent after the earlier ones. */
@@ -120,8 +120,8 @@ export class Exchange implements RequestContext {
     this.#owner.whenNotHeld(this, task)
   }
 
-  park(): void {
-    if (!this.isParked && this.answer === undefined) this.#owner.park(this)
+  park(extraBytes = 0): void {
+    if (!this.isParked && this.answer === undefined) this.#owner.park(this, parkedBytes + extraBytes)
   }
 
   closeConnection(): void {

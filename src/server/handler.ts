@@ -104,10 +104,11 @@ export interface RequestContext {
    */
   whenNotHeld(task: () => void): void
   /**
-   * Says that the batches of the request are on their way, and that it only waits for the outcome. From now on the memory budget limits such
-   * requests, not their number: a producer may send thousands during one write to the store.
+   * Says that the records of the request are on their way, and that it only waits for the outcome. From now on the memory budget limits such
+   * requests, not their number: a client may send thousands during one write to the store. `extraBytes` is the memory that
+   * the request holds beyond its frame and the usual overhead.
    */
-  park(): void
+  park(extraBytes?: number): void
   /** Asks the connection to close after the answer, or at once when the handler returns null (acks=0 with an error). */
   closeConnection(): void
   /** Calls back when the response has been sent; never if the connection ends before. */

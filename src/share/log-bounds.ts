@@ -5,7 +5,7 @@ import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { partitionsOf, shardIdsOf } from '../../storage/journal/shards.ts'
 import type { PartitionLog } from '../../storage/partition/types.ts'
 import type { Incarnation, PartitionRange, TopicId } from '../../storage/types.ts'
-import { NO_END, toldEnds } from '../fetch/told-ends.ts'
+import { NO_END, OWN_REPLICA, toldEnds } from '../fetch/told-ends.ts'
 import { unanswered } from '../peers/peer-connection.ts'
 import { remoteLeaderOf } from './topic-leaders.ts'
 import type { ShareCluster } from './topic-leaders.ts'
@@ -26,8 +26,11 @@ export class LogBounds {
   readonly #requests = new Map<TopicId, readonly Promise<void>[]>()
   readonly #remote = new Map<TopicId, Map<number, Bounds>>()
   readonly #silent = new Set<Incarnation>()
+  readonly #ofMirrors: 'source' | 'copy'
 
-  constructor(cluster: ShareCluster) {
+  /** The ends of a mirror's source may be unknown, unlike those of its copy. */
+  constructor(cluster: ShareCluster, ofMirrors: 'source' | 'copy' = 'source') {
+    this.#ofMirrors = ofMirrors
     this.#cluster = cluster
   }
 
@@ -51,12 +54,13 @@ export class LogBounds {
     if (remote !== undefined) return remote
     const log = this.#cluster.topics.partition(topicId, partition)
     if (log === null) return null
-    const { highWatermark } = toldEnds(log)
+    const { highWatermark } = this.#ofMirrors === 'copy' ? log : toldEnds(log)
     return highWatermark === NO_END ? null : { logStartOffset: log.logStartOffset, highWatermark, leaderEpoch: log.leaderEpoch }
   }
 
   async #ask(leader: Incarnation, shards: readonly TopicShard[]): Promise<void> {
     const asked = [...Map.groupBy(shards, ({ topic }) => topic)]
+    const replicaId = this.#ofMirrors === 'copy' ? OWN_REPLICA : -1
     const requests = [EARLIEST, LATEST].map(timestamp => {
       const topics = asked.map(([{ name }, ranges]) => ({
         name,
@@ -64,7 +68,7 @@ export class LogBounds {
           Array.from({ length: end - first }, (_, i) => ({ partitionIndex: first + i, timestamp })),
         ),
       }))
-      return this.#cluster.peers.send(leader, ListOffsets, 6, { replicaId: -1, topics }, TIMEOUT_MS)
+      return this.#cluster.peers.send(leader, ListOffsets, 6, { replicaId, topics }, TIMEOUT_MS)
     })
     const responses = await Promise.all(requests).catch(unanswered)
     if (responses === null) return void this.#silent.add(leader)

@@ -19,6 +19,7 @@ import { ShareCoordinator } from '../share/coordinator.ts'
 import { leaderWrite, openDeadLetterTopic } from '../share/dead-letter-topics.ts'
 import { ShareLeader } from '../share/leader.ts'
 import { LetterReminders } from '../share/letter-reminders.ts'
+import { LogBounds } from '../share/log-bounds.ts'
 import type { DeliveryOptions } from '../share/ports.ts'
 import { remoteLeaderOf } from '../share/topic-leaders.ts'
 import { TransactionCoordinator } from '../transactions/coordinator.ts'
@@ -110,6 +111,11 @@ function newCoordinators(
       byId: id => topics.byId(id) ?? undefined,
       isSoftDeleted: id => topics.isSoftDeleted(id),
       all: () => journal.state.topics,
+    },
+    async boundsOf(topicIds) {
+      const bounds = new LogBounds(deps, 'copy')
+      await bounds.load(topicIds)
+      return bounds
     },
     ownConfig: (groupId, name) => resourceConfigs.value('group', groupId, name),
     groupConfig,

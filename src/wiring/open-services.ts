@@ -19,6 +19,7 @@ import { QuotaStore } from '../metadata/quota-store.ts'
 import type { Config } from '../config/settings.ts'
 import { noProviders } from '../cost/providers.ts'
 import { WaitingClients } from '../cost/waiting-clients.ts'
+import { WaitingConsumers } from '../cost/waiting-consumers.ts'
 import { ownSoftware } from '../front/own-software.ts'
 import { watchHeldBack } from '../metrics/cost-gauges.ts'
 import { Coordinators } from './coordinators.ts'
@@ -93,7 +94,15 @@ export function startCoordinators(
     groups: coordinators.groups,
   })
   const waitingClients = new WaitingClients({ config, providers, budget, clock: env.clock, lane: engine, log, ownSoftware })
-  watchHeldBack(metrics, waitingClients)
+  const { offsets } = coordinators.groups
+  const waitingConsumers = new WaitingConsumers({
+    clock: env.clock,
+    log,
+    ownSoftware,
+    lagOf: groupId => offsets.lagOf(groupId),
+    isBuffered: groupId => offsets.isBuffered(groupId),
+  })
+  watchHeldBack(metrics, waitingClients, waitingConsumers)
   return {
     config: { ...config, 'node.id': engine.lane.brokerId },
     configOrigins: origins,
@@ -137,6 +146,7 @@ export function startCoordinators(
     converter: new BatchConverter(env.clock, engine.recordJobs),
     decompression: new TurnAllowance(env.clock),
     waitingClients,
+    waitingConsumers,
     fetchSessions: new FetchSessions(env, config['max.incremental.fetch.session.cache.slots']),
     producerIds,
     handlers: registry,

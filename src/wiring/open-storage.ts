@@ -193,6 +193,7 @@ export async function openStorage(
       store: `${store.url} at ${store.endpoint ?? hostname()}`,
       registry,
       release: packageVersion(),
+      ...(config['group.commit.durability'] === 'buffered' && { commits: 'buffered' }),
     }
     member = openMember(deps, config, providers, metrics, peers, watchThreads(env, workers))
     const engine =

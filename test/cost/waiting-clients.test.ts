@@ -3,8 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { defaultConfig, presets } from '../../src/config/settings.ts'
 import { writeBudget } from '../../src/cost/budget.ts'
+import { REPORTS_MAX } from '../../src/cost/held-back.ts'
 import { noProviders } from '../../src/cost/providers.ts'
-import { REPORTS_MAX, WaitingClients } from '../../src/cost/waiting-clients.ts'
+import { WaitingClients } from '../../src/cost/waiting-clients.ts'
 import { ownSoftware } from '../../src/front/own-software.ts'
 import { engineOptions } from '../../src/wiring/engine-options.ts'
 import { LaneWriter } from '../../storage/lane/lane-writer.ts'
@@ -104,26 +105,6 @@ for (const window of [1, 5]) {
     assert.ok(Math.abs(held.recordsPerSecond / records - 1) < 0.1)
   })
 }
-
-test('a consumer is reported if it waits for a commit after each of many partitions', () => {
-  const reportsOf = ({ partitions = 24, atOnce = 1, commitMs = 90, handlerMs = 2 }) => {
-    let nowMs = 0
-    const clients = new WaitingClients({ clock: { monotonic: () => nowMs }, log: { warn() {} }, ownSoftware })
-    const consumer = { clientId: 'billing', clientHost: '/10.0.0.1', clientSoftware: { name: '' } }
-    for (let n = 0; nowMs < 70_000;) {
-      nowMs += handlerMs + commitMs
-      for (let i = 0; i < atOnce; i++, n++)
-        clients.committed(consumer, `t ${n % partitions}`, 10 * Math.floor(n / partitions), nowMs - commitMs)
-    }
-    return clients.heldBack()
-  }
-  const [held] = reportsOf({})
-  assert.deepEqual([held.clientId, held.role, Math.round(held.recordsPerSecond)], ['billing', 'consumer', 105])
-  assert.match(held.message, /24 partitions .* 90 ms .* 2\.2 s/)
-  assert.match(held.advice, /partitionsConsumedConcurrently: 24\./)
-  for (const other of [{ atOnce: 24 }, { partitions: 1 }, { partitions: 2, commitMs: 400 }, { commitMs: 3 }, { handlerMs: 200 }])
-    assert.deepEqual(reportsOf(other), [], JSON.stringify(other))
-})
 
 test('clients that do not wait leave the reserve alone, and are not reported', async () => {
   const { rest, trickle, rates, poisson, logged } = scene()

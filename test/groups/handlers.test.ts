@@ -20,6 +20,7 @@ import type { Broker } from '../../src/api/common/services.ts'
 import { anonymous } from '../../src/security/principal.ts'
 import type { RequestContext } from '../../src/server/handler.ts'
 import type { Leaders, LiveBroker } from '../../src/cluster/leaders.ts'
+import { defaultConfig } from '../../src/config/settings.ts'
 import { emptyJournalState } from '../../storage/journal/state.ts'
 import { ORDERS, USERS, World, ZERO } from './world.ts'
 
@@ -294,10 +295,10 @@ const leaders: Pick<Leaders, 'of' | 'isElsewhere' | 'isCoordinatorLeaving' | 'wh
   isCoordinatorLeaving: () => false,
   whenReplaced: () => null,
 }
-const alone = { journal: { state: emptyJournalState }, engine: { bundles: { epochOf: () => 1 } } }
+const alone = { config: defaultConfig(), journal: { state: emptyJournalState }, engine: { bundles: { epochOf: () => 1 } } }
 /** A broker without links has no offsets to copy. */
 const links: Pick<Broker['links'], 'copyOffsets'> = { copyOffsets: () => null }
-const waitingClients: Pick<Broker['waitingClients'], 'committed'> = { committed() {} }
+const waitingConsumers: Pick<Broker['waitingConsumers'], 'committed'> = { committed() {} }
 
 /** A client in the same process: requests and answers go through their bytes. */
 class Client {
@@ -308,7 +309,7 @@ class Client {
     const body = Buffer.concat(api.encodeRequest(apiVersion, request as QIn))
     const response = await handler.handle(
       api.decodeRequest(apiVersion, body),
-      { ...alone, leaders, links, waitingClients, groups: this.world.groups, env: this.world.env as Env } as Broker,
+      { ...alone, leaders, links, waitingConsumers, groups: this.world.groups, env: this.world.env as Env } as Broker,
       contextOf(apiVersion),
     )
     assert.ok(response !== null)
@@ -365,6 +366,7 @@ function contextOf(apiVersion: number): RequestContext {
     endpoint: { name: 'PLAINTEXT', protocol: 'PLAINTEXT', advertised: { host: 'localhost', port: 9092 } },
     principal: anonymous,
     authentication: null,
+    park() {},
     clientId: 'tester',
     clientHost: '/127.0.0.1',
     connectionId: 'test',

@@ -37,6 +37,8 @@ export class World {
   config: GroupConfig
   /** Configs of groups, by `group config`. */
   readonly own = new Map<string, string>()
+  /** Of every partition; null if its leader does not answer. */
+  bounds: { logStartOffset: number; highWatermark: number } | null = { logStartOffset: 0, highWatermark: 0 }
   exists = true
   /** Opening a partition waits for this. */
   opening: Promise<void> = Promise.resolve()
@@ -228,6 +230,7 @@ export class World {
           return undefined
         },
       },
+      boundsOf: async () => ({ of: () => this.bounds }),
       groupConfig: (groupId, name) => this.own.get(`${groupId} ${name}`) ?? groupConfigOf(name, {}, defaultConfig()),
       deleteShareState: () => this.deleteShareState(),
       ownConfig: (groupId, name) => this.own.get(`${groupId} ${name}`) ?? null,

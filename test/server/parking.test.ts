@@ -1,6 +1,7 @@
-/** Produce requests that wait for the store are limited by their memory, not by their number. */
+/** Produce and OffsetCommit requests that wait for the store are limited by their memory, not by their number. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
 import { parkedBytes } from '../../src/server/exchange.ts'
 import { batchOf, produceOk } from '../api/support.ts'
 import { behindOneAddress, holdWrites, topicAt } from '../front/support.ts'
@@ -31,6 +32,29 @@ for (const [name, isThroughFront, flags, admitted] of [
       sent.map((_, n) => n + 1),
     )
     assert.equal(acceptedAtFirstAnswer, admitted)
+  })
+
+  test(`hundreds of commits of one connection share a write, ${name}`, async t => {
+    const cluster = await TestCluster.start(isThroughFront ? 2 : 1, { flags: { ...(isThroughFront && behindOneAddress), ...flags } })
+    t.after(() => cluster.stop())
+    const coordinator = cluster.brokers[0]!
+    const { offsets } = coordinator.services.groups
+    const topic = await topicAt(cluster, cluster.brokers.at(-1)!)
+    const client = await cluster.brokers.at(-1)!.connect()
+    await produceOk(client, topic, batchOf(Array.from({ length: 307 }, () => 'record')))
+    const commit = async (committedOffset: number): Promise<number> => {
+      const topics = [{ name: topic.name, partitions: [{ partitionIndex: 0, committedOffset, committedMetadata: '' }] }]
+      return (await client.send(OffsetCommit, 8, { groupId: 'g', memberId: '', topics })).topics[0]!.partitions[0]!.errorCode
+    }
+    await commit(0)
+    const { mock } = t.mock.method(offsets, 'commit')
+    const release = holdWrites(t, coordinator)
+    const sent = Array.from({ length: 300 }, (_, n) => commit(n + 1))
+    await eventually(() => mock.callCount() >= admitted, 'the commits are accepted')
+    assert.equal(mock.callCount(), admitted)
+    release()
+    assert.deepEqual(new Set(await Promise.all(sent)), new Set([0]))
+    assert.deepEqual(await offsets.lagOf('g'), [{ topic: topic.name, topicId: topic.id, partition: 0, records: 7 }])
   })
 }
 

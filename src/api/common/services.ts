@@ -18,6 +18,7 @@ import type { Users } from '../../metadata/users.ts'
 import type { Zones } from '../../cluster/zones.ts'
 import type { Address } from '../../config/setting.ts'
 import type { WaitingClients } from '../../cost/waiting-clients.ts'
+import type { WaitingConsumers } from '../../cost/waiting-consumers.ts'
 import type { Config, SettingName } from '../../config/settings.ts'
 import type { FetchSessions } from '../../fetch/fetch-sessions.ts'
 import type { BatchConverter } from '../../fetch/batch-converter.ts'
@@ -95,6 +96,7 @@ export interface Broker {
   /** Time on the event loop for checking the compressed batches of producers. */
   readonly decompression: TurnAllowance
   readonly waitingClients: WaitingClients
+  readonly waitingConsumers: WaitingConsumers
   readonly fetchSessions: FetchSessions
   /**
    * Limits the fetches that read from the store at the same time. No budget counts the records that they read at first: without this limit,

@@ -44,7 +44,7 @@ export class CommittedOffset {
   }
 }
 
-interface Member {
+export interface Member {
   readonly memberId: string
   /** Returns the generation or epoch. */
   heartbeat(): Promise<number>
@@ -74,7 +74,7 @@ export async function consume(
 }
 
 /** A static member, so that a join whose response is lost leaves no second member behind. */
-async function joinClassic(client: Client, coordinator: Route, groupId: string): Promise<Member> {
+export async function joinClassic(client: Client, coordinator: Route, groupId: string): Promise<Member> {
   const names = { groupId, groupInstanceId: 'only' }
   const protocols = [{ name: 'any', metadata: new Uint8Array() }]
   const joining = { ...names, memberId: '', sessionTimeoutMs: 45_000, rebalanceTimeoutMs: 45_000, protocolType: 'simulated', protocols }
@@ -92,7 +92,7 @@ async function joinClassic(client: Client, coordinator: Route, groupId: string):
   }
 }
 
-async function joinConsumer(client: Client, coordinator: Route, groupId: string, { topic }: PartitionLedger): Promise<Member> {
+export async function joinConsumer(client: Client, coordinator: Route, groupId: string, { topic }: PartitionLedger): Promise<Member> {
   const ids = { groupId, memberId: 'only' }
   const joining = { ...ids, memberEpoch: 0, rebalanceTimeoutMs: 45_000, subscribedTopicNames: [topic.record.name], topicPartitions: [] }
   let { memberEpoch } = await client.call(coordinator, ConsumerGroupHeartbeat, 1, joining)

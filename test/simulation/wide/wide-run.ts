@@ -94,7 +94,7 @@ export async function beginLoad(world: WideWorld, size: Omit<Size, 'brokers' | '
   await env.clock.sleep(size.pauseMs)
 }
 
-async function createTopics(
+export async function createTopics(
   world: WideWorld,
   prefix: string,
   count: number,

@@ -39,6 +39,7 @@ export async function doctorReport({ broker, source, storeMonitor }: AdminParts)
       ...checkSecurity(config, name => (configOrigins[name] ?? 'default') !== 'default', clock.now()),
       ...checkTables(source.topics()),
       ...checkHeldBack(broker.waitingClients.heldBack()),
+      ...checkHeldBack(broker.waitingConsumers.heldBack()),
       ...checkDuties(broker.engine.duties.list(), clock.now()),
     ]),
     clients: metrics.clients.recent(clock.monotonic()).filter(({ software }) => software !== ownSoftware),

@@ -1,0 +1,16 @@
+/** Commits that wait for the store are limited by their memory, like Produce requests, and not by their number (ADR 135). */
+import type { OffsetCommitRequest } from '../../../protocol/messages/08-offset-commit.ts'
+import type { RequestContext } from '../../server/handler.ts'
+import type { Broker } from './services.ts'
+
+/** Estimated memory of an offset on its way to the log, besides the names in its record. */
+const OFFSET_BYTES = 1024
+
+/**
+ * Parks a commit, unless the lane is full or stalled. A commit that times out returns its share of the memory budget while its records
+ * stay in the lane, so an outage would otherwise let in a whole budget of them after each timeout (P8).
+ */
+export function parkCommit({ groupId, topics }: OffsetCommitRequest, { engine, config }: Broker, context: RequestContext): void {
+  if (engine.pendingBytes >= engine.pendingBytesMax || engine.oldestInflightMs > config['offsets.commit.timeout.ms'] / 2) return
+  context.park(topics.reduce((bytes, { name, partitions }) => bytes + partitions.length * (OFFSET_BYTES + groupId.length + name.length), 0))
+}
