@@ -24,6 +24,7 @@ export type LoadMode =
   | 'attack'
   | 'groups'
   | 'members'
+  | 'reader'
 
 /** Output of the program. Each mode sets the fields that it measures. */
 export interface LoadResult {

@@ -44,6 +44,16 @@ const bucket: Groups = {
   ),
 }
 
+const waiting: Groups = {
+  'From the producer to a kafkajs consumer at 1,500 records a second, p50 in ms': onS3(
+    'waiting-kafkajs',
+    ['24 partitions, `buffered`', 'buffered24P50Ms'],
+    ['100 partitions, `durable`', 'durable100P50Ms'],
+    ['100 partitions, `buffered`', 'buffered100P50Ms'],
+  ),
+  "kafka-go's `ReadMessage` on a backlog, records a second": onS3('waiting-kafka-go', ['`buffered`', 'recordsPerSecond']),
+}
+
 const bills: Groups = Object.fromEntries(
   recipes.map(({ name, title }) => [
     title,
@@ -164,6 +174,11 @@ export function renderPublishedDetails(report: Report): string | null {
 /** As `renderPublishedFigures`, for the clients on S3. */
 export function renderPublishedBucket(report: Report): string | null {
   return render(report, bucket, ['Bayou'])
+}
+
+/** As `renderPublishedFigures`, for the consumers that wait for their commits. */
+export function renderPublishedWaiting(report: Report): string | null {
+  return render(report, waiting)
 }
 
 /** As `renderPublishedFigures`, for the bills of a small cluster. */

@@ -12,6 +12,7 @@ import {
   renderPublishedCosts,
   renderPublishedDetails,
   renderPublishedFigures,
+  renderPublishedWaiting,
 } from './published-figures.ts'
 import type { Report } from './results.ts'
 import { round } from './stats.ts'
@@ -37,6 +38,7 @@ export async function writeKeyFigures(files: readonly string[], root = checkout)
   const figures = withHead(renderPublishedFigures(report))
   await writeParts(join(root, 'docs', 'PERFORMANCE.md'), {
     bucket: withHead(renderPublishedBucket(report)),
+    waiting: withHead(renderPublishedWaiting(report)),
     bills: renderPublishedBills(report),
     'key figures': figures && `${figures}\n\n${await writePlots(report, join(root, 'docs'))}`,
     costs: withHead(renderPublishedCosts(report)),

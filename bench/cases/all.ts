@@ -29,11 +29,13 @@ import { schemaCases } from './schemas.ts'
 import { securityCases } from './security.ts'
 import { trickleCases } from './trickle.ts'
 import { upkeepCases } from './upkeep.ts'
+import { waitingConsumerCases } from './waiting-consumers.ts'
 import { zoneCases } from './zones.ts'
 
 export const cases: readonly Case[] = [
   ...latencyCases,
   ...bucketCases,
+  ...waitingConsumerCases,
   ...produceCases,
   ...consumeCases,
   ...burstCases,

@@ -38,8 +38,9 @@ export async function besideKafkajsConsumer<T>(
   topic: string,
   work: () => Promise<T>,
   partitionsConsumedConcurrently = 1,
+  groupId = `${topic}-${partitionsConsumedConcurrently}`,
 ): Promise<[result: T, agesMs: number[]]> {
-  const consumer = kafkaAt(address).consumer({ groupId: `${topic}-${partitionsConsumedConcurrently}` })
+  const consumer = kafkaAt(address).consumer({ groupId })
   const agesMs: number[] = []
   await consumer.connect()
   try {
