@@ -128,6 +128,8 @@ function answer(asked: AskedPartition, log: PartitionLog, call: Call): Partition
           : lookUp(asked, log, readCommitted, broker)
       if (isMirrorLog(log) && copyWaitMs !== null) return copyWaitMs > 0 ? isCopied(log, call, copyWaitMs).then(() => find(log)) : find(log)
       if (isMirrorLog(log) && timestamp !== LATEST) return searchMirror(asked, log, call)
+      // A coordinator that watches a lag must cause no request to the store.
+      if (copyWaitMs !== null && context.principal.type === 'Broker') return find(log)
       const refreshed = refreshEnds(log, request, broker.links)
       return refreshed?.then(isCurrent => (isCurrent ? find(toldEnds(log)) : notAvailable(log, context))) ?? find(log)
     }

@@ -42,7 +42,6 @@ class Period {
 }
 
 export class CommitCycle {
-  readonly groupId: string
   /** The last commit of each partition. */
   readonly #positions = new Map<string, Position>()
   #period = new Period()
@@ -50,8 +49,7 @@ export class CommitCycle {
   #answeredMs: number
 
   /** All times are monotonic. */
-  constructor(groupId: string, nowMs: number) {
-    this.groupId = groupId
+  constructor(nowMs: number) {
     this.#sinceMs = this.#answeredMs = nowMs
   }
 

@@ -44,10 +44,15 @@ interface Report {
 const BEHIND_MS_MIN = 500
 const BEHIND_COMMITS_MIN = 4
 const CONSUMERS_MAX = 1000
+const GROUPS_OF_CONNECTION_MAX = 16
+const LAG_REUSE_MS = 10_000
 
 export class WaitingConsumers {
   readonly #deps: WaitingConsumersDeps
-  readonly #cycles = new WeakMap<object, CommitCycle>()
+  /** By connection and group. */
+  readonly #cycles = new WeakMap<object, Map<string, CommitCycle>>()
+  /** The recent measurements by group, which its members share; oldest first. */
+  readonly #lags = new Map<string, { readonly atMs: number; readonly lags: Promise<readonly PartitionLag[] | null> }>()
   /** By group, host and client id; oldest first. */
   readonly #reports = new Map<string, Report>()
 
@@ -59,8 +64,7 @@ export class WaitingConsumers {
   committed(client: Client, commit: Commit, sentMs: number): void {
     const { clock, log, ownSoftware } = this.#deps
     if (client.clientSoftware.name === ownSoftware) return
-    let cycle = this.#cycles.get(client.clientSoftware)
-    if (cycle?.groupId !== commit.groupId) this.#cycles.set(client.clientSoftware, (cycle = new CommitCycle(commit.groupId, sentMs)))
+    const cycle = this.#cycleOf(client, commit.groupId, sentMs)
     const waiting = cycle.add(commit.topics, sentMs, clock.monotonic())
     if (waiting === null) return
     this.#reportIfBehind(client, commit, cycle, waiting).catch((err: unknown) =>
@@ -80,6 +84,27 @@ export class WaitingConsumers {
     return largestFirst.slice(0, REPORTS_MAX)
   }
 
+  #cycleOf({ clientSoftware }: Client, groupId: string, sentMs: number): CommitCycle {
+    let cycles = this.#cycles.get(clientSoftware)
+    if (cycles === undefined) this.#cycles.set(clientSoftware, (cycles = new Map()))
+    let cycle = cycles.get(groupId)
+    if (cycle === undefined) {
+      if (cycles.size === GROUPS_OF_CONNECTION_MAX) cycles.clear()
+      cycles.set(groupId, (cycle = new CommitCycle(sentMs)))
+    }
+    return cycle
+  }
+
+  #lagOf(groupId: string): Promise<readonly PartitionLag[] | null> {
+    const nowMs = this.#deps.clock.monotonic()
+    for (const [id, { atMs }] of this.#lags) {
+      if (nowMs - atMs < LAG_REUSE_MS) break
+      this.#lags.delete(id)
+    }
+    if (!this.#lags.has(groupId)) this.#lags.set(groupId, { atMs: nowMs, lags: this.#deps.lagOf(groupId) })
+    return this.#lags.get(groupId)!.lags
+  }
+
   #recent(): (WaitingConsumer & { readonly ageMs: number })[] {
     const nowMs = this.#deps.clock.monotonic()
     this.#forget(nowMs)
@@ -91,7 +116,7 @@ export class WaitingConsumers {
   }
 
   async #reportIfBehind(client: Client, { groupId, memberId }: Commit, cycle: CommitCycle, waiting: Waiting): Promise<void> {
-    const lags = await this.#deps.lagOf(groupId)
+    const lags = await this.#lagOf(groupId)
     if (lags === null) return
     const own = lags.filter(({ topic, topicId, partition }) => cycle.has(topic, partition) || cycle.has(topicId, partition))
     // Each commit stands for at least one record.

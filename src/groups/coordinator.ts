@@ -60,7 +60,7 @@ export class GroupCoordinator {
       retentionMs: config['offsets.retention.minutes'] * 60_000,
       log: options.log,
       groupConfig: options.groupConfig,
-      boundsOf: options.boundsOf,
+      logs: options.logs,
       leadership: options.leadership ?? null,
       metrics: options.metrics ?? {},
     })

@@ -108,7 +108,7 @@ const COPIED_EPOCH = -0x8000_0000
  */
 const SOURCE_RETENTION_MS = 24 * 3_600_000
 
-export interface OffsetRequestsOptions extends Pick<GroupCoordinatorOptions, 'log' | 'groupConfig' | 'boundsOf'> {
+export interface OffsetRequestsOptions extends Pick<GroupCoordinatorOptions, 'log' | 'groupConfig' | 'logs'> {
   readonly clock: Clock
   readonly topics: TopicIndex
   /** Longer metadata of an offset is refused. */
@@ -425,7 +425,7 @@ export class OffsetRequests {
         const current = offset !== undefined && errorCode === KafkaError.NONE && belongsTo(offset, found?.id)
         partitions.push(current ? fetched(partitionIndex, offset) : { ...nothingFetched(partitionIndex), errorCode })
         if (current && found !== undefined && offset.isOwn !== true && offset.offset >= 0)
-          inherited?.push({ topicId: found.id, reply: partitions.at(-1)! })
+          inherited?.push({ topicId: found.id, partition: partitionIndex, reply: partitions.at(-1)! })
       }
       replies.push({ name: topic.name, topicId: topic.topicId, partitions })
     }
@@ -445,11 +445,11 @@ export class OffsetRequests {
 
   /** The lag of one group in each of its partitions. Null if this broker does not have the group, or a leader does not answer. */
   async lagOf(groupId: string): Promise<PartitionLag[] | null> {
-    const { topics, boundsOf } = this.#options
+    const { topics, logs } = this.#options
     const found = await this.#loadedPartitions.of(groupId)
     const entry = found.kind === 'ready' ? found.statePartition.get(groupId) : undefined
     if (entry === undefined) return null
-    const bounds = await boundsOf(new Set(this.#progressOf(entry).map(({ topicId }) => topicId)))
+    const bounds = await logs.boundsOf(new Set(this.#progressOf(entry).map(({ topicId }) => topicId)))
     const lags: PartitionLag[] = []
     for (const { topicId, offsets } of this.#progressOf(entry)) {
       for (const [partition, offset] of offsets) {

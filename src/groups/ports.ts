@@ -59,10 +59,13 @@ export interface LeadershipCheck {
   confirm(partition: number): Promise<number> | null
 }
 
-/** Asks the leaders of these topics where their logs begin and end. The result gives null for a partition whose leader has not told. */
-export type BoundsOf = (
-  topicIds: ReadonlySet<TopicId>,
-) => Promise<{ of(topicId: TopicId, partition: number): { readonly logStartOffset: number; readonly highWatermark: number } | null }>
+/** Asks the leaders of partitions about their logs. The results lack the partitions whose leader has not told. */
+export interface TopicLogs {
+  startsOf<P extends { readonly topicId: TopicId; readonly partition: number }>(places: readonly P[]): Promise<ReadonlyMap<P, number>>
+  boundsOf(
+    topicIds: ReadonlySet<TopicId>,
+  ): Promise<{ of(topicId: TopicId, partition: number): { readonly logStartOffset: number; readonly highWatermark: number } | null }>
+}
 
 export interface GroupCoordinatorOptions {
   readonly env: Env
@@ -74,7 +77,7 @@ export interface GroupCoordinatorOptions {
   /** If set, commits that change nothing are not written. */
   readonly leadership?: LeadershipCheck
   readonly topics: TopicIndex
-  readonly boundsOf: BoundsOf
+  readonly logs: TopicLogs
   /** A group's own value of a config; null if it has none. */
   readonly ownConfig?: (groupId: string, name: 'consumer.session.timeout.ms' | 'consumer.heartbeat.interval.ms') => string | null
   /** Returns a config of a group, or its default. */

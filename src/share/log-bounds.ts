@@ -26,11 +26,11 @@ export class LogBounds {
   readonly #requests = new Map<TopicId, readonly Promise<void>[]>()
   readonly #remote = new Map<TopicId, Map<number, Bounds>>()
   readonly #silent = new Set<Incarnation>()
-  readonly #ofMirrors: 'source' | 'copy'
+  readonly #ends: 'current' | 'in memory'
 
-  /** The ends of a mirror's source may be unknown, unlike those of its copy. */
-  constructor(cluster: ShareCluster, ofMirrors: 'source' | 'copy' = 'source') {
-    this.#ofMirrors = ofMirrors
+  /** For the ends `in memory`, leaders neither poll their tables for appended rows, nor ask the source of a mirror. */
+  constructor(cluster: ShareCluster, ends: 'current' | 'in memory' = 'current') {
+    this.#ends = ends
     this.#cluster = cluster
   }
 
@@ -54,13 +54,13 @@ export class LogBounds {
     if (remote !== undefined) return remote
     const log = this.#cluster.topics.partition(topicId, partition)
     if (log === null) return null
-    const { highWatermark } = this.#ofMirrors === 'copy' ? log : toldEnds(log)
+    const { highWatermark } = this.#ends === 'in memory' ? log : toldEnds(log)
     return highWatermark === NO_END ? null : { logStartOffset: log.logStartOffset, highWatermark, leaderEpoch: log.leaderEpoch }
   }
 
   async #ask(leader: Incarnation, shards: readonly TopicShard[]): Promise<void> {
     const asked = [...Map.groupBy(shards, ({ topic }) => topic)]
-    const replicaId = this.#ofMirrors === 'copy' ? OWN_REPLICA : -1
+    const replicaId = this.#ends === 'in memory' ? OWN_REPLICA : -1
     const requests = [EARLIEST, LATEST].map(timestamp => {
       const topics = asked.map(([{ name }, ranges]) => ({
         name,

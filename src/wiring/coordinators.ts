@@ -20,6 +20,7 @@ import { leaderWrite, openDeadLetterTopic } from '../share/dead-letter-topics.ts
 import { ShareLeader } from '../share/leader.ts'
 import { LetterReminders } from '../share/letter-reminders.ts'
 import { LogBounds } from '../share/log-bounds.ts'
+import { logStartsOf } from '../share/log-starts.ts'
 import type { DeliveryOptions } from '../share/ports.ts'
 import { remoteLeaderOf } from '../share/topic-leaders.ts'
 import { TransactionCoordinator } from '../transactions/coordinator.ts'
@@ -112,10 +113,13 @@ function newCoordinators(
       isSoftDeleted: id => topics.isSoftDeleted(id),
       all: () => journal.state.topics,
     },
-    async boundsOf(topicIds) {
-      const bounds = new LogBounds(deps, 'copy')
-      await bounds.load(topicIds)
-      return bounds
+    logs: {
+      startsOf: places => logStartsOf(deps, places),
+      async boundsOf(topicIds) {
+        const bounds = new LogBounds(deps, 'in memory')
+        await bounds.load(topicIds)
+        return bounds
+      },
     },
     ownConfig: (groupId, name) => resourceConfigs.value('group', groupId, name),
     groupConfig,

@@ -8,6 +8,7 @@ const kafkajs = {
   clientId: 'kafkajs',
   software: '',
   memberId: 'member',
+  groups: ['billing'],
   partitions: 24,
   /** Requests that are sent together, and the partitions in each. */
   atOnce: 1,
@@ -38,7 +39,7 @@ async function afterAMinute(how: Partial<typeof kafkajs>) {
   for (; nowMs < 75_000; nowMs += nowMs < 15_000 ? 5000 : gapMs + commitMs) {
     for (let i = 0; i < atOnce; i++) {
       const topics = [{ name: 't', topicId: '', partitions: Array.from({ length: inRequest }, next) }]
-      consumers.committed(client, { groupId: 'billing', memberId, topics }, nowMs - commitMs)
+      for (const groupId of how.groups ?? kafkajs.groups) consumers.committed(client, { groupId, memberId, topics }, nowMs - commitMs)
     }
     await Promise.resolve()
   }
@@ -73,6 +74,11 @@ test('a consumer is not named if it keeps up, does not wait, or is slow for anot
   const behind = [{ partitions: 1, gapMs: -80 }, { commitMs: 3, gapMs: 1 }, { gapMs: 200 }, { records: 0 }, { software: ownSoftware }]
   for (const how of [{ atOnce: 24 }, { partitions: 1 }, ...behind.map(one => ({ ...one, lagOfPartition: 1e6 }))])
     assert.deepEqual((await afterAMinute(how)).logged, [], JSON.stringify(how))
+})
+
+test('groups that share a connection are all named', async () => {
+  const { consumers } = await afterAMinute({ groups: ['a', 'b'] })
+  assert.deepEqual([...consumers.byGroup().keys()], ['a', 'b'])
 })
 
 test('the verdict on a group ends within a minute, and the report of its client after five', async () => {

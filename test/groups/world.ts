@@ -230,7 +230,10 @@ export class World {
           return undefined
         },
       },
-      boundsOf: async () => ({ of: () => this.bounds }),
+      logs: {
+        startsOf: async places => new Map(this.bounds === null ? [] : places.map(place => [place, this.bounds!.logStartOffset])),
+        boundsOf: async () => ({ of: () => this.bounds }),
+      },
       groupConfig: (groupId, name) => this.own.get(`${groupId} ${name}`) ?? groupConfigOf(name, {}, defaultConfig()),
       deleteShareState: () => this.deleteShareState(),
       ownConfig: (groupId, name) => this.own.get(`${groupId} ${name}`) ?? null,

@@ -5,6 +5,7 @@ import type { Broker } from '../../src/api/common/services.ts'
 import type { Attachments } from '../../src/topics/attachments.ts'
 import { Leaders } from '../../src/cluster/leaders.ts'
 import { ProducerIds } from '../../src/metadata/producer-ids.ts'
+import { ResourceConfigs } from '../../src/resource-configs/resource-configs.ts'
 import { Topics } from '../../src/topics/topics.ts'
 import { loadConfig } from '../../src/config/load.ts'
 import type { Config } from '../../src/config/settings.ts'
@@ -190,6 +191,7 @@ export class SimCluster {
       journal,
       topics: new Topics({ journal, engine, config, env, log, attached: {} as Attachments }),
       leaders: new Leaders({ journal, bundles: engine.bundles, clock: env.clock, self, isReadOnly: false }),
+      resourceConfigs: new ResourceConfigs({ journal, clock: env.clock, config, origins: {} }),
       producerIds: new ProducerIds(journal, engine.incarnation),
       decompression: new TurnAllowance(env.clock),
       waitingClients: new WaitingClients({
