@@ -35,6 +35,7 @@ class Consumer {
   readonly #coordinator: Route
   #member: Member | null = null
   #logStart = 0
+  #hasCommitted = false
   /** Where this round began, and its acknowledged commits. */
   #acknowledged = [{ offset: 0, atMs: 0 }]
   /** The last commit, which may have no answer. */
@@ -81,6 +82,7 @@ class Consumer {
       const topics = [{ name: this.#ledger.topic.record.name, partitions }]
       const response = await this.#client.call(this.#coordinator, OffsetCommit, 9, { ...ids, topics }, ...UNANSWERED)
       if (response?.topics[0]!.partitions[0]!.errorCode !== 0) return
+      this.#hasCommitted = true
       this.#acknowledged.push({ offset: this.#sent, atMs: env.nowMs })
       await env.clock.sleep(env.below(60))
     }
@@ -98,6 +100,8 @@ class Consumer {
     const topics = [{ name: this.#ledger.topic.record.name, partitionIndexes: [0] }]
     const response = await this.#client.call(this.#coordinator, OffsetFetch, 5, { groupId: this.#groupId, topics })
     const { committedOffset } = response.topics[0]!.partitions[0]!
+    // A change can come before the first commit has an answer.
+    if (committedOffset === -1 && !this.#hasCommitted) return
     const position = committedOffset < this.#logStart ? RECORDS : committedOffset
     const last = this.#acknowledged.at(-1)!
     if (position !== last.offset && position !== this.#sent) {
