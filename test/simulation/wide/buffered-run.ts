@@ -127,8 +127,12 @@ interface Scene {
 
 const planned: Readonly<Record<string, (scene: Scene) => Promise<unknown>>> = {
   'a restart of the consumers': ({ pause }) => pause(),
-  'a move': ({ world, host }) =>
-    host.broker.engine!.bundles.move(coordinatedBy(world, host), world.pick(world.serving())!.engine!.incarnation),
+  async 'a move'({ world, host, pause }) {
+    const { bundles } = host.broker.engine!
+    // A commit after the move would hide the loss of those before it.
+    const unwatch = bundles.watch(() => void pause())
+    await bundles.move(coordinatedBy(world, host), world.pick(world.serving())!.engine!.incarnation).finally(unwatch)
+  },
   'a stop': ({ host }) => host.running.stop().then(() => host.broker.kill()),
   async 'a kill after the members have left'({ host, consumers, pause }) {
     await pause()
