@@ -69,19 +69,16 @@ export function startTableChecks(
   retention: Retention,
 ): void {
   const { env, maintenance } = services
-  const forEachShard = async (check: (shard: LedShard) => Promise<void>): Promise<void> => {
+  const cleanDirty = async (): Promise<void> => {
     const timeSlice = new TimeSlice(env.clock)
     for (const shard of shards()) {
       if (timeSlice.isOver) await timeSlice.next()
-      await check(shard)
+      if (await hasBecomeDirty(shard, maintenance)) shard.maintenance.requestPass()
     }
   }
-  const cleanIfDirty = async (shard: LedShard): Promise<void> => {
-    if (await hasBecomeDirty(shard, maintenance)) shard.maintenance.requestPass()
-  }
   const { retentionCheckIntervalMs: retentionMs, cleanerBackoffMs } = options
-  if (retentionMs !== undefined) every(services, retentionMs, () => forEachShard(shard => retention.check(shard)))
-  if (cleanerBackoffMs !== undefined) every(services, cleanerBackoffMs, () => forEachShard(cleanIfDirty))
+  if (retentionMs !== undefined) every(services, retentionMs, () => retention.check(shards()))
+  if (cleanerBackoffMs !== undefined) every(services, cleanerBackoffMs, cleanDirty)
   const { sweepEveryMs } = options.maintenance
   const sweeps = sweepEveryMs === undefined ? null : new SweepSchedule(env, sweepEveryMs)
   every(services, MAINTENANCE_CHECK_MS, async () => {

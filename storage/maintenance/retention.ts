@@ -7,6 +7,10 @@ import type { TableFile } from '../delta/snapshot.ts'
 import { retentionLimits } from '../retention-rule.ts'
 import type { RetentionLimits } from '../retention-rule.ts'
 import { isOwnDataFile } from '../paths.ts'
+import { allEnded } from '../tasks/all-ended.ts'
+import { atOnce } from '../tasks/at-once.ts'
+import { Slots } from '../tasks/slots.ts'
+import { TimeSlice } from '../tasks/time-slices.ts'
 import type { Offset, TopicId } from '../types.ts'
 import type { MaintainedLog, MaintainedShard, MaintenanceDependencies } from './job.ts'
 import { locateRows } from './jobs/locate-rows.ts'
@@ -27,6 +31,17 @@ export interface RetentionDependencies {
   }
 }
 
+/** What a check has deleted in one partition. */
+interface Expiry {
+  readonly offsets: number
+  /** Records that had been written recently, with timestamps that had expired already. */
+  readonly newlyWritten: number
+}
+
+const TABLES_AT_ONCE = 4
+/** The log starts of one write all move in one turn of the event loop. */
+const PARTITIONS_AT_ONCE = 4096
+
 /** Applies the retention of topics, whenever `check` is called. */
 export class Retention {
   readonly #deps: RetentionDependencies
@@ -39,49 +54,86 @@ export class Retention {
     this.#deps = deps
   }
 
-  /** Never rejects: a failure is reported. */
-  async check(shard: RetainedShard): Promise<void> {
-    const message = 'old records of a topic could not be deleted; the next check tries again'
-    await shard.scope.attempt(
-      () => this.#check(shard),
-      err => this.#deps.observer.warn(message, { topic: shard.name, err }),
-    )
+  /** Never rejects: a failure is reported. Tables that have to be read first do not hold up the others. */
+  async check(shards: readonly RetainedShard[]): Promise<void> {
+    const { loaded = [], unread = [] } = Object.groupBy(shards, ({ table }) => (table.isLoaded ? 'loaded' : 'unread'))
+    for (const some of [loaded, unread]) await this.#expire(await this.#prepare(some))
   }
 
-  async #check(shard: RetainedShard): Promise<void> {
-    const limited = this.#limitsOf(shard) !== null
-    if (!shard.logs.some(log => log.flushedOffset > 0 && (limited || log.logStartOffset > 0))) return
-    await shard.ensureTable()
-    await locateRows(shard, this.#deps.maintenance)
-    let newlyWritten = 0
-    if (limited) for (const log of shard.logs) newlyWritten += await this.#checkPartition(shard, log)
-    if (newlyWritten > 0) this.#warnOfOldTimestamps(shard, newlyWritten)
+  /** Returns the shards that may have something to delete, with their tables read. */
+  async #prepare(shards: readonly RetainedShard[]): Promise<RetainedShard[]> {
+    const timeSlice = new TimeSlice(this.#deps.maintenance.env.clock)
+    const prepared: RetainedShard[] = []
+    await atOnce(TABLES_AT_ONCE, shards, async shard => {
+      if (timeSlice.isOver) await timeSlice.next()
+      const limited = this.#limitsOf(shard) !== null
+      if (!shard.logs.some(log => log.flushedOffset > 0 && (limited || log.logStartOffset > 0))) return
+      await this.#attempt(shard, async () => {
+        await shard.ensureTable()
+        await locateRows(shard, this.#deps.maintenance)
+        prepared.push(shard)
+      })
+    })
+    return prepared
+  }
+
+  /** No partition waits for the one before it, so the new log starts of all topics share a few writes of the lane. */
+  async #expire(shards: readonly RetainedShard[]): Promise<void> {
+    const timeSlice = new TimeSlice(this.#deps.maintenance.env.clock)
+    const slots = new Slots(PARTITIONS_AT_ONCE)
+    const finished: Promise<void>[] = []
+    for (const shard of shards) {
+      const checks: Promise<Expiry | null>[] = []
+      for (const log of shard.logs) {
+        await slots.enter()
+        if (timeSlice.isOver) await timeSlice.next()
+        const check = shard.scope.run(() => this.#checkPartition(shard, log))
+        // A failure is reported below, once for the shard.
+        void Promise.allSettled([check]).then(() => slots.leave())
+        checks.push(check)
+      }
+      finished.push(this.#attempt(shard, async () => this.#finish(shard, await allEnded(checks))))
+    }
+    await Promise.all(finished)
+  }
+
+  #finish(shard: RetainedShard, results: readonly (Expiry | null)[]): void {
+    const expiries = results.filter(expiry => expiry !== null)
+    const sumOf = (field: keyof Expiry): number => expiries.reduce((sum, expiry) => sum + expiry[field], 0)
+    if (expiries.length > 0)
+      this.#deps.observer.info('old records deleted', { topic: shard.name, partitions: expiries.length, offsets: sumOf('offsets') })
+    if (sumOf('newlyWritten') > 0) this.#warnOfOldTimestamps(shard, sumOf('newlyWritten'))
     // Also finishes deletions that an earlier process or check did not.
     shard.maintenance.trim()
+  }
+
+  #attempt(shard: RetainedShard, task: () => Promise<void>): Promise<void> {
+    const message = 'old records of a topic could not be deleted; the next check tries again'
+    return shard.scope.attempt(task, err => this.#deps.observer.warn(message, { topic: shard.name, err }))
   }
 
   #limitsOf({ config }: RetainedShard): RetentionLimits | null {
     return config.isMirror === true ? null : retentionLimits(config, this.#deps.maintenance.env.clock.now())
   }
 
-  /** Returns how many of the deleted records had been written recently, with timestamps that had expired already. */
-  async #checkPartition(shard: RetainedShard, log: MaintainedLog): Promise<number> {
-    if (shard.table.snapshot.misleadsReaders) await shard.table.repaired()
+  /** Returns null if the log start stays. */
+  async #checkPartition(shard: RetainedShard, log: MaintainedLog): Promise<Expiry | null> {
+    if (shard.table.snapshot.misleadsReaders && this.#limitsOf(shard) !== null) await shard.table.repaired()
     const { partition, logStartOffset, flushedOffset, unflushedBytes } = log
-    const files = shard.table.snapshot.files(partition)
     const limits = this.#limitsOf(shard)
-    if (limits === null) return 0
+    if (limits === null) return null
+    const files = decisiveFiles(shard.table.snapshot.filesFrom(partition, logStartOffset), limits)
     const { expiredBeforeMs } = limits
     const start =
       retainedFrom({ files, logStartOffset, flushedOffset, unflushedBytes }, limits) ??
       (await this.#retainedWithinFile(shard, log, files, limits))
-    if (start === null) return 0
+    if (start === null) return null
     await this.#deps.deleteRecords(shard.topicId, partition, start)
-    this.#deps.observer.info('old records deleted', { topic: shard.name, partition, from: logStartOffset, below: start })
-    return files
+    const newlyWritten = files
       .filter(file => file.first >= logStartOffset && file.last < start)
       .filter(file => expiredBeforeMs !== null && file.modifiedMs >= expiredBeforeMs && hasArrivedExpired(file, shard))
       .reduce((sum, file) => sum + (file.records ?? file.last + 1 - file.first), 0)
+    return { offsets: start - logStartOffset, newlyWritten }
   }
 
   /**
@@ -131,8 +183,18 @@ function hasArrivedExpired(file: TableFile, { config }: RetainedShard): boolean 
   return file.modifiedMs - newestRecordMs(file) > (config.retention?.ms ?? Infinity) + config.flushIntervalMs + OVERDUE_MS
 }
 
+/** A limit of bytes needs all files of a partition. A limit of time needs only those up to the first one that has not expired. */
+function decisiveFiles(all: Iterable<TableFile>, { bytesMax, expiredBeforeMs }: RetentionLimits): TableFile[] {
+  const files: TableFile[] = []
+  for (const file of all) {
+    files.push(file)
+    if (bytesMax === null && newestRecordMs(file) >= (expiredBeforeMs ?? -Infinity)) break
+  }
+  return files
+}
+
 export interface RetainedPartition {
-  /** All files, by first offset. */
+  /** By first offset. */
   readonly files: readonly TableFile[]
   readonly logStartOffset: Offset
   readonly flushedOffset: Offset
