@@ -64,7 +64,6 @@ export interface ConnectionOptions {
 }
 
 interface Pending {
-  readonly bytes: number
   /** Whether the socket has taken all of the request. */
   isWritten: boolean
   readonly timer: Timer
@@ -72,9 +71,6 @@ interface Pending {
   readonly reject: (error: PeerError) => void
 }
 
-/** The maximum number of unanswered requests on a connection. Further requests fail at once. */
-export const pendingMax = 4096
-const pendingBytesMax = 32 * 1024 * 1024
 /** Shared read buffer, except for the remainder of a large frame, as in `src/server/connection.ts`. */
 const scratch = Buffer.allocUnsafeSlow(64 * 1024)
 /**
@@ -89,7 +85,6 @@ export class Connection {
   readonly #frames: FrameAssembler
   /** By correlation id. */
   readonly #pending = new Map<number, Pending>()
-  #pendingBytes = 0
   /** Null until the other end is authenticated. Until then requests wait in `#early`. */
   #queue: SendQueue | null = null
   readonly #early: Parameters<SendQueue['push']>[] = []
@@ -134,17 +129,14 @@ export class Connection {
     return new Promise((resolve, reject) => {
       const { isForwarding = false, clock, clientId } = this.#options
       if (this.#isClosed) throw new PeerError('the connection is closed', 'broken', false, this.#cause)
-      if (!isForwarding && (this.#pending.size >= pendingMax || this.#pendingBytes >= pendingBytesMax))
-        throw new PeerError('too many requests wait', 'broken', false)
       const correlationId = this.#nextId++ | 0
       const encoded = encodeRequestFrame(api, version, { correlationId, clientId }, request)
       const chunks = isForwarding ? encoded : [Buffer.concat(encoded)]
       const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0)
       const timer = clock.schedule(timeoutMs, () => this.#timedOut(correlationId, `no response within ${timeoutMs} ms`))
       const answered = (response: Uint8Array): void => resolve(decodeResponseFrame(api, version, correlationId, response))
-      const pending: Pending = { bytes, isWritten: false, timer, answered, reject }
+      const pending: Pending = { isWritten: false, timer, answered, reject }
       this.#pending.set(correlationId, pending)
-      this.#pendingBytes += bytes
       memory?.hold()
       const written = (): void => {
         pending.isWritten = true
@@ -186,10 +178,8 @@ export class Connection {
   }
 
   #forget(correlationId: number): void {
-    const { timer, bytes } = this.#pending.get(correlationId)!
-    timer.cancel()
+    this.#pending.get(correlationId)!.timer.cancel()
     this.#pending.delete(correlationId)
-    this.#pendingBytes -= bytes
   }
 
   #connect(index: number): void {

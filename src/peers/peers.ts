@@ -62,7 +62,7 @@ export class Peers {
 
   /**
    * Sends a request that has a response, once. Requests of one API and `channel` to one broker arrive in the order of the calls, unless one
-   * fails. Rejects with PeerError after `timeoutMs`, if the connection fails, if too many requests wait, and as soon as the journal says that
+   * fails. Rejects with PeerError after `timeoutMs`, if the connection fails, and as soon as the journal says that
    * `to` is dead.
    */
   async send<In, Out>(

@@ -10,7 +10,7 @@ import { AlterClientQuotas } from '../../protocol/messages/49-alter-client-quota
 import { encodeRequestFrame } from '../../protocol/messages/header.ts'
 import { EndStream } from '../../src/front/envelope.ts'
 import { PeerIdentity, addresseeOf, peerProtocol } from '../../src/peers/identity.ts'
-import { PeerConnection, PeerError, pendingMax } from '../../src/peers/peer-connection.ts'
+import { PeerConnection, PeerError } from '../../src/peers/peer-connection.ts'
 import { Peers } from '../../src/peers/peers.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { clusterLevel } from '../../storage/journal/cluster-changes.ts'
@@ -128,14 +128,20 @@ test('nothing is sent to a process with another key, and the next address is tri
   right.close('done')
 })
 
-test('requests to a silent process are limited in number and time', async t => {
+test('more requests than a peer takes at once wait for their turn', async () => {
+  const connection = new PeerConnection({ addresses: endpoints, key: key!, identity: await register(), clock })
+  const answers = await Promise.all(Array.from({ length: 5000 }, () => connection.send(DescribeAcls, 3, everyAcl, 60_000)))
+  assert.deepEqual(new Set(answers.map(({ errorCode }) => errorCode)), new Set([0]))
+  connection.close('done')
+})
+
+test('requests to a silent process are limited in time', async t => {
   const silent = createServer(socket => socket.on('error', () => {})).listen(0, '127.0.0.1')
   t.after(() => silent.close())
   await once(silent, 'listening')
   const addresses = [{ host: '127.0.0.1', port: (silent.address() as AddressInfo).port }]
   const connection = new PeerConnection({ addresses, key: key!, identity: new PeerIdentity(), clock })
   const send = (): Promise<unknown> => connection.send(DescribeAcls, 3, everyAcl, 50).catch((error: Error) => error.message)
-  const outcomes = await Promise.all(Array.from({ length: pendingMax + 1 }, send))
-  assert.equal(outcomes.pop(), 'too many requests wait')
+  const outcomes = await Promise.all(Array.from({ length: 5000 }, send))
   assert.deepEqual(new Set(outcomes), new Set(['no response within 50 ms']))
 })
