@@ -11,6 +11,7 @@ import { BUDGET_BYTES_MAX } from '../../protocol/wire/reader.ts'
 import { reached } from '../../storage/partition/current-end.ts'
 import type { EndRequest } from '../../storage/partition/end-polls.ts'
 import type { OffsetAndTimestamp, PartitionLog } from '../../storage/partition/types.ts'
+import { PacedTasks } from '../../storage/tasks/paced-tasks.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import { CurrentEnds, refreshEnds } from '../fetch/current-ends.ts'
 import { epochProblem } from '../fetch/partition-fetch.ts'
@@ -37,6 +38,8 @@ const NOT_AVAILABLE_SINCE = 5
 const COPY_WAIT_MS = 1000
 /** A search in a mirror waits this long for it to catch up with its source. Then the client is told to try again. */
 const SEARCH_WAIT_MS = 5000
+/** Partitions of a request that are searched by time at once. Those with the same file share its reads. */
+const SEARCHES_AT_ONCE = 256
 
 /** What the partitions of a request share. */
 interface Call {
@@ -44,6 +47,7 @@ interface Call {
   readonly context: RequestContext
   readonly request: EndRequest
   readonly readCommitted: boolean
+  readonly searches: PacedTasks
   /** How long to wait for a mirror to catch up, if the client asks for the mirror's own offsets. Null if it asks for the source's. */
   readonly copyWaitMs: number | null
 }
@@ -68,7 +72,8 @@ export const listOffsets: ApiHandler<ListOffsetsRequest, ListOffsetsResponse> = 
     const { clock } = broker.env
     const request = CurrentEnds.of(context.signal, clock).request()
     const copyWaitMs = replicaId === OWN_REPLICA ? Math.min(timeoutMs, COPY_WAIT_MS) : null
-    const call: Call = { broker, context, request, readCommitted: isolationLevel === READ_COMMITTED, copyWaitMs }
+    const searches = new PacedTasks(clock, SEARCHES_AT_ONCE)
+    const call: Call = { broker, context, request, searches, readCommitted: isolationLevel === READ_COMMITTED, copyWaitMs }
     const seen = new Set<string>()
     const repeated = new Set<string>()
     await answerGroupsInSlices(
@@ -92,7 +97,7 @@ export const listOffsets: ApiHandler<ListOffsetsRequest, ListOffsetsResponse> = 
         const log = topic === null ? null : broker.topics.partition(topic.id, partitionIndex)
         if (log === null) return { partitionIndex, errorCode: missingLogError(topic, partitionIndex) }
         const result = answer(asked, log, call)
-        return context.apiVersion === 0 ? asList(result, asked, log, broker) : result
+        return context.apiVersion === 0 ? asList(result, asked, log, call) : result
       },
     )
     return { topics: topics.map(({ name }, i) => ({ name, partitions: results[i]! })) }
@@ -123,9 +128,7 @@ function answer(asked: AskedPartition, log: PartitionLog, call: Call): Partition
       return { partitionIndex, offset: -1, leaderEpoch: -1 }
     default: {
       const find = (ends: Ends): PartitionResult | Promise<PartitionResult> =>
-        timestamp === LATEST
-          ? latest(log, readCommitted ? ends.lastStableOffset : ends.highWatermark)
-          : lookUp(asked, log, readCommitted, broker)
+        timestamp === LATEST ? latest(log, readCommitted ? ends.lastStableOffset : ends.highWatermark) : lookUp(asked, log, call)
       if (isMirrorLog(log) && copyWaitMs !== null) return copyWaitMs > 0 ? isCopied(log, call, copyWaitMs).then(() => find(log)) : find(log)
       if (isMirrorLog(log) && timestamp !== LATEST) return searchMirror(asked, log, call)
       // A coordinator that watches a lag must cause no request to the store.
@@ -154,7 +157,7 @@ function notAvailable({ partition }: PartitionLog, { apiVersion }: RequestContex
  * has to wait until all records of the source are copied.
  */
 async function searchMirror(asked: AskedPartition, log: PartitionLog, call: Call): Promise<PartitionResult> {
-  const search = (): Promise<PartitionResult> => lookUp(asked, log, call.readCommitted, call.broker)
+  const search = (): Promise<PartitionResult> => lookUp(asked, log, call)
   const early = asked.timestamp === MAX_TIMESTAMP ? null : await search()
   if (early?.offset !== undefined || early?.errorCode !== undefined) return early
   return (await isCopied(log, call)) ? await search() : notAvailable(log, call.context)
@@ -178,7 +181,7 @@ async function asList(
   found: PartitionResult | Promise<PartitionResult>,
   asked: AskedPartition,
   log: PartitionLog,
-  broker: Broker,
+  call: Call,
 ): Promise<PartitionResult> {
   const { partitionIndex, errorCode = 0, offset = -1 } = await found
   if (errorCode !== 0) return { partitionIndex, errorCode }
@@ -186,7 +189,7 @@ async function asList(
   if (first < 0) {
     // No record is that new, or the records have no timestamps, as those of message format 0.
     const end = log.highWatermark
-    const { timestamp = -1 } = await lookUp({ ...asked, timestamp: MAX_TIMESTAMP }, log, false, broker)
+    const { timestamp = -1 } = await lookUp({ ...asked, timestamp: MAX_TIMESTAMP }, log, { ...call, readCommitted: false })
     first = timestamp < 0 ? log.logStartOffset : end
   }
   const offsets = first > log.logStartOffset ? [first, log.logStartOffset] : [first]
@@ -196,11 +199,14 @@ async function asList(
 async function lookUp(
   { partitionIndex, timestamp }: AskedPartition,
   log: PartitionLog,
-  readCommitted: boolean,
-  broker: Broker,
+  { readCommitted, broker, searches, context }: Call,
 ): Promise<PartitionResult> {
   try {
-    const found = timestamp === MAX_TIMESTAMP ? await log.offsetOfMaxTimestamp() : await log.offsetForTimestamp(timestamp)
+    const found = await searches.run(async () => {
+      if (context.signal.aborted) return 'abandoned'
+      return timestamp === MAX_TIMESTAMP ? await log.offsetOfMaxTimestamp() : await log.offsetForTimestamp(timestamp)
+    })
+    if (found === 'abandoned') return notAvailable(log, context)
     return foundAt(partitionIndex, found !== null && readCommitted && found.offset >= log.lastStableOffset ? null : found)
   } catch (error) {
     const { shardId } = log

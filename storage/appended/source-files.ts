@@ -291,9 +291,8 @@ export class SourceFiles {
     try {
       return await task()
     } catch (error) {
-      const isBusy = error instanceof Error && 'kind' in error && error.kind === 'busy'
       // An `invalid` error is not the store's fault: the key or range comes from the table's Delta log.
-      if ((error instanceof StoreError && error.kind !== 'invalid') || isBusy || shard.scope.isClosed) throw error
+      if ((error instanceof StoreError && error.kind !== 'invalid') || shard.scope.isClosed) throw error
       const failures = (this.#failures.get(file) ?? 0) + 1
       this.#failures.set(file, failures)
       if (!isLasting(error) && !(error instanceof DeltaError) && failures < FAILURES_MAX) throw error

@@ -82,6 +82,7 @@ export interface EngineDependencies {
     | 'encode'
     | 'decode'
     | 'decodeSlices'
+    | 'findTimes'
     | 'findRows'
     | 'offsetRange'
     | 'lacksLeaves'

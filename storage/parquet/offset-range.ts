@@ -68,6 +68,17 @@ function timestampsInFooter(footer: ParquetFooter): Bounds | null {
   return [min, max]
 }
 
+/** Returns a function that gives an upper bound of a row group's timestamps in milliseconds, which is huge if the footer has no exact one. */
+export function timestampCeilings(footer: ParquetFooter): (group: RowGroup) => number {
+  const ticksPerMs = timestampTicksPerMs(footer)
+  return group => {
+    const max = rangeInFooter(group)?.max
+    if (ticksPerMs === null || max === undefined || !Number.isSafeInteger(max)) return Number.MAX_VALUE
+    // A row without a timestamp counts as -1.
+    return Math.max(-1, Math.ceil(max / ticksPerMs))
+  }
+}
+
 function rangeInFooter(group: RowGroup): { readonly min: number; readonly max: number } | null {
   const chunk = group.chunks.find(({ column }) => column === 'timestamp')
   const meta = chunk === undefined ? undefined : structField(chunk.struct, columnChunk.metaData)

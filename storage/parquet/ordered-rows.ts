@@ -213,7 +213,7 @@ async function visitGroups(groups: readonly Group[], options: OrderedRowsOptions
 type PartitionRows = RowSpan | 'by column'
 
 /** Finds the rows of a partition without reading them; null if there are none. Without a partition, all rows are wanted. */
-function rowsOf(file: OpenFile, meta: RowGroup, partition: number | undefined): PartitionRows | null {
+export function rowsOf(file: OpenFile, meta: RowGroup, partition: number | undefined): PartitionRows | null {
   if (partition === undefined) return { start: 0, count: meta.rows }
   if (file.slices === null) {
     const range = partitionRange(file.footer, meta)
@@ -232,7 +232,11 @@ function rowsOf(file: OpenFile, meta: RowGroup, partition: number | undefined): 
  * Bounds of the offsets that a partition has in a row group, without a read: they ascend within its slice, so the rows before and after the
  * row group narrow the bounds of the slice. Null if the footer has no slices.
  */
-function boundsInSlice({ spans, footer }: OpenFile, meta: RowGroup, partition: number | undefined): { min: number; max: number } | null {
+export function boundsInSlice(
+  { spans, footer }: OpenFile,
+  meta: RowGroup,
+  partition: number | undefined,
+): { min: number; max: number } | null {
   const span = spans.get(partition ?? -1)
   if (span === undefined) return null
   const firstRow = firstRowOf(footer, meta)
@@ -250,7 +254,7 @@ function spansOf(slices: readonly FileSlice[]): Map<number, SliceSpan> {
   return spans
 }
 
-function firstRowOf({ rowGroups }: ParquetFooter, meta: RowGroup): number {
+export function firstRowOf({ rowGroups }: ParquetFooter, meta: RowGroup): number {
   let rows = 0
   for (let index = 0; index < meta.index; index++) rows += rowGroups[index]!.rows
   return rows

@@ -19,6 +19,7 @@ import type { TombstoneSearch } from './needed-tombstones.ts'
 import { packSlices, unpackSlices } from './packed-slices.ts'
 import type { BackfillOptions } from './backfill.ts'
 import type { RowColumns } from './row-columns.ts'
+import type { TimeQuery } from './time-query.ts'
 import type { FileLayout, WrittenFile } from './topic-file-writer.ts'
 
 export interface ParquetJob<Code = unknown, Request = object, Result = unknown, Packed = unknown> {
@@ -26,6 +27,8 @@ export interface ParquetJob<Code = unknown, Request = object, Result = unknown, 
   readonly pool: 'own' | 'foreign'
   /** A consumer or the flusher waits for an `urgent` job. A `long` one takes seconds, and gives way to urgent ones. */
   readonly priority: 'urgent' | 'long'
+  /** The job mostly waits for small reads, so it does not count towards the jobs of a thread. Its caller limits how many run. */
+  readonly isLight?: boolean
   /** Loads the module that does the work, which the main thread does not need. */
   code(): Promise<Code>
   /** The files and batches of the request are only in `context`. */
@@ -129,6 +132,16 @@ const jobs = {
     priority: 'urgent',
     code: () => import('./offset-range.ts'),
     run: ({ offsetRange }, request: OneFile & { readonly withSlices?: boolean }, { files }) => offsetRange(files[0]!, request.withSlices),
+  }),
+  /** Finds records of a file by their timestamps, with a result for each query. */
+  findTimes: job({
+    pool: 'own',
+    priority: 'urgent',
+    isLight: true,
+    code: () => import('./find-times.ts'),
+    run: ({ findTimes }, request: OneFile & OwnedBytes & { readonly queries: readonly TimeQuery[] }, { files }) =>
+      findTimes(files[0]!, request.queries),
+    releasesFiles: true,
   }),
   /** Whether a map column of the file lacks one of the leaf columns that the request lists in `mapLeaves`. */
   lacksLeaves: job({

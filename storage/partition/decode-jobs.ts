@@ -10,7 +10,7 @@ import type { FilePlace, RowSource } from './places.ts'
 import { isDecodedJointly } from './table-files.ts'
 import type { Ahead, TableFiles } from './table-files.ts'
 
-/** Most jobs that wait for their files or for the Parquet workers. The workers' queue must keep space for flushes. */
+/** Most jobs that wait for their files or for the Parquet workers. A flush waits behind them in the workers' queue. */
 const JOBS_AT_ONCE = 32
 /** Most jobs for shared files that are handed to the workers at once. Other partitions can still join the jobs that wait. */
 const JOINT_JOBS_AT_ONCE = 4

@@ -103,6 +103,11 @@ export class TableFiles {
     return { ...reader, deletionVector }
   }
 
+  /** Like `open`, for a reader of a few short ranges. A shared file is not fetched whole for it. */
+  openForRanges(table: Located, { path, objectBytes, deletionVector }: FilePlace): Promise<ParquetInput> {
+    return this.open(table, { path, objectBytes, deletionVector, isShared: false })
+  }
+
   /** Starts to fetch the files with the offsets [from, end) of a partition, as far as the limits on prefetched bytes in `share` allow. */
   prefetch(table: DeltaTable, partition: number, from: Offset, end: Offset, share: ReadShare): void {
     /** The fraction of the partition's share that is left. */

@@ -4,7 +4,6 @@
  * ahead. The reads of one fetch form a `ReadSet`, and share its part of that budget.
  */
 import { lastOffset as lastOffsetOf } from '../../protocol/records/batch.ts'
-import type { TableFile } from '../delta/snapshot.ts'
 import type { DeltaTable } from '../delta/table.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
@@ -19,12 +18,11 @@ import type { Decoder } from './decode-jobs.ts'
 import type { ColdReads } from './log-reads.ts'
 import { PlacedRows } from './placed-rows.ts'
 import type { FilePlace, RowSource, TablePlaces } from './places.ts'
-import { RECORD_BYTES_PER_TURN, inlineRecordJobs } from './record-jobs.ts'
-import type { RecordJobs } from './record-jobs.ts'
 import { ReadBudget, rowGroupBytes, wholeRowGroups } from './read-budget.ts'
 import type { ReadShare } from './read-budget.ts'
 import { ReadSet, ReadPosition } from './read-set.ts'
 import { TableFiles } from './table-files.ts'
+import { TimeSearches } from './time-searches.ts'
 import type { OffsetAndTimestamp, PartitionLog } from './types.ts'
 
 export interface TableReadsOptions {
@@ -36,10 +34,8 @@ export interface TableReadsOptions {
 
 export interface TableReadsDependencies {
   readonly store: ObjectStore
-  readonly parquet: Decoder & Pick<ParquetCodec, 'offsetRange'>
+  readonly parquet: Decoder & Pick<ParquetCodec, 'offsetRange' | 'findTimes'>
   readonly tableOf: (shardId: ShardId) => Promise<DeltaTable | null>
-  /** Searches large batches. If absent, that is done on the event loop. */
-  readonly recordJobs?: RecordJobs
   readonly options: TableReadsOptions
 }
 
@@ -101,6 +97,7 @@ export class TableReads implements ColdReads {
   readonly #budget: ReadBudget
   readonly #files: TableFiles
   readonly #decoder: ChunkDecoder
+  readonly #searches: TimeSearches
 
   constructor(deps: TableReadsDependencies) {
     this.#deps = deps
@@ -108,6 +105,7 @@ export class TableReads implements ColdReads {
     this.#budget = new ReadBudget(deps.options.cacheBytes)
     this.#files = new TableFiles(deps, this.#budget.fileBytes)
     this.#decoder = new ChunkDecoder(new DecodeJobs(this.#files, deps.parquet))
+    this.#searches = new TimeSearches(this.#files, deps.parquet)
     this.placed = new PlacedRows(this.#decoder, this.cache, this.#budget)
   }
 
@@ -179,49 +177,12 @@ export class TableReads implements ColdReads {
     })
   }
 
-  async offsetForTimestamp(log: PartitionLog, timestampMs: number): Promise<OffsetAndTimestamp | null> {
-    return await this.#files.searching(log, async table => {
-      let best: OffsetAndTimestamp | null = null
-      for (const file of await this.#files.filesInOrder(log, table)) {
-        // Files that other writers rewrote may overlap: one that begins later may still hold an earlier match.
-        if (best !== null && file.first > best.offset) break
-        if (file.maxTimestampMs !== undefined && file.maxTimestampMs < timestampMs) continue
-        for await (const batch of this.#batchesOf(log, table, file)) {
-          const found = await this.#jobsFor(batch).run('findTimestamp', batch, timestampMs)
-          if (found === null) continue
-          if (best === null || found.offset < best.offset) best = { ...found, leaderEpoch: log.leaderEpoch }
-          break
-        }
-      }
-      return best
-    })
+  offsetForTimestamp(log: PartitionLog, timestampMs: number): Promise<OffsetAndTimestamp | null> {
+    return this.#searches.find(log, timestampMs)
   }
 
-  async offsetOfMaxTimestamp(log: PartitionLog): Promise<OffsetAndTimestamp | null> {
-    return await this.#files.searching(log, async table => {
-      let best: OffsetAndTimestamp | null = null
-      const files = await this.#files.filesInOrder(log, table)
-      // The likeliest file first: most others are then excluded by their bounds.
-      for (const file of files.toSorted((a, b) => (b.maxTimestampMs ?? Infinity) - (a.maxTimestampMs ?? Infinity))) {
-        if (best !== null && file.maxTimestampMs !== undefined && file.maxTimestampMs < best.timestampMs) continue
-        for await (const batch of this.#batchesOf(log, table, file)) {
-          const found = await this.#jobsFor(batch).run('maxTimestampOf', batch)
-          if (
-            best === null ||
-            found.timestampMs > best.timestampMs ||
-            (found.timestampMs === best.timestampMs && found.offset < best.offset)
-          ) {
-            best = { ...found, leaderEpoch: log.leaderEpoch }
-          }
-        }
-      }
-      return best
-    })
-  }
-
-  /** Chooses where an uncompressed batch is searched: on the event loop or in the worker. A single record can have millions of headers. */
-  #jobsFor(batch: Uint8Array): RecordJobs {
-    return batch.length > RECORD_BYTES_PER_TURN ? (this.#deps.recordJobs ?? inlineRecordJobs) : inlineRecordJobs
+  offsetOfMaxTimestamp(log: PartitionLog): Promise<OffsetAndTimestamp | null> {
+    return this.#searches.find(log, 'newest')
   }
 
   #partition(log: PartitionLog, table: DeltaTable): PartitionReads {
@@ -320,25 +281,6 @@ export class TableReads implements ColdReads {
 
   #sourceOf({ shardId, partition }: PartitionLog, { location, snapshot }: DeltaTable): RowSource {
     return { location, partitionColumn: snapshot.layout.partitionColumn(partition), compression: this.#deps.options.compressionOf(shardId) }
-  }
-
-  async *#batchesOf(log: PartitionLog, table: DeltaTable, file: TableFile): AsyncGenerator<Uint8Array> {
-    const input = await this.#files.open(table, file)
-    let fromOffset = log.logStartOffset
-    for (;;) {
-      const { batches, done } = await this.#deps.parquet.decode({
-        file: input,
-        partitionColumn: table.snapshot.layout.partitionColumn(log.partition),
-        fromOffset,
-        maxBytes: wholeRowGroups.max,
-        enoughBytes: wholeRowGroups.enough,
-        compression: 'none',
-      })
-      yield* batches
-      const last = batches.at(-1)
-      if (done || last === undefined) return
-      fromOffset = lastOffsetOf(last, 0) + 1
-    }
   }
 }
 

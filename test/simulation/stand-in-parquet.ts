@@ -74,6 +74,18 @@ export class StandInParquet implements Codec {
     return Promise.all(slices.map(slice => this.decode({ ...slice, file })))
   }
 
+  async findTimes({ file, queries }: RequestOf<'findTimes'>): Promise<({ offset: number; timestampMs: number } | null)[]> {
+    const bytes = await bytesOf(file)
+    return await Promise.all(
+      queries.map(async ({ time, fromOffset, partitionColumn }) => {
+        const rows = (await rowsOfAll([bytes], partitionColumn)).filter(({ offset }) => offset >= fromOffset)
+        const fromMs = time === 'newest' ? Math.max(...rows.map(({ timestamp }) => timestamp)) : time
+        const row = rows.find(({ timestamp }) => timestamp >= fromMs)
+        return row === undefined ? null : { offset: row.offset, timestampMs: row.timestamp }
+      }),
+    )
+  }
+
   async offsetRange(request: RequestOf<'offsetRange'>): Promise<OffsetRange> {
     const rows = rowsOf(await bytesOf(request.file))
     const offsets = rows.map(({ offset }) => offset)

@@ -1,7 +1,7 @@
 /**
  * Parquet work in worker threads, so that compressing a flush or decoding a cold file does not hold up the broker's event loop.
  *
- * Bounded in every direction (P8): threads, jobs under way per thread, jobs that wait (beyond that a call is refused as busy), the
+ * Bounded in every direction (P8): threads, jobs under way per thread (further callers wait, and limit their own number), the
  * memory of the Parquet library (a thread whose library has grown too large is replaced when it is idle), and the bytes that are
  * copied at one go. A thread that dies rejects its jobs with a retriable error and is replaced at the next job; jobs are pure
  * functions, so repeating one is safe.
@@ -25,8 +25,6 @@ export interface ParquetWorkersOptions {
   readonly separatesForeignFiles?: boolean
   /** Jobs under way per thread; they overlap while one waits for its file. */
   readonly jobsPerThread?: number
-  /** Jobs that wait for a thread; one more is refused as busy. */
-  readonly queueMax?: number
   /** Memory of the library beyond which a thread is replaced when idle. Bytes. */
   readonly memoryBytesMax?: number
   /** For the durations in metrics. */
@@ -45,21 +43,20 @@ export type ParquetMetric =
 /** The error of a job that failed. `retriable` tells whether another attempt may succeed. */
 export class ParquetWorkerError extends Error {
   /**
-   * `busy`: the queue is full. `crashed`: the thread died. `closed`: the pool is closed. `format`: the file is damaged or not supported.
+   * `crashed`: the thread died. `closed`: the pool is closed. `format`: the file is damaged or not supported.
    * `failed`: any other error.
    */
-  readonly kind: 'busy' | 'crashed' | 'closed' | 'format' | 'failed'
+  readonly kind: 'crashed' | 'closed' | 'format' | 'failed'
   readonly retriable: boolean
   constructor(kind: ParquetWorkerError['kind'], message: string, options?: { cause?: unknown }) {
     super(message, options)
     this.name = 'ParquetWorkerError'
     this.kind = kind
-    this.retriable = kind === 'busy' || kind === 'crashed'
+    this.retriable = kind === 'crashed'
   }
 }
 
 const jobsPerThreadDefault = 4
-const queueMaxDefault = 256
 const memoryBytesMaxDefault = 512 * 1024 * 1024
 /** Bytes of batches that are copied for a worker at one go, to keep the event loop responsive. */
 const chunkBytesMax = 4 * 1024 * 1024
@@ -86,7 +83,6 @@ export class ParquetWorkers extends JobRunner implements ParquetCodec {
     avoidWrongCode()
     this.#options = {
       jobsPerThread: jobsPerThreadDefault,
-      queueMax: queueMaxDefault,
       memoryBytesMax: memoryBytesMaxDefault,
       ...options,
     }
@@ -119,9 +115,6 @@ export class ParquetWorkers extends JobRunner implements ParquetCodec {
     const declared = parquetJobs[name]
     if (this.#foreign !== null && declared.pool === 'foreign') return this.#foreign.run(name, input)
     if (this.#closed) return Promise.reject(new ParquetWorkerError('closed', 'the Parquet workers are closed'))
-    if (this.#waiting.length >= this.#options.queueMax) {
-      return Promise.reject(new ParquetWorkerError('busy', `${this.#waiting.length} Parquet jobs are waiting`))
-    }
     return new Promise((resolve, reject) => {
       const submittedAt = this.#now()
       const finish = (outcome: 'done' | 'failed', job: Job): void => {
@@ -154,9 +147,9 @@ export class ParquetWorkers extends JobRunner implements ParquetCodec {
     const { threads, jobsPerThread } = this.#options
     for (let job = this.#waiting[0]; job !== undefined; job = this.#waiting[0]) {
       const usable = [...this.#threads].filter(thread => !thread.leaving)
-      let thread = usable.toSorted((a, b) => a.running - b.running)[0]
+      let thread = usable.toSorted((a, b) => a.load - b.load || a.running - b.running)[0]
       if ((thread === undefined || thread.running > 0) && usable.length < threads) thread = this.#start()
-      if (thread === undefined || thread.running >= jobsPerThread) break
+      if (thread === undefined || thread.load >= jobsPerThread) break
       this.#waiting.shift()
       job.startedAt = this.#now()
       thread.run(job)
@@ -233,6 +226,11 @@ class Thread {
 
   get running(): number {
     return this.#jobs.size
+  }
+
+  /** The running jobs that are not light. */
+  get load(): number {
+    return this.#jobs.values().reduce((count, { name }) => count + Number(parquetJobs[name].isLight !== true), 0)
   }
 
   get jobs(): Iterable<Job> {

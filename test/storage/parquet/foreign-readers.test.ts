@@ -138,6 +138,9 @@ test('files of pyarrow and DuckDB in all their encodings are read in the order o
     const range = await parquet.offsetRange({ file })
     const bounds = { minOffset: 0, maxOffset: 1999, minTimestampMs: expected[0]!.timestamp, maxTimestampMs: expected.at(-1)!.timestamp }
     assert.deepEqual(range, { rows: 2000, rowsWithoutOffset: 0, ...bounds }, name)
+    const queries = [expected[1234]!.timestamp, 'newest' as const].map(time => ({ time, fromOffset: 0 }))
+    const found = [1234, 1999].map(offset => ({ offset, timestampMs: expected[offset]!.timestamp }))
+    assert.deepEqual(await parquet.findTimes({ file, queries }), found, name)
     if (name === 'int96.parquet' || name === 'millis.parquet') continue
     const merged = await parquet.mergeByOffset({ files: [file], compression: 'zstd' })
     assert.deepEqual(plainFile(await parquet.decode({ file: joinBody(merged.parquet!), fromOffset: 0, maxBytes: 1e9 })), expected, name)

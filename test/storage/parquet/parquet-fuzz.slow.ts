@@ -100,6 +100,7 @@ function jobsOn(workers: ParquetWorkers, file: Uint8Array): Record<string, () =>
   return {
     decode: () => workers.decode({ file, fromOffset: 3, endOffset: 100, maxBytes: 1e6 }),
     offsetRange: () => workers.offsetRange({ file }),
+    findTimes: () => workers.findTimes({ file, queries: [{ time: 'newest', fromOffset: 3 }] }),
     merge: () => workers.mergeByOffset({ files: [file], fromOffset: 0, compression: 'none' }),
     attached: () => workers.rowsAsRecords({ ...wholeTopic, files: [file], places: [place], shape, fromOffset: 18, endOffset: 35 }),
     async appended() {

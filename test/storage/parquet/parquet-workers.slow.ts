@@ -160,11 +160,17 @@ test('a thread whose library has grown is replaced when it is idle', async () =>
   await pool.close()
 })
 
-test('the queue is bounded, and closing rejects what is left', async () => {
-  const pool = new ParquetWorkers({ threads: 1, jobsPerThread: 1, queueMax: 2, workerUrl: misbehaving })
+test('a thousand jobs wait for one thread', async () => {
+  const pool = new ParquetWorkers({ threads: 1, workerUrl: misbehaving })
+  const threads = await Promise.all(Array.from({ length: 1000 }, () => behave(pool, 'work')))
+  assert.equal(new Set(threads).size, 1)
+  await pool.close()
+})
+
+test('closing rejects what is left', async () => {
+  const pool = new ParquetWorkers({ threads: 1, jobsPerThread: 1, workerUrl: misbehaving })
   const jobs = [behave(pool, 'hang'), behave(pool, 'hang'), behave(pool, 'hang')]
   const closed = jobs.map(job => assert.rejects(job, { kind: 'closed' }))
-  await assert.rejects(behave(pool, 'hang'), { kind: 'busy', retriable: true })
   await pool.close()
   await Promise.all(closed)
   await assert.rejects(behave(pool, 'work'), error => error instanceof ParquetWorkerError && error.kind === 'closed')

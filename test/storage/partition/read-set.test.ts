@@ -44,11 +44,12 @@ async function tableOf(files: readonly (readonly number[])[], valueBytes: number
     await table.commit({ commitId: env.uuid(), operation: 'WRITE', adds, removes: [], txns: [] })
   }
   await env.run(fill())
-  const jobs = { offsetRange: 0, decodeSlices: 0 }
+  const jobs = { offsetRange: 0, decodeSlices: 0, findTimes: 0 }
   const reads = new TableReads({
     store,
     parquet: {
       offsetRange: request => (jobs.offsetRange++, parquet.offsetRange(request)),
+      findTimes: request => (jobs.findTimes++, parquet.findTimes(request)),
       decode: request => parquet.decode(request),
       decodeSlices: request => (jobs.decodeSlices++, parquet.decodeSlices(request)),
     },
@@ -63,8 +64,15 @@ async function tableOf(files: readonly (readonly number[])[], valueBytes: number
     releaseAll(held)
     return upTo(logs.length).filter(partition => found[partition]?.length === 1)
   }
-  return { fetch, jobs }
+  const seek = (timestampMs: number) => env.run(Promise.all(logs.map(log => reads.offsetForTimestamp(log, timestampMs))))
+  return { fetch, seek, jobs }
 }
+
+test('10,000 partitions of a file are searched by time in at most two jobs', async () => {
+  const { seek, jobs } = await tableOf([upTo(10_000)], 1)
+  assert.equal((await seek(1)).filter(found => found?.offset === 0).length, 10_000)
+  assert.ok(jobs.findTimes <= 2, `${jobs.findTimes} jobs`)
+})
 
 test('partitions in which a consumer does not advance give up their turn', async () => {
   const { fetch } = await tableOf(

@@ -15,7 +15,7 @@ import { joinBody } from '../../../storage/objects/keys.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { partitionedLayout } from '../../../storage/old-formats/partitioned-tables.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
-import { RECORD_BYTES_PER_TURN, inlineRecordJobs } from '../../../storage/partition/record-jobs.ts'
+import { RECORD_BYTES_PER_TURN } from '../../../storage/partition/record-jobs.ts'
 import { TableReads } from '../../../storage/partition/table-reads.ts'
 import type { PartitionLog } from '../../../storage/partition/types.ts'
 import { SimulatedEnv } from '../../support/env.ts'
@@ -41,15 +41,10 @@ class World {
         for (const batch of decoded.batches) this.decodedRecords += recordsOf(batch).length
         return decoded
       },
+      findTimes: request => (this.jobs.push('findTimes'), this.parquet.findTimes(request)),
       offsetRange: async request => {
         await this.beforeRange()
         return await this.parquet.offsetRange(request)
-      },
-    },
-    recordJobs: {
-      run: (name, ...given) => {
-        this.jobs.push(name)
-        return inlineRecordJobs.run(name, ...given)
       },
     },
     tableOf: async () => this.table,
@@ -240,5 +235,6 @@ test('look-ups by time search large rows away from the event loop', () =>
     await world.flush(1)
     assert.equal((await world.reads.offsetForTimestamp(world.log, 1))?.offset, 1)
     assert.equal((await world.reads.offsetOfMaxTimestamp(world.log))?.offset, 1)
-    assert.deepEqual(world.jobs, ['findTimestamp', 'maxTimestampOf'])
+    assert.deepEqual(new Set(world.jobs), new Set(['findTimes']))
+    assert.equal(world.decodedRecords, 0)
   }))
