@@ -33,7 +33,7 @@ export interface EngineOptions {
   /** Without it, this process deletes no entries of the journal. */
   readonly journalTrim?: JournalTrimOptions
   readonly cacheBytes: number
-  /** Limit on durable bytes that are not in tables yet; beyond it producers wait. Default: three quarters of the cache, at least 64 MiB. */
+  /** The limit of `FlushBacklog`, beyond which producers wait. Default: three quarters of the cache, at least 64 MiB. */
   readonly backlogBytesMax?: number
   /** Scales the 64 MiB minimum of the default `backlogBytesMax`; below 1 in a small container. Default 1. */
   readonly memoryScale?: number

@@ -439,7 +439,7 @@ export class StorageEngine implements PartitionHost {
   batchDurable(log: StoredPartitionLog, bytes: number, lane: LaneId, seq: LogVersion, weight: number): void {
     this.#checkpoints.retain(lane, seq, bytes)
     this.#checkpoints.changed(log)
-    this.#backlog.add(log.shardId, bytes)
+    this.#backlog.add(log.shardId, bytes, lane.incarnation !== this.incarnation)
     const shard = this.#shards.get(log.shardId)
     if (shard?.isServed === true && !this.#isClosing) {
       shard.bytesIn += bytes
@@ -453,7 +453,7 @@ export class StorageEngine implements PartitionHost {
     this.#checkpoints.release(lane, seq)
     this.#inherited.release(lane, seq)
     this.#checkpoints.changed(log)
-    this.#backlog.remove(log.shardId, bytes)
+    this.#backlog.remove(log.shardId, bytes, lane.incarnation !== this.incarnation)
   }
 
   get store(): ObjectStore {

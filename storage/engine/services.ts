@@ -66,7 +66,11 @@ export function createServices(deps: EngineDependencies, engine: OfEngine): Shar
     checkpoints,
     newLayout: options.sharesFiles === false ? partitionedLayout : sharedLayout,
     warn,
-    backlog: new FlushBacklog(backlogBytesMax, () => queue.hurry(), options.heldBackBatchesMax),
+    backlog: new FlushBacklog(
+      backlogBytesMax,
+      ids => (ids === undefined ? queue.hurry() : queue.hurryShards(ids)),
+      options.heldBackBatchesMax,
+    ),
     polls,
     endRefreshes: new EndRefreshes(env.clock, polls),
     lostTables: new LostTables(repair),

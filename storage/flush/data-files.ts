@@ -7,6 +7,7 @@
  * here, by the sizes that the encoder finds (P8).
  */
 import type { Env } from '../env.ts'
+import { WORTHWHILE_FLUSH_BYTES } from '../flush-sizes.ts'
 import type { LaneRef } from '../lane/types.ts'
 import { bodyBytes } from '../objects/keys.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
@@ -91,6 +92,8 @@ const ENCODES_AT_ONCE = 2
 /** A flush of at most this size takes hardly any memory, and spends its time waiting for the store and for the worker thread. */
 export const SMALL_FLUSH_BYTES = 256 * 1024
 const SMALL_ENCODES_AT_ONCE = 8
+/** A flush of up to this size reads its batches back before it takes a slot for encoding, because that can take hundreds of requests. */
+const READ_AHEAD_BYTES_MAX = 2 * WORTHWHILE_FLUSH_BYTES
 /** If one large transaction makes a commit more than this many times the usual size, its files are not held in memory. */
 const HELD_COMMITS_MAX = 2
 /** Most bytes of the files of a commit that are held in memory. The others are encoded again if they get lost. */
@@ -128,6 +131,7 @@ export class DataFiles {
     const bytes = runs.reduce((sum, { run }) => sum + run.bytes, 0)
     const aside = slots && this.#waits.asideOf(slots, bytes)
     const encodes = groups.length === 1 && bytes <= SMALL_FLUSH_BYTES ? this.#smallEncodes : this.#encodes
+    if (bytes > SMALL_FLUSH_BYTES && bytes <= READ_AHEAD_BYTES_MAX) await batches.readAhead()
     const queue: PlannedFile[] = groups.map(group => ({ runs: group, batches, layout, encodes, aside }))
     const paced = groups.length > PROMPT_FILES_MAX ? new PacedPuts(this.#deps.env.clock, FILES_AT_ONCE_OF_MANY) : null
     const isHeld = bytes <= HELD_COMMITS_MAX * commitBytesMax(shard)

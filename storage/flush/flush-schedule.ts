@@ -5,6 +5,8 @@
  * without anything to flush costs nothing.
  */
 import type { Env, Timer } from '../env.ts'
+import { WORTHWHILE_FLUSH_BYTES } from '../flush-sizes.ts'
+import type { ShardId } from '../types.ts'
 import { Flusher } from './flusher.ts'
 import type { FlusherDependencies, FlusherOptions } from './flusher.ts'
 import { commitBytesMax, flushableBytes, unflushedBytes } from './table-position.ts'
@@ -28,8 +30,6 @@ export interface FlushScheduleDependencies extends FlusherDependencies {
 /** The first batch after a pause waits this long for more batches to share its file, but at most `GATHER_PART` of the flush interval. */
 const GATHER_MS = 50
 const GATHER_PART = 0.1
-/** A flush of so many bytes is worth its requests: the next one may follow after the shortest interval. */
-const WORTHWHILE_BYTES = 4 * 1024 * 1024
 /**
  * A flush of half a full commit is part of a bulk load. The load has ended if nothing arrives for as long as that flush took, and at least
  * for this time. The rest of the load is then flushed at once.
@@ -55,6 +55,11 @@ export class FlushQueue {
     const waiting = [...this.waiting]
     const bytes = waiting.reduce((sum, { bytesSinceStart }) => sum + bytesSinceStart, 0)
     for (const schedule of waiting) if (schedule.bytesSinceStart * 2 * waiting.length >= bytes) schedule.hurry()
+  }
+
+  /** Starts the scheduled flushes of these shards. */
+  hurryShards(ids: ReadonlySet<ShardId>): void {
+    for (const schedule of [...this.waiting].filter(({ shardId }) => ids.has(shardId))) schedule.hurry()
   }
 
   /** Returns how long a topic that wakes up waits for its flush. */
@@ -97,6 +102,10 @@ export class FlushSchedule {
     shard.scope.defer(async () => this.#disarm())
   }
 
+  get shardId(): ShardId {
+    return this.#shard.id
+  }
+
   /** Notes that a batch of `bytes` became durable. Cheap if a flush is already scheduled. */
   touch(bytes = 0): void {
     this.bytesSinceStart += bytes
@@ -106,7 +115,7 @@ export class FlushSchedule {
     const isMuch = this.bytesSinceStart >= flushBytes
     if (this.#timer !== null) {
       if (isMuch) this.hurry()
-      else if (this.bytesSinceStart >= WORTHWHILE_BYTES && this.bytesSinceStart - bytes < WORTHWHILE_BYTES) this.advance()
+      else if (this.bytesSinceStart >= WORTHWHILE_FLUSH_BYTES && this.bytesSinceStart - bytes < WORTHWHILE_FLUSH_BYTES) this.advance()
       return
     }
     if (isMuch || flushableBytes(this.#shard) >= flushBytes) return this.#arm(0)
@@ -121,7 +130,7 @@ export class FlushSchedule {
    */
   get intervalMs(): number {
     const minMs = intervalMinMs(this.#shard, this.#deps.options)
-    if (this.bytesSinceStart >= WORTHWHILE_BYTES) return minMs
+    if (this.bytesSinceStart >= WORTHWHILE_FLUSH_BYTES) return minMs
     return Math.min(this.#shard.config.flushIntervalMs, minMs * 2 ** Math.max(0, this.#smallFlushesAt(this.#now()) - 1))
   }
 
@@ -192,7 +201,7 @@ export class FlushSchedule {
   #untilNextMs(): number {
     const bytes = this.flusher.readyBytes
     if (this.flusher.hasWrittenAhead || bytes >= this.#shard.config.flushBytes) return 0
-    const intervalMs = bytes >= WORTHWHILE_BYTES ? intervalMinMs(this.#shard, this.#deps.options) : this.intervalMs
+    const intervalMs = bytes >= WORTHWHILE_FLUSH_BYTES ? intervalMinMs(this.#shard, this.#deps.options) : this.intervalMs
     return Math.max(0, this.#lastStartMs + intervalMs - this.#now())
   }
 
@@ -233,7 +242,7 @@ export class FlushSchedule {
     if (!(await slots.enter(shard.scope.signal))) return 0
     const nowMs = this.#now()
     const isLoad = this.flusher.readyBytes >= commitBytesMax(shard) / 2
-    const isSmall = flushableBytes(shard) < Math.min(WORTHWHILE_BYTES, shard.config.flushBytes)
+    const isSmall = flushableBytes(shard) < Math.min(WORTHWHILE_FLUSH_BYTES, shard.config.flushBytes)
     const { intervalMs } = this
     this.#smallFlushes = this.#smallFlushesAt(nowMs)
     // A late start counts as up to EARLY_MS earlier, so that there is one flush per interval on average.

@@ -81,6 +81,11 @@ export class RunBatches {
     return intact
   }
 
+  /** Reads the batches of all runs that have left memory, and keeps them for `of`. Throws as `of`. */
+  async readAhead(): Promise<void> {
+    for (const group of new Set(this.#groups.values())) await (group.read ??= this.#read(group.runs))
+  }
+
   /** To be called once per run. Throws StoreErrors and LaneObjectMissingError. */
   async of(run: FlushRun): Promise<RunBytes> {
     const group = this.#groups.get(run)

@@ -5,6 +5,8 @@
  * Small batches that are not in their table yet stay longer, in up to half of the budget. Quiet topics are flushed rarely, and each of their
  * batches would cost a request if busy topics had driven it out.
  */
+import { LARGE_BATCH_BYTES } from '../flush-sizes.ts'
+import { RESIDENT_OVERHEAD_BYTES } from './batch-list.ts'
 
 /** The batches of one partition, known by their numbers. */
 export interface CachedBatches {
@@ -17,8 +19,8 @@ export interface CachedBatches {
   evict(number: number): void
 }
 
-/** Only unflushed batches up to this size are spared from eviction. Reading a larger one back costs little compared with its memory. */
-const SPARED_BYTES_MAX = 16 * 1024
+/** Only smaller unflushed batches are spared from eviction. */
+const SPARED_BYTES_LIMIT = LARGE_BATCH_BYTES + RESIDENT_OVERHEAD_BYTES
 /** A closed log, with the topic and the table that it refers to, takes about as much memory as this many entries of the queue. */
 const ENTRIES_PER_OWNER = 1024
 /** Fewer useless entries are not worth a pass over the queue. */
@@ -107,7 +109,7 @@ export class HotCache {
       this.#roundEntries = this.#owners.length - this.#head
       this.#spareBytes = this.#bytesMax / 2
     }
-    if (bytes > Math.min(SPARED_BYTES_MAX, this.#spareBytes) || !owner.isUnflushed(number)) return false
+    if (bytes >= SPARED_BYTES_LIMIT || bytes > this.#spareBytes || !owner.isUnflushed(number)) return false
     this.#spareBytes -= bytes
     this.#owners.push(owner)
     this.#numbers.push(number)

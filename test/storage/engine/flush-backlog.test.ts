@@ -99,3 +99,61 @@ test('a topic whose batches no flush can take is stuck at the limit, and no othe
   backlog.setHeldBack(A, 0)
   assert.equal(backlog.isStuck(A), false)
 })
+
+const MiB = 1024 * 1024
+
+/** Gives each shard a batch in turn, and flushes a shard when it is hurried or has 4 MiB. Returns the mean size of the later flushes. */
+function steadyLoad(shards: number, batchBytes: number, rounds: number) {
+  const batches = new Map(Array.from({ length: shards }, (_, n) => [`shard ${n}`, 0]))
+  const sizes: number[] = []
+  const flush = (id: string) => {
+    sizes.push(batches.get(id)! * batchBytes)
+    for (let left = batches.get(id)!; left > 0; left--) backlog.remove(id, batchBytes)
+    batches.set(id, 0)
+  }
+  const backlog = new FlushBacklog(96 * MiB, ids => ids!.forEach(flush))
+  let peakBytes = 0
+  for (let round = 0; round < rounds; round++) {
+    for (const [id, count] of batches) {
+      batches.set(id, count + 1)
+      backlog.add(id, batchBytes)
+      peakBytes = Math.max(peakBytes, backlog.bytes)
+      if (batches.get(id)! * batchBytes >= 4 * MiB) flush(id)
+    }
+  }
+  const later = sizes.slice(sizes.length / 2)
+  return { flushBytes: later.reduce((sum, size) => sum + size) / later.length, peakBytes }
+}
+
+test('many busy shards gather large flushes, within the allowance', () => {
+  for (const [shards, bytesMin] of [
+    [120, 4e6],
+    [500, 1.4e6],
+  ] as const) {
+    const { flushBytes, peakBytes } = steadyLoad(shards, 50_000, 400)
+    assert.ok(flushBytes >= bytesMin && peakBytes <= 400 * MiB, `${shards} shards: ${flushBytes} bytes a flush, ${peakBytes} in all`)
+  }
+})
+
+test('small batches are flushed before they leave memory', () => {
+  assert.ok(steadyLoad(120, 4000, 400).peakBytes <= 48 * MiB)
+})
+
+test('a flood of one shard hurries no other, and has to wait', () => {
+  const hurried: string[] = []
+  const backlog = new FlushBacklog(96 * MiB, ids => hurried.push(...ids!))
+  backlog.add(B, MiB)
+  backlog.add(B, 100)
+  for (let n = 0; n < 100; n++) backlog.add(A, MiB)
+  assert.deepEqual([hurried, backlog.hasRoom], [[A], false])
+})
+
+test('a broker that has used its allowance inherits as much again without stopping producers', () => {
+  const backlog = new FlushBacklog(MiB)
+  backlog.add(A, 4 * MiB)
+  backlog.add(B, 4 * MiB, true)
+  assert.equal(backlog.hasRoom, true)
+  backlog.remove(B, 4 * MiB, true)
+  backlog.add(B, MiB)
+  assert.equal(backlog.hasRoom, false)
+})
