@@ -64,6 +64,7 @@ export interface ConnectionOptions {
 }
 
 interface Pending {
+  readonly bytes: number
   /** Whether the socket has taken all of the request. */
   isWritten: boolean
   readonly timer: Timer
@@ -71,6 +72,14 @@ interface Pending {
   readonly reject: (error: PeerError) => void
 }
 
+/** A request that waits for its turn. Its timeout begins again when it is sent, so that a long wait does not close the connection. */
+interface Unsent extends Pick<Pending, 'timer' | 'reject'> {
+  readonly start: () => void
+}
+
+/** The maximum number of unanswered requests on a connection. Further requests wait unsent, for up to their timeout. */
+export const pendingMax = 4096
+const pendingBytesMax = 32 * 1024 * 1024
 /** Shared read buffer, except for the remainder of a large frame, as in `src/server/connection.ts`. */
 const scratch = Buffer.allocUnsafeSlow(64 * 1024)
 /**
@@ -85,6 +94,8 @@ export class Connection {
   readonly #frames: FrameAssembler
   /** By correlation id. */
   readonly #pending = new Map<number, Pending>()
+  #pendingBytes = 0
+  readonly #unsent = new Set<Unsent>()
   /** Null until the other end is authenticated. Until then requests wait in `#early`. */
   #queue: SendQueue | null = null
   readonly #early: Parameters<SendQueue['push']>[] = []
@@ -118,6 +129,10 @@ export class Connection {
     return this.#pending.size > 0
   }
 
+  get #hasRoom(): boolean {
+    return this.#pending.size < pendingMax && this.#pendingBytes < pendingBytesMax
+  }
+
   /** Rejects with PeerError. `memory` has the batches of the request, and is held until they are written. */
   send<In, Out>(
     api: Api<unknown, In, Out, never>,
@@ -133,19 +148,30 @@ export class Connection {
       const encoded = encodeRequestFrame(api, version, { correlationId, clientId }, request)
       const chunks = isForwarding ? encoded : [Buffer.concat(encoded)]
       const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0)
-      const timer = clock.schedule(timeoutMs, () => this.#timedOut(correlationId, `no response within ${timeoutMs} ms`))
-      const answered = (response: Uint8Array): void => resolve(decodeResponseFrame(api, version, correlationId, response))
-      const pending: Pending = { isWritten: false, timer, answered, reject }
-      this.#pending.set(correlationId, pending)
-      memory?.hold()
-      const written = (): void => {
-        pending.isWritten = true
-        this.#options.traffic?.(bytes)
-        memory?.release()
+      const start = (held: BatchMemory | null): void => {
+        held?.hold()
+        const timer = clock.schedule(timeoutMs, () => this.#timedOut(correlationId, `no response within ${timeoutMs} ms`))
+        const answered = (response: Uint8Array): void => resolve(decodeResponseFrame(api, version, correlationId, response))
+        const pending: Pending = { bytes, isWritten: false, timer, answered, reject }
+        this.#pending.set(correlationId, pending)
+        this.#pendingBytes += bytes
+        const written = (): void => {
+          pending.isWritten = true
+          this.#options.traffic?.(bytes)
+          held?.release()
+        }
+        if (this.#queue === null) return void this.#early.push([chunks, bytes, written])
+        this.#queue.push(chunks, bytes, written)
+        this.#queue.schedule()
       }
-      if (this.#queue === null) return void this.#early.push([chunks, bytes, written])
-      this.#queue.push(chunks, bytes, written)
-      this.#queue.schedule()
+      if (isForwarding || (this.#unsent.size === 0 && this.#hasRoom)) return start(memory)
+      const giveUp = (): void => {
+        this.#unsent.delete(unsent)
+        reject(new PeerError(`no turn within ${timeoutMs} ms`, this.#lateness(), false))
+      }
+      // The request was copied, so it needs `memory` no longer.
+      const unsent: Unsent = { start: () => start(null), timer: clock.schedule(timeoutMs, giveUp), reject }
+      this.#unsent.add(unsent)
     })
   }
 
@@ -156,6 +182,11 @@ export class Connection {
     this.#early.length = 0
     this.#queue?.close()
     this.#socket?.destroy()
+    for (const { timer, reject } of this.#unsent) {
+      timer.cancel()
+      reject(new PeerError(reason, kind, false, cause))
+    }
+    this.#unsent.clear()
     for (const [correlationId, { reject }] of this.#pending) {
       this.#forget(correlationId)
       reject(new PeerError(reason, kind, this.#queue !== null, cause))
@@ -178,8 +209,16 @@ export class Connection {
   }
 
   #forget(correlationId: number): void {
-    this.#pending.get(correlationId)!.timer.cancel()
+    const { timer, bytes } = this.#pending.get(correlationId)!
+    timer.cancel()
     this.#pending.delete(correlationId)
+    this.#pendingBytes -= bytes
+    for (const unsent of this.#unsent) {
+      if (!this.#hasRoom) return
+      this.#unsent.delete(unsent)
+      unsent.timer.cancel()
+      unsent.start()
+    }
   }
 
   #connect(index: number): void {

@@ -12,6 +12,7 @@ import type { PeerEntrance } from '../server/server.ts'
 import { addresseeOf, lifelineProtocol, forwardingProtocol, peerProtocol, provenKey } from './identity.ts'
 import type { PeerIdentity } from './identity.ts'
 import { acceptLifeline } from './lifeline.ts'
+import { pendingMax } from './peer-connection.ts'
 
 export interface PeerAcceptorOptions {
   readonly identity: PeerIdentity
@@ -31,8 +32,7 @@ const pollIntervalMs = 1000
 const tlsHandshakeRecord = 0x16
 
 export class PeerAcceptor implements PeerEntrance {
-  /** Further requests wait at their sender, up to their timeout. */
-  readonly inflightMax = 4096
+  readonly inflightMax = pendingMax
   readonly #options: PeerAcceptorOptions
   readonly #addressee: string
   readonly #queue: AuthenticationQueue

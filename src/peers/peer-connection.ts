@@ -6,7 +6,7 @@ import type { ConnectionOptions } from '../client/connection.ts'
 import { addresseeOf, forwardingProtocol, peerProtocol, provenKey } from './identity.ts'
 import type { PeerIdentity } from './identity.ts'
 
-export { PeerError, unanswered } from '../client/connection.ts'
+export { PeerError, pendingMax, unanswered } from '../client/connection.ts'
 export type { PeerFailure } from '../client/connection.ts'
 
 export interface PeerConnectionOptions extends Pick<ConnectionOptions, 'addresses' | 'carrier' | 'clock' | 'isForwarding' | 'traffic'> {
