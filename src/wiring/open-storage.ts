@@ -174,7 +174,7 @@ export async function openStorage(
       schemas,
       coldReads: tableOf => {
         const reading = { cacheBytes: config['cold.cache.bytes'] / 2, compressionOf: (id: ShardId) => rebuiltCodec(journal, id, config) }
-        tableReads = new TableReads({ store: store.for('reads'), parquet: workers, tableOf, options: reading })
+        tableReads = new TableReads({ store: store.for('reads'), parquet: workers, clock: env.clock, tableOf, options: reading })
         return tableReads
       },
       configOf: topic => withHistory(topic, logConfigOfTopic(topic, config)),

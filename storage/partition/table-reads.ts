@@ -8,6 +8,7 @@ import type { DeltaTable } from '../delta/table.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { CodecName } from '../../protocol/records/compression.ts'
+import type { SliceClock } from '../tasks/time-slices.ts'
 import type { Offset, ShardId } from '../types.ts'
 import type { BatchMemory } from './batch-memory.ts'
 import { Chunk, ChunkCache } from './chunk-cache.ts'
@@ -36,6 +37,8 @@ export interface TableReadsDependencies {
   readonly store: ObjectStore
   readonly parquet: Decoder & Pick<ParquetCodec, 'offsetRange' | 'findTimes'>
   readonly tableOf: (shardId: ShardId) => Promise<DeltaTable | null>
+  /** Without it, searches by time do not run in time slices. */
+  readonly clock?: SliceClock
   readonly options: TableReadsOptions
 }
 
@@ -105,7 +108,7 @@ export class TableReads implements ColdReads {
     this.#budget = new ReadBudget(deps.options.cacheBytes)
     this.#files = new TableFiles(deps, this.#budget.fileBytes)
     this.#decoder = new ChunkDecoder(new DecodeJobs(this.#files, deps.parquet))
-    this.#searches = new TimeSearches(this.#files, deps.parquet)
+    this.#searches = new TimeSearches(this.#files, deps.parquet, deps.clock)
     this.placed = new PlacedRows(this.#decoder, this.cache, this.#budget)
   }
 

@@ -8,7 +8,9 @@ import type { DeltaTable } from '../delta/table.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import { isBetter } from '../parquet/time-query.ts'
 import type { SoughtTime, TimedOffset, TimeQuery } from '../parquet/time-query.ts'
+import { PacedTasks } from '../tasks/paced-tasks.ts'
 import { Slots } from '../tasks/slots.ts'
+import type { SliceClock } from '../tasks/time-slices.ts'
 import type { TableFiles } from './table-files.ts'
 import type { OffsetAndTimestamp, PartitionLog } from './types.ts'
 
@@ -21,31 +23,43 @@ interface Waiting extends PromiseWithResolvers<TimedOffset | null> {
 export class TimeSearches {
   readonly #files: TableFiles
   readonly #parquet: Pick<ParquetCodec, 'findTimes'>
+  /** A partition can have thousands of files. */
+  readonly #listings: PacedTasks | undefined
   readonly #slots = new Slots(FILES_AT_ONCE)
   /** The queries for the next job of each file that is being searched, by its path and deletion vector. */
   readonly #waiting = new Map<string, Waiting[]>()
 
-  constructor(files: TableFiles, parquet: Pick<ParquetCodec, 'findTimes'>) {
+  constructor(files: TableFiles, parquet: Pick<ParquetCodec, 'findTimes'>, clock?: SliceClock) {
+    this.#listings = clock && new PacedTasks(clock, 1)
     this.#files = files
     this.#parquet = parquet
   }
 
   /** Rejects with an error of the Parquet workers, FileGoneError or StoreError. */
-  find(log: PartitionLog, time: SoughtTime): Promise<OffsetAndTimestamp | null> {
-    return this.#files.searching(log, async table => {
+  async find(log: PartitionLog, time: SoughtTime): Promise<OffsetAndTimestamp | null> {
+    for (;;) {
+      const found = await this.#files.searching(log, table => this.#inTable(log, table, time))
+      // Retention may have deleted the record during the search.
+      if (found === null || found.offset >= log.logStartOffset) return found && { ...found, leaderEpoch: log.leaderEpoch }
+    }
+  }
+
+  async #inTable(log: PartitionLog, table: DeltaTable, time: SoughtTime): Promise<TimedOffset | null> {
+    const list = async (): Promise<TableFile[]> => {
       const files = await this.#files.filesInOrder(log, table)
-      // The likeliest file first: most others are then excluded by their bounds.
-      if (time === 'newest') files.sort((a, b) => ceilingOf(b) - ceilingOf(a))
-      const query = { time, fromOffset: log.logStartOffset, partitionColumn: table.snapshot.layout.partitionColumn(log.partition) }
-      let best: TimedOffset | null = null
-      // Files that other writers rewrote may overlap, so the first match need not be the best.
-      for (const file of files) {
-        if (!isBetter(time, { offset: file.first, timestampMs: ceilingOf(file) }, best)) continue
-        const found = await this.#inFile(table, file, query)
-        if (found !== null && isBetter(time, found, best)) best = found
-      }
-      return best && { ...best, leaderEpoch: log.leaderEpoch }
-    })
+      return time === 'newest' ? files.sort((a, b) => ceilingOf(b) - ceilingOf(a)) : files.filter(file => ceilingOf(file) >= time)
+    }
+    // This may wait for the store, which must not hold up the listings of other tables.
+    const { layout } = await this.#files.snapshot(log, table)
+    const query = { time, fromOffset: log.logStartOffset, partitionColumn: layout.partitionColumn(log.partition) }
+    let best: TimedOffset | null = null
+    // The likeliest file is first. Files that other writers rewrote may overlap, so its match need not be the best.
+    for (const file of await (this.#listings?.run(list) ?? list())) {
+      if (!isBetter(time, { offset: file.first, timestampMs: ceilingOf(file) }, best)) break
+      const found = await this.#inFile(table, file, query)
+      if (found !== null && isBetter(time, found, best)) best = found
+    }
+    return best
   }
 
   #inFile(table: DeltaTable, file: TableFile, query: TimeQuery): Promise<TimedOffset | null> {

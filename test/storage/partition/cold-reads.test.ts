@@ -277,3 +277,14 @@ inWorld('files that cannot hold a time are not opened to look for it', async wor
   assert.equal((await reads.offsetOfMaxTimestamp(world.log))?.offset, 49)
   assert.equal(world.fileGets.length, 2)
 })
+
+inWorld('a search does not answer with a record that was deleted while its file was read', async world => {
+  await world.commit([await world.write(upTo(0, 10))])
+  const log = {
+    ...world.log,
+    get logStartOffset() {
+      return world.fileGets.length === 0 ? 0 : 4
+    },
+  }
+  assert.equal((await world.reads().offsetForTimestamp(log, 0))?.offset, 4)
+})
