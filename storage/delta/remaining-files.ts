@@ -44,7 +44,7 @@ export interface RemainingFilesOptions {
 
 /**
  * Finds the files that are left. `taken` are files that are in the table anyway; `ignored` are paths, as in the store, that
- * are not. Throws StoreError, and ParquetWorkerError if the workers are busy or closed.
+ * are not. Throws StoreError, and ParquetWorkerError if the workers have crashed or are closed.
  */
 export async function remainingFiles(
   store: ObjectStore,

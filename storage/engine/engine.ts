@@ -614,7 +614,9 @@ export class StorageEngine implements PartitionHost {
         const unflushed = bound.signal.aborted ? [] : this.#flushing().filter(shard => unflushedBytes(shard) > 0)
         const small = unflushed.filter(shard => unflushedBytes(shard) <= SMALL_FLUSH_BYTES).length
         for (let more = Math.min(small, SMALL_FLUSHES_AT_STOP); more > 0; more--) this.#services.flush.slots.leave()
-        await Promise.race([Promise.all(unflushed.map(shard => shard.flushes.drain())), over])
+        const drained = Promise.all(unflushed.map(shard => shard.flushes.drain()))
+        // The rest of the time is for the checkpoint and the journal, without which the next start is one after a crash.
+        await Promise.race([withTimeout(this.env.clock, (timeoutMs * 3) / 4, drained, bound.signal), over])
         if (!bound.signal.aborted) await Promise.race([this.checkpoint().catch(() => undefined), over])
         await Promise.race([this.#writer.close(), over])
         this.#scope.cancel()

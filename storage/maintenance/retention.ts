@@ -54,9 +54,11 @@ export class Retention {
     this.#deps = deps
   }
 
-  /** Never rejects: a failure is reported. Tables that have to be read first do not hold up the others. */
+  /** Never rejects: a failure is reported. Tables whose log or files have to be read first do not hold up the others. */
   async check(shards: readonly RetainedShard[]): Promise<void> {
-    const { loaded = [], unread = [] } = Object.groupBy(shards, ({ table }) => (table.isLoaded ? 'loaded' : 'unread'))
+    const { loaded = [], unread = [] } = Object.groupBy(shards, ({ table }) =>
+      table.isLoaded && table.snapshot.unlocated().length === 0 ? 'loaded' : 'unread',
+    )
     for (const some of [loaded, unread]) await this.#expire(await this.#prepare(some))
   }
 

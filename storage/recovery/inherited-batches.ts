@@ -6,6 +6,7 @@
  */
 import { atOnce } from '../tasks/at-once.ts'
 import type { Env } from '../env.ts'
+import { LARGE_BATCH_BYTES } from '../flush-sizes.ts'
 import { LaneObjectMissingError, readBatches } from '../lane/read-batches.ts'
 import type { BatchRef } from '../lane/read-batches.ts'
 import { SegmentCorruptError } from '../lane/segment.ts'
@@ -69,12 +70,15 @@ export class InheritedBatches {
   async adopt(logs: readonly StoredPartitionLog[]): Promise<() => void> {
     const timeSlice = new TimeSlice(this.#deps.env.clock)
     const added = new Set<Segment>()
-    for (const { batches, flushedOffset, state } of logs) {
-      if (state !== 'open') continue
-      const run = batches.run(batches.firstAtOrAfter(flushedOffset), batches.end)
-      for (let i = 0; i < run.length; i++) {
-        added.add(this.#add(run.ref(i)))
-        if (timeSlice.isOver) await timeSlice.next()
+    // Small batches get the memory first: they save the most requests, and the large ones alone may exceed it.
+    for (const isLarge of [false, true]) {
+      for (const { batches, flushedOffset, state } of logs) {
+        if (state !== 'open') continue
+        const run = batches.run(batches.firstAtOrAfter(flushedOffset), batches.end)
+        for (let i = 0; i < run.length; i++) {
+          if (run.batchBytes(i) >= LARGE_BATCH_BYTES === isLarge) added.add(this.#add(run.ref(i)))
+          if (timeSlice.isOver) await timeSlice.next()
+        }
       }
     }
     // The oldest first, as consumers and flushes need them.

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { baseOffset } from '../../../protocol/records/batch.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
-import { laneSegmentKey } from '../../../storage/paths.ts'
+import { laneCheckpointKey, laneSegmentKey } from '../../../storage/paths.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
 import { Door, TestBroker } from './support.ts'
 import type { Gate } from './support.ts'
@@ -146,4 +146,22 @@ simulated('a damaged batch does not keep the other topics from its segment', asy
   for (const topic of topics.slice(1)) await assertWhole(next, topic, 5)
   for (const topic of topics) await next.flushed(topic)
   assert.deepEqual(next.quarantined, [2])
+})
+
+simulated('the large batches of a busy topic leave the read-ahead to the quiet ones', async env => {
+  const { store, first, topics, reads, slowly } = await quietTopics(env, 20)
+  for (let n = 0; n < 20; n++) await first.produce(topics[0]!, ['x'.repeat(9000)])
+  const next = await TestBroker.start(env, store, { gate: withoutFlushes(slowly()), options: { cacheBytes: 200_000 } })
+  for (const topic of topics.slice(1)) await assertWhole(next, topic, 20)
+  assert.equal(reads.length, 20)
+})
+
+simulated('a stop whose flushes do not end in time still writes its checkpoint', async env => {
+  const written: string[] = []
+  const gate = withoutFlushes((operation, key) => void (operation === 'putIfAbsent' && written.push(key)))
+  const broker = await TestBroker.start(env, new MemoryStore({ clock: env.clock }), { gate })
+  await broker.produce(await broker.createTopic('slow'), ['x'])
+  const { lane, committedSeq } = broker.engine
+  await broker.engine.close(10_000)
+  assert.ok(written.includes(laneCheckpointKey(lane.brokerId, lane.incarnation, committedSeq)))
 })
