@@ -5,6 +5,7 @@ import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { after, test } from 'node:test'
 import { TLSSocket, connect } from 'node:tls'
+import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
 import { DescribeAcls } from '../../protocol/messages/29-describe-acls.ts'
 import { AlterClientQuotas } from '../../protocol/messages/49-alter-client-quotas.ts'
 import { encodeRequestFrame } from '../../protocol/messages/header.ts'
@@ -130,7 +131,7 @@ test('nothing is sent to a process with another key, and the next address is tri
 
 test('more requests than a peer takes at once wait for their turn', async () => {
   const connection = new PeerConnection({ addresses: endpoints, key: key!, identity: await register(), clock })
-  const answers = await Promise.all(Array.from({ length: 5000 }, () => connection.send(DescribeAcls, 3, everyAcl, 60_000)))
+  const answers = await Promise.all(Array.from({ length: 5000 }, () => connection.send(ApiVersions, 0, {}, 60_000)))
   assert.deepEqual(new Set(answers.map(({ errorCode }) => errorCode)), new Set([0]))
   connection.close('done')
 })
