@@ -42,9 +42,11 @@ async function prepare({ brokers, applications }: Deployment, scene: Scene): Pro
   const topics = topicsOf(clients)
   await brokers.createTopics(topics)
   note('the clients start')
-  await applications.start(clients)
-  // The second round begins without the backlog of the start.
-  for (const round of [1, 2]) assert.equal((await applications.catchUp(START_SECONDS)).length, 0, `clients are behind in round ${round}`)
+  // All clients at once could saturate a packed leader that has just started. The last round begins without the backlog of the start.
+  for (const some of [usual, ...Map.groupBy(scene.clients ?? [], ({ library }) => library).values(), []]) {
+    await applications.start(some)
+    assert.deepEqual(await applications.catchUp(START_SECONDS), [], 'clients are behind before the fault')
+  }
 
   const isAsPlanned = (await brokers.leadersOf(topics)).length === (scene.isPacked === true ? 1 : brokers.pods.length)
   const loads = []
