@@ -5,6 +5,7 @@
  */
 import { encodeSnapshot } from '../journal/state.ts'
 import { readBatches } from '../lane/read-batches.ts'
+import { putAnySize } from '../objects/multipart.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { encodeCheckpoint, encodePartition } from '../recovery/checkpoint-codec.ts'
 import { FIRST, UNKNOWN } from './chain.ts'
@@ -165,7 +166,7 @@ export class Copier {
     if (!isTaken) this.#fresh.add(at)
     this.#hasVariants ||= at !== usual.at
     if (!isThere) {
-      await this.#target.store.put(at, parts)
+      await putAnySize(this.#target.store, at, parts)
       this.copiedBytes += bytes
     }
     this.#known.set(key, { key, at, bytes, crc, stamp })

@@ -28,6 +28,7 @@ import type { JournalState } from '../journal/state.ts'
 import { writeCheckpoint } from '../lane/checkpoint-store.ts'
 import { encodeSegment } from '../lane/segment.ts'
 import type { LaneId } from '../lane/types.ts'
+import { putAnySize } from '../objects/multipart.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { PartitionCheckpoint, UnflushedBatch } from '../partition/partition-checkpoint.ts'
 import {
@@ -272,7 +273,7 @@ function warnOfRetention({ backup, env, warn }: Restore, topics: Iterable<TopicR
 }
 
 function copyBack({ target, store, onProgress }: Restore, objects: readonly ObjectCopy[]): Promise<void> {
-  return eachObject(objects, 'Copying', onProgress, async object => await store.put(object.key, await target.read(object)))
+  return eachObject(objects, 'Copying', onProgress, async object => await putAnySize(store, object.key, await target.read(object)))
 }
 
 async function writeLane(

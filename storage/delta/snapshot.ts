@@ -106,6 +106,8 @@ export interface SnapshotView {
   /** Increases with each such change, for caches. A version cannot serve for that, because another writer may replace its commit. */
   readonly rowsEpoch: number
   readonly foreign: ForeignFiles
+  /** False if no file has ever been `isMisstated`, which spares each maintenance pass a look at all files. */
+  readonly mayHaveMisstated: boolean
   /** Whether readers would miss rows, or get rows at offsets that are not theirs, until the table is repaired. */
   readonly misleadsReaders: boolean
   /** Records how a file of a checkpoint came into the table. Ignored if that is already known, or the file is gone. */
@@ -186,6 +188,7 @@ export class Snapshot implements SnapshotView {
   rowsEpoch = 0
   /** Set during a load only, because it may refer to another snapshot. */
   columnStatsOf: ColumnStatsOf | undefined
+  mayHaveMisstated = false
 
   get version(): number {
     return this.#version
@@ -477,6 +480,7 @@ export class Snapshot implements SnapshotView {
     const isNew = this.foreign.added(decodePath(add.path), origin, stated.range.kind === 'known')
     const stats: ReadStats = isNew ? { ...stated, range: { kind: 'none' }, nullOffsets: stated.records } : stated
     const file = tableFile(add, stats, addedAt, this.columnStatsOf ?? packStats)
+    this.mayHaveMisstated ||= file.isMisstated
     const old = this.#files.get(file.key)
     if (old !== undefined) this.#drop(old)
     if (!layoutOfFile(file).sharesFiles || file.partition !== null || file.range.kind === 'none') {

@@ -156,7 +156,7 @@ export class ShardErasures {
     let foreignFiles = 0
     const isCopy = async (file: Orphan): Promise<boolean> => {
       const isOurs = isOwnDataFile(file.path)
-      // A running flush has only later records, and none of our rewrites takes a minute between writing its files and committing them.
+      // A running flush has only later records, and our rewrites commit their files within a minute, or give up (`erasure-watch.ts`).
       const has = await this.#hasRows(file, isOurs && file.isEarlier ? flushed : order.positions)
       if (!isOurs && file.isEarlier && has !== true) foreignFiles++
       return has ?? (isOurs && file.isEarlier)

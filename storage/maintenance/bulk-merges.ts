@@ -60,6 +60,7 @@ export class BulkMerges {
       const isRefused = isLasting(err) || (err instanceof StoreError && !err.retriable)
       if (scope.isClosed || (!isRefused && ++this.#failures < FAILURES_MAX)) throw err
       observer.warn(name, 'large data files cannot be written; for an hour, merges write smaller ones', { err })
+      this.#failures = 0
       this.#restsUntilMs = env.clock.monotonic() + REST_MS
       return false
     } finally {

@@ -13,15 +13,17 @@ const ID_BYTES_MAX = 4096
 /** An upload takes seconds. After this time, its process is taken to be gone. */
 export const abandonedAfterMs = 3_600_000
 
-/** Stores that have let this process abort an upload. S3 has a permission of its own for that. */
-const aborting = new WeakSet<ObjectStore>()
+/** By store: the upload that it has not let this process abort yet, or null once it has. S3 has a permission of its own for that. */
+const probes = new WeakMap<ObjectStore, { readonly key: string; readonly id: string } | null>()
 
 /** Throws StoreError unless the store lets this process begin and abort uploads. */
 export async function assertUploads(store: ObjectStore, location: string): Promise<void> {
-  if (aborting.has(store)) return
+  if (probes.get(store) === null) return
   const key = `${location}${NOTES}probe`
-  await multipart(store, key, { kind: 'abort', id: await multipart(store, key, { kind: 'begin' }) })
-  aborting.add(store)
+  const probe = probes.get(store) ?? { key, id: await multipart(store, key, { kind: 'begin' }) }
+  probes.set(store, probe)
+  await multipart(store, probe.key, { kind: 'abort', id: probe.id })
+  probes.set(store, null)
 }
 
 /** One file. Methods throw StoreError. */

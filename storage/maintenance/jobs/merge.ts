@@ -19,7 +19,8 @@ import { smallFilesOf } from '../shard-files.ts'
 const QUIET_MS = 2 * 60_000
 /** Maximum merges per partition and maintenance pass, so that other jobs can run too. */
 const MERGES_PER_PASS = 8
-const BYTES_PER_PASS = 1024 ** 3
+/** Nor does a further one begin after this time, which includes waits for other tables. */
+const MS_PER_PASS = 20_000
 /** Merges that are due for longer no longer give way to clients, or they would never catch up. */
 const POSTPONED_MS_MAX = 60_000
 /** A merge counts as large if it has at least this fraction of the target size. Large merges may be postponed in favour of clients. */
@@ -84,12 +85,12 @@ async function* merge(table: MaintainedTable, isQuiet: boolean, deps: Maintenanc
 
   /** Runs the merges that `next` plans, up to the limit of a pass. */
   async function* series<Plan extends MergePlan>(next: () => Plan | null, run: (plan: Plan) => JobSteps<boolean>): JobSteps<void> {
-    const endBytes = done.bytes + BYTES_PER_PASS
+    const endMs = table.nowMs + MS_PER_PASS
     for (let merges = 0, plan = next(); plan !== null; merges++, plan = next()) {
       left.add(plan)
       if (!isDue && plan.bytes >= limits.targetBytes * LARGE_MERGE_SHARE && budget.givesWay(table.nowMs))
         return void (table.merges = 'left')
-      if (merges === MERGES_PER_PASS || done.bytes >= endBytes) return table.requestPass()
+      if (merges === MERGES_PER_PASS || table.nowMs > endMs) return table.requestPass()
       const isMerged = yield* run(plan)
       left.delete(plan)
       if (!isMerged) return

@@ -11,7 +11,7 @@ import { isOfShard } from '../shard-files.ts'
 /** Before this job runs, the offsets of all files without usable statistics must have been read from their content (`locateFiles`). */
 export const misstatedFilesJob: MaintenanceJob = {
   name: 'repair of statistics',
-  isDue: (_table, occasion) => occasion === 'pass',
+  isDue: ({ shard }, occasion) => occasion === 'pass' && shard.table.snapshot.mayHaveMisstated,
   async *steps({ shard }) {
     const all = Array.from(shard.table.snapshot.allFiles())
     let files = 0

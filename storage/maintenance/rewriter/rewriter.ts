@@ -11,6 +11,7 @@ import type { TableFile } from '../../delta/snapshot.ts'
 import { forADay, tell } from '../notices.ts'
 import { isApplied, isLive, removalOf, settleChangeFiles, settleFiles } from '../rewriting.ts'
 import type { RewrittenShard } from '../rewriting.ts'
+import { watchErasures } from './erasure-watch.ts'
 import { nothingDone } from './step.ts'
 import type { Rewrite, RewriteStep, RewriterDependencies, Staged, StepOutcome, JobSteps } from './step.ts'
 import { discard, inBatches, writeSuccessors } from './successors.ts'
@@ -100,6 +101,8 @@ async function carryOut(shard: RewrittenShard, step: RewriteStep, deps: Rewriter
   const { rewrites = [], staged = [], removed = [], restored = [], txns = [] } = step
   const hasFeed = hasChangeDataFeed(table.snapshot.metadata) && step.isErasure !== true
   const { vacuums } = table
+  const isBulk = rewrites.some(({ bulk }) => bulk !== undefined)
+  const mayBeErased = isBulk ? await watchErasures(table, deps.env.clock) : null
   const written: Staged[] = []
   const isOutdated = (file: TableFile): boolean => !isLive(table, file) || (step.isRepair !== true && isRepeating(table, file))
   const isInTime = (): boolean => !rewrites.some(({ files }) => files.some(isOutdated))
@@ -112,6 +115,7 @@ async function carryOut(shard: RewrittenShard, step: RewriteStep, deps: Rewriter
     // The next leader may have erased rows of the files meanwhile.
     if (shard.scope.isClosed && written.length > 0) return await givenUp(shard, written, 'the topic has left this broker', deps)
     if (await mayBeVacuumed(shard, written, vacuums)) return await givenUp(shard, written, 'a VACUUM may have deleted the new files', deps)
+    if (mayBeErased?.() === true) return await givenUp(shard, written, 'an erasure may delete the new files', deps)
   } catch (error) {
     await discard(shard, written, deps)
     throw error

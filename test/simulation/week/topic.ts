@@ -20,6 +20,8 @@ const MiB = 1024 * 1024
 const WEEK_MS = 604_800_000
 /** As `flush-schedule.ts` flushes a busy topic: each second, but not less than 4 MiB within a minute, nor more than 32 MiB at once. */
 const FLUSH = { bytesMin: 4 * MiB, bytesMax: 32 * MiB, secondsMax: 60 }
+/** With many busy topics, their flushes are smaller. */
+const BYTES_OF_ALL_TOPICS = 768 * MiB
 /** What merges make of so many flushes: files of about this size. */
 const HISTORY = { flushes: 110, fileBytes: 160 * MiB }
 /** Without upkeep, older commits than these are dropped. */
@@ -58,7 +60,11 @@ export class HollowTopic {
     const { env, store, scope, cache, deps, options, problems } = (this.#week = week)
     const { partitions } = options
     const rate = options.bytesPerSecond / options.topics
-    const bytes = Math.min(Math.max(rate, FLUSH.bytesMin), FLUSH.bytesMax, rate * FLUSH.secondsMax)
+    const bytes = Math.min(
+      Math.max(rate, Math.min(FLUSH.bytesMin, BYTES_OF_ALL_TOPICS / options.topics)),
+      FLUSH.bytesMax,
+      rate * FLUSH.secondsMax,
+    )
     const rows = Math.ceil(bytes / RECORD_BYTES / partitions)
     this.#flush = { rows, ms: (1000 * rows * RECORD_BYTES * partitions) / rate }
     this.name = name

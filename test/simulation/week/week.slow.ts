@@ -1,6 +1,7 @@
 /** Maintenance keeps up with steady traffic, and says so if it does not. */
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
+import { erasedAppId } from '../../../storage/delta/app-ids.ts'
 import { bulkFileBytesMax } from '../../../storage/delta/bulk-plan.ts'
 import { mergedBytesMax } from '../../../storage/delta/file-weight.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
@@ -78,4 +79,17 @@ test('with retention by size, each partition gets files of its own', async () =>
   const week = await Week.start({ ...cheap, partitions: 8, bytesPerSecond: 5e6, config: { retention: { ms: -1, bytes: 1e12 } } })
   await week.pass(3 * MINUTE)
   assert.ok(week.topics[0]!.table.snapshot.sharedFiles().length < 32 && Math.max(...sizesOf(week)) <= mergedBytesMax)
+})
+
+test('a long merge does not commit files from before the mark of an erasure, which deletes them as orphans', async () => {
+  const week = await Week.start({ ...cheap, partitions: 4, mergedBytesPerSecond: 5e6 })
+  const { table } = week.topics[0]!
+  await week.pass(2 * MINUTE)
+  const paths = (await week.objects.list(`${table.location}/data/`)).map(({ key }) => key.slice(table.location.length + 1))
+  const orphans = paths.filter(path => !table.snapshot.hasFile(path))
+  const txns = [{ appId: erasedAppId, from: null, to: 1 }]
+  await week.env.run(table.commit({ commitId: week.env.uuid(), operation: 'OPTIMIZE', adds: [], removes: [], txns }))
+  await week.pass(5 * MINUTE)
+  assert.ok(orphans.length > 0 && !orphans.some(path => table.snapshot.hasFile(path)))
+  assert.ok(Math.max(...sizesOf(week)) > mergedBytesMax, 'the merge is repeated')
 })

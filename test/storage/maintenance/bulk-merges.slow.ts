@@ -52,7 +52,7 @@ for (const [job, partitions, start, rows] of [
   ['a deletion', 2, topic => topic.deleteRecords(0, 5), 795],
   ['compaction', 1, topic => topic.configure(compacted), 797],
 ]) {
-  test(`${job} rewrites a large file in pieces`, () =>
+  test(`${job as string} rewrites a large file in pieces`, () =>
     run(async world => {
       const { topic } = await merged(world, partitions, 4)
       await start(topic)

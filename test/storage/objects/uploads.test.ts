@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import { test } from 'node:test'
 import { deleteHistory, hasCheckpointFrom } from '../../../storage/erasure/history.ts'
 import { FaultyStore } from '../../../storage/objects/faulty-store.ts'
+import { MemoryStore } from '../../../storage/objects/memory-store.ts'
+import { putAnySize } from '../../../storage/objects/multipart.ts'
+import { StoreError } from '../../../storage/objects/object-store.ts'
 import { FileUpload, abandonedAfterMs, abortAbandoned } from '../../../storage/objects/uploads.ts'
 import { removeAll } from '../../../storage/shard/purge.ts'
 import { World } from '../maintenance/world.ts'
@@ -46,3 +50,10 @@ test('an upload is complete although the reply that says so is lost', () =>
       [[`${location}/data/a.parquet`, part.length]],
     )
   }))
+
+test('a copy of a large file is written in parts if the store refuses it as a whole', async t => {
+  const [store, body] = [new MemoryStore(), [5e6, 12e6, 10].map(bytes => randomBytes(bytes))]
+  t.mock.method(store, 'put', () => Promise.reject(new StoreError('too-large', 'status 413')))
+  await putAnySize(store, 'copy', body)
+  assert.ok(Buffer.concat(body).equals(await store.get('copy')))
+})
