@@ -20,6 +20,11 @@ export const writeTargets: readonly Target[] = [
     target: '≥ 0.7 × Kafka',
     measured: run => checks(...besideKafka(run, 'apache-producer', 'megabytesPerSecond', { label: '', unit: 'MB/s', least: 0.7 })),
   },
+  {
+    figure: 'sustained into a table that is merged and trimmed, 1 KiB',
+    target: '≥ 2 × Kafka with a sink that compacts',
+    measured: run => checks(...besideKafka(run, 'sustained', 'megabytesPerSecond', { label: '', unit: 'MB/s', least: 2 })),
+  },
   latency('franz-go', 'latency'),
   latency('kafkajs', 'latency-kafkajs'),
   {

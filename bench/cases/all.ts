@@ -27,6 +27,7 @@ import { backfillCases } from './backfill.ts'
 import { scaleCases } from './scale.ts'
 import { schemaCases } from './schemas.ts'
 import { securityCases } from './security.ts'
+import { sustainedCases } from './sustained.ts'
 import { trickleCases } from './trickle.ts'
 import { upkeepCases } from './upkeep.ts'
 import { waitingConsumerCases } from './waiting-consumers.ts'
@@ -37,6 +38,7 @@ export const cases: readonly Case[] = [
   ...bucketCases,
   ...waitingConsumerCases,
   ...produceCases,
+  ...sustainedCases,
   ...consumeCases,
   ...burstCases,
   ...freshnessCases,

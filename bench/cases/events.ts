@@ -1,7 +1,7 @@
 /** The whole way of JSON events: from kcat into a typed table, and from there back to kcat. */
 import { stat } from 'node:fs/promises'
 import { eventsFile } from '../json-documents.ts'
-import { secondsUntilSunk } from '../peers/json-sink.ts'
+import { secondsUntilSunk } from '../peers/sinks.ts'
 import { kcatConsume, kcatProduce } from '../peers/kcat.ts'
 import type { Codec } from '../peers/kcat.ts'
 import type { Numbers } from '../stats.ts'

@@ -1,9 +1,8 @@
-/** What a user of Kafka runs to get a table of JSON messages: kcat, Arrow's JSON reader and delta-rs, in one pipeline. */
+/** What a user of Kafka runs to get a table: kcat, Arrow and delta-rs, in one pipeline. */
 import { fileURLToPath } from 'node:url'
 import { eventually } from '../../test/support/broker.ts'
 import { startProcess } from './processes.ts'
 
-const script = fileURLToPath(new URL('json_sink.py', import.meta.url))
 const waitMsMax = 180_000
 
 export interface SinkOptions {
@@ -16,10 +15,21 @@ export interface SinkOptions {
   readonly table: string
 }
 
-/** Starts the sink, and then `produce`. Returns the seconds from that call until the table has all records. */
+/** Starts the sink for JSON messages, and then `produce`. Returns the seconds from that call until the table has all records. */
 export async function secondsUntilSunk(options: SinkOptions, produce: () => Promise<void>): Promise<number> {
   const { python, env, address, topic, records, table } = options
-  const sink = startProcess(python, ['-B', script, address, topic, String(records), table], env)
+  return await secondsOfSink(python, 'json_sink.py', [address, topic, String(records), table], env, produce)
+}
+
+/** The same for any script of this folder that prints `ready`, and then the time of its end. */
+export async function secondsOfSink(
+  python: string,
+  script: string,
+  args: readonly string[],
+  env: SinkOptions['env'],
+  produce: () => Promise<void>,
+): Promise<number> {
+  const sink = startProcess(python, ['-B', fileURLToPath(new URL(script, import.meta.url)), ...args], env)
   const printed = async (line: RegExp): Promise<string> => {
     await eventually('the sink', () => line.test(sink.output()) || sink.child.stdout!.closed, waitMsMax)
     const found = line.exec(sink.output())
