@@ -14,7 +14,7 @@ export const rounds: readonly (readonly string[])[] = [
   ['balancer-moves', 'debezium-mongodb', 'release-c1908370', 'crashes'],
   ['faults-1', 'link-checker', 'derived-java'],
   ['faults-4', 'helm-upgrades', 'simulation-tests-2', 'example-spark'],
-  ['jobs-json', 'image', 'minio-3'],
+  ['jobs-json', 'image', 'minio-3', 'paused-stream'],
   ['faults-2', 'reference-store', 'link-applications'],
   ['faults-5', 'reference-admin', 'simulation-tests-1', 'node-librdkafka'],
   ['jobs-bytes', 'disk', 'readers-2'],

@@ -270,6 +270,7 @@ export const suites: readonly Suite[] = [
       stage('catalog', 105, 'node test/living/catalog/main.ts --without Spark'),
     ],
     more: [
+      stage('paused-stream', 60, 'node test/living/paused-stream.ts'),
       stage('jobs-json', 400, living('^json ')),
       stage('jobs-bytes', 400, living('^bytes ')),
       stage('jobs-attached', 400, living('^(attached|vectors) ')),

@@ -179,6 +179,11 @@ export function stagedNoteKey(location: string, pass: number, number: number, uu
   return `${stagedNotePrefix(location)}${pass}-${digits20(number)}-${uuid}.json`
 }
 
+/** What a table keeps for streaming readers; a hint. */
+export function windowIndexKey(location: string): string {
+  return `${location}/_bayou_window.json`
+}
+
 /** Folders of attached topics, whose tables belong to other programs. */
 export const attachedPrefix = 'attached/'
 

@@ -1,5 +1,5 @@
 /** Programs that read a table. */
-import { azureAccountOf, sparkLocation } from '../../src/http/api/contract/table-places.ts'
+import { azureAccountOf, sparkLocation, sparkStream } from '../../src/http/api/contract/table-places.ts'
 import type { TablePlace } from '../../src/http/api/contract/table-places.ts'
 import type { Snippet } from '../ui/code.tsx'
 
@@ -45,7 +45,10 @@ print(pl.scan_delta(${python(location)}${options}).head(10).collect())`,
     {
       name: 'Spark',
       code: `# In PySpark with Delta Lake
-${hadoop}spark.read.format("delta").load(${python(sparkLocation(place))}).show(10)`,
+${hadoop}spark.read.format("delta").load(${python(sparkLocation(place))}).show(10)
+
+# As a stream
+rows = ${sparkStream(place)}`,
     },
   ]
 }

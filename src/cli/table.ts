@@ -2,12 +2,20 @@
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Table } from '../http/api/contract/tables.ts'
-import { sparkLocation } from '../http/api/contract/table-places.ts'
+import { sparkLocation, sparkStream } from '../http/api/contract/table-places.ts'
 import { wholeNumber } from './arguments.ts'
 import type { Cli } from './host.ts'
 import { onBroker } from './session.ts'
 import type { Session } from './session.ts'
 import { bytesText, counted, secondsText, timeText } from './terminal/units.ts'
+
+const pauseLimits: Readonly<Record<NonNullable<Table['streamPause']>['limit'], string>> = {
+  maximum: '',
+  setting: ', as the settings of the broker, the topic or the table allow',
+  retention: ', until records expire',
+  budget: ' at this traffic; for more, set table.deleted.file.retention.ms and table.log.retention.ms',
+  deletion: ', because rows were deleted at that age',
+}
 
 export function table(command: Command, cli: Cli): void {
   const limit = ['-n, --limit <number>', 'at most so many', wholeNumber] as const
@@ -48,6 +56,7 @@ async function describe({ api, terminal, json, show }: Session, _: object, topic
   const { location, freshness } = found
   // Brokers of earlier releases do not send these fields.
   const [typing, current, notices] = [found.typing ?? null, found.current ?? null, found.notices ?? []]
+  const pause = found.streamPause ?? null
   const flaws = (title: string, all: readonly string[] = []) =>
     all.length > 0 && { [title]: { text: all.join('. Also, '), style: 'yellow' as const } }
   const preview = json || found.isAttached ? null : await api.call('GET /topics/:topic/table/preview', { topic }).catch(nullIfRefused)
@@ -82,6 +91,8 @@ async function describe({ api, terminal, json, show }: Session, _: object, topic
       DuckDB: `SELECT * FROM delta_scan('${location.replaceAll("'", "''")}');`,
       Polars: `pl.scan_delta(${JSON.stringify(location)})`,
       Spark: `spark.read.format("delta").load(${JSON.stringify(sparkLocation(found))})`,
+      'Spark stream': sparkStream(found),
+      ...(pause !== null && { 'Stream may pause': `for ${secondsText(pause.ms / 1000)}${pauseLimits[pause.limit]}` }),
     })
     terminal.section(
       ['COLUMN', 'TYPE'],

@@ -470,12 +470,12 @@ const tableSettings = {
   'table.log.retention.ms': long(
     hour,
     10 * minute,
-    'Milliseconds for which the commits of a Delta log are kept. Queries can read the versions of a table that are this old, as far as their files are still there. If it is not set, tables in `catalog.url` have a day. The table property delta.logRetentionDuration has precedence.',
+    'Milliseconds for which the commits of a Delta log are kept. Queries can read the versions of a table that are this old, as far as their files are still there. If it is not set, tables in `catalog.url` have a day, and what streaming readers need is kept for up to a week. The table property delta.logRetentionDuration has precedence.',
   ),
   'table.deleted.file.retention.ms': long(
     hour,
     10 * minute,
-    'Milliseconds for which a data file is kept after a commit has removed it from its table, for example because it was merged. A query that takes longer may fail. If it is not set, tables in `catalog.url` have a day. The table property delta.deletedFileRetentionDuration has precedence.',
+    'Milliseconds for which a data file is kept after a commit has removed it from its table, for example because it was merged. A query that takes longer may fail. If it is not set, tables in `catalog.url` have a day, and what streaming readers need is kept for up to a week. The table property delta.deletedFileRetentionDuration has precedence.',
   ),
 }
 

@@ -14,6 +14,7 @@ import { isDerived } from '../../storage/journal/derivations.ts'
 
 export function logConfigOfTopic(topic: TopicRecord, config: Config): TopicLogConfig {
   const usual = logConfigOf(isInternalTopic(topic.name) ? { ...topic.configs, ...internalFormats } : topic.configs, config)
+  if (isInternalTopic(topic.name)) return { ...usual, isInternal: true }
   const copiedEnds = topic.mirror?.ends
   if (!isMirror(topic) && !isDerived(topic)) return copiedEnds === undefined ? usual : { ...usual, copiedEnds }
   // All records come from a source, so rows of other programs get no offsets.

@@ -1,5 +1,6 @@
 /** Converts the settings of a broker to the options of its storage engine. */
 import { mergedBytesMax } from '../../storage/delta/file-weight.ts'
+import { WINDOW_COMMITS_MAX } from '../../storage/delta/window-rule.ts'
 import type { EngineOptions } from '../../storage/engine/engine-dependencies.ts'
 import { isBucketAddress } from '../../storage/objects/bucket/address.ts'
 import type { LaneBudget } from '../../storage/lane/types.ts'
@@ -39,7 +40,8 @@ export function engineOptions(
   const retention = laneRetention(config)
   const scale = memoryScale(brokerLimit())
   const journalMs = config['journal.retention.ms']
-  const pollsRarely = config.profile !== 'low-latency' && (origins['table.poll.interval.ms'] ?? 'default') === 'default'
+  const isSet = (name: keyof Config): boolean => (origins[name] ?? 'default') !== 'default'
+  const pollsRarely = config.profile !== 'low-latency' && !isSet('table.poll.interval.ms')
   return {
     nodeId: config['node.id'],
     lane: {
@@ -73,6 +75,14 @@ export function engineOptions(
       parquetCompression,
       logRetentionMs: config['table.log.retention.ms'],
       deletedFileRetentionMs: config['table.deleted.file.retention.ms'],
+      // A store in memory has no other readers.
+      window: config.store.startsWith('memory:')
+        ? undefined
+        : {
+            ...(isSet('table.deleted.file.retention.ms') && { filesMs: config['table.deleted.file.retention.ms'] }),
+            ...(isSet('table.log.retention.ms') && { logMs: config['table.log.retention.ms'] }),
+            commitsMax: isBucketAddress(config.store) ? WINDOW_COMMITS_MAX.bucket : WINDOW_COMMITS_MAX.folder,
+          },
       sweepEveryMs: TABLES_SWEPT_EVERY_MS,
     },
   }

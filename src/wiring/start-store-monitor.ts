@@ -2,7 +2,10 @@
 import { Gauge } from 'prom-client'
 import { JournalAudit } from '../../storage/journal/audit.ts'
 import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
+import { isAttached } from '../../storage/journal/locations.ts'
+import { isFirstShard } from '../../storage/journal/shards.ts'
 import { checkpointSeqs } from '../../storage/lane/checkpoint-store.ts'
+import { giveUpWindows } from '../../storage/maintenance/keeping.ts'
 import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
 import { MeteredStore } from '../../storage/objects/metered-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
@@ -23,6 +26,8 @@ import {
 import { StoreMonitor } from '../doctor/monitor/store-monitor.ts'
 import type { StoreCheck } from '../doctor/monitor/store-monitor.ts'
 import type { BrokerParts, Storage } from './open-storage.ts'
+
+const ROOM_EVERY_MS = 60_000
 
 export interface RunningStoreMonitor {
   readonly monitor: StoreMonitor
@@ -59,8 +64,18 @@ export function startStoreMonitor(
     [main, 'store'],
     ...ownLanes.map(one => [one, `lane store ${one.description}`] as const),
   ]
+  const isFull = (): boolean => journal.isStoreFull || watched.refusal?.error.kind === 'full'
+  let roomAtMs = -Infinity
+  const makeRoom = async (): Promise<void> => {
+    if (clock.monotonic() < roomAtMs) return
+    roomAtMs = Infinity
+    const shards = engine.storedShards().filter(shard => isFirstShard(shard) && !isAttached(shard.record))
+    await giveUpWindows([...shards], store, (message, fields) => log.warn(fields, message))
+    roomAtMs = clock.monotonic() + ROOM_EVERY_MS
+  }
   monitor.start([
-    spaceCheck(() => journal.isStoreFull || watched.refusal?.error.kind === 'full', clock),
+    spaceCheck(isFull, clock, () => scope.spawn(makeRoom)),
+
     clockCheck(main, `broker ${brokerId}`),
     ...stores.flatMap(named => [rulesCheck(...named), replicationCheck(...named, clock)]),
     ...(engine.isReadOnly ? [] : [ofJournal, ...stores.map(named => guaranteesOf(...named))]),

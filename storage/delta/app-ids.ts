@@ -36,6 +36,12 @@ export function logStartAppId(topicId: TopicId, partition: number): string {
   return `${flushAppId(topicId, partition)}/start`
 }
 
+/** Reads a `flushAppId` as the `end` of a partition, and a `logStartAppId` as its `start`. Returns null for all others. */
+export function positionOfAppId(appId: string): { readonly partition: number; readonly kind: 'start' | 'end' } | null {
+  const [, partition, start] = /^bayou\/[^/]+\/(\d+)(\/start)?$/.exec(appId) ?? []
+  return partition === undefined ? null : { partition: Number(partition), kind: start === undefined ? 'end' : 'start' }
+}
+
 /**
  * `txn.appId` whose version is the modification time up to which a shard's files have been checked for the wrong Parquet definition levels
  * that earlier releases wrote (`misleveled-files.ts`). `partition`: the shard's first partition.

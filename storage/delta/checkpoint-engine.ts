@@ -59,14 +59,14 @@ export async function packCommits(engine: CheckpointEngine, commits: readonly Ui
   return (await runOn(engine, { kind: 'pack', commits }, where)).pieces
 }
 
-/** Returns the actions of a Parquet part in pieces. Tombstones are only counted (`removes`). */
+/** Returns the actions of a Parquet part in pieces. Tombstones are only counted, and their bytes summed up by time. */
 export async function readCheckpointPart(
   engine: CheckpointEngine,
   parquet: Uint8Array,
   where: string,
-): Promise<{ readonly pieces: Iterable<Commit>; readonly removes: number }> {
-  const { pieces, removes } = await runOn(engine, { kind: 'read', parquet }, where)
-  return { pieces: parsed(pieces, where), removes }
+): Promise<{ readonly pieces: Iterable<Commit>; readonly removes: number; readonly removedBytes: ReadonlyMap<number, number> }> {
+  const { pieces, removes, removedBytes } = await runOn(engine, { kind: 'read', parquet }, where)
+  return { pieces: parsed(pieces, where), removes, removedBytes }
 }
 
 export function outlineOfPart(engine: CheckpointEngine, part: CheckpointPart, where: string): Promise<PartOutline> {

@@ -27,6 +27,7 @@ import { DeltaError } from './errors.ts'
 import type { LogState } from './log-state.ts'
 import { portionBytes } from './log-text.ts'
 import { statsAsJson } from './parsed-stats.ts'
+import type { RemovedBytes } from './removed-bytes.ts'
 
 /** The fields of an add action that `LogState` needs. */
 const identifyingFields: ReadonlySet<string> = new Set(['path', 'size', 'deletionVector'])
@@ -46,6 +47,15 @@ export function* checkpointLines(ipc: Uint8Array, hasDetails = true): Generator<
       }
     }
   }
+}
+
+/** Adds the tombstones of an Arrow IPC stream to `removed`. Some writers leave out their sizes. */
+export function countRemoved(ipc: Uint8Array, removed: RemovedBytes): void {
+  const removes = tableFromIPC(ipc).getChild('remove')
+  const [times, sizes] = [removes?.getChild('deletionTimestamp'), removes?.getChild('size')]
+  if (!removes || !times || !sizes) return
+  for (let row = 0; row < removes.length; row++)
+    if (removes.isValid(row)) removed.add(Number(times.get(row)) || 0, Number(sizes.get(row)) || 0)
 }
 
 /** Names of the columns of an Arrow IPC stream that are not null in some row. */

@@ -8,10 +8,11 @@ import { release } from '../parquet/release.ts'
 import { assertNever } from '../types.ts'
 import { CommitBuilder, linesOf, parseCommit } from './actions.ts'
 import type { Commit } from './actions.ts'
-import { checkpointChunks, checkpointColumns, checkpointCommit, checkpointLines, usedColumns } from './checkpoint-file.ts'
+import { checkpointChunks, checkpointColumns, checkpointCommit, checkpointLines, countRemoved, usedColumns } from './checkpoint-file.ts'
 import { LogState } from './log-state.ts'
 import { heldBytesOf, packed, portionBytes, unpacked } from './log-text.ts'
 import type { LogText } from './log-text.ts'
+import { RemovedBytes } from './removed-bytes.ts'
 
 export interface CheckpointPart {
   readonly format: 'parquet' | 'json'
@@ -53,7 +54,7 @@ export type CheckpointJob =
 export type CheckpointAnswer =
   | ({ readonly kind: 'outline' } & PartOutline)
   | { readonly kind: 'pack'; readonly pieces: readonly LogText[] }
-  | { readonly kind: 'read'; readonly pieces: readonly LogText[]; readonly removes: number }
+  | { readonly kind: 'read'; readonly pieces: readonly LogText[]; readonly removes: number; readonly removedBytes: RemovedBytes['slots'] }
   | {
       readonly kind: 'built'
       readonly parquet: Uint8Array
@@ -165,7 +166,13 @@ function read(parquet: Uint8Array): CheckpointAnswer {
   }
   seal()
   // Each row has one action.
-  return { kind: 'read', pieces, removes: footerOf(parquet).rows - others }
+  const [removes, removed] = [footerOf(parquet).rows - others, new RemovedBytes()]
+  for (const decode of removes === 0 ? [] : portionsOf(parquet, new Set(['remove']))) {
+    const ipc = decode()
+    countRemoved(ipc, removed)
+    release(ipc)
+  }
+  return { kind: 'read', pieces, removes, removedBytes: removed.slots }
 }
 
 const withoutTombstones: ReadonlySet<string> = new Set([...checkpointColumns].filter(column => column !== 'remove'))

@@ -142,11 +142,12 @@ export async function loadTable(
     let tombstones = 0
     if (checkpoint !== null) {
       for (const part of (await readCheckpoint(store, location, checkpoint, engine)).parts) {
-        const { pieces, removes } =
+        const { pieces, removes, removedBytes } =
           part.format === 'json'
-            ? { pieces: [await parseCommitInSlices(part.bytes, part.key, clock)], removes: 0 }
+            ? { pieces: [await parseCommitInSlices(part.bytes, part.key, clock)], removes: 0, removedBytes: [] }
             : await readCheckpointPart(engine, part.bytes, part.key)
         tombstones += removes
+        for (const [atMs, bytes] of removedBytes) snapshot.removed.add(atMs, bytes)
         for (const piece of pieces) {
           await runInSlices(clock, snapshot.absorbInSteps({ ...piece, removes: [] }, 0))
           // A checkpoint of a hundred thousand files must not hold up the event loop.

@@ -20,8 +20,8 @@ import { Spans, spansOf } from './spans.ts'
 import type { Span } from './spans.ts'
 import { encodeStats } from './stats.ts'
 
-/** Limits on the footers that are read in total and concurrently. A merged table has far fewer files. */
-const FILES_MAX = 50_000
+/** Limits on the footers that are compared with each other, and that are read concurrently. */
+const FILES_AT_ONCE = 50_000
 const READS_AT_ONCE = 16
 
 interface FoundFile {
@@ -59,23 +59,28 @@ export async function remainingFiles(
     for await (const page of listPages(store, `${location}/${pathPrefix}`)) {
       for (const object of page) {
         const path = object.key.slice(location.length + 1)
-        if (isOwnDataFile(path) && !known.has(path) && !ignored.has(path) && objects.length < FILES_MAX) objects.push(object)
+        if (isOwnDataFile(path) && !known.has(path) && !ignored.has(path)) objects.push(object)
       }
     }
   }
-  const found: FoundFile[] = []
-  await atOnce(READS_AT_ONCE, objects, async object => {
-    const path = object.key.slice(location.length + 1)
-    const file = await readFile(store, object, path, parquet)
-    if (file !== null && file.spans.some(({ partition, first }) => first < flushedOffset(partition) || isReserved(partition, first)))
-      found.push(file)
-  })
+  // Merged files come first, so that the many small files that are kept for streaming readers are never in memory together.
+  objects.sort((a, b) => b.bytes - a.bytes)
+  async function* widestFirst(): AsyncGenerator<FoundFile> {
+    while (objects.length > 0) {
+      const found: FoundFile[] = []
+      await atOnce(READS_AT_ONCE, objects.splice(0, FILES_AT_ONCE), async object => {
+        const file = await readFile(store, object, object.key.slice(location.length + 1), parquet)
+        if (file !== null && file.spans.some(({ partition, first }) => first < flushedOffset(partition) || isReserved(partition, first)))
+          found.push(file)
+      })
+      yield* found.sort((a, b) => b.offsets - a.offsets || b.add.modificationTime - a.add.modificationTime)
+    }
+  }
   const spans = new Spans()
   for (const add of taken) for (const span of spansOf(add)) spans.add(span)
-  found.sort((a, b) => b.offsets - a.offsets || b.add.modificationTime - a.add.modificationTime)
   const adds: AddFile[] = []
   const ends = new Map<number, number>()
-  for (const file of found) {
+  for await (const file of widestFirst()) {
     if (file.spans.some(span => spans.overlaps(span))) continue
     for (const span of file.spans) {
       spans.add(span)

@@ -20,6 +20,7 @@ import { expansionOf, mergedBytesMax, weightOf } from './file-weight.ts'
 import { ForeignFiles, changesRows, copiesRows, isEdit, isOwnCommit, originOf } from './foreign-files.ts'
 import type { FileOrigin } from './foreign-files.ts'
 import { OffsetIndex } from './offset-index.ts'
+import { RemovedBytes } from './removed-bytes.ts'
 import { SharedFiles } from './shared-files.ts'
 import type { PartitionSpan } from './shared-files.ts'
 import { packStats } from './column-stats.ts'
@@ -108,6 +109,7 @@ export interface SnapshotView {
   readonly foreign: ForeignFiles
   /** False if no file has ever been `isMisstated`, which spares each maintenance pass a look at all files. */
   readonly mayHaveMisstated: boolean
+  readonly removed: RemovedBytes
   /** Whether readers would miss rows, or get rows at offsets that are not theirs, until the table is repaired. */
   readonly misleadsReaders: boolean
   /** Records how a file of a checkpoint came into the table. Ignored if that is already known, or the file is gone. */
@@ -167,6 +169,7 @@ interface PartitionFiles {
 
 export class Snapshot implements SnapshotView {
   readonly foreign = new ForeignFiles()
+  readonly removed = new RemovedBytes()
   readonly #files = new Map<string, TableFile>()
   readonly #partitions = new Map<number, PartitionFiles>()
   readonly #strays = new Map<string, TableFile>()
@@ -519,6 +522,7 @@ export class Snapshot implements SnapshotView {
     if (file === undefined) return
     this.#drop(file)
     this.foreign.removed(file.key)
+    this.removed.add(remove.deletionTimestamp ?? 0, file.objectBytes)
   }
 
   #put(file: TableFile): void {

@@ -9,28 +9,28 @@ import type { Env } from '../env.ts'
 import { createOnce } from '../log/create-once.ts'
 import { StoreError, isTooLarge } from '../objects/object-store.ts'
 import type { ObjectMeta, ObjectStore } from '../objects/object-store.ts'
-import { changeDataFolder, isOwnDataFile } from '../paths.ts'
+import { changeDataFolder } from '../paths.ts'
 import { Serial } from '../tasks/serial.ts'
-import { encodePath, isAbsolutePath } from './actions.ts'
+import { encodePath } from './actions.ts'
 import { readCheckpointPart } from './checkpoint-engine.ts'
 import type { CheckpointEngine } from './checkpoint-engine.ts'
 import { readHint, writeHint } from './checkpoint-hint.ts'
 import type { CheckpointHint } from './checkpoint-hint.ts'
 import { readCheckpoint } from './checkpoint-parts.ts'
+import { deleteDataFiles, isSweepable } from './data-paths.ts'
 import { DeltaError } from './errors.ts'
 import { readLogBytes } from './load.ts'
 import { checkpointKey, completeCheckpoints, listLogFiles } from './log-files.ts'
 import type { CheckpointFiles, LogFile } from './log-files.ts'
 import { pinnedSinceMs } from './pins.ts'
-import { durationProperty, protectedBefore } from './schema.ts'
+import { protectedBefore } from './schema.ts'
+import { StreamWindow } from './stream-window.ts'
 import type { DeltaTable } from './table.ts'
+import { fileRetentionMs, logRetentionMs } from './window-rule.ts'
+import type { KeepingOptions } from './window-rule.ts'
 import { isInFuture } from '../tasks/in-future.ts'
 
-export interface UpkeepOptions {
-  /** Used if the table property `delta.logRetentionDuration` is not set. Default 30 days. */
-  readonly logRetentionMs?: number
-  /** Used if `delta.deletedFileRetentionDuration` is not set. Default 7 days. */
-  readonly deletedFileRetentionMs?: number
+export interface UpkeepOptions extends KeepingOptions {
   readonly warn?: (message: string, fields: Readonly<Record<string, unknown>>) => void
   /**
    * Whether checkpoints end before commits that another writer may still replace (`recent-commits.ts`). Otherwise a checkpoint could contain a
@@ -69,8 +69,6 @@ interface ExpiredFiles {
 
 const minute = 60_000
 const day = 86_400_000
-/** Lower bound of both retentions, whatever the table's properties say. A delayed write of ours arrives far earlier. */
-const retentionMinMs = 10 * minute
 const orphanRetentionMinMs = day
 const checkpointEveryMin = 100
 const checkpointEveryMax = 5000
@@ -90,6 +88,8 @@ export function checkpointEvery(rows: number): number {
 }
 
 export class TableUpkeep {
+  /** It must advance before the other clean-ups, which spare what it needs. */
+  readonly window: StreamWindow
   readonly #store: ObjectStore
   readonly #env: Env
   readonly #table: DeltaTable
@@ -109,6 +109,8 @@ export class TableUpkeep {
   #logStart = 0
   /** This instance has deleted the log before this version. The next clean-up lists from there, and so passes no delete markers. */
   #cleanedBefore = 0
+  /** The first version of the stream window at the last clean-up of the log. */
+  #windowAtCleanUp = 0
   /** Later checkpoints, oldest first, with the time at which they became known. The log will begin with them when they are old enough. */
   #nextLogStarts: { readonly version: number; readonly knownMs: number }[] = []
   /** When this instance was created; null after the first clean-up of the log. Earlier leaders may have left old entries. */
@@ -133,11 +135,18 @@ export class TableUpkeep {
     this.#table = table
     this.#engine = engine
     this.#options = options
+    this.window = new StreamWindow(store, env, table, options)
     this.#inheritedMs = env.clock.now()
   }
 
   isOf(table: DeltaTable): boolean {
     return table === this.#table
+  }
+
+  /** The bytes of the removed files that are too young for a vacuum, and of the stream window. Costs no request. */
+  get removedBytes(): number {
+    if (!this.#table.isLoaded) return 0
+    return this.#table.snapshot.removed.bytesSince(this.#env.clock.now() - this.#fileRetentionMs()) + this.window.bounds.bytes
   }
 
   /** Whether enough commits have come since the newest checkpoint that is known, or that was refused. */
@@ -157,7 +166,10 @@ export class TableUpkeep {
     const newest = this.#nextLogStarts.at(-1)?.version ?? this.#logStart
     if (checkpoint.version > newest) this.#nextLogStarts.push({ version: checkpoint.version, knownMs: nowMs })
     const [next] = this.#nextLogStarts
-    if (next === undefined) return false
+    const { version: needed } = this.window.bounds
+    // The window may have passed checkpoints of earlier leaders, which are not known here.
+    if (needed !== Infinity && needed > this.#windowAtCleanUp && checkpoint.version > this.#cleanedBefore) return true
+    if (next === undefined || next.version >= needed) return false
     const retentionMs = this.#logRetentionMs()
     const wasOld = this.#inheritedMs !== null && this.#past(this.#table.snapshot.metadata.createdTime) < this.#inheritedMs - retentionMs
     return wasOld || next.knownMs < nowMs - retentionMs
@@ -205,6 +217,7 @@ export class TableUpkeep {
     this.#inheritedMs = null
     this.#logStart = Math.max(this.#logStart, version)
     this.#nextLogStarts = this.#nextLogStarts.filter(next => next.version > version)
+    if (isNew && this.window.isDue) await this.window.learn()
     return isNew
   }
 
@@ -236,12 +249,12 @@ export class TableUpkeep {
       const left = this.#expired
       this.#expired = null
       if (!this.#mayHaveExpired()) return { deleted: 0, more: false }
-      const beforeMs = Math.min(nowMs, await pinnedSinceMs(this.#store, nowMs)) - this.#fileRetentionMs()
+      const beforeMs = this.#expiredBeforeMs(Math.min(nowMs, await pinnedSinceMs(this.#store, nowMs)))
       // Since the last call, the retention may have been raised, or a RESTORE may have brought files back.
       const isValid = left !== null && left.beforeMs <= beforeMs && left.version >= this.#table.snapshot.foreign.restoredAt
       const expired = isValid ? left : await this.#findExpired(beforeMs)
       const paths = expired.paths.splice(0, filesMax).filter(path => this.#table.snapshot.fileByKey(path) === undefined)
-      await this.#deleteFiles(paths)
+      await deleteDataFiles(this.#store, this.#table.location, paths)
       if (expired.paths.length > 0) this.#expired = expired
       else this.#noteVacuumed(expired)
       return { deleted: paths.length, more: this.#expired !== null }
@@ -306,7 +319,7 @@ export class TableUpkeep {
       const log = await this.#readLog(table.snapshot.version)
       const answer = await this.#engine.run({ kind: 'unreferenced', log, paths: candidates, removedSinceMs: beforeMs })
       if (answer.kind !== 'unreferenced') throw unexpected(answer.kind)
-      await this.#deleteFiles(answer.paths)
+      await deleteDataFiles(this.#store, table.location, answer.paths)
       return { deleted: answer.paths.length, after: cursor }
     })
   }
@@ -351,7 +364,9 @@ export class TableUpkeep {
     const version = this.#lastVersion
     const protectedVersion = protectedBefore(table.snapshot.protocol, table.snapshot.metadata)
     if (version <= table.checkpoint.version || version < protectedVersion) return { kind: 'current' }
-    const removedSinceMs = Math.min(this.#env.clock.now() - this.#fileRetentionMs(), this.#vacuumedBeforeMs)
+    // Once the files from before the stream window are gone, no tombstone that the window has read is needed.
+    const doneBeforeMs = Math.max(this.#vacuumedBeforeMs, this.isVacuumDue ? 0 : this.window.bounds.readMs)
+    const removedSinceMs = Math.min(this.#env.clock.now() - this.#fileRetentionMs(), doneBeforeMs)
     for (;;) {
       const target = Math.min(version, Math.max(protectedVersion, table.checkpoint.version + buildCommitsMax))
       const log = await this.#readLog(target)
@@ -426,8 +441,9 @@ export class TableUpkeep {
     const nowMs = this.#env.clock.now()
     const beforeMs = nowMs - this.#logRetentionMs()
     const hint = await readHint(this.#store, table.location)
+    const { version: needed } = this.window.bounds
     // Once the log is cleaned, readers fail if the hint names a missing checkpoint.
-    const newest = Math.min(table.checkpoint.version, hint?.version ?? table.checkpoint.version)
+    const newest = Math.min(table.checkpoint.version, hint?.version ?? table.checkpoint.version, needed - 1)
     const old: LogFile[] = []
     const newStart = (): CheckpointFiles | undefined => completeCheckpoints(old).findLast(({ version }) => version >= protectedVersion)
     let pages = 0
@@ -453,6 +469,7 @@ export class TableUpkeep {
     this.#cleanedBefore = keep?.version ?? this.#cleanedBefore
     if (!more) {
       this.#inheritedMs = null
+      this.#windowAtCleanUp = needed === Infinity ? 0 : needed
       this.#logStart = keep?.version ?? this.#logStart
       // A checkpoint that is old enough by our clock may still be too young by the store's. Its waiting time then begins again.
       this.#nextLogStarts = this.#nextLogStarts
@@ -472,11 +489,6 @@ export class TableUpkeep {
     }
   }
 
-  async #deleteFiles(paths: readonly string[]): Promise<void> {
-    const keys = paths.filter(path => isDataPath(path) || isChangeData(path)).map(path => `${this.#table.location}/${path}`)
-    for (let at = 0; at < keys.length; at += deleteBatch) await this.#store.delete(keys.slice(at, at + deleteBatch))
-  }
-
   /** A time that is missing, or comes from a clock that was ahead, counts as long ago, so that it puts off no clean-up. */
   #past(atMs: number | null | undefined): number {
     return isInFuture(atMs ?? 0, this.#env.clock.now()) ? 0 : (atMs ?? 0)
@@ -484,34 +496,20 @@ export class TableUpkeep {
 
   #mayHaveExpired(): boolean {
     const youngestMs = Math.max(this.#past(this.#oldestTombstoneMs), this.#past(this.#table.snapshot.metadata.createdTime))
-    return youngestMs < this.#env.clock.now() - this.#fileRetentionMs()
+    return youngestMs < this.#expiredBeforeMs(this.#env.clock.now())
+  }
+
+  #expiredBeforeMs(nowMs: number): number {
+    return Math.min(nowMs - this.#fileRetentionMs(), this.window.bounds.fromMs)
   }
 
   #logRetentionMs(): number {
-    const property = durationProperty(this.#table.snapshot.metadata, 'delta.logRetentionDuration')
-    return Math.max(property ?? this.#options.logRetentionMs ?? 30 * day, retentionMinMs)
+    return logRetentionMs(this.#table.snapshot.metadata, this.#options.logRetentionMs)
   }
 
-  #fileRetentionMs(otherwiseMs = this.#options.deletedFileRetentionMs ?? 7 * day): number {
-    const property = durationProperty(this.#table.snapshot.metadata, 'delta.deletedFileRetentionDuration')
-    return Math.max(property ?? otherwiseMs, retentionMinMs)
+  #fileRetentionMs(otherwiseMs = this.#options.deletedFileRetentionMs): number {
+    return fileRetentionMs(this.#table.snapshot.metadata, otherwiseMs)
   }
-}
-
-/** Whether a decoded path may be that of a data file: inside the table's folder, and neither hidden nor part of the log. */
-function isDataPath(path: string): boolean {
-  // The random names of Bayou's own files may begin with an underscore.
-  if (isOwnDataFile(path)) return true
-  return !isAbsolutePath(path) && path.split('/').every(name => name !== '' && !name.startsWith('.') && !name.startsWith('_'))
-}
-
-/** Whether a file belongs to the change data feed. No add action refers to it, and it is needed for as long as removed files are. */
-function isChangeData(path: string): boolean {
-  return path.startsWith(`${changeDataFolder}/`)
-}
-
-function isSweepable(path: string): boolean {
-  return path.endsWith('.parquet') && (isDataPath(path) || isChangeData(path))
 }
 
 function unexpected(kind: string): DeltaError {

@@ -18,6 +18,9 @@ import type { BatchRef } from '../lane/read-batches.ts'
 import type { LaneId } from '../lane/types.ts'
 import { Retention } from '../maintenance/retention.ts'
 import type { MaintenanceBacklog } from '../maintenance/scheduler.ts'
+import type { KeepingOptions } from '../delta/window-rule.ts'
+import type { TopicRecord } from '../journal/entries.ts'
+import { keepingOf } from '../maintenance/keeping.ts'
 import { StoreError, isFull, isTooLarge } from '../objects/object-store.ts'
 import { QueuedStore } from '../objects/queued-store.ts'
 import { Uplink } from '../objects/uplink.ts'
@@ -329,6 +332,11 @@ export class StorageEngine implements PartitionHost {
     return this.#shards.values().filter(shard => shard.isServed && !shard.isSoftDeleted)
   }
 
+  /** Like `shards`, with those of soft-deleted topics, whose tables are still in the store. */
+  storedShards(): IteratorObject<LedShard> {
+    return this.#shards.values().filter(shard => shard.isServed)
+  }
+
   /** Null if this process does not serve the shard with this id. */
   shard(id: ShardId): LedShard | null {
     const shard = this.#shards.get(id)
@@ -573,6 +581,11 @@ export class StorageEngine implements PartitionHost {
     this.#backlog.release()
     for (const { logs } of this.#shards.values()) for (const log of logs) log.close()
     this.bundles.close()
+  }
+
+  /** For how long the table of a topic keeps removed files and old commits, whichever broker leads it. */
+  keepingOf(topic: TopicRecord): KeepingOptions {
+    return keepingOf(this.#deps.options.maintenance, this.#deps.configOf(topic))
   }
 
   #makeRoom(): void {

@@ -1,6 +1,7 @@
 /** The interface of a table maintenance job, and its dependencies. The jobs are in `jobs/`, and `table-maintenance.ts` lists them. */
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import type { TableUpkeep } from '../delta/upkeep.ts'
+import type { WindowOptions } from '../delta/window-rule.ts'
 import type { TypedEncoding } from '../flush/typed-encoding.ts'
 import type { RetentionRule } from '../retention-rule.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
@@ -81,7 +82,15 @@ export interface MaintainedShard extends RewrittenShard {
   readonly logs: readonly MaintainedLog[]
   readonly config: Pick<
     TopicLogConfig,
-    keyof RetentionRule | 'isMirror' | 'segment' | 'fileDeleteDelayMs' | 'logKeptMs' | 'values' | 'backfillBytesMax' | 'pollIntervalMs'
+    | keyof RetentionRule
+    | 'isMirror'
+    | 'isInternal'
+    | 'segment'
+    | 'fileDeleteDelayMs'
+    | 'logKeptMs'
+    | 'values'
+    | 'backfillBytesMax'
+    | 'pollIntervalMs'
   >
   readonly encoding: TypedEncoding
   readonly backfill: MaintainedBackfill
@@ -111,6 +120,8 @@ export interface TableMaintenanceOptions extends BudgetLimits, RewriterOptions {
   readonly mergesFiles: boolean
   readonly logRetentionMs: number
   readonly deletedFileRetentionMs: number
+  /** If absent, tables keep nothing for streaming readers. */
+  readonly window?: WindowOptions | undefined
   /** How often each table is searched for data files that nothing refers to. If absent, never. */
   readonly sweepEveryMs?: number
 }

@@ -18,6 +18,7 @@ import { mergeJob } from './jobs/merge.ts'
 import { repeatedRowsJob } from './jobs/repeated-rows.ts'
 import { backfillJob } from './jobs/backfill.ts'
 import { sweepJob } from './jobs/sweep.ts'
+import { keepingOf } from './keeping.ts'
 import { misleveledFilesJob } from './old-formats/misleveled-files.ts'
 import { misstatedFilesJob } from './old-formats/misstated-files.ts'
 import { runSteps } from './rewriter/rewriter.ts'
@@ -80,9 +81,12 @@ export class TableMaintenance implements MaintainedTable {
     return (this.#upkeep = new TableUpkeep(store, env, shard.table, checkpoints, {
       onlySettled: true,
       shard: () => (shard.isSplit ? shard.shardIndex : null),
-      logRetentionMs: Math.max(options.logRetentionMs, shard.config.logKeptMs ?? 0),
+      logRetentionMs: keepingOf(options, shard.config).logRetentionMs,
       get deletedFileRetentionMs() {
-        return Math.max(options.deletedFileRetentionMs, shard.config.fileDeleteDelayMs)
+        return keepingOf(options, shard.config).deletedFileRetentionMs
+      },
+      get window() {
+        return keepingOf(options, shard.config).window
       },
       warn: (message, fields) => observer.warn(shard.name, message, fields),
     }))

@@ -35,6 +35,8 @@ export interface TopicLogConfig extends RetentionRule {
   readonly fileDeleteDelayMs: number
   /** Minimum time for which commits stay in the Delta log, in milliseconds. */
   readonly logKeptMs?: number
+  /** The topic has the state of coordinators, so its table keeps nothing for streaming readers. */
+  readonly isInternal?: true
   /** Present if values or keys are typed columns of the table. */
   readonly values?: ValuesConfig
   /** With the format `auto`, a backfill starts only if the data files to rewrite total at most this many bytes. No limit if absent. */

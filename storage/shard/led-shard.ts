@@ -395,6 +395,11 @@ export class LedShard implements OwningShard, RetainedShard {
     return this.#backfill?.bytesLeft ?? 0
   }
 
+  /** The bytes that the table stores beside its live files. */
+  get removedBytes(): number {
+    return this.#maintenance?.upkeep.removedBytes ?? 0
+  }
+
   /** Age of the oldest maintenance step that is due and not done; 0 if there is none. */
   get maintenanceLagMs(): number {
     return this.#maintenance?.lagMs ?? 0

@@ -12,7 +12,7 @@ import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
 import { laneCheckpointKey, laneSegmentKey } from '../../storage/paths.ts'
-import { keysOf } from '../storage/engine/support.ts'
+import { engineOptions, keysOf } from '../storage/engine/support.ts'
 import { objectsWith } from './search.ts'
 import { Site } from './site.ts'
 import { simulated } from './support.ts'
@@ -28,6 +28,18 @@ simulated('objects that late writes have created again are gone before the recei
   await site.receipt(await site.erase('people', 'alice'))
   assert.deepEqual(await objectsWith(site.store, 'a-secret'), [])
   assert.deepEqual(new Set(await keysOf(site.store, 'lanes/')).intersection(new Set(keys)), new Set())
+})
+
+simulated('files that are kept for streaming readers are gone before the receipt', async env => {
+  const maintenance = { ...engineOptions.maintenance, mergesFiles: true, deletedFileRetentionMs: 600_000, window: { commitsMax: 1000 } }
+  const site = await new Site(env).start({ options: { checkpointIntervalMs: 15_000, journalPollMs: 2000, maintenance } })
+  for (let flush = 0; flush < 8; flush++) await site.send('people', 'alice:a-secret bob:other')
+  await env.clock.sleep(1_800_000)
+  assert.equal((await keysOf(site.store, 'topics/people/data/')).length, 9)
+  await site.receipt(await site.erase('people', 'alice'))
+  assert.deepEqual(await objectsWith(site.store, 'a-secret'), [])
+  await env.clock.sleep(1_800_000)
+  assert.deepEqual([(await site.records('people')).split(' '), site.broker.warnings], [Array(8).fill('bob:other'), []])
 })
 
 test('a lane deletes its strays now and then, but no segment that it holds', async () => {

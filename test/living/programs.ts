@@ -115,8 +115,18 @@ export class Programs {
     const column = `string(${table.id})`
     if (reader === 'delta-rs change feed') return (await this.#askPython({ op: 'inserted', table, version })).flat()
     if (reader === "Pathway's rule") return (await this.#askPython({ op: 'pathway', table, version, skipChanges })).flat()
-    if (reader === 'Spark readStream') return (await this.#askSpark({ stream: table.path, version, column, skipChanges })).flat()
+    const options = { startingVersion: version, skipChangeCommits: skipChanges }
+    if (reader === 'Spark readStream') return (await this.#askSpark({ stream: table.path, options, column })).flat()
     return (await this.sql(`SELECT ${column} FROM table_changes_by_path('${table.path}', ${version}) WHERE _change_type = 'insert'`)).flat()
+  }
+
+  /** Runs a `spark.readStream…` expression from where the last call has stopped, and returns the values of the new rows. */
+  async resume(code: string): Promise<string[]> {
+    const [, calls, stream] = /^spark\.readStream\.format\("delta"\)((?:\.option\("\w+", "\w+"\))*)\.load\("(.+)"\)$/.exec(code) ?? []
+    if (calls === undefined) throw new Error(`not a stream of a Delta table: ${code}`)
+    const options = Object.fromEntries(Array.from(calls.matchAll(/"(\w+)", "(\w+)"/g), ([, name, value]) => [name, value]))
+    const sink = { checkpointLocation: join(this.#folder, 'stream') }
+    return (await this.#askSpark({ stream, options, sink, column: 'string(value)' })).flat()
   }
 
   /** Runs a statement with Spark. */

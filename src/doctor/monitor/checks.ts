@@ -116,14 +116,16 @@ export function rulesCheck(store: ObjectStore, subject: string): StoreCheck {
 }
 
 /** Makes no request. */
-export function spaceCheck(isFull: () => boolean, clock: Clock): StoreCheck {
+export function spaceCheck(isFull: () => boolean, clock: Clock, onFull?: () => void): StoreCheck {
   let fullMs: number | null = null
   return {
     freshMs: 0,
     isDue: () => fullMs !== null || isFull(),
     async run() {
-      if (isFull()) fullMs = clock.monotonic()
-      else if (fullMs !== null && clock.monotonic() - fullMs >= FULL_MS) fullMs = null
+      if (isFull()) {
+        fullMs = clock.monotonic()
+        onFull?.()
+      } else if (fullMs !== null && clock.monotonic() - fullMs >= FULL_MS) fullMs = null
       return fullMs === null
         ? []
         : [{ id: 'store.full', severity: 'error', subject: 'store', message: sentence(NO_SPACE), advice: FULL_STORE_ADVICE }]

@@ -1,5 +1,5 @@
-/** Deletes old entries of the Delta log, and then the data files that were removed from the table long ago. One shard does both. */
-import type { CleanedUp } from '../../delta/upkeep.ts'
+/** Moves the stream window, and deletes the entries of the Delta log and the removed data files before it. One shard does all of it. */
+import type { CleanedUp, TableUpkeep } from '../../delta/upkeep.ts'
 import { StoreError } from '../../objects/object-store.ts'
 import type { MaintainedTable, MaintenanceJob } from '../job.ts'
 
@@ -14,14 +14,14 @@ export const logCleanUpJob: MaintenanceJob = {
   name: 'log clean-up',
   isDue(table, occasion) {
     if (occasion === 'commit' || table.nowMs < table.cleanUpAtMs) return false
-    return table.upkeep.isLogCleaningDue || table.upkeep.isVacuumDue || table.isBehind(logCleanUpJob) || table.isBehind(vacuumJob)
+    return isLogDue(table.upkeep) || table.upkeep.isVacuumDue || table.isBehind(logCleanUpJob) || table.isBehind(vacuumJob)
   },
   async run(table) {
     const { upkeep } = table
     table.cleanUpAtMs = table.nowMs + CLEAN_EVERY_MS
     table.awaitsVacuum = !(await upkeep.leavesCleanUp())
     if (!table.awaitsVacuum) table.setBehind(vacuumJob, false)
-    return await finish(table, logCleanUpJob, table.awaitsVacuum && upkeep.isLogCleaningDue ? upkeep.cleanLog() : null)
+    return await finish(table, logCleanUpJob, table.awaitsVacuum && isLogDue(upkeep) ? cleanLog(upkeep) : null)
   },
 }
 
@@ -32,6 +32,17 @@ export const vacuumJob: MaintenanceJob = {
     table.awaitsVacuum = false
     return await finish(table, vacuumJob, table.upkeep.isVacuumDue ? table.upkeep.vacuum() : null)
   },
+}
+
+function isLogDue(upkeep: TableUpkeep): boolean {
+  return upkeep.isLogCleaningDue || upkeep.window.isDue
+}
+
+async function cleanLog(upkeep: TableUpkeep): Promise<CleanedUp> {
+  const nothing = { deleted: 0, more: false }
+  const files = upkeep.window.isDue ? await upkeep.window.advance() : nothing
+  const log = upkeep.isLogCleaningDue ? await upkeep.cleanLog() : nothing
+  return { deleted: files.deleted + log.deleted, more: files.more || log.more }
 }
 
 /** Waits for one portion of deletions. If more are due, another maintenance pass follows. The job is behind until all have succeeded. */

@@ -5,6 +5,7 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import org.apache.spark.api.java.function.VoidFunction2;
@@ -13,7 +14,7 @@ import org.apache.spark.sql.Row;
 import org.apache.spark.sql.SparkSession;
 import org.apache.spark.sql.streaming.Trigger;
 
-/** Answers each line {"sql", "appendTo"?, "hold"?} or {"stream", "version", "skipChanges", "column"} with a line {"ok": rows of strings} or {"error"}. */
+/** Answers each line {"sql", "appendTo"?, "hold"?} or {"stream", "options", "sink"?, "column"} with a line {"ok": rows of strings} or {"error"}. */
 public class SparkJobs {
   private static final PrintStream answers = System.out;
   private static final BufferedReader commands = new BufferedReader(new InputStreamReader(System.in));
@@ -56,16 +57,22 @@ public class SparkJobs {
     List<List<String>> rows = new ArrayList<>();
     spark.readStream()
         .format("delta")
-        .option("startingVersion", command.get("version").asText())
-        .option("skipChangeCommits", command.get("skipChanges").asBoolean())
+        .options(optionsOf(command.get("options")))
         .load(command.get("stream").asText())
         .selectExpr(command.get("column").asText())
         .writeStream()
+        .options(optionsOf(command.path("sink")))
         .trigger(Trigger.AvailableNow())
         .foreachBatch((VoidFunction2<Dataset<Row>, Long>) (batch, number) -> rows.addAll(rowsOf(batch)))
         .start()
         .awaitTermination();
     return rows;
+  }
+
+  private static Map<String, String> optionsOf(JsonNode object) {
+    Map<String, String> options = new HashMap<>();
+    object.fieldNames().forEachRemaining(name -> options.put(name, object.get(name).asText()));
+    return options;
   }
 
   private static List<List<String>> rowsOf(Dataset<Row> result) {

@@ -3,6 +3,7 @@
  * periodic checks are the broker's. Producers and flushes are a model (`topic.ts`), and data files have no rows (`hollow-files.ts`).
  */
 import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { WINDOW_COMMITS_MAX } from '../../../storage/delta/window-rule.ts'
 import { startTableChecks } from '../../../storage/engine/loops.ts'
 import { CommittedFileCache } from '../../../storage/flush/committed-files.ts'
 import type { MaintenanceDependencies, TableMaintenanceOptions } from '../../../storage/maintenance/job.ts'
@@ -88,7 +89,8 @@ export class Week {
   private constructor(options: WeekOptions) {
     const { env, objects, problems } = this
     const { onRequest } = (this.options = options)
-    const maintenance = { mergesFiles: true, logRetentionMs: HOUR, deletedFileRetentionMs: HOUR, ...options.maintenance }
+    const window = { commitsMax: WINDOW_COMMITS_MAX.bucket / options.flushesPerCommit }
+    const maintenance = { mergesFiles: true, logRetentionMs: HOUR, deletedFileRetentionMs: HOUR, window, ...options.maintenance }
     this.store = new HollowStore(onRequest === undefined ? objects : new SimulatedS3(objects, env.clock, new S3Model(), onRequest), env)
     this.parquet = new HollowParquet(env.clock, options, options.mergedBytesPerSecond)
     this.deps = {

@@ -66,6 +66,7 @@ test('a vacuum that continues spares files that have come back, and obeys a long
   const vacuum = () => week.env.run(topic.maintenance.upkeep.vacuum(1))
   topic.maintenance.cleanUpAtMs = Infinity
   await week.pass(2 * HOUR)
+  await week.env.run(topic.maintenance.upkeep.window.advance())
   assert.deepEqual(await vacuum(), { deleted: 1, more: true })
   await commit({ adds: [{ path: paths[1]!, partitionValues: {}, size: 1, modificationTime: 0, dataChange: true }] })
   assert.deepEqual(await vacuum(), { deleted: 0, more: true })

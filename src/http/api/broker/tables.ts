@@ -8,9 +8,12 @@ import { readCommit } from '../../../../storage/delta/load.ts'
 import { parseSchema } from '../../../../storage/delta/schema.ts'
 import type { TableFile } from '../../../../storage/delta/snapshot.ts'
 import { parseStats } from '../../../../storage/delta/stats.ts'
+import { streamPauseOf } from '../../../../storage/delta/stream-pause.ts'
 import type { TableState } from '../../../../storage/delta/table-state.ts'
 import { typingProgress } from '../../../../storage/delta/typing-progress.ts'
 import { commitTime } from '../../../../storage/delta/version-search.ts'
+import { readIndex } from '../../../../storage/delta/window-index.ts'
+import { windowRuleOf } from '../../../../storage/delta/window-rule.ts'
 import { bundlesOf } from '../../../../storage/journal/cluster-state.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
@@ -48,6 +51,7 @@ export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST
     const { endpoint } = store
     const progress =
       state === null || isAttached(record) ? null : typingProgress(state, formatsOf(record.configs, parts.broker.config).values)
+    const bytes = state?.files.reduce((sum, { objectBytes }) => sum + objectBytes, 0) ?? 0
     return {
       location: `${store.url}/${location}`,
       endpoint: endpoint !== null && /\.(amazonaws|googleapis)\.com$/.test(new URL(endpoint).hostname) ? null : endpoint,
@@ -61,7 +65,8 @@ export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST
       typing: progress && { files: progress.files, rows: progress.rows, bytes: progress.bytes, problem: progress.problem ?? null },
       ...(await currentOf(record, context)),
       files: state?.files.length ?? 0,
-      bytes: state?.files.reduce((sum, { objectBytes }) => sum + objectBytes, 0) ?? 0,
+      bytes,
+      streamPause: await pauseOf(record, { store, location, state }, bytes, parts),
       rows: sumOrNull((state?.files ?? []).map(rowsOf)),
       properties: state?.metadata.configuration ?? {},
       committedAt: state === null ? null : await commitTime(store, location, state.version, clock),
@@ -146,6 +151,18 @@ async function currentOf(record: TopicRecord, { parts, clock }: BrokerContext): 
     rows: sumOrNull((state?.files ?? []).map(rowsOf)),
   }
   return { current, currentFlaws: state === null ? [] : storedFlawsOf(state) }
+}
+
+async function pauseOf(
+  record: TopicRecord,
+  { store, location, state }: OpenTable,
+  bytes: number,
+  { broker }: AdminParts,
+): Promise<Table['streamPause']> {
+  if (state === null || isAttached(record)) return null
+  const rule = windowRuleOf(state.metadata, broker.engine.keepingOf(record))
+  const index = await readIndex(store, location, state)
+  return streamPauseOf(rule, index, { bytes, createdMs: state.metadata.createdTime ?? 0 }, broker.env.clock.now())
 }
 
 async function flushesOf(record: TopicRecord, parts: AdminParts): Promise<TableStatus> {

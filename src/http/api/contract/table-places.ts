@@ -16,3 +16,8 @@ export function sparkLocation(place: TablePlace): string {
   if (azureAccountOf(place) === null) return location.replace(/^s3:/, 's3a:')
   return location.replace(/^az:\/\/([^/]+)/, `abfss://$1@${new URL(endpoint!).host.replace('.blob.', '.dfs.')}`)
 }
+
+/** Returns a stream of the table's new rows for PySpark or Scala. Without the option, it would fail when retention first deletes a row. */
+export function sparkStream(place: TablePlace): string {
+  return `spark.readStream.format("delta").option("skipChangeCommits", "true").load(${JSON.stringify(sparkLocation(place))})`
+}

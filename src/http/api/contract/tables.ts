@@ -49,6 +49,15 @@ const table = z.object({
     .describe(
       'How current.TOPIC differs from its source, each with the cure. Without a current-state table: what this broker found when it was last read.',
     ),
+  streamPause: z
+    .object({
+      ms: z.number(),
+      limit: z.enum(['maximum', 'setting', 'retention', 'budget', 'deletion']).describe('What keeps it from being longer.'),
+    })
+    .nullable()
+    .describe(
+      'For how long a streaming reader may pause, estimated from the traffic so far. Null if the table is attached, or does not exist yet.',
+    ),
   files: z.int(),
   bytes: z.int(),
   rows: z.int().nullable().describe('Null if a file has no statistics.'),
