@@ -201,6 +201,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   metrics.watch({ unserved: () => unserved().length })
   metrics.watch({
     flawedCurrentStates: () => currentTables.flawedCount(currentRows),
+    currentTableBytes: () => currentTables.storedBytes,
     currentTableLagSeconds: () => currentTables.lagMs / 1000,
   })
   watchGroupLag(metrics.registry, broker)

@@ -11,11 +11,13 @@ export interface MetricsSample {
   /** The broker's start time, in Unix seconds. */
   readonly startedSeconds: number
   readonly requests: ReadonlyMap<string, RequestCount>
-  /** Bytes of the tables that the broker knows. */
-  readonly tableBytes: number
+  /** Bytes of the tables that the broker knows, with their removed files, and of its write-ahead log. */
+  readonly storedBytes: number
   readonly zoneBytes: number
   readonly setup?: Setup
 }
+
+export type TimedSample = MetricsSample & { readonly atSeconds: number }
 
 const storeLabels = z.object({
   cause: z.enum(['lane', 'tables', 'maintenance', 'reads', 'parcels', 'backups', 'metadata']),
@@ -29,22 +31,28 @@ export interface Series {
   readonly value: number
 }
 
+const storedMetrics = ['bayou_table_bytes', 'bayou_table_removed_bytes', 'bayou_current_table_bytes', 'bayou_lane_retained_bytes']
+
 /** The metrics from which a bill is computed. */
-export const billedMetrics = ['bayou_store_operations_total', 'bayou_store_bytes_total', 'bayou_table_bytes', zoneBytesMetric]
+export const billedMetrics = ['bayou_store_operations_total', 'bayou_store_bytes_total', ...storedMetrics, zoneBytesMetric]
+
+export function keyOfCount({ cause, operation }: Pick<RequestCount, 'cause' | 'operation'>): string {
+  return `${cause} ${operation}`
+}
 
 /** Sums up the billed metrics. Both `bayou cost` and the console compute their bills from the result. */
-export function sampleOfSeries(all: readonly Series[]): Pick<MetricsSample, 'requests' | 'tableBytes' | 'zoneBytes'> {
+export function sampleOfSeries(all: readonly Series[]): Pick<MetricsSample, 'requests' | 'storedBytes' | 'zoneBytes'> {
   const requests = new Map<string, RequestCount>()
-  let tableBytes = 0
+  let storedBytes = 0
   let zoneBytes = 0
   for (const { name, labels, value } of all) {
-    if (name === 'bayou_table_bytes') tableBytes += value
+    if (storedMetrics.includes(name)) storedBytes += value
     else if (name === zoneBytesMetric) zoneBytes += value
     else if (billedMetrics.includes(name)) {
       const parsed = storeLabels.safeParse(labels)
       if (!parsed.success) continue
       const { cause, operation } = parsed.data
-      const key = `${cause} ${operation}`
+      const key = keyOfCount(parsed.data)
       const before = requests.get(key) ?? { cause, operation, requests: 0, bytes: 0 }
       requests.set(
         key,
@@ -52,7 +60,7 @@ export function sampleOfSeries(all: readonly Series[]): Pick<MetricsSample, 'req
       )
     }
   }
-  return { requests, tableBytes, zoneBytes }
+  return { requests, storedBytes, zoneBytes }
 }
 
 /** Parses the text of `/metrics`. Returns null if it is not that of a broker. */
@@ -70,11 +78,7 @@ export function sampleOf(text: string): MetricsSample | null {
 }
 
 /** What was used between two samples, or since the start of the broker if there is no first one or the broker was restarted in between. */
-export function usageBetween(
-  first: (MetricsSample & { readonly atSeconds: number }) | null,
-  last: MetricsSample,
-  atSeconds: number,
-): Usage {
+export function usageBetween(first: TimedSample | null, last: MetricsSample, atSeconds: number): Usage {
   const base = first?.startedSeconds === last.startedSeconds ? first : null
   const requests = Array.from(last.requests, ([key, count]) => ({
     ...count,
@@ -85,7 +89,7 @@ export function usageBetween(
   return {
     seconds: Math.max(1, atSeconds - (base?.atSeconds ?? last.startedSeconds)),
     requests,
-    storedBytes: last.tableBytes,
+    storedBytes: last.storedBytes,
     ...(zoneBytes > 0 && { zoneBytes }),
   }
 }

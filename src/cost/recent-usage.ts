@@ -1,9 +1,7 @@
 /** What a broker has used in the last minutes, for the bill of the console. */
 import type { Usage } from './bill.ts'
 import { usageBetween } from './metrics-usage.ts'
-import type { MetricsSample } from './metrics-usage.ts'
-
-type TimedSample = MetricsSample & { readonly atSeconds: number }
+import type { TimedSample } from './metrics-usage.ts'
 
 const BILL_SECONDS = 300
 

@@ -6,7 +6,7 @@ import { monthlyBill } from './bill.ts'
 import type { Bill, Usage } from './bill.ts'
 import { requestClass, storePrices } from './prices.ts'
 import { describeSetup } from './setup.ts'
-import type { Setup } from './setup.ts'
+import type { BrokerShare, Setup } from './setup.ts'
 import { zoneHint } from './zones.ts'
 
 const causes: Readonly<Record<StoreCause, string>> = {
@@ -27,16 +27,27 @@ const HINT_SHARE = 0.1
 /** Writes to the write-ahead log per second with `lane.interval.ms=250`. */
 const PACED_WRITES = 4
 
-/** Returns the report. `source` says what was observed, and completes the opening words "From …". */
-export function costReport(usage: Usage, source: string, setup?: Setup): string {
+/**
+ * Returns the report. `source` says what was observed, and completes the opening words "From …". `setup` is that of the `busiest` broker.
+ */
+export function costReport(
+  usage: Usage,
+  source: string,
+  setup?: Setup,
+  {
+    busiest = { name: 'The broker', usage },
+    lacks = [],
+  }: { readonly busiest?: BrokerShare | undefined; readonly lacks?: readonly string[] } = {},
+): string {
   const bills = storePrices.map(prices => monthlyBill(usage, prices))
-  const hints = hintsFor(usage, bills[0]!, setup)
+  const hints = hintsFor(busiest.usage, bills[0]!, setup)
   return [
     `From ${source}. US dollars for a month at this rate, without traffic out of the region:`,
     '',
     ...billTable(bills, usage.storedBytes !== null),
     '',
-    ...(setup === undefined ? [] : [...describeSetup(setup, usage), '']),
+    ...(lacks.length === 0 ? [] : [...lacks, '']),
+    ...(setup === undefined ? [] : [...describeSetup(setup, usage, busiest), '']),
     ...(hints.length === 0
       ? ['No setting would change much.']
       : ['What would change it most (S3 Standard):', ...hints.map(hint => `- ${hint}`)]),
@@ -58,17 +69,20 @@ export function billTable(bills: readonly Bill[], isStorageKnown: boolean): stri
   return rows.map(row => row.map((cell, column) => (column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!))).join('  '))
 }
 
+/** Budgets and intervals apply to each broker, so their hints are for the `usage` of one. The others are for the whole `bill`. */
 function hintsFor(usage: Usage, bill: Bill, setup: Setup | undefined): string[] {
   const hints: { readonly saved: number; readonly text: string }[] = []
   const cost = (cause: StoreCause): number => bill.byCause.get(cause) ?? 0
   const laneWrites = writesPerSecond(usage, 'lane')
-  const writes = cost('lane') + cost('tables') + cost('maintenance')
+  const { byCause } = monthlyBill(usage, storePrices[0]!)
+  const own = (cause: StoreCause): number => byCause.get(cause) ?? 0
+  const writes = own('lane') + own('tables') + own('maintenance')
   const { 'cost.budget.dollars': usualBudget } = presets.balanced
   if (setup !== undefined && setup.budgetDollars > 0) {
     const half = Math.ceil(setup.budgetDollars / 2)
     if (half >= budgetDollarsMin)
       hints.push({
-        saved: Math.min(cost('lane'), writes - half),
+        saved: Math.min(own('lane'), writes - half),
         text: `cost.budget.dollars=${half}: producers that never pause wait longer`,
       })
   } else if (laneWrites > PACED_WRITES * 1.5) {
@@ -76,7 +90,7 @@ function hintsFor(usage: Usage, bill: Bill, setup: Setup | undefined): string[] 
       const text = `profile=balanced: writes follow a budget of $${usualBudget}; producers that never pause wait up to 100 ms longer`
       hints.push({ saved: writes - usualBudget, text })
     }
-    const saved = cost('lane') * (1 - PACED_WRITES / laneWrites)
+    const saved = own('lane') * (1 - PACED_WRITES / laneWrites)
     hints.push({
       saved,
       text: `lane.interval.ms=250: ${PACED_WRITES} writes per second instead of ${laneWrites.toFixed(0)}; producers wait up to 250 ms longer`,

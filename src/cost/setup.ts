@@ -15,6 +15,12 @@ export interface Setup {
   readonly laneStore: string
 }
 
+/** One broker's part of a cluster's usage. `name` can begin a sentence. */
+export interface BrokerShare {
+  readonly name: string
+  readonly usage: Usage
+}
+
 /** Parses the text of `/metrics`. Returns undefined for a release without the metric. */
 export function setupOf(text: string): Setup | undefined {
   const [, labels, dollars] = new RegExp(`^${budgetMetric}\\{(.*)\\} (\\S+)$`, 'm').exec(text) ?? []
@@ -24,26 +30,26 @@ export function setupOf(text: string): Setup | undefined {
 }
 
 /** Sentences for the report. */
-export function describeSetup({ profile, budgetDollars, store, laneStore }: Setup, usage: Usage): string[] {
+export function describeSetup({ profile, budgetDollars, store, laneStore }: Setup, usage: Usage, broker: BrokerShare): string[] {
   const [main, lane] = [store, laneStore].map(name => storePrices.find(prices => prices.name === name))
   const isFree = main === undefined && lane === undefined
-  const costOf = (requests: Usage['requests'], prices: StorePrices | undefined, rest: Partial<Usage> = {}): number =>
-    prices === undefined
-      ? 0
-      : monthlyBill({ ...rest, seconds: usage.seconds, storedBytes: rest.storedBytes ?? null, requests }, prices).total
-  const { true: ofLane = [], false: others = [] } = Object.groupBy(usage.requests, ({ cause }) => String(cause === 'lane'))
-  const writes = (requests: Usage['requests']): Usage['requests'] =>
-    requests.flatMap(count => (requestClass[count.operation] === 'writes' && count.cause !== 'backups' ? [{ ...count, bytes: 0 }] : []))
-  const spent = isFree ? costOf(writes(usage.requests), storePrices[0]) : costOf(writes(ofLane), lane) + costOf(writes(others), main)
+  const costOf = ({ requests, ...rest }: Usage): number => {
+    const { true: ofLane = [], false: others = [] } = Object.groupBy(requests, ({ cause }) => String(cause === 'lane'))
+    const priced = (part: Usage, prices: StorePrices | undefined = isFree ? storePrices[0] : undefined): number =>
+      prices === undefined ? 0 : monthlyBill(part, prices).total
+    return priced({ seconds: rest.seconds, storedBytes: null, requests: ofLane }, lane) + priced({ ...rest, requests: others }, main)
+  }
+  const writes = broker.usage.requests.filter(({ operation, cause }) => requestClass[operation] === 'writes' && cause !== 'backups')
+  const spent = costOf({ seconds: broker.usage.seconds, storedBytes: null, requests: writes.map(count => ({ ...count, bytes: 0 })) })
   const lines = [
     budgetDollars === 0
-      ? `The broker has the profile ${profile} and no budget.`
-      : `The broker has the profile ${profile}. Its writes cost $${spent.toFixed(2)} of a budget of $${budgetDollars}.`,
+      ? `${broker.name} has the profile ${profile} and no budget.`
+      : `${broker.name} has the profile ${profile}. Its writes cost $${spent.toFixed(2)} of a budget of $${budgetDollars}.`,
   ]
   if (budgetDollars > 0 && spent > 1.1 * budgetDollars)
     lines.push('For a few minutes after a pause, a broker spends what it has saved. Flushes and full segments are never held back.')
   if (!isFree && store !== laneStore) {
-    const total = costOf(ofLane, lane) + costOf(others, main, usage)
+    const total = costOf(usage)
     const on = (prices: StorePrices | undefined): string => prices?.name ?? 'a store without charges'
     lines.push(`With the write-ahead log on ${on(lane)} and the rest on ${on(main)}, the total is $${total.toFixed(2)}.`)
   }

@@ -62,6 +62,12 @@ export class CurrentTables {
     return this.#maintained().reduce((ms, table) => Math.max(ms, table.lagMs), 0)
   }
 
+  /** The bytes of the tables and of their replaced files. */
+  get storedBytes(): number {
+    const logs = [...this.#parts.engine.storedShards()].flatMap(led => this.#tables.get(led)?.log ?? [])
+    return logs.reduce((sum, { table, upkeep }) => sum + (table.isLoaded ? table.snapshot.bytes + upkeep.removedBytes : 0), 0)
+  }
+
   /** Call this after closing the engine, which ends the upserts. */
   async close(): Promise<void> {
     this.#scope.cancel()

@@ -10,7 +10,7 @@ import type { KafkaServer } from '../server/server.ts'
 import type { ShareLeader } from '../share/leader.ts'
 import type { TransactionCoordinator } from '../transactions/coordinator.ts'
 import type { Metrics } from './metrics.ts'
-import { tableSizeOf } from './table-sizes.ts'
+import { removedBytesOf, tableSizeOf } from './table-sizes.ts'
 
 /** Registers the gauges, which are computed when metrics are scraped. */
 export function watchGauges(
@@ -29,6 +29,7 @@ export function watchGauges(
   metrics.watch({
     tableFiles: () => sumOf(shard => tableSizeOf(shard).fileCount),
     tableBytes: () => sumOf(shard => tableSizeOf(shard).bytes),
+    tableRemovedBytes: () => engine.storedShards().reduce((sum, shard) => sum + removedBytesOf(shard), 0),
     untypedBytes: () => sumOf(shard => shard.untypedBytes),
     flawedTables: () => sumOf(shard => Number(isFirstShard(shard) && columnFlawsOf(shard.table).length > 0)),
     maintenanceLagSeconds: () => engine.maintenanceBacklog.lagMs / 1000,

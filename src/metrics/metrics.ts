@@ -51,6 +51,8 @@ export interface GaugeSource {
   /** Data files of the tables that were read since the start. */
   readonly tableFiles: () => number
   readonly tableBytes: () => number
+  readonly tableRemovedBytes: () => number
+  readonly currentTableBytes: () => number
   /** Groups in those partitions of `__consumer_offsets` that are loaded. */
   readonly groups: () => number
   readonly shareSessions: () => number
@@ -117,6 +119,11 @@ const gauges: Readonly<Record<keyof GaugeSource, readonly [name: string, help: s
   partitions: ['bayou_partitions', 'Partitions that this broker leads'],
   tableFiles: ['bayou_table_files', 'Data files of the tables in use since the start'],
   tableBytes: ['bayou_table_bytes', 'Bytes of these files'],
+  tableRemovedBytes: [
+    'bayou_table_removed_bytes',
+    'Bytes of removed files and old commits that are kept for readers, and of deleted topics',
+  ],
+  currentTableBytes: ['bayou_current_table_bytes', 'Bytes of the current-state tables, with the files that upserts have replaced'],
   groups: ['bayou_groups', 'Consumer groups'],
   shareSessions: ['bayou_share_sessions', 'Share consumers that fetch'],
   shareRecordsInFlight: ['bayou_share_records_in_flight', 'Records that were delivered to a share group and are not finished'],

@@ -12,6 +12,7 @@ import { ownSoftware } from '../../src/front/own-software.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { shardConfig, shardIdsOf } from '../../storage/journal/shards.ts'
+import { output } from '../cli/support.ts'
 import { eventually } from '../support/broker.ts'
 import { apiAt, newTopic, produce, refused, startCluster, urlOf, valuesOf } from './support.ts'
 
@@ -47,6 +48,20 @@ test('records and the table of a split topic are the same on both brokers, and f
   await produce(api, topic, ['moved'])
   assert.deepEqual(valuesOf((await events.next()).value as never), ['moved'])
   assert.equal((await events.next()).done, true)
+})
+
+test('bayou cost has the bill of all brokers, and bayou table the pause of a stream, at a broker that does not lead the topic', async () => {
+  await cluster.createTopic('billed', coordinator)
+  await produce(api, 'billed', ['a'.repeat(1000)])
+  const run = (line: string): Promise<string> => output({ BAYOU_URL: urlOf(other) }, line)
+  await eventually('the record is in the table', async () => (await api.call('GET /topics/:topic/table', { topic: 'billed' })).rows === 1)
+  assert.match(await run('table billed'), /readStream.*skipChangeCommits.*billed"\)\nStream may pause +for 60 min, as the settings/)
+  assert.match(await run('cost'), /^From .* of requests by 2 brokers\.[^]*^Broker \d, which costs most, has the profile/m)
+  const stored = async (flags: string): Promise<number> => JSON.parse(await run(`cost --json${flags}`)).storedBytes
+  await eventually('the bill is the sum of both shares', async () => {
+    const shares = await Promise.all(cluster.brokers.map(broker => stored(` --metrics ${urlOf(broker)}/metrics`)))
+    return shares[coordinator.nodeId]! > 0 && (await stored('')) === shares[0]! + shares[1]!
+  })
 })
 
 test('the overview has the counters of every broker and a bill, and settings have no secrets', async () => {

@@ -37,6 +37,7 @@ test('a month is priced by cause, from the metrics of a broker, from its store, 
   assert.match((await cost(...metrics, '--seconds', '1')).out, /^From \d+ seconds of requests\./)
   const { code, out } = await cost(...metrics)
   assert.equal(code, 0)
+  assert.match(out, /^Only this broker is counted\./m)
   assert.match(out, /S3 Standard +S3 Express One Zone +Cloudflare R2 +GCS Standard +Azure Hot ZRS/)
   assert.ok(standard(out, 'write-ahead log') > 0, out)
   const rows = ['write-ahead log', 'commits to tables', 'merging and clean-up', 'consumers that are behind', 'metadata', 'storage']
@@ -59,7 +60,7 @@ test('the settings that would save most are named, with what they would save', (
 
 test('what cannot be read is one line, without a stack', async () => {
   const { broker } = subject
-  assert.deepEqual([(await cost()).code, (await cost('--store', `${broker.store}/nothing`)).code], [2, 1])
+  assert.equal((await cost('--store', `${broker.store}/nothing`)).code, 1)
   assert.match((await cost('--metrics', `${broker.http}/health/live`)).error, /has no metrics of a broker.*: the path is \/metrics\n$/)
   assert.match((await cost('--metrics', 'http://127.0.0.1:1/metrics')).error, /cannot be read: .+\n$/)
 })

@@ -91,6 +91,7 @@ const rows: Readonly<Record<string, readonly Row[]>> = {
   '/api/v1': [
     ['GET /openapi.json', 'always', 'shown'],
     ['GET /session', 'always', 'shown'],
+    ['GET /usage', 'view', 'monitored'],
     ['GET /overview', 'view', 'monitored'],
     ['GET /history', 'view', 'monitored'],
     ['GET /background-work', 'view', 'monitored'],

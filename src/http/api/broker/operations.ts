@@ -92,6 +92,10 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
     return await overviewOf(context.parts)
   },
 
+  async 'GET /usage'(_, context) {
+    return { brokers: (await askAll(context.parts, 'usage')).map(({ broker, report }) => ({ id: broker.brokerId, usage: report })) }
+  },
+
   async 'GET /history'(_, context) {
     return { rates: ratesOver((await askAll(context.parts, 'history')).map(({ report }) => report ?? [])) }
   },

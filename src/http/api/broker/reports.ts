@@ -17,9 +17,11 @@ import type { AdminParts } from './parts.ts'
 import { AskReport } from './report-request.ts'
 import { shardBytesReport } from './shard-bytes.ts'
 import { statusReport } from './status.ts'
+import { usageReport } from './usage.ts'
 
 const reports = {
   status: statusReport,
+  usage: usageReport,
   history: ({ history }: AdminParts) => history.samples(),
   doctor: doctorReport,
   background: backgroundReport,

@@ -28,6 +28,7 @@ export function ruleOf(key: RouteKey, { slots }: AdminParts): Rule {
     // Open to every user, because the session explains why other routes are refused.
     'GET /session': { exposes: 'nothing', acl: 'none' },
     // The right to monitor is enough: the overview shows no more than /metrics does.
+    'GET /usage': { acl: () => toMonitor() },
     'GET /overview': { acl: () => toMonitor() },
     'GET /history': { acl: () => toMonitor() },
     'GET /background-work': { acl: () => toMonitor() },

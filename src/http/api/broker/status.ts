@@ -2,10 +2,10 @@
 import { unservedBy } from '../../../api/common/unserved.ts'
 import { packageVersion } from '../../../config/package-version.ts'
 import type { Usage } from '../../../cost/bill.ts'
-import { billedMetrics, sampleOfSeries } from '../../../cost/metrics-usage.ts'
 import type { BrokerStatus } from '../contract/cluster.ts'
-import { countersOf, seriesOf, sumOf } from './counters.ts'
+import { countersOf, sumOf } from './counters.ts'
 import type { AdminParts } from './parts.ts'
+import { ownSample } from './usage.ts'
 
 export interface StatusReport {
   readonly status: BrokerStatus
@@ -51,13 +51,6 @@ export async function statusReport(parts: AdminParts): Promise<StatusReport> {
     troubledTables: tables.filter(({ trouble }) => trouble !== null).length,
     unserved: unservedBy(broker).map(({ reason }) => reason),
     storeErrors: parts.storeMonitor.findings.flatMap(({ severity, message }) => (severity === 'error' ? [message] : [])),
-    usage: await recentUsage(parts),
+    usage: parts.usage.upTo(await ownSample(parts)),
   }
-}
-
-async function recentUsage({ broker: { metrics, env }, startedAt, usage }: AdminParts): Promise<Usage> {
-  const all = await Promise.all(
-    billedMetrics.map(async name => (await seriesOf(metrics.registry, name)).map(({ labels, value }) => ({ name, labels, value }))),
-  )
-  return usage.upTo({ ...sampleOfSeries(all.flat()), startedSeconds: startedAt / 1000, atSeconds: env.clock.now() / 1000 })
 }

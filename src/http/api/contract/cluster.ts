@@ -88,6 +88,19 @@ const overview = z.object({
 })
 export type Overview = z.infer<typeof overview>
 
+const brokerUsage = z.object({
+  startedAt: z.number(),
+  sampledAt: z.number().describe('Unix milliseconds by the clock of that broker.'),
+  requests: z
+    .array(z.object({ cause: z.string(), operation: z.string(), requests: z.number(), bytes: z.number() }))
+    .describe('To the store, since the start.'),
+  storedBytes: z.number().describe('Of its tables and current-state tables with their removed files, and of its write-ahead log.'),
+  unopenedTables: z.int().describe('Tables that it has not read since its start. Their bytes are missing.'),
+  zoneBytes: z.number().describe('Between zones, since the start.'),
+  setup: z.object({ profile: z.string(), budgetDollars: z.number(), store: z.string(), laneStore: z.string() }).nullable(),
+})
+export type BrokerUsage = z.infer<typeof brokerUsage>
+
 const session = z.object({
   principal: z.string().describe('`User:alice`; `User:ANONYMOUS` without a user.'),
   authentication: z.enum(['none', 'basic', 'bearer', 'oauth']),
@@ -154,6 +167,15 @@ export const clusterRoutes = {
     exposes: 'view',
     input: nothing,
     output: overview,
+  },
+  'GET /usage': {
+    id: 'describeUsage',
+    summary: 'What each broker has used of the store, which `bayou cost` prices; needs DESCRIBE on the cluster',
+    exposes: 'view',
+    input: nothing,
+    output: z.object({
+      brokers: z.array(z.object({ id: z.int(), usage: brokerUsage.nullable().describe('Null if the broker does not answer.') })),
+    }),
   },
   'GET /history': {
     id: 'describeHistory',
