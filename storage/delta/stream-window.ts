@@ -21,7 +21,7 @@ import { pinnedSinceMs } from './pins.ts'
 import type { DeltaTable } from './table.ts'
 import { addCommit, appendedBy, dropPeriods, emptyIndex, encodeIndex, firstVersionOf, keptBytesOf, readIndex } from './window-index.ts'
 import type { LoggedCommit, WindowIndex } from './window-index.ts'
-import { windowBudgetBytes, windowRuleOf } from './window-rule.ts'
+import { LOG_WINDOWS, windowBudgetBytes, windowRuleOf } from './window-rule.ts'
 import type { KeepingOptions, WindowRule } from './window-rule.ts'
 
 /** All of the index that stays in memory. */
@@ -72,6 +72,12 @@ export class StreamWindow {
 
   get bounds(): WindowBounds {
     return this.#bounds
+  }
+
+  /** For how long streams need the log; 0 without a window, or if the user has set its retention. */
+  get logKeptMs(): number {
+    if (this.#bounds === none || this.#options.window?.logMs !== undefined) return 0
+    return LOG_WINDOWS * Math.min(this.#rule.windowMs, this.#env.clock.now() - this.#bounds.fromMs)
   }
 
   /** Whether `advance` probably has something to do. Costs no request. */

@@ -504,7 +504,8 @@ export class TableUpkeep {
   }
 
   #logRetentionMs(): number {
-    return logRetentionMs(this.#table.snapshot.metadata, this.#options.logRetentionMs)
+    const { logRetentionMs: ms } = this.#options
+    return logRetentionMs(this.#table.snapshot.metadata, ms && Math.max(ms, this.window.logKeptMs))
   }
 
   #fileRetentionMs(otherwiseMs = this.#options.deletedFileRetentionMs): number {

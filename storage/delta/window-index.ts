@@ -12,6 +12,7 @@ import type { AddFile, Commit, Metadata } from './actions.ts'
 import { positionOfAppId } from './app-ids.ts'
 import { isEdit } from './foreign-files.ts'
 import { logIdProperty } from './schema.ts'
+import { LOG_WINDOWS } from './window-rule.ts'
 
 /** Consecutive commits, which leave the window together. */
 export interface Period {
@@ -19,7 +20,7 @@ export interface Period {
   /** The times of its first and last commit. */
   readonly fromMs: number
   untilMs: number
-  /** Of its part of the log, and of the files that it has appended and that have left the table. */
+  /** Of its part of the log, times `LOG_WINDOWS`, and of the files that it has appended and that have left the table. */
   bytes: number
   /** The first of these files. If it is gone, another program has vacuumed the table. */
   sample?: string
@@ -108,7 +109,7 @@ export function addCommit(index: WindowIndex, { version, commit, atMs, bytes }: 
   const openMs = atMs - (periods.at(-1)?.fromMs ?? -Infinity)
   if (openMs >= HOUR_MS && openMs >= periodMsOf(index)) periods.push({ first: version, fromMs: atMs, untilMs: atMs, bytes: 0, offsets: {} })
   const period = periods.at(-1)!
-  period.bytes += bytes
+  period.bytes += LOG_WINDOWS * bytes
   period.untilMs = index.readMs = Math.max(period.untilMs, atMs)
   index.next = version + 1
 

@@ -11,7 +11,12 @@ const DAY_MS = 86_400_000
 const RETENTION_MIN_MS = 10 * 60_000
 export const WINDOW_MAX_MS = 7 * DAY_MS
 /** A folder gets fewer, because it is read whole for each page of a listing. */
-export const WINDOW_COMMITS_MAX = { bucket: 200_000, folder: 30_000 } as const
+export const WINDOW_COMMITS_MAX = { bucket: 200_000, folder: 20_000 } as const
+/**
+ * The log stays this many times as long as the window. A Spark stream that starts again first plans its last batch once more, and that
+ * batch may have caught up on a whole window.
+ */
+export const LOG_WINDOWS = 2
 /** Of the live bytes. The rest up to 0.3 is for the newest part of the log, and for files that wait for their commit. */
 const REMOVED_SHARE = 0.28
 const BUDGET_MIN_BYTES = 1024 ** 3

@@ -1,6 +1,6 @@
 /**
- * Spark follows a table with the stream that `bayou table` prints, through a pause of six days and the first retention. The days pass in
- * virtual time, and Spark reads a copy of the store.
+ * Spark follows a table with the stream that `bayou table` prints, through pauses of six days and the expiry of records and commits. The
+ * days pass in virtual time, and Spark reads a copy of the store.
  */
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -17,7 +17,7 @@ const topic = await FollowedTopic.start()
 const recipe = sparkStream({ location: join(folder, location), endpoint: null })
 const received: string[] = []
 
-for (const days of [1, 6, 3]) {
+for (const days of [1, 6, 6, 4]) {
   for (let day = 0; day < days; day++) await topic.produce(DAY, day % 2)
   rmSync(join(folder, location), { recursive: true, force: true })
   for (const key of await topic.keys()) {
@@ -31,6 +31,6 @@ assert.ok(
   topic.broker.log(topic.id).logStartOffset > 0 && !existsSync(join(folder, deltaCommitKey(location, 1))),
   'the first days have expired',
 )
-console.log(`ok: ${received.length} records of ten days, each once, after ${process.uptime().toFixed(0)} s`)
+console.log(`ok: ${received.length} records of 17 days, each once, after ${process.uptime().toFixed(0)} s`)
 rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
 process.exit(0)

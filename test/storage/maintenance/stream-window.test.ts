@@ -23,7 +23,7 @@ async function dataFiles(topic: FollowedTopic): Promise<number> {
   return (await topic.keys()).filter(key => key.includes('/data/')).length
 }
 
-test('flushed files and their commits stay for a week, also across a crash, and need no tombstones', async () => {
+test('flushed files stay for a week and their commits for two, also across a crash, and need no tombstones', async () => {
   const settings = { retention: { ms: -1, bytes: -1 } }
   const topic = await FollowedTopic.start(settings)
   const [first, second] = [await topic.produce(3 * HOUR), await topic.produce(3 * HOUR)]
@@ -36,9 +36,13 @@ test('flushed files and their commits stay for a week, also across a crash, and 
   assert.deepEqual(await topic.pause(), { ms: 7 * DAY, limit: 'maximum' })
   await topic.env.pass(5 * HOUR)
   assert.deepEqual(await topic.statesOf(first, second, third), ['gone', 'gone', 'kept'])
-  assert.equal(await readCommit(topic.store, location, first.version), null)
   await topic.env.pass(3 * HOUR)
   assert.deepEqual([await dataFiles(topic), topic.shard.removedBytes, topic.broker.warnings], [table.snapshot.fileCount, 0, []])
+  for (let day = 7; day < 14; day++) {
+    assert.notEqual(await readCommit(topic.store, location, first.version), null, `day ${day}`)
+    await topic.env.pass(DAY)
+  }
+  assert.equal(await readCommit(topic.store, location, third.version), null)
 })
 
 test('a successor knows the bytes of the files that a checkpoint names as removed', async () => {
