@@ -179,6 +179,9 @@ export function stagedNoteKey(location: string, pass: number, number: number, uu
   return `${stagedNotePrefix(location)}${pass}-${digits20(number)}-${uuid}.json`
 }
 
+/** Written and deleted to find out whether the store is full. */
+export const roomProbeKey = 'probe/room'
+
 /** What a table keeps for streaming readers; a hint. */
 export function windowIndexKey(location: string): string {
   return `${location}/_bayou_window.json`

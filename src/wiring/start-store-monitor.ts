@@ -27,7 +27,7 @@ import { StoreMonitor } from '../doctor/monitor/store-monitor.ts'
 import type { StoreCheck } from '../doctor/monitor/store-monitor.ts'
 import type { BrokerParts, Storage } from './open-storage.ts'
 
-const ROOM_EVERY_MS = 60_000
+const ROOM_EVERY_MS = 20_000
 
 export interface RunningStoreMonitor {
   readonly monitor: StoreMonitor
@@ -70,7 +70,7 @@ export function startStoreMonitor(
     if (clock.monotonic() < roomAtMs) return
     roomAtMs = Infinity
     const shards = engine.storedShards().filter(shard => isFirstShard(shard) && !isAttached(shard.record))
-    await giveUpWindows([...shards], store, (message, fields) => log.warn(fields, message))
+    await giveUpWindows([...shards], main, (message, fields) => log.warn(fields, message))
     roomAtMs = clock.monotonic() + ROOM_EVERY_MS
   }
   monitor.start([

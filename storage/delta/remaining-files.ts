@@ -22,7 +22,7 @@ import { encodeStats } from './stats.ts'
 
 /** Limits on the footers that are compared with each other, and that are read concurrently. */
 const FILES_AT_ONCE = 50_000
-const READS_AT_ONCE = 16
+const READS_AT_ONCE = 64
 
 interface FoundFile {
   readonly add: AddFile

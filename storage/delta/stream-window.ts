@@ -6,6 +6,7 @@
  * appended them. Those are deleted when that commit leaves the window, so checkpoints need no tombstones for them.
  */
 import type { Env } from '../env.ts'
+import { StoreError, isFull } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey, windowIndexKey } from '../paths.ts'
 import { isInFuture } from '../tasks/in-future.ts'
@@ -14,7 +15,7 @@ import { TimeSlice } from '../tasks/time-slices.ts'
 import { decodePath, parseCommitInSlices } from './actions.ts'
 import { deleteDataFiles, isDataPath } from './data-paths.ts'
 import { DeltaError } from './errors.ts'
-import { readInOrder } from './load.ts'
+import { readCommit, readInOrder } from './load.ts'
 import { listLogFiles } from './log-files.ts'
 import type { LogFile } from './log-files.ts'
 import { pinnedSinceMs } from './pins.ts'
@@ -86,6 +87,7 @@ export class StreamWindow {
     if (!table.isLoaded) return false
     const { filesMs, logMs, windowMs } = this.#rule
     const { next, nextMs, oldestMs } = this.#bounds
+    if (table.filesRemovedAt < 0 && table.checkpoint.version < 0) return false
     if (this.#bounds === unknown) return this.#isOlder(table.snapshot.metadata.createdTime ?? 0, Math.min(filesMs, logMs))
     if (this.#hasMore || (oldestMs !== Infinity && this.#isOlder(oldestMs, windowMs))) return true
     if (windowMs <= filesMs) return this.#bounds !== none && oldestMs === Infinity
@@ -124,7 +126,7 @@ export class StreamWindow {
   }
 
   /** Deletes all kept files, and returns their number. It writes only afterwards, so it works in a full store. The window then grows again. */
-  giveUp(): Promise<number> {
+  giveUp(signal: AbortSignal): Promise<number> {
     return this.#serial.run(async () => {
       if (this.#options.window === undefined) return 0
       await this.#catchUp()
@@ -132,8 +134,14 @@ export class StreamWindow {
       if (index === null || index.released === index.next) return 0
       dropPeriods(index)
       let deleted = 0
-      while (index.released < index.next) deleted += await this.#release(index)
-      await this.#save(index, index.readMs)
+      while (index.released < index.next) {
+        if (signal.aborted) throw new StoreError('unavailable', 'the shard has left this broker')
+        deleted += await this.#release(index)
+        await this.#save(index, index.readMs).catch((error: unknown) => {
+          // The next portion makes more room.
+          if (!isFull(error) || index.released === index.next) throw error
+        })
+      }
       return deleted
     })
   }
@@ -165,7 +173,7 @@ export class StreamWindow {
       }
       unneeded.push(addCommit(index, logged, rule.followsLogStart))
     }
-    return { deleted: await this.#delete(unneeded.flat()), more: index.next > from && !isYoung(nextMs), nextMs }
+    return { deleted: await this.#delete(index, unneeded.flat()), more: index.next > from && !isYoung(nextMs), nextMs }
   }
 
   /** Drops the periods that have lost commits or files to the clean-up of another program, or of an earlier release. */
@@ -183,9 +191,12 @@ export class StreamWindow {
     const { snapshot } = this.#table
     const removedBytes = snapshot.removed.bytesSince(this.#env.clock.now() - filesMs)
     const budget = windowBudgetBytes(snapshot.bytes, removedBytes * (1 + HEADROOM_MS / filesMs))
-    for (; ; dropPeriods(index, 1)) {
+    // Oldest first.
+    const versions = Array.from(index.unmerged.values(), ([version]) => version)
+    for (let passed = 0; ; dropPeriods(index, 1)) {
       const [first, [oldest]] = [firstVersionOf(index), index.periods]
-      const unmerged = index.unmerged.values().reduce((count, [version]) => count + Number(version >= first), 0)
+      while ((versions[passed] ?? Infinity) < first) passed++
+      const unmerged = versions.length - passed
       index.fullness = Math.max(keptBytesOf(index) / budget, (index.next - first) / commitsMax, unmerged / UNMERGED_MAX)
       if (oldest === undefined || (index.fullness <= 1 && !this.#isOlder(oldest.untilMs, windowMs))) return
     }
@@ -199,7 +210,10 @@ export class StreamWindow {
     const appended: string[] = []
     for await (const { commit } of this.#commitsOf(files)) for (const { path } of appendedBy(commit)) appended.push(decodePath(path))
     // An unmerged file is deleted when the commit that removes it is read.
-    const deleted = await this.#delete(appended.filter(path => !unmerged.has(path)))
+    const deleted = await this.#delete(
+      index,
+      appended.filter(path => !unmerged.has(path)),
+    )
     index.released = Math.min(first, end?.version ?? first)
     for (const [path, [version]] of unmerged) if (version < index.released) unmerged.delete(path)
     return deleted
@@ -236,12 +250,16 @@ export class StreamWindow {
     }
   }
 
-  async #delete(paths: readonly string[]): Promise<number> {
+  async #delete({ next }: WindowIndex, paths: readonly string[]): Promise<number> {
     if (paths.length === 0) return 0
     // A RESTORE brings back files that were removed before.
     await this.#catchUp()
     const { snapshot, location } = this.#table
-    const unused = paths.filter(path => snapshot.fileByKey(path) === undefined)
+    // Those that have left again wait for the commit of that removal.
+    const { restoredAt } = snapshot.foreign
+    const restore = restoredAt >= next ? await readCommit(this.#store, location, restoredAt, this.#env.clock) : null
+    const restored = new Set(restore?.adds.map(({ path }) => decodePath(path)))
+    const unused = paths.filter(path => snapshot.fileByKey(path) === undefined && !restored.has(path))
     await deleteDataFiles(this.#store, location, unused)
     return unused.length
   }

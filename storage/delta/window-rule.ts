@@ -20,6 +20,8 @@ export const LOG_WINDOWS = 2
 /** Of the live bytes. The rest up to 0.3 is for the newest part of the log, and for files that wait for their commit. */
 const REMOVED_SHARE = 0.28
 const BUDGET_MIN_BYTES = 1024 ** 3
+/** Room for a bulk merge, which removes hours of a slow topic's flushes at once. */
+const MERGE_BYTES = 512 * 1024 ** 2
 
 export interface WindowOptions {
   /** The retentions of removed files and of commits, if the user has set them. They end the window too. */
@@ -79,5 +81,5 @@ export function windowRuleOf(metadata: Metadata, options: KeepingOptions): Windo
 
 /** The bytes that the window may keep. `removedBytes`: those of the files that stay for the fixed time. */
 export function windowBudgetBytes(liveBytes: number, removedBytes: number): number {
-  return Math.max(BUDGET_MIN_BYTES, REMOVED_SHARE * liveBytes - removedBytes)
+  return Math.max(BUDGET_MIN_BYTES, REMOVED_SHARE * liveBytes - removedBytes - MERGE_BYTES)
 }

@@ -153,7 +153,7 @@ export class ShardErasures {
     await noteEdits(table, this.#deps)
     if (!(await hasCheckpointFrom({ table, upkeep: maintenance.upkeep }, version, isOld))) return null
     // The files that are kept for streams have no tombstones, so each would be searched as an orphan.
-    await maintenance.upkeep.window.giveUp()
+    await maintenance.upkeep.window.giveUp(this.#shard.scope.signal)
     const flushed: Positions = new Map(order.ends.map((end, partition) => [partition, end === 0 ? [] : [0, end]]))
     let foreignFiles = 0
     const isCopy = async (file: Orphan): Promise<boolean> => {

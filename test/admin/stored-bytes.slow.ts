@@ -41,11 +41,13 @@ test('a producer that finds the store full goes on when the files for streams ar
   const kept = (await dataFiles(prefix)).length
   assert.ok(kept > (await tableOf(topic)).files + 2)
   assert.deepEqual((await tableOf(topic)).streamPause, { ms: 7 * 86_400_000, limit: 'maximum' })
-  const put = store.putIfAbsent.bind(store)
-  t.mock.method(store, 'putIfAbsent', async (...args: Parameters<typeof put>) => {
-    if ((await dataFiles(prefix)).length >= kept) throw new StoreError('full', 'no space left')
-    return await put(...args)
-  })
+  for (const write of ['put', 'putIfAbsent'] as const) {
+    const put = store[write].bind(store)
+    t.mock.method(store, write, async (...args: Parameters<typeof put>) => {
+      if ((await dataFiles(prefix)).length >= kept) throw new StoreError('full', 'no space left')
+      return await put(...args)
+    })
+  }
   await send(topic, 'last')
   assert.ok((await dataFiles(prefix)).length < kept)
 })

@@ -113,9 +113,12 @@ test('the window of a compacted topic ends when its tombstones may go', () => {
 test('a full store gets the room back without a write, and the window grows again', async () => {
   const topic = await FollowedTopic.start()
   const old = await topic.produce(2 * HOUR)
-  topic.isFull = true
   const warned: unknown[] = []
-  await topic.env.run(giveUpWindows([topic.shard], topic.store, (_, fields) => warned.push(fields)))
+  const makeRoom = () => topic.env.run(giveUpWindows([topic.shard], topic.broker.engine.store, (_, fields) => warned.push(fields)))
+  await makeRoom()
+  assert.deepEqual(await topic.statesOf(old), ['kept'], 'as when only the store of the lanes is full')
+  topic.isFull = true
+  await makeRoom()
   assert.deepEqual([await topic.statesOf(old), warned], [['gone'], [{ topic: 'orders', files: 8 }]])
   assert.deepEqual(await topic.statesOf(await topic.produce(2 * HOUR)), ['kept'])
 })
