@@ -46,7 +46,7 @@ export async function observe(api: Client, metrics: string | undefined, seconds:
     usage: usageBetween(first?.samples.get(id) ?? null, last, last.atSeconds),
     setup: last.setup,
   }))
-  const dollarsOf = ({ usage }: BrokerShare): number => monthlyBill(usage, storePrices[0]!).total
+  const dollarsOf = ({ usage }: BrokerShare): number => monthlyBill(usage, storePrices[0]).total
   const busiest = shares.reduce((most, one) => (dollarsOf(one) > dollarsOf(most) ? one : most))
   return { ...rest, usage: clusterUsage(shares.map(({ usage }) => usage)), brokers: shares.length, busiest, setup: busiest.setup }
 }

@@ -9,7 +9,7 @@ import type { Providers } from './providers.ts'
 /** The duration of a fast write. It bounds the write rate of a lane that has neither a budget nor an interval. */
 const WRITE_MS = { standard: 20, express: 4 }
 /** Store writes per flush: a data file and a commit, plus their share of merges and checkpoints. */
-export const WRITES_PER_FLUSH = 5
+const WRITES_PER_FLUSH = 5
 
 /** Returns null if there is no budget and no store charges. */
 export function costCeiling(loaded: LoadedConfig, providers: Providers): { readonly message: string; readonly fields: object } | null {

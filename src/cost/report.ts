@@ -74,7 +74,7 @@ function hintsFor(usage: Usage, bill: Bill, setup: Setup | undefined): string[] 
   const hints: { readonly saved: number; readonly text: string }[] = []
   const cost = (cause: StoreCause): number => bill.byCause.get(cause) ?? 0
   const laneWrites = writesPerSecond(usage, 'lane')
-  const { byCause } = monthlyBill(usage, storePrices[0]!)
+  const { byCause } = monthlyBill(usage, storePrices[0])
   const own = (cause: StoreCause): number => byCause.get(cause) ?? 0
   const writes = own('lane') + own('tables') + own('maintenance')
   const { 'cost.budget.dollars': usualBudget } = presets.balanced

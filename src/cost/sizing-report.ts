@@ -3,7 +3,8 @@ import { SHARDS_MAX } from '../../storage/journal/shards.ts'
 import { billsAsJson, monthlyBill } from './bill.ts'
 import { storePrices } from './prices.ts'
 import { billTable } from './report.ts'
-import { PARQUET_RATIO, sizedUsage } from './sized-usage.ts'
+import { PARQUET_RATIO } from './sized-tables.ts'
+import { sizedUsage } from './sized-usage.ts'
 import { TARGET_UTILIZATION, flushOf, sizeCluster } from './sizing.ts'
 import type { Limit, Load } from './sizing.ts'
 
@@ -29,7 +30,7 @@ export function sizingReport(load: Load): { readonly json: object; readonly text
     load.values === 'json' ? 'JSON in the columns of the format auto' : 'values that stay bytes (--values)',
     `an even load on tables and shards, and threads at up to ${percent(TARGET_UTILIZATION)} while shards can be added`,
     'the profile balanced, cache.bytes of 256 MiB, producers that never pause, and consumers that read from memory',
-    `tables that keep ${counted(load.retentionHours, 'hour')} (--retention-hours), at ${percent(PARQUET_RATIO)} of the produced size`,
+    `tables that keep ${counted(load.retentionHours, 'hour')} (--retention-hours), at ${percent(PARQUET_RATIO)} of the produced size, and files for streams that pause`,
   ]
   const text = [
     `${rate(load.inBytesPerSecond)} into ${counted(load.tables, 'table')} and ${rate(load.outBytesPerSecond)} out: ` +

@@ -169,10 +169,11 @@ export function parseIndex(bytes: Uint8Array): WindowIndex | null {
     isVersion(first) && areNumbers([fromMs, untilMs, size]) && typeof sample === 'string' && areNumbers(offsets)
   try {
     const stored = JSON.parse(new TextDecoder().decode(bytes)) as WindowIndex
-    const index = { ...stored, unmerged: new Map([...stored.unmerged]) }
+    const index = { ...stored, unmerged: new Map(stored.unmerged) }
     const { format, released, next, fromMs, readMs, fullness, periods, ends, unmerged, deletion = { atMs: 0, leftMs: 0 } } = index
     const isWhole =
       format === 1 &&
+      Array.isArray(stored.unmerged) &&
       [released, next].every(isVersion) &&
       [[fromMs, readMs, fullness, deletion.atMs, deletion.leftMs], ends].every(areNumbers) &&
       periods.every(isPeriod) &&

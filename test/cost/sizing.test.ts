@@ -35,7 +35,7 @@ test('10 GB/s into one table meet the limits that the page names', async () => {
   }
   assert.equal((await sized('--in 10GB/s --out 0')).limits[0].name, 'commits')
   const { fits, brokers, stores } = await sized('--in 10GB/s --out 0 --tables 2')
-  assert.deepEqual([fits, brokers, Math.round(stores[0].total / 1000)], [true, 128, 35])
+  assert.deepEqual([fits, brokers, Math.round(stores[0].total / 1000)], [true, 128, 43])
 })
 
 test('a table is split when its commits need it', async () => {
@@ -52,8 +52,18 @@ test('consumers can make the main threads the first limit', async () => {
 test('a trickle costs the budget, and a busy broker its full segments', async () => {
   assert.equal(Math.round((await sized('--in 10kB/s')).stores[0].total), 140)
   const [{ byCause, storage }] = (await sized('--in 80MiB/s --retention-hours 9')).stores
-  // Ten PUTs a second. 40 MiB/s are kept for nine hours, replaced files for one, and 4 GiB of segments.
-  assert.deepEqual([byCause.lane.toFixed(2), storage.toFixed(2)], ['129.60', '34.83'])
+  // Ten PUTs a second. 40 MiB/s are kept for nine hours, with 28 % less 512 MiB of removed files, and 4 GiB of segments.
+  assert.deepEqual([byCause.lane.toFixed(2), storage.toFixed(2)], ['129.60', '40.09'])
+})
+
+test('many tables have smaller flushes, which are rewritten more often', () => {
+  const figures = [1, 100, 1000].map(tables => {
+    const load = { inBytesPerSecond: 20 * 1024 ** 2, outBytesPerSecond: 0, tables, values: 'bytes', retentionHours: 24 } as const
+    const puts = sizedUsage(load, sizeCluster(load), storePrices[0]).requests.filter(({ operation }) => operation === 'put')
+    const [flushes, merges] = ['tables', 'maintenance'].map(of => puts.find(({ cause }) => cause === of)!)
+    return `${(20 / flushes!.requests).toFixed(1)} MiB, ${merges!.bytes / flushes!.bytes}`
+  })
+  assert.deepEqual(figures, ['20.0 MiB, 1', '4.0 MiB, 1', '1.5 MiB, 2'])
 })
 
 test('the broker allows the commits of the model', () => {

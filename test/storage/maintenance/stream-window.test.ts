@@ -1,7 +1,7 @@
 /** What a table keeps for streaming readers, and what comes before them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { encodeCommit } from '../../../storage/delta/actions.ts'
 import type { Commit } from '../../../storage/delta/actions.ts'
 import { readCommit } from '../../../storage/delta/load.ts'
