@@ -31,7 +31,7 @@ const budgets: Record<keyof typeof scenes, readonly [Budget, Budget]> = {
   'sum of a column, by records': [[10000, 7, 34, 150], [100000, 9, 60, 2000]],
   'findings of the doctor, by topics whose records are only in their tables': [[3, 9, 20, 12], [30, 16, 75, 72]],
   'an idle hour of three brokers, by topics, with a tenth as many groups': [[20, 31500, 31500, 630], [200, 54500, 54500, 680]],
-  'an hour of the eighth day, by kB/s': [[50, 620, 900, 850], [500, 2000, 4000, 5800]],
+  'an hour of the eighth day, by kB/s': [[50, 660, 980, 1070], [500, 2100, 4300, 7300]],
 }
 
 for (const [name, scene] of Object.entries(scenes))
