@@ -48,11 +48,16 @@ export class ThreadedCheckpointEngine implements CheckpointEngine {
   }
 }
 
+/** A log that is only just large shares the thread of the small ones, or it would wait for logs that are a hundred times its size. */
+function takesSeconds(checkpointBytes: number, commitBytes: number): boolean {
+  return isLargeLog(checkpointBytes / 8, commitBytes / 8)
+}
+
 function isLarge(job: CheckpointJob): boolean {
-  if (job.kind === 'pack') return true
-  if (!('log' in job)) return isLargeLog((job.kind === 'read' ? job.parquet : job.part.bytes).length, 0)
+  if (job.kind === 'pack') return false
+  if (!('log' in job)) return takesSeconds((job.kind === 'read' ? job.parquet : job.part.bytes).length, 0)
   const sum = (all: readonly LogText[]): number => all.reduce((bytes, { length }) => bytes + length, 0)
-  return isLargeLog(sum(job.log.parts.map(({ bytes }) => bytes)), sum(job.log.commits))
+  return takesSeconds(sum(job.log.parts.map(({ bytes }) => bytes)), sum(job.log.commits))
 }
 
 export async function packCommits(engine: CheckpointEngine, commits: readonly Uint8Array[], where: string): Promise<readonly LogText[]> {

@@ -624,6 +624,8 @@ export class StorageEngine implements PartitionHost {
     try {
       if (!this.#fenced && !this.isReadOnly) {
         await Promise.race([this.#writer.flush(), over])
+        const late = [...this.#shards.values()].flatMap(shard => shard.lateResumption ?? [])
+        if (late.length > 0) await withTimeout(this.env.clock, timeoutMs / 2, Promise.all(late), bound.signal)
         const unflushed = bound.signal.aborted ? [] : this.#flushing().filter(shard => unflushedBytes(shard) > 0)
         const small = unflushed.filter(shard => unflushedBytes(shard) <= SMALL_FLUSH_BYTES).length
         for (let more = Math.min(small, SMALL_FLUSHES_AT_STOP); more > 0; more--) this.#services.flush.slots.leave()

@@ -19,7 +19,7 @@ import { FlushSchedule, intervalMinMs } from '../flush/flush-schedule.ts'
 import { ReadFlushes, placeOf } from '../flush/read-flushes.ts'
 import type { ReadFlush, TablePlace } from '../flush/read-flushes.ts'
 import type { Handlers } from '../flush/shard-calls.ts'
-import { flushableBytes } from '../flush/table-position.ts'
+import { commitBytesMax, flushableBytes } from '../flush/table-position.ts'
 import { TypedEncoding } from '../flush/typed-encoding.ts'
 import { storedTopic } from '../journal/soft-deleted-topics.ts'
 import { reachLevel } from '../journal/levels.ts'
@@ -100,6 +100,8 @@ export class LedShard implements OwningShard, RetainedShard {
   #held: PromiseWithResolvers<void> | undefined
   #largeLog: PromiseWithResolvers<number> | undefined
   #hasLargeLog = false
+  /** What is left of the bytes that gathered while a large log was loaded. They stay held back, so that only their growth stops producers. */
+  #lateBytes = 0
   #flushes: FlushSchedule | undefined
   #readFlushes: ReadFlushes | undefined
   #encoding: TypedEncoding | undefined
@@ -276,10 +278,16 @@ export class LedShard implements OwningShard, RetainedShard {
     return (this.#largeLog ??= Promise.withResolvers()).promise
   }
 
+  /** While the flushes of a shard that was taken over wait for its large log: resolves when they no longer do. */
+  get lateResumption(): Promise<void> | null {
+    return this.#hasLargeLog && this.phase === 'serving' ? this.held : null
+  }
+
   async beforeLargeLog(version: number): Promise<void> {
     // The shards of an internal bundle are resumed together.
     if (this.#table.isLoaded || this.record.internal || this.#services.host.isReadOnly) return
     this.#hasLargeLog = true
+    this.#lateBytes = Infinity
     this.#largeLog ??= Promise.withResolvers()
     this.#largeLog.resolve(version)
     // No flush can take the shard's batches during the load, so they must not make the producers of other topics wait.
@@ -433,8 +441,12 @@ export class LedShard implements OwningShard, RetainedShard {
   }
 
   heldBack(bytes: number): void {
+    if (this.#lateBytes > 0 && bytes !== Infinity) {
+      const left = this.logs.reduce((sum, log) => sum + log.unflushedBytes, 0)
+      this.#lateBytes = left < commitBytesMax(this) ? 0 : Math.min(this.#lateBytes, left)
+    }
     // After this term has ended, the backlog may already count batches of the shard's next term, so it is left alone.
-    if (!this.isClosed) this.#services.backlog.setHeldBack(this.id, bytes)
+    if (!this.isClosed) this.#services.backlog.setHeldBack(this.id, Math.max(bytes, this.#lateBytes))
   }
 
   /**

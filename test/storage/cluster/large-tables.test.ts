@@ -66,3 +66,32 @@ for (const change of ['a crash', 'a restart'])
     assert.ok(peer.broker.log(large).highWatermark > LOST_OFFSETS_MAX)
     assert.doesNotMatch(peer.broker.warnings.join(), /has lost its last segments/)
   })
+
+clusterTest('a stop right after a restart flushes the large table', async cluster => {
+  const { leader, peer, large } = await scene(cluster, false)
+  cluster.crash(leader)
+  await cluster.add(0, {}, peer)
+  const shard = peer.broker.engine.shard(large)!
+  assert.equal(shard.phase, 'serving')
+  await peer.broker.engine.close(30_000)
+  assert.equal(shard.table.snapshot.fileCount, 1)
+})
+
+clusterTest('what has gathered during the load stays out of the flush backlog after a flush', async cluster => {
+  const { leader, peer, large, hold } = await scene(cluster, false)
+  hold()
+  cluster.crash(leader)
+  cluster.backlogBytesMax = 1000
+  await cluster.add(0, {}, peer)
+  const { engine } = peer.broker
+  const shard = engine.shard(large)!
+  shard.config = { ...shard.config, flushBytes: 100 }
+  const texts = Array.from({ length: 100 }, () => 'record')
+  await peer.broker.produce(large, texts)
+  assert.ok(engine.hasRoom)
+  // As a flush reports that it could take everything.
+  shard.heldBack(0)
+  assert.ok(engine.hasRoom)
+  await peer.broker.produce(large, texts)
+  assert.ok(!engine.hasRoom, 'further growth counts')
+})

@@ -90,6 +90,7 @@ export class Members {
   /** For the brokers that start from now on; see `EngineOptions`. */
   flushedKeptMs = 0
   lane: LaneOptions | undefined
+  backlogBytesMax: number | undefined
 
   constructor(seed: number) {
     this.env = new SimulatedEnv(seed)
@@ -131,6 +132,7 @@ export class Members {
         journalPollMs: 2000,
         checkpointIntervalMs: 3000,
         flushedKeptMs: this.flushedKeptMs,
+        ...(this.backlogBytesMax !== undefined && { backlogBytesMax: this.backlogBytesMax }),
         ...(this.lane && { lane: this.lane }),
       },
       flushIntervalMs: 60_000,
