@@ -32,9 +32,9 @@ const kafkajs: Case = {
   async run(context) {
     const target = await context.start({ args })
     // This warm-up spends what the budget has saved for a burst, and lets the durable group make two rounds of its partitions.
-    const ofHundred = await delays(context, target, 100, 25, secondsOf(context, 10, 3))
+    const ofHundred = await delays(context, target, 100, 22, secondsOf(context, 10, 3))
     const meter = await Meter.start(target)
-    const numbers = { ...ofHundred, ...(await delays(context, target, 24, 5, secondsOf(context, 4, 2))), ...(await meter.stop()) }
+    const numbers = { ...ofHundred, ...(await delays(context, target, 24, 5, secondsOf(context, 3, 2))), ...(await meter.stop()) }
     await target.kill()
     return numbers
   },

@@ -47,11 +47,17 @@ for (const [name, isThroughFront, flags, admitted] of [
       return (await client.send(OffsetCommit, 8, { groupId: 'g', memberId: '', topics })).topics[0]!.partitions[0]!.errorCode
     }
     await commit(0)
-    const { mock } = t.mock.method(offsets, 'commit')
+    let inFirstTurn = 0
+    const original = offsets.commit.bind(offsets)
+    const { mock } = t.mock.method(offsets, 'commit', (request: Parameters<typeof original>[0]) => {
+      queueMicrotask(() => (inFirstTurn ||= mock.callCount()))
+      return original(request)
+    })
     const release = holdWrites(t, coordinator)
     const sent = Array.from({ length: 300 }, (_, n) => commit(n + 1))
     await eventually(() => mock.callCount() >= admitted, 'the commits are accepted')
     assert.equal(mock.callCount(), admitted)
+    assert.ok(inFirstTurn < 300, 'other clients get a turn')
     release()
     assert.deepEqual(new Set(await Promise.all(sent)), new Set([0]))
     assert.deepEqual(await offsets.lagOf('g'), [{ topic: topic.name, topicId: topic.id, partition: 0, records: 7 }])
