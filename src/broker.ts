@@ -205,7 +205,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     currentTableLagSeconds: () => currentTables.lagMs / 1000,
   })
   watchGroupLag(metrics.registry, broker)
-  metrics.topics.follow(journal)
+  metrics.topics.follow(journal, broker.env.clock)
   watchGauges(metrics, engine, server, broker, () => storage.tableReads()?.cachedBytes ?? 0)
 
   const background = new Scope(env.clock)

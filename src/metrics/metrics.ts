@@ -295,14 +295,14 @@ export class Metrics implements RequestObserver, ConnectionObserver, LaneObserve
 
   /** A record batch that was taken from a producer. */
   produced(topic: string, bytes: number, records: number): void {
-    const metrics = this.topics.of(topic)
+    const metrics = this.topics.of(topic, bytes)
     metrics.producedBytes.add(bytes)
     metrics.producedRecords.add(records)
   }
 
   /** Record batches that are sent to a consumer. */
   fetched(topic: string, bytes: number): void {
-    this.topics.of(topic).fetchedBytes.add(bytes)
+    this.topics.of(topic, bytes).fetchedBytes.add(bytes)
   }
 
   /** Counts one read of a partition, under the slowest source that it needed. */

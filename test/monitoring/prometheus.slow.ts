@@ -60,7 +60,8 @@ test('each alert fires for its fault, and not for a moment of it or for a health
     bayou_table_flawed_topics: '1x3 0x37',
     bayou_cluster_request_failures_total: '3x40',
     bayou_group_lag_records: '900000-1000x40',
-    nodejs_eventloop_lag_p99_seconds: '0.02x40',
+    nodejs_eventloop_lag_mean_seconds: '0.011x36 0.5 0.011x2',
+    nodejs_eventloop_lag_max_seconds: '0.1x36 9 0.1x2',
     bayou_backup_age_seconds: '3000+60x40',
     bayou_backup_interval_seconds: '3600x40',
     bayou_link_problems: '1x3 0x37',
@@ -92,7 +93,7 @@ test('each alert fires for its fault, and not for a moment of it or for a health
     BayouTopicNotAsDeclared: { 'bayou_duties{kind="declared-topic",state="failing"}': '1x40' },
     BayouBrokersApart: { bayou_cluster_request_failures_total: '0+2x40' },
     BayouGroupFallsBehind: { bayou_group_lag_records: '0+1000x40' },
-    BayouLoopBlocked: { nodejs_eventloop_lag_p99_seconds: '0.9x40' },
+    BayouLoopBlocked: { nodejs_eventloop_lag_mean_seconds: '0.02x40' },
     BayouBackupOld: { bayou_backup_age_seconds: '7200+60x40' },
     BayouLinkFails: { bayou_link_problems: '1x40' },
     BayouMirrorPaused: { bayou_link_paused_topics: '1x40' },
@@ -144,6 +145,30 @@ test('the alerts add up what several coordinators report', { skip: noPrometheus 
     promql_expr_test: [{ expr, eval_time: '40m', exp_samples: alert === '' ? [] : [{ labels: `{alertname="${alert}"}`, value: 1 }] }],
   }))
   await run('promtool', ['test', 'rules', written('coordinators.yaml', { rule_files: [join(chart, 'files', 'alerts.yaml')], tests })])
+})
+
+test('BayouLoopBlocked fires on the metrics of a broker that stalls, or is throttled', { skip: noPrometheus }, async t => {
+  const broker = await startTestBroker({ store: 'memory:', readyMs: 90_000 })
+  t.after(() => broker.kill())
+  const scrape = async () => [...(await (await fetch(`${broker.http}/metrics`)).text()).matchAll(/^(nodejs_eventloop_\w+) (.+)$/gm)]
+  for (const { runMs, stopMs, times } of [
+    { runMs: 2000, stopMs: 2000, times: 1 },
+    { runMs: 10, stopMs: 90, times: 20 },
+  ]) {
+    await scrape()
+    for (let i = 0; i < times; i++) {
+      await sleep(runMs / 2)
+      broker.process.kill('SIGSTOP')
+      await sleep(stopMs)
+      broker.process.kill('SIGCONT')
+      await sleep(runMs / 2)
+    }
+    const series = (await scrape()).map(([, name, value]) => ({ series: `${name}{job="bayou"}`, values: `${value}x10` }))
+    const expr = 'count(ALERTS{alertstate="firing",alertname="BayouLoopBlocked"})'
+    const fires = { expr, eval_time: '10m', exp_samples: [{ labels: '{}', value: 1 }] }
+    const tests = [{ interval: '1m', input_series: series, promql_expr_test: [fires] }]
+    await run('promtool', ['test', 'rules', written('stalls.yaml', { rule_files: [join(chart, 'files', 'alerts.yaml')], tests })])
+  }
 })
 
 test('every panel has data, and an alert fires when the store of an idle broker stops', { skip, timeout: 240_000 }, async t => {

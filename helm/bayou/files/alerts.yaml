@@ -209,7 +209,8 @@ groups:
           description: '{{ $labels.group }} is {{ $value | humanize }} records behind in {{ $labels.topic }}. Its consumers are too slow, or have stopped.'
 
       - alert: BayouLoopBlocked
-        expr: nodejs_eventloop_lag_p99_seconds{job="bayou"} > 0.5
+        # Node samples every 10 ms, and a stall is one sample, which percentiles miss. A mean of 15 ms is a third of the time. "> 0" drops NaN.
+        expr: avg_over_time((nodejs_eventloop_lag_mean_seconds{job="bayou"} > 0)[2m:15s]) > 0.015 and max_over_time(nodejs_eventloop_lag_max_seconds{job="bayou"}[2m]) > 0.05
         for: 5m
         labels:
           severity: warning

@@ -1,5 +1,6 @@
 /** The totals of this broker since its start, from its metrics. */
 import type { Registry } from 'prom-client'
+import { endedCountOf } from '../../../metrics/tallied-counter.ts'
 import type { Counters, Histogram } from '../contract/cluster.ts'
 
 export interface Series {
@@ -24,7 +25,7 @@ export async function countersOf(registry: Registry): Promise<Counters> {
 
 /** Sums a metric over all its labels. */
 export async function sumOf(registry: Registry, name: string): Promise<number> {
-  return (await seriesOf(registry, name)).reduce((total, { value }) => total + value, 0)
+  return (await seriesOf(registry, name)).reduce((total, { value }) => total + value, endedCountOf(registry, name))
 }
 
 export async function seriesOf(registry: Registry, name: string): Promise<readonly Series[]> {
