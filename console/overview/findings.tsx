@@ -1,7 +1,7 @@
 import { CircleAlert, CircleCheck, Info, RefreshCw, TriangleAlert } from 'lucide-react'
 import type { ReactNode } from 'react'
 import type { Finding } from '../../src/http/api/contract/cluster.ts'
-import { useApi } from '../lib/api.ts'
+import type { useApi } from '../lib/api.ts'
 import { plural, sentence } from '../lib/format.ts'
 import { Card } from '../ui/layout.tsx'
 import { Loaded } from '../ui/states.tsx'
@@ -9,9 +9,7 @@ import { Loaded } from '../ui/states.tsx'
 /** The gravest first. */
 const icons = { error: CircleAlert, warning: TriangleAlert, info: Info, ok: CircleCheck }
 
-/** The checks make requests to the store, so they do not repeat by themselves. */
-export function Findings(): ReactNode {
-  const query = useApi('GET /doctor', {}, { freshMs: 300_000 })
+export function Findings({ query }: { query: ReturnType<typeof useApi<'GET /doctor'>> }): ReactNode {
   const again = (
     <button type="button" className="button" aria-busy={query.isFetching} onClick={() => void query.refetch()}>
       <RefreshCw /> Check again

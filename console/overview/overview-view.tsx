@@ -1,5 +1,5 @@
 import type { ReactNode } from 'react'
-import type { Overview } from '../../src/http/api/contract/cluster.ts'
+import type { Finding, Overview } from '../../src/http/api/contract/cluster.ts'
 import { BrokerTable } from '../cluster/broker-table.tsx'
 import { useApi } from '../lib/api.ts'
 import { bytes, count, duration, plural, sentence, sum } from '../lib/format.ts'
@@ -11,11 +11,27 @@ import { Charts } from './charts.tsx'
 import { Findings } from './findings.tsx'
 import { FirstRecord } from './first-record.tsx'
 
-const healths = { ok: ['good', 'Healthy'], degraded: ['warning', 'Degraded'], down: ['danger', 'Down'] } as const
+const healths = {
+  ok: ['good', 'Healthy'],
+  degraded: ['warning', 'Degraded'],
+  down: ['danger', 'Down'],
+  warning: ['warning', 'Needs attention'],
+  error: ['danger', 'Needs attention'],
+} as const
+/** The doctor's checks make requests to the store, so they repeat rarely. */
+const DOCTOR_MS = 300_000
+
+/** With all brokers ready, the doctor's gravest finding decides. */
+function healthOf({ health }: Overview, findings: readonly Finding[] = []): keyof typeof healths {
+  if (health.status !== 'ok') return health.status
+  return (['error', 'warning'] as const).find(grave => findings.some(({ severity }) => severity === grave)) ?? 'ok'
+}
 
 export function OverviewView(): ReactNode {
   const query = useApi('GET /overview', {}, { everyMs: 2000 })
-  const health = query.data && !query.error && healths[query.data.health.status]
+  const doctor = useApi('GET /doctor', {}, { freshMs: DOCTOR_MS, everyMs: DOCTOR_MS, enabled: query.data !== undefined })
+  const status = query.data && !query.error && healthOf(query.data, doctor.data?.findings)
+  const health = status && !(status === 'ok' && doctor.isPending) && healths[status]
   const badge = health && (
     <Badge tone={health[0]} hasDot>
       {health[1]}
@@ -33,7 +49,7 @@ export function OverviewView(): ReactNode {
             <BackgroundWorkCard />
             {overview.topics > 0 && <Charts overview={overview} />}
             <div className="columns">
-              <Findings />
+              <Findings query={doctor} />
               <Bill bill={overview.bill} />
             </div>
             <Card title="Brokers" note="Their topics and partitions include the internal ones.">

@@ -8,6 +8,7 @@ import { InitProducerId } from '../../protocol/messages/22-init-producer-id.ts'
 import type { InitProducerIdRequest, InitProducerIdResponse } from '../../protocol/messages/22-init-producer-id.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import { ownerOf } from '../quotas/shares.ts'
+import { auditedResource } from '../security/audit-log.ts'
 import type { RequestContext } from '../server/handler.ts'
 import type { ApiHandler, Broker } from './common/services.ts'
 import { knownSince } from './common/producer-fenced.ts'
@@ -42,6 +43,10 @@ async function transactional(
   if (transactionalId === '') return failed(KafkaError.INVALID_REQUEST)
   if (request.enable2Pc) return failed(KafkaError.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
   if (request.keepPreparedTxn) return failed(KafkaError.UNSUPPORTED_VERSION)
+  if (broker.authorizer !== null && broker.transactions.openSinceMs(transactionalId) !== null) {
+    const allowed = [`WRITE ${auditedResource('TRANSACTIONAL_ID', transactionalId)}`]
+    broker.audit.changed({ api: InitProducerId.name, allowed, change: 'abort' }, context)
+  }
   const { errorCode, producerId, producerEpoch } = await broker.transactions.init({
     owner: ownerOf(context.principal),
     transactionalId,

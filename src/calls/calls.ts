@@ -64,6 +64,7 @@ const outcomes: Partial<Record<KafkaErrorName, readonly [status: number, hint?: 
   RESOURCE_NOT_FOUND: [404],
   TOPIC_AUTHORIZATION_FAILED: [403, needsAcl],
   GROUP_AUTHORIZATION_FAILED: [403, needsAcl],
+  TRANSACTIONAL_ID_AUTHORIZATION_FAILED: [403, needsAcl],
   CLUSTER_AUTHORIZATION_FAILED: [403, needsAcl],
   POLICY_VIOLATION: [403],
   TOPIC_DELETION_DISABLED: [403, 'Set delete.topic.enable.'],

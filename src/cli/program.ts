@@ -27,6 +27,11 @@ const commands: Readonly<Record<string, Entry>> = {
     implied: 'list',
     load: async () => (await import('./groups.ts')).groups,
   },
+  transactions: {
+    summary: 'show open transactions, and abort one',
+    implied: 'list',
+    load: async () => (await import('./transactions.ts')).transactions,
+  },
   sql: { summary: 'query topics by their names with SQL', load: async () => (await import('./sql/sql.ts')).sql },
   derive: {
     summary: 'make topics of the rows of a query, and follow them',

@@ -90,6 +90,15 @@ export class TransactionCoordinator {
     return count
   }
 
+  /** The open transactions that began before a time, of the partitions that are loaded. */
+  *openBefore(timeMs: number): Generator<Transaction> {
+    for (const statePartition of this.#loadedPartitions) {
+      if (statePartition.openCount === 0) continue
+      for (const transaction of statePartition.transactions())
+        if (transaction.state === 'Ongoing' && transaction.startMs < timeMs) yield transaction
+    }
+  }
+
   /** Returns a producer id and epoch, and fences earlier producers of the transactional id. */
   async init(request: InitRequest): Promise<ProducerReply> {
     if (request.transactionalId === '') return failed(KafkaError.INVALID_REQUEST)

@@ -72,16 +72,28 @@ describe('the console', needsBrowser, () => {
     await sees(rowsOf(page, 'Messages'), 'hello')
   })
 
+  test('the badge follows the doctor', async t => {
+    const page = await open(t, at(''))
+    await page.locator('.findings li').first().waitFor()
+    for (const [severity, badge] of Object.entries({ warning: 'Needs attention', info: 'Healthy' })) {
+      const findings = [{ id: 'a.check', severity, subject: 'topic a', message: `One ${severity}.`, advice: null }]
+      await page.route(/\/v1\/doctor/, route => route.fulfill({ json: { findings } }))
+      await button(page, 'Check again').click()
+      await sees(page, `One ${severity}.`)
+      await sees(page, badge)
+    }
+  })
+
   test('the overview shows health, live rates, the bill, findings and brokers', async t => {
     const page = await open(t, at(''), { colorScheme: 'dark' })
-    await sees(page, 'Healthy')
+    await page.locator('.findings li').first().waitFor()
+    await sees(page, (await page.locator('.findings :is(li.warning, li.error)').count()) === 0 ? 'Healthy' : 'Needs attention')
     const legend = page.locator('.chart', { hasText: 'Produce latency' }).locator('.legend')
     await eventually('a latency in the chart', async () => {
       await produce('greetings', [{ value: 'x' }])
       return /\d m?s/.test(await legend.innerText())
     })
     await sees(page.locator('.bill-total'), /^\$[\d,]+\.\d\d$/)
-    await page.locator('.findings li').first().waitFor()
     await sees(page.getByRole('group', { name: 'Last backup' }), 'Not scheduled')
     await assertAccessible(page)
     await link(page, 'Broker 0').click()

@@ -160,6 +160,8 @@ const rows: Readonly<Record<string, readonly Row[]>> = {
     ['DELETE /groups/:group', 'change', 'denied'],
     ['POST /groups/:group/reset', 'change', 'denied', { topic: 'NAME', to: 'earliest' }],
     ['DELETE /groups/:group/topics/:topic', 'change', 'hidden'],
+    ['GET /transactions', 'view', 'shown'],
+    ['POST /transactions/:transaction/abort', 'change', 'denied', {}],
     ['GET /users', 'records', 'denied'],
     ['PUT /users/:user', 'change', 'denied', { password: 'a-password' }],
     ['DELETE /users/:user', 'change', 'denied'],

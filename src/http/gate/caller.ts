@@ -19,7 +19,7 @@ export const CLIENT_ID = 'bayou-http'
 /** An operation on a resource. */
 export interface Need {
   readonly operation: Operation
-  readonly type: 'CLUSTER' | 'TOPIC'
+  readonly type: 'CLUSTER' | 'TOPIC' | 'TRANSACTIONAL_ID'
   /** Undefined for the cluster. */
   readonly name?: string | undefined
   /** The subject of the registry for which the resource stands; null for the whole registry. */

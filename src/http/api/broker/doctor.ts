@@ -8,6 +8,7 @@ import { onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from './context.ts'
 import { formatFindings } from './format-advice.ts'
 import { linkStatuses } from './links.ts'
+import { transactionFindings } from './long-transactions.ts'
 import { overviewOf } from './overview.ts'
 import { askAll } from './reports.ts'
 import { problemsOf, visibleDerived } from '../derived/status.ts'
@@ -16,11 +17,12 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
   const { parts } = context
   // The reports have the errors of the store as findings, with their advice.
   const overview = overviewOf(parts, { withStoreErrors: false })
-  const [{ health }, store, answers, formats] = await Promise.all([
+  const [{ health }, store, answers, formats, transactions] = await Promise.all([
     overview,
     overview.then(known => parts.storeCheck.findings(known.health.status === 'ok')),
     askAll(parts, 'doctor'),
     formatFindings(context),
+    transactionFindings(context),
   ])
   const reports = answers.flatMap(({ report }) => report ?? [])
   const ofBrokers = reports.flatMap(({ findings }) => findings)
@@ -43,6 +45,7 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
       ok('security.settings', 'security', 'No port lets the network read or change records without protection.'),
     ),
     ...orFine(about('table'), ok('table.lag', 'tables', 'No table is overdue for a flush.')),
+    ...transactions,
     ...about('duty'),
     ...formats,
     ...(await catalogFindings(context)),

@@ -17,6 +17,7 @@ import type { AdminParts } from './parts.ts'
 import { AskReport } from './report-request.ts'
 import { shardBytesReport } from './shard-bytes.ts'
 import { statusReport } from './status.ts'
+import { transactionsReport } from './transactions-report.ts'
 import { usageReport } from './usage.ts'
 
 const reports = {
@@ -45,6 +46,7 @@ const reports = {
   /** The flush status of a topic's table, for the shards that this broker serves. */
   flushes: async ({ source }: AdminParts, topic: string): Promise<TableStatus | null> => (await source.topic(topic))?.table ?? null,
   shardBytes: shardBytesReport,
+  transactions: transactionsReport,
   derived: async ({ derivedProblems }: AdminParts) => derivedProblems(),
   derivedNotes: async ({ derivedNotes }: AdminParts) => derivedNotes(),
   link: ({ broker }: AdminParts, name: string) => broker.links.report(name),

@@ -30,6 +30,7 @@ import { appendedWarnings, lacksOf } from '../derived/lacks.ts'
 import type { Operations } from '../kafka/calls.ts'
 import { timeOf } from '../kafka/partitions.ts'
 import type { BrokerContext } from './context.ts'
+import { longTransactions, transactionWarnings } from './long-transactions.ts'
 import type { AdminParts } from './parts.ts'
 import { openTable, withTopic } from './tables.ts'
 
@@ -49,7 +50,9 @@ const problems: Record<SqlErrorKind, readonly [status: number, code: string]> = 
 export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = {
   async 'POST /sql'({ sql, since, limit }, context) {
     const startMs = context.clock.monotonic()
-    const answer = await answerQuery({ sql, limit, sinceMs: since === undefined ? null : timeOf(since) }, context)
+    const query = { sql, limit, sinceMs: since === undefined ? null : timeOf(since) }
+    const [long, answer] = await Promise.all([longTransactions(context), answerQuery(query, context)])
+    answer.warnings.push(...answer.tables.flatMap(({ name }) => transactionWarnings(name, long, context)))
     // The rows are already encoded as JSON. The response contains them as an ordinary list of rows.
     const rows = new EncodedList(answer.rows) as unknown as unknown[][]
     return { ...answer, rows, elapsedMs: Math.round(context.clock.monotonic() - startMs) }

@@ -32,6 +32,7 @@ import type { Operations } from '../kafka/calls.ts'
 import { timeOf, topicOf } from '../kafka/partitions.ts'
 import type { BrokerContext } from './context.ts'
 import { previewOf } from './format-advice.ts'
+import { longTransactions, transactionWarnings } from './long-transactions.ts'
 import type { AdminParts } from './parts.ts'
 import { askBroker } from './reports.ts'
 import { columnsOf } from './table-columns.ts'
@@ -48,6 +49,7 @@ export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST
     const { parts, clock } = context
     const [{ store, location, state }, flushes] = await Promise.all([openTable(record, parts), flushesOf(record, parts)])
     const { unflushedRecords, lagMs, flushIntervalMs, trouble, fieldsWithoutColumn = [], notices = [] } = flushes
+    const waits = unflushedRecords === 0 ? [] : transactionWarnings(record.name, await longTransactions(context), context)
     const { endpoint } = store
     const progress =
       state === null || isAttached(record) ? null : typingProgress(state, formatsOf(record.configs, parts.broker.config).values)
@@ -60,7 +62,7 @@ export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST
       columns: columnsOf(parseSchema(state?.metadata.schemaString ?? '') ?? []),
       fieldsWithoutColumn: [...fieldsWithoutColumn],
       columnFlaws: state === null ? [] : columnFlawsIn(state),
-      notices: [...notices],
+      notices: [...waits.map(text => ({ severity: 'warning' as const, text })), ...notices],
       freshness: { unflushedRecords, lagMs, flushIntervalMs, trouble },
       typing: progress && { files: progress.files, rows: progress.rows, bytes: progress.bytes, problem: progress.problem ?? null },
       ...(await currentOf(record, context)),

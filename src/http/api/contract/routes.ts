@@ -12,6 +12,7 @@ import { securityRoutes } from './security.ts'
 import { sqlRoutes } from './sql.ts'
 import { tableRoutes } from './tables.ts'
 import { deletedTopicRoutes, topicRoutes, topicSummaryRoutes } from './topics.ts'
+import { transactionRoutes } from './transactions.ts'
 
 export const routesBySubject = {
   cluster: { ...clusterRoutes, ...backgroundRoutes },
@@ -22,6 +23,7 @@ export const routesBySubject = {
   derived: derivedRoutes,
   schemas: schemaRoutes,
   groups: groupRoutes,
+  transactions: transactionRoutes,
   links: linkRoutes,
   security: securityRoutes,
 }
@@ -39,6 +41,7 @@ export const routes = {
   ...derivedRoutes,
   ...schemaRoutes,
   ...groupRoutes,
+  ...transactionRoutes,
   ...linkRoutes,
   ...securityRoutes,
 }

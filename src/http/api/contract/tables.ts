@@ -24,7 +24,9 @@ const table = z.object({
   columnFlaws: z.array(z.string()).describe('Which values of the messages the columns lack, each with the cure.'),
   notices: z
     .array(z.object({ severity: z.enum(['warning', 'info']), text: z.string() }))
-    .describe('What recent maintenance means for other programs, and what their jobs have damaged, each with what to do.'),
+    .describe(
+      'Which transaction holds back records, what recent maintenance means for other programs, and what their jobs have damaged, each with what to do.',
+    ),
   freshness: z.object({
     unflushedRecords: z.int().describe('Durable records that are not in the table yet.'),
     lagMs: z.number().describe('The age of the oldest of them.'),

@@ -15,10 +15,12 @@ import { produceRecords } from './produce.ts'
 import { searchRecords } from './search.ts'
 import { securityOperations } from './security.ts'
 import { topicOperations } from './topics.ts'
+import { transactionOperations } from './transactions.ts'
 
 export const kafkaOperations = {
   ...topicOperations,
   ...groupOperations,
+  ...transactionOperations,
   ...securityOperations,
   'GET /topics/:topic/records': readPage,
   'GET /topics/:topic/records/follow': followRecords,
