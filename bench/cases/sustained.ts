@@ -125,7 +125,7 @@ async function besideModel(context: CaseContext): Promise<Numbers> {
   const [meter, startedMs, sends] = [await Meter.start(target), performance.now(), [] as Promise<unknown>[]]
   for (let n = 0; n < seconds * sendsPerSecond; n++) {
     await Promise.all([sleep(Math.max(0, startedMs + (1000 * n) / sendsPerSecond - performance.now())), sends[n - 2 * sendsPerSecond]])
-    if (performance.now() - startedMs > (1000 * n) / sendsPerSecond + 30_000) throw new Error('the machine is too busy for a steady rate')
+    if (performance.now() - startedMs > (1000 * n) / sendsPerSecond + 30_000) break
     const bytes = randomBytes(recordsPerSend * RECORD_BYTES)
     const valueAt = (at: number): Buffer => bytes.subarray(at * RECORD_BYTES, (at + 1) * RECORD_BYTES).fill(0, RECORD_BYTES / 2)
     const messages = Array.from({ length: recordsPerSend }, (_, at) => ({ partition: at % partitions, value: valueAt(at) }))
@@ -133,6 +133,7 @@ async function besideModel(context: CaseContext): Promise<Numbers> {
   }
   await Promise.all(sends)
   await Promise.all([producer.disconnect(), flushed(target)])
+  if (sends.length < seconds * sendsPerSecond) throw new Error('the producer has fallen 30 seconds behind its rate')
   const cost = await meter.stop()
   await target.stop()
   await using reader = await tableOf(context, target)

@@ -112,9 +112,12 @@ export class HollowTopic {
       await this.scope.sleep(fromMs + length * ms - clock.now());
       fromMs += length * ms
     ) {
+      for (const log of this.logs) log.highWatermark = this.#end
       if (!this.isProducing) continue
       const adds = await Promise.all(Array.from({ length }, (_, n) => this.#write(this.#nextSlices(1, fromMs + (n + 1) * ms))))
       await this.#commit(adds)
+      // The next records are waiting, so the table is not quiet, however many flushes share a commit.
+      for (const log of this.logs) log.highWatermark++
       this.committedFiles.keep([])
       for (const { size } of adds) {
         week.flushedBytes += size
