@@ -40,7 +40,6 @@ import { Loggers } from './logging/loggers.ts'
 import { watchClusterGauges } from './metrics/cluster-gauges.ts'
 import { engineObserver } from './metrics/engine-observer.ts'
 import { watchGauges } from './metrics/gauges.ts'
-import { watchGroupLag } from './metrics/group-lag.ts'
 import { checkAddresses } from './peers/address-check.ts'
 import { sendOffer } from './peers/offer-move.ts'
 import type { Schemas } from './http/registry/schemas.ts'
@@ -48,6 +47,7 @@ import { warnOfIdleAcls } from './security/acl-warnings.ts'
 import type { Acl } from './security/acls.ts'
 import type { Dispatcher } from './server/dispatch.ts'
 import { openHttp } from './wiring/open-http.ts'
+import { openLags } from './wiring/open-lags.ts'
 import { FoundSilentError, NetworkHealedError, drainBeforeStop } from './wiring/open-member.ts'
 import { openLaneStores } from './runtime/open-lane-stores.ts'
 import { openListener } from './wiring/open-listener.ts'
@@ -204,7 +204,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     currentTableBytes: () => currentTables.storedBytes,
     currentTableLagSeconds: () => currentTables.lagMs / 1000,
   })
-  watchGroupLag(metrics.registry, broker)
+  const lags = openLags(broker)
   metrics.topics.follow(journal, broker.env.clock)
   watchGauges(metrics, engine, server, broker, () => storage.tableReads()?.cachedBytes ?? 0)
 
@@ -224,6 +224,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     })
   })
   admin.started = {
+    ...lags,
     storeMonitor: checks.monitor,
     broker,
     dispatcher,

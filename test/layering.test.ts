@@ -55,6 +55,7 @@ const srcStages: readonly (readonly string[])[] = [
   ['peers'],
   ['groups', 'fetch'],
   ['transactions', 'share'],
+  ['lag'],
   ['metrics'],
   ['link'],
   ['api'],

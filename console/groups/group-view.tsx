@@ -10,7 +10,7 @@ import { DialogButton, DialogMenu, FormDialog } from '../ui/dialogs.tsx'
 import { SelectField } from '../ui/fields.tsx'
 import type { Values } from '../ui/fields.tsx'
 import { Bar, Card, Page, Stat, Stats } from '../ui/layout.tsx'
-import { Empty, Loaded } from '../ui/states.tsx'
+import { Empty, Loaded, Notice } from '../ui/states.tsx'
 import { GroupState, groupTitle, lagScale } from './groups-view.tsx'
 import { ResetOffsets } from './reset-offsets.tsx'
 
@@ -35,6 +35,11 @@ export function GroupView({ id }: { id: string }): ReactNode {
       <Loaded query={query} missing={missing}>
         {group => (
           <>
+            {group.causes?.map(({ topic, message, advice }) => (
+              <Notice key={topic} tone="warning" title={message}>
+                {advice}
+              </Notice>
+            ))}
             <Stats>
               <Stat label="Lag" note={lagNote(group)}>
                 {count(group.lag)}

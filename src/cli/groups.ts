@@ -66,7 +66,8 @@ async function describe({ api, terminal, show }: Session, _: object, group: stri
   const detail = await api.call('GET /groups/:group', { group })
   const { type, state, assignor, members, lag, lagSeconds, partitions } = detail
   const clientIds = new Map(members.map(({ id, clientId }) => [id, clientId]))
-  show(detail, () => {
+  const causes = detail.causes ?? (lag === 0 ? [] : await api.lagCauses(group))
+  show({ ...detail, causes }, () => {
     terminal.fields({
       Group: group,
       Type: type,
@@ -75,7 +76,9 @@ async function describe({ api, terminal, show }: Session, _: object, group: stri
       Members: members.length,
       Lag: lag,
       Behind: secondsText(lagSeconds),
+      ...(causes === undefined && { Cause: 'unknown: it needs the HTTP port (--url), and an answer from each broker' }),
     })
+    for (const { message, advice } of causes ?? []) for (const text of ['', message, advice]) terminal.line(text)
     terminal.section(
       ['TOPIC', 'PARTITION', 'OFFSET', 'END', 'LAG', 'BEHIND', 'CLIENT'],
       partitions.map(one => [

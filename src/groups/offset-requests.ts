@@ -443,6 +443,15 @@ export class OffsetRequests {
       for (const entry of statePartition.entries()) yield* this.#progressOf(entry)
   }
 
+  /** The number of members of each loaded group. */
+  memberCounts(): Map<string, number> {
+    const counts = new Map<string, number>()
+    for (const statePartition of this.#loadedPartitions.loaded())
+      for (const { group, consumer, managed } of statePartition.entries())
+        counts.set(group.id, managed?.memberCount ?? (consumer ?? group).members.size)
+    return counts
+  }
+
   /** The lag of one group in each of its partitions. Null if this broker does not have the group, or a leader does not answer. */
   async lagOf(groupId: string): Promise<PartitionLag[] | null> {
     const { topics, logs } = this.#options
@@ -464,6 +473,7 @@ export class OffsetRequests {
   *#progressOf(entry: GroupEntry): Generator<TopicProgress, void> {
     const { topics } = this.#options
     const byTopic = new Map<TopicId, Map<number, number | null>>()
+    const times = new Map<TopicId, Map<number, number>>()
     for (const [topicId, partitions] of assignedPartitions(entry, topics))
       byTopic.set(topicId, new Map(partitions.map(partition => [partition, null])))
     for (const [name, partitions] of entry.offsets.topics()) {
@@ -472,9 +482,11 @@ export class OffsetRequests {
       const offsets = byTopic.get(topicId) ?? new Map<number, number | null>()
       // A negative offset stands for none.
       for (const [partition, value] of partitions) if (belongsTo(value, topicId) && value.offset >= 0) offsets.set(partition, value.offset)
+      times.set(topicId, new Map(Array.from(partitions, ([partition, value]) => [partition, value.commitTimestampMs])))
       byTopic.set(topicId, offsets)
     }
-    for (const [topicId, offsets] of byTopic) if (offsets.size > 0) yield { groupId: entry.group.id, topicId, offsets }
+    for (const [topicId, offsets] of byTopic)
+      if (offsets.size > 0) yield { groupId: entry.group.id, topicId, offsets, committedMs: times.get(topicId) ?? new Map() }
   }
 
   #allOffsets(entry: GroupEntry | undefined, pending: PendingOffsets | null): FetchTopicReply[] {

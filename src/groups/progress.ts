@@ -13,6 +13,8 @@ export interface TopicProgress {
   readonly topicId: TopicId
   /** By partition; null if nothing is committed. */
   readonly offsets: ReadonlyMap<number, number | null>
+  /** By partition: the time of the last commit, in Unix milliseconds. */
+  readonly committedMs: ReadonlyMap<number, number>
 }
 
 /** The records of a log that a group with this committed offset has yet to read. */

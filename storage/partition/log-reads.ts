@@ -3,7 +3,7 @@
  * flushed ones whose segments are still kept), or from the table. A *reservation* is a batch that only reserves offsets for rows that
  * another program has appended; those rows are read from the table.
  */
-import { baseOffset, isControl } from '../../protocol/records/batch.ts'
+import { NO_TIMESTAMP, baseOffset, isControl } from '../../protocol/records/batch.ts'
 import { DecompressionError } from '../../protocol/records/errors.ts'
 import { LaneObjectMissingError } from '../lane/read-batches.ts'
 import type { BatchRef } from '../lane/read-batches.ts'
@@ -51,7 +51,7 @@ export interface ColdReads {
   ): Promise<readonly Uint8Array[] | null>
   /** The files with the first of these rows; null if there are none. Throws when the store fails. */
   placesOf?(log: PartitionLog, fromOffset: Offset, endOffset: Offset): Promise<TablePlaces | null>
-  offsetForTimestamp(log: PartitionLog, timestampMs: number): Promise<OffsetAndTimestamp | null>
+  offsetForTimestamp(log: PartitionLog, timestampMs: number, fromOffset?: Offset): Promise<OffsetAndTimestamp | null>
   offsetOfMaxTimestamp(log: PartitionLog): Promise<OffsetAndTimestamp | null>
 }
 
@@ -367,15 +367,35 @@ export class LogReads {
 
   // ---- look-ups by time ---------------------------------------------------------------------------------------------------------
 
-  offsetForTimestamp(timestampMs: number): Promise<OffsetAndTimestamp | null> {
+  firstRecordFrom(offset: Offset, mayUseStore: () => boolean): Promise<OffsetAndTimestamp | null> | null {
+    const { batches, highWatermark, logStartOffset } = this.#log
+    const from = Math.max(offset, logStartOffset)
+    if (!this.#isDropped(from)) {
+      const end = batches.firstAtOrAfter(highWatermark)
+      let number = batches.firstAtOrAfter(from)
+      while (number < end && isControl(batches.attributes(number)) && !isReservation(batches.attributes(number))) number++
+      if (number >= end) return Promise.resolve(null)
+      const run = batches.run(number, number + 1)
+      const bytes = hasReservation(run) ? null : run.bytes(0)
+      const search = (): Promise<OffsetAndTimestamp | null> => this.offsetForTimestamp(NO_TIMESTAMP, from)
+      // The copy of a compacted batch may lack its last records.
+      if (bytes)
+        return this.#findTimestamp(bytes, NO_TIMESTAMP, from).then(found =>
+          found ? { ...found, leaderEpoch: run.leaderEpoch(0) } : search(),
+        )
+    }
+    return mayUseStore() ? this.offsetForTimestamp(NO_TIMESTAMP, from) : null
+  }
+
+  offsetForTimestamp(timestampMs: number, fromOffset: Offset = 0): Promise<OffsetAndTimestamp | null> {
     const log = this.#log
     return this.#lookUp(async (batches, hasOlder) => {
-      const cold = hasOlder ? await this.#host.cold.offsetForTimestamp(log, timestampMs) : null
+      const cold = hasOlder ? await this.#host.cold.offsetForTimestamp(log, timestampMs, fromOffset) : null
       // Above the flushed offset the table has appended rows, and lacks held-back transactions, so a batch may have an earlier match.
       for (let i = 0; i < batches.length && batches.baseOffset(i) < (cold?.offset ?? Infinity); i++) {
-        if (batches.maxTimestamp(i) < timestampMs || isControl(batches.attributes(i))) continue
+        if (batches.lastOffset(i) < fromOffset || batches.maxTimestamp(i) < timestampMs || isControl(batches.attributes(i))) continue
         const bytes = batches.bytes(i) ?? (await this.#laneBytes(batches, i))
-        const found = await this.#findTimestamp(bytes, timestampMs)
+        const found = await this.#findTimestamp(bytes, timestampMs, fromOffset)
         if (found !== null) return { ...found, leaderEpoch: batches.leaderEpoch(i) }
       }
       return cold === null || cold.offset >= log.highWatermark ? null : { ...cold, leaderEpoch: log.epochOf(cold.offset) }
@@ -427,11 +447,11 @@ export class LogReads {
     }
   }
 
-  #findTimestamp(batch: Uint8Array, timestampMs: number): Promise<{ offset: Offset; timestampMs: number } | null> {
-    const { logStartOffset } = this.#log
+  #findTimestamp(batch: Uint8Array, timestampMs: number, fromOffset: Offset): Promise<{ offset: Offset; timestampMs: number } | null> {
+    const from = Math.max(fromOffset, this.#log.logStartOffset)
     return atOnceOrElsewhere(
-      () => findTimestamp(batch, timestampMs, logStartOffset, RECORD_BYTES_PER_TURN),
-      () => this.#host.recordJobs.run('findTimestamp', batch, timestampMs, logStartOffset),
+      () => findTimestamp(batch, timestampMs, from, RECORD_BYTES_PER_TURN),
+      () => this.#host.recordJobs.run('findTimestamp', batch, timestampMs, from),
     )
   }
 

@@ -430,6 +430,10 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner {
     return this.#reads.offsetForTimestamp(timestampMs)
   }
 
+  firstRecordFrom(offset: Offset, mayUseStore: () => boolean): Promise<OffsetAndTimestamp | null> | null {
+    return this.#reads.firstRecordFrom(offset, mayUseStore)
+  }
+
   offsetOfMaxTimestamp(): Promise<OffsetAndTimestamp | null> {
     return this.#reads.offsetOfMaxTimestamp()
   }

@@ -157,9 +157,9 @@ export class TableFiles {
     }
   }
 
-  async filesInOrder(log: PartitionLog, table: DeltaTable): Promise<TableFile[]> {
+  async filesInOrder(log: PartitionLog, table: DeltaTable, fromOffset: Offset = 0): Promise<TableFile[]> {
     const snapshot = await this.snapshot(log, table)
-    return [...snapshot.filesFrom(log.partition, log.logStartOffset)]
+    return [...snapshot.filesFrom(log.partition, Math.max(fromOffset, log.logStartOffset))]
   }
 }
 

@@ -180,8 +180,8 @@ export class TableReads implements ColdReads {
     })
   }
 
-  offsetForTimestamp(log: PartitionLog, timestampMs: number): Promise<OffsetAndTimestamp | null> {
-    return this.#searches.find(log, timestampMs)
+  offsetForTimestamp(log: PartitionLog, timestampMs: number, fromOffset?: Offset): Promise<OffsetAndTimestamp | null> {
+    return this.#searches.find(log, timestampMs, fromOffset)
   }
 
   offsetOfMaxTimestamp(log: PartitionLog): Promise<OffsetAndTimestamp | null> {

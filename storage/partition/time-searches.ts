@@ -36,22 +36,22 @@ export class TimeSearches {
   }
 
   /** Rejects with an error of the Parquet workers, FileGoneError or StoreError. */
-  async find(log: PartitionLog, time: SoughtTime): Promise<OffsetAndTimestamp | null> {
+  async find(log: PartitionLog, time: SoughtTime, fromOffset = 0): Promise<OffsetAndTimestamp | null> {
     for (;;) {
-      const found = await this.#files.searching(log, table => this.#inTable(log, table, time))
+      const found = await this.#files.searching(log, table => this.#inTable(log, table, time, fromOffset))
       // Retention may have deleted the record during the search.
       if (found === null || found.offset >= log.logStartOffset) return found && { ...found, leaderEpoch: log.leaderEpoch }
     }
   }
 
-  async #inTable(log: PartitionLog, table: DeltaTable, time: SoughtTime): Promise<TimedOffset | null> {
+  async #inTable(log: PartitionLog, table: DeltaTable, time: SoughtTime, fromOffset: number): Promise<TimedOffset | null> {
     const list = async (): Promise<TableFile[]> => {
-      const files = await this.#files.filesInOrder(log, table)
+      const files = await this.#files.filesInOrder(log, table, fromOffset)
       return time === 'newest' ? files.sort((a, b) => ceilingOf(b) - ceilingOf(a)) : files.filter(file => ceilingOf(file) >= time)
     }
     // This may wait for the store, which must not hold up the listings of other tables.
     const { layout } = await this.#files.snapshot(log, table)
-    const query = { time, fromOffset: log.logStartOffset, partitionColumn: layout.partitionColumn(log.partition) }
+    const query = { time, fromOffset: Math.max(fromOffset, log.logStartOffset), partitionColumn: layout.partitionColumn(log.partition) }
     let best: TimedOffset | null = null
     // The likeliest file is first. Files that other writers rewrote may overlap, so its match need not be the best.
     for (const file of await (this.#listings?.run(list) ?? list())) {

@@ -293,6 +293,11 @@ export interface PartitionLog {
   placeOf(fromOffset: Offset, isolation: ReadRequest['isolation'], isPassive?: boolean): ReadPlace
   /** The first record whose timestamp is at or after the target, in log order; null when there is none. */
   offsetForTimestamp(timestampMs: number): Promise<OffsetAndTimestamp | null>
+  /**
+   * Finds the first record at or after an offset; transaction markers are not records. If that needs the store, it asks `mayUseStore`, and
+   * returns null instead of a promise if it may not.
+   */
+  firstRecordFrom?(offset: Offset, mayUseStore: () => boolean): Promise<OffsetAndTimestamp | null> | null
   /** The record with the greatest timestamp; null on an empty partition. */
   offsetOfMaxTimestamp(): Promise<OffsetAndTimestamp | null>
   /** End offset of the largest epoch <= `leaderEpoch`; null if it is not known (OffsetForLeaderEpoch, KIP-320). */

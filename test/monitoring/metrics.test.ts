@@ -44,6 +44,8 @@ async function shows(part: string, expected: readonly string[]): Promise<void> {
   )
 }
 
+const showsLag = (group: string, expected: readonly string[]): Promise<void> => shows(`lag_records{group="${group}`, expected)
+
 async function commit(groupId: string, name: string, offsets: readonly number[]): Promise<void> {
   const partitions = offsets.map((committedOffset, partitionIndex) => ({ partitionIndex, committedOffset }))
   await eventually('a commit', async () => {
@@ -65,16 +67,16 @@ test('the coordinator alone shows the lag in a topic with two leaders, also afte
   await produceOk(toFirst, { name }, records(10))
   await produceOk(toSecond, { name }, records(200), { partition: 1 })
   await commit(group, name, [3, 50])
-  await shows(group, [lag(0, group, name, 7 + 150)])
+  await showsLag(group, [lag(0, group, name, 7 + 150)])
 
   // Neither deleted records nor an offset beyond the end count.
   await toSecond.send(DeleteRecords, 2, { topics: [{ name, partitions: [{ partitionIndex: 1, offset: 120 }] }], timeoutMs: 30_000 })
   await commit(group, name, [99])
-  await shows(group, [lag(0, group, name, 80)])
+  await showsLag(group, [lag(0, group, name, 80)])
 
   // No request makes the new coordinator load the group.
   await cluster.move(internalBundle, second)
-  await shows(group, [lag(1, group, name, 80)])
+  await showsLag(group, [lag(1, group, name, 80)])
   await cluster.move(internalBundle, first)
 })
 
@@ -99,7 +101,7 @@ test('assigned partitions without a commit count from their start, in the metric
     [classic, 7 + 150],
     [consumer, 10 + 150 + 3000],
   ] as const) {
-    await shows(group, [lag(0, group, name, expected)])
+    await showsLag(group, [lag(0, group, name, expected)])
     const response = await fetch(`http://127.0.0.1:${first.addresses.http!.port}/api/v1/groups/${group}`)
     const detail = (await response.json()) as { lag: number; lagSeconds: number }
     assert.deepEqual([detail.lag, detail.lagSeconds > 0], [expected, true])
@@ -119,7 +121,7 @@ test('the lag of a share group leaves out what it has acknowledged', async () =>
   const session = Object.assign(new ShareConsumer(toSecond, group, topic), { partitions: member.partitions })
   await session.next()
   assert.equal(await session.acknowledge([[2, 2, Acknowledge.ACCEPT]]), 'NONE')
-  await shows(group, [lag(0, group, name, 3)])
+  await showsLag(group, [lag(0, group, name, 3)])
 })
 
 test('deleted groups and topics lose their series, and a new topic of the same name has no old lag', async () => {
@@ -128,16 +130,16 @@ test('deleted groups and topics lose their series, and a new topic of the same n
   await produceOk(toSecond, { name }, records(5))
   await commit(`${group} "a"`, name, [1])
   await commit(`${group}-b`, name, [2])
-  await shows(group, [lag(0, `${group} \\"a\\"`, name, 4), lag(0, `${group}-b`, name, 3)])
+  await showsLag(group, [lag(0, `${group} \\"a\\"`, name, 4), lag(0, `${group}-b`, name, 3)])
   await toFirst.send(DeleteGroups, 2, { groupsNames: [`${group} "a"`] })
-  await shows(group, [lag(0, `${group}-b`, name, 3)])
+  await showsLag(group, [lag(0, `${group}-b`, name, 3)])
 
   await toFirst.send(DeleteTopics, 4, { topicNames: [name], timeoutMs: 30_000 })
   await shows(`topic="${name}"`, [])
   await cluster.createTopic(name, second)
   await produceOk(toSecond, { name }, records(9))
   await commit(`${group}-c`, name, [8])
-  await shows(group, [lag(0, `${group}-c`, name, 1)])
+  await showsLag(group, [lag(0, `${group}-c`, name, 1)])
   await shows(`records_total{topic="${name}"`, [`1 bayou_produced_records_total{topic="${name}"} 9`])
 })
 
@@ -160,6 +162,6 @@ test('the largest lags have series, and the sum of all stays right', async () =>
   )
   await eventually('the sum', async () => sum(await series()) === before + (count * (count + 1)) / 2)
   assert.equal((await series()).length, LAG_SERIES_MAX + 1)
-  await shows('"many-0"', [lag(0, 'many-0', name, count)])
+  await showsLag('many-0"', [lag(0, 'many-0', name, count)])
   await shows(`"many-${LAG_SERIES_MAX}"`, [])
 })

@@ -92,6 +92,11 @@ test('each alert fires for its fault, and not for a moment of it or for a health
     BayouColumnsFlawed: { bayou_table_flawed_topics: '1x40' },
     BayouTopicNotAsDeclared: { 'bayou_duties{kind="declared-topic",state="failing"}': '1x40' },
     BayouBrokersApart: { bayou_cluster_request_failures_total: '0+2x40' },
+    BayouGroupHasNoMember: { 'bayou_group_lag_cause{cause="no-member"}': '1x40' },
+    BayouGroupStuck: { 'bayou_group_lag_cause{cause="stuck-partition"}': '1x40' },
+    BayouGroupWaitsForTransaction: { 'bayou_group_lag_cause{cause="open-transaction"}': '1x40' },
+    BayouGroupWaitsForCommits: { 'bayou_group_lag_cause{cause="waiting-for-commits"}': '1x40' },
+    BayouGroupNearRetention: { bayou_group_lag_retention_ratio: '0.9x40' },
     BayouGroupFallsBehind: { bayou_group_lag_records: '0+1000x40' },
     BayouLoopBlocked: { nodejs_eventloop_lag_mean_seconds: '0.02x40' },
     BayouBackupOld: { bayou_backup_age_seconds: '7200+60x40' },
@@ -245,8 +250,11 @@ test('every panel has data, and an alert fires when the store of an idle broker 
     })
   }
   // A lone broker has no failed requests to others, and one without TLS no certificate, and so no such series.
+  // The causes of lag are provoked in lag-causes.slow.ts.
   const selectors = groups.flatMap(({ rules }) => rules.flatMap(({ expr }) => expr.match(/\w+\{.*?\}/g)!))
-  for (const selector of selectors.filter(text => !/^bayou_(cluster_request_failures|certificate_expiry)_/.test(text)))
+  for (const selector of selectors.filter(
+    text => !/^bayou_(cluster_request_failures|certificate_expiry)_|^bayou_group_lag_cause/.test(text),
+  ))
     await until(selector, async () => (await query(selector)).length > 0)
 
   await hasBecomeIdle

@@ -191,6 +191,52 @@ groups:
           summary: A broker does not reach another one.
           description: Requests of {{ $labels.instance }} get no response. Check the advertised addresses and network policies.
 
+      - alert: BayouGroupHasNoMember
+        expr: max by (job, namespace, group, topic) (bayou_group_lag_cause{job="bayou", cause="no-member"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Records wait for a group without members.
+          description: 'Nothing reads {{ $labels.topic }} for {{ $labels.group }}. Start its consumers, or remove the group with bayou groups delete.'
+
+      # A consumer that keeps crashing on a record is a member only now and then.
+      - alert: BayouGroupStuck
+        expr: max by (job, namespace, group, topic) (max_over_time(bayou_group_lag_cause{job="bayou", cause="stuck-partition"}[5m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The offset of a partition stands still while records wait.
+          description: 'bayou groups describe {{ $labels.group }} names the partition of {{ $labels.topic }}, its consumer and the record. Restart that consumer, or skip the record with bayou groups reset.'
+
+      - alert: BayouGroupWaitsForTransaction
+        expr: max by (job, namespace, group, topic) (bayou_group_lag_cause{job="bayou", cause="open-transaction"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: An open transaction holds a group back.
+          description: '{{ $labels.group }} cannot read on in {{ $labels.topic }}. Find the transaction with bayou transactions list. Let its producer end it, or use bayou transactions abort.'
+
+      - alert: BayouGroupWaitsForCommits
+        expr: max by (job, namespace, group, topic) (bayou_group_lag_cause{job="bayou", cause="waiting-for-commits"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A group is behind because it waits for its commits.
+          description: 'Let the consumers of {{ $labels.topic }} commit less often, or set the group config bayou.commit.durability=buffered. bayou groups describe {{ $labels.group }} names the setting of the client.'
+
+      - alert: BayouGroupNearRetention
+        expr: max by (job, namespace, group, topic) (bayou_group_lag_retention_ratio{job="bayou"}) > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Records will expire before a group has read them.
+          description: 'The next record of {{ $labels.group }} has reached {{ $value | humanizePercentage }} of the retention of {{ $labels.topic }}. Raise retention.ms, and see bayou groups describe for the cause.'
+
       # The aggregation keeps the alert when another broker becomes the coordinator. Each broker has a part of (other).
       - alert: BayouGroupFallsBehind
         expr: |

@@ -3,6 +3,7 @@ import { ApiError } from '../../http/api/contract/api-error.ts'
 import type { Overview } from '../../http/api/contract/cluster.ts'
 import { httpClient } from '../../http/api/contract/http-client.ts'
 import type { Api, RouteKey } from '../../http/api/contract/routes.ts'
+import type { LagCause } from '../../http/api/contract/groups.ts'
 import { kafkaApi, kafkaOperations } from '../../http/api/kafka/api.ts'
 import { DisplayThread } from '../../http/api/display/display-thread.ts'
 import type { SchemaSources } from '../../http/api/display/schema-finder.ts'
@@ -17,6 +18,8 @@ export interface Client extends Api, Disposable {
    * Returns the cluster's overview. Null if no HTTP port is configured, or if the request fails there and the Kafka port may still work.
    */
   overview(): Promise<Overview | null>
+  /** Why a group is behind, which only the HTTP port tells. Undefined if there is none, or if the request fails there. */
+  lagCauses(group: string): Promise<LagCause[] | undefined>
   /** For paths outside of the API. */
   fetch(path: string, init?: RequestInit): Promise<Response>
 }
@@ -52,6 +55,14 @@ export function clientOf(target: Target): Client {
         return await apiFor('GET /overview').call('GET /overview', {})
       } catch (error) {
         if (error instanceof ApiError && (session !== null || error.status === 403)) return null
+        throw error
+      }
+    },
+    async lagCauses(group) {
+      try {
+        return (await httpClient(overHttp()).call('GET /groups/:group', { group })).causes
+      } catch (error) {
+        if (error instanceof ApiError) return undefined
         throw error
       }
     },

@@ -6,6 +6,7 @@ import { checkHeldBack } from '../../../doctor/clients.ts'
 import { checkDuties } from '../../../doctor/duties.ts'
 import { ordered, sentence } from '../../../doctor/finding.ts'
 import type { Finding } from '../../../doctor/finding.ts'
+import { checkLags } from '../../../doctor/lag.ts'
 import { checkSecurity } from '../../../doctor/security.ts'
 import { checkTables } from '../../../doctor/tables.ts'
 import { ownSoftware } from '../../../front/own-software.ts'
@@ -19,9 +20,10 @@ export interface DoctorReport {
   readonly clients: readonly ClientUse[]
 }
 
-export async function doctorReport({ broker, source, storeMonitor }: AdminParts): Promise<DoctorReport> {
+export async function doctorReport({ broker, source, storeMonitor, groupLags }: AdminParts): Promise<DoctorReport> {
   const { config, configOrigins, endpoints, metrics } = broker
   const { clock } = broker.env
+  const lags = groupLags.current(LOAD_WAIT_MS)
   // The schema registry and the group offsets are loaded on first use, which may not have happened yet.
   await within(clock, LOAD_WAIT_MS, Promise.all([broker.schemas.check(), broker.groups.offsets.loadAll(), storeMonitor.refresh()]))
   return {
@@ -40,6 +42,7 @@ export async function doctorReport({ broker, source, storeMonitor }: AdminParts)
       ...checkTables(source.topics()),
       ...checkHeldBack(broker.waitingClients.heldBack()),
       ...checkHeldBack(broker.waitingConsumers.heldBack()),
+      ...checkLags(await lags),
       ...checkDuties(broker.engine.duties.list(), clock.now()),
     ]),
     clients: metrics.clients.recent(clock.monotonic()).filter(({ software }) => software !== ownSoftware),

@@ -47,6 +47,7 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
     ...orFine(about('table'), ok('table.lag', 'tables', 'No table is overdue for a flush.')),
     ...transactions,
     ...about('duty'),
+    ...about('group'),
     ...formats,
     ...(await catalogFindings(context)),
     ...(await derivedFindings(context)),

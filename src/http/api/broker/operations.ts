@@ -52,6 +52,15 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
     return await page
   },
 
+  async 'GET /groups/:group'(input, context) {
+    const detail = await kafkaOperations['GET /groups/:group'](input, context)
+    const answers = detail.lag === 0 ? [] : await askAll(context.parts, 'lagCauses', input.group)
+    // A lag is known only in the topics that the caller may describe.
+    const behind = new Set(detail.partitions.filter(({ lag }) => (lag ?? 0) > 0).map(({ topic }) => topic))
+    const causes = answers.flatMap(({ report }) => report ?? []).filter(({ topic }) => behind.has(topic))
+    return causes.length === 0 && answers.some(({ report }) => report === null) ? detail : { ...detail, causes }
+  },
+
   'POST /topic-summaries': summarizeTopics,
   'POST /topics': async (input, context) => withWarnings(await kafkaOperations['POST /topics'](input, context), context),
   'POST /attachments': async (input, context) => withWarnings(await kafkaOperations['POST /attachments'](input, context), context),

@@ -10,6 +10,8 @@ import type { ScheduledBackups } from '../../../backup/schedule.ts'
 import { RecentUsage } from '../../../cost/recent-usage.ts'
 import type { StoreMonitor } from '../../../doctor/monitor/store-monitor.ts'
 import { RecentStoreCheck } from '../../../doctor/recent-store-check.ts'
+import type { GroupLags } from '../../../lag/group-lags.ts'
+import type { RecordTimes } from '../../../lag/record-times.ts'
 import { FairSlots } from '../../../quotas/fair-slots.ts'
 import type { Dispatcher } from '../../../server/dispatch.ts'
 import type { Notes } from '../../../sql/derive/calls.ts'
@@ -27,6 +29,8 @@ export interface BrokerParts {
   readonly tables: TableAccess
   readonly currentRows: CurrentRows
   readonly parquet: Pick<ParquetCodec, 'findRows'>
+  readonly groupLags: GroupLags
+  readonly recordTimes: RecordTimes
   readonly history: History
   readonly storeMonitor: Pick<StoreMonitor, 'findings' | 'refresh'>
   /** What holds up each derived topic that runs on this broker, by topic id. */

@@ -6,6 +6,7 @@ import { withoutPasswords } from '../../../config/printable.ts'
 import { sections, settingOf } from '../../../config/settings.ts'
 import type { LiveBroker } from '../../../cluster/leaders.ts'
 import { takesForwardedRequests } from '../../../front/leader-lookup.ts'
+import type { Question } from '../../../lag/record-times.ts'
 import { probeSource } from '../../../link/admin/probe.ts'
 import type { SourceSettings } from '../../../link/source/source.ts'
 import type { TableStatus } from '../../http-source.ts'
@@ -19,6 +20,8 @@ import { shardBytesReport } from './shard-bytes.ts'
 import { statusReport } from './status.ts'
 import { transactionsReport } from './transactions-report.ts'
 import { usageReport } from './usage.ts'
+
+const LAG_WAIT_MS = 2000
 
 const reports = {
   status: statusReport,
@@ -48,6 +51,9 @@ const reports = {
   shardBytes: shardBytesReport,
   transactions: transactionsReport,
   derived: async ({ derivedProblems }: AdminParts) => derivedProblems(),
+  recordTimes: ({ recordTimes }: AdminParts, questions: string) => recordTimes.answer(JSON.parse(questions) as Question[]),
+  lagCauses: async ({ groupLags }: AdminParts, id: string) =>
+    (await groupLags.current(LAG_WAIT_MS)).flatMap(({ group, cause }) => (group === id && cause !== null ? [cause] : [])),
   derivedNotes: async ({ derivedNotes }: AdminParts) => derivedNotes(),
   link: ({ broker }: AdminParts, name: string) => broker.links.report(name),
   linkSync: ({ broker }: AdminParts, name: string) => broker.links.sync(name),

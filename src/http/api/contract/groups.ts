@@ -38,10 +38,19 @@ const partitionLag = z.object({
 })
 export type PartitionLag = z.infer<typeof partitionLag>
 
+const lagCause = z.object({
+  kind: z.enum(['no-member', 'stuck-partition', 'open-transaction', 'waiting-for-commits']),
+  topic: z.string(),
+  message: z.string(),
+  advice: z.string(),
+})
+export type LagCause = z.infer<typeof lagCause>
+
 const groupDetail = groupSummary.extend({
   members: z.array(member),
   assignor: z.string(),
   lagSeconds: z.number().nullable().describe('The largest of its partitions.'),
+  causes: z.array(lagCause).optional().describe('Why it is behind, at most one for each topic; absent if a broker could not be asked.'),
   partitions: z.array(partitionLag),
 })
 export type GroupDetail = z.infer<typeof groupDetail>

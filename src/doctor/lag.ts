@@ -1,0 +1,11 @@
+/** Reports the groups that are behind for a known reason. */
+import type { Lag } from '../lag/group-lags.ts'
+import type { Finding } from './finding.ts'
+
+/** Consumers that wait for commits are left out, because `checkHeldBack` reports each of them. */
+export function checkLags(lags: readonly Lag[]): Finding[] {
+  return lags.flatMap(({ group, cause }): Finding[] => {
+    if (cause === null || cause.kind === 'waiting-for-commits') return []
+    return [{ id: 'group.lag', severity: 'warning', subject: `group ${group}`, message: cause.message, advice: cause.advice }]
+  })
+}

@@ -1,0 +1,248 @@
+/**
+ * The lag of groups by topic. The coordinator measures it on demand, and asks the other leaders about their logs. So produce, fetch and
+ * commit requests do no work for it.
+ */
+import type { StorageEngine } from '../../storage/engine/engine.ts'
+import { isAttached } from '../../storage/journal/locations.ts'
+import { SingleFlight } from '../../storage/tasks/single-flight.ts'
+import { within } from '../../storage/tasks/timeout.ts'
+import { TimeSlice } from '../../storage/tasks/time-slices.ts'
+import type { Incarnation, TopicId } from '../../storage/types.ts'
+import type { Config } from '../config/settings.ts'
+import type { WaitingConsumers } from '../cost/waiting-consumers.ts'
+import type { GroupCoordinator } from '../groups/coordinator.ts'
+import { recordsBehind } from '../groups/progress.ts'
+import type { LagCause } from '../http/api/contract/groups.ts'
+import type { Logger } from '../logging/logging.ts'
+import type { ShareCoordinator } from '../share/coordinator.ts'
+import { LogBounds } from '../share/log-bounds.ts'
+import type { Bounds } from '../share/log-bounds.ts'
+import { remoteLeaderOf } from '../share/topic-leaders.ts'
+import type { ShareCluster } from '../share/topic-leaders.ts'
+import { logConfigOfTopic } from '../topics/topic-log-config.ts'
+import { causeOf } from './cause.ts'
+import { Position } from './position.ts'
+import type { Observation } from './position.ts'
+import type { Answer, Question } from './record-times.ts'
+
+/** A measurement is reused for this multiple of the time that it took, but at most for `REUSE_MS_MAX`. */
+const REUSE_FACTOR = 10
+const REUSE_MS_MAX = 10_000
+/** As JSON, so many fit into a string of the protocol. */
+const QUESTIONS_PER_REQUEST = 400
+
+export interface LagSources extends ShareCluster {
+  readonly config: Config
+  readonly log: Pick<Logger, 'error'>
+  readonly engine: Pick<StorageEngine, 'isReadOnly'>
+  readonly groups: GroupCoordinator
+  readonly shares: ShareCoordinator
+  readonly waitingConsumers: Pick<WaitingConsumers, 'byGroup'>
+}
+
+/** Asks a leader; null stands for this broker. Resolves to null if it does not answer in time, or runs an earlier release. */
+export type AskLeader = (leader: Incarnation | null, questions: readonly Question[]) => Promise<readonly (Answer | null)[] | null>
+
+export interface Lag {
+  readonly group: string
+  readonly topic: string
+  readonly records: number
+  readonly members: number | null
+  /** The largest known age; null if the group is behind, and none is known. */
+  readonly seconds: number | null
+  /** The partitions whose age is missing or outdated. */
+  readonly unmeasured: number
+  /** The age in partitions with a commit, as a part of `retention.ms`; null if records do not expire. */
+  readonly retentionRatio: number | null
+  readonly deletedUnread: number
+  readonly cause: LagCause | null
+}
+
+/** How far one group has got in one topic. */
+interface Progress {
+  readonly groupId: string
+  readonly topicId: TopicId
+  readonly partitions: readonly (Pick<Observation, 'offset' | 'committedMs'> & { partition: number; lagIn: (log: Bounds) => number })[]
+}
+
+interface MeasuredTopic {
+  readonly id: TopicId
+  readonly name: string
+  readonly retentionMs: number
+  readonly bounds: LogBounds
+}
+
+interface Reader {
+  readonly group: string
+  readonly topic: MeasuredTopic
+  readonly members: number | null
+  readonly positions: ReadonlyMap<number, Position>
+}
+
+export class GroupLags {
+  readonly #sources: LagSources
+  readonly #ask: AskLeader
+  readonly #measuring = new SingleFlight()
+  /** By topic id and group. */
+  #readers = new Map<string, Reader>()
+  #lags: readonly Lag[] = []
+  #reusedUntilMs = -Infinity
+
+  constructor(sources: LagSources, ask: AskLeader) {
+    this.#sources = sources
+    this.#ask = ask
+  }
+
+  /** Waits up to `waitMs` for a measurement, and then returns the previous one. */
+  async current(waitMs: number): Promise<readonly Lag[]> {
+    const { engine, env } = this.#sources
+    // A read-only broker sees the offsets as they were at its start.
+    if (engine.isReadOnly || env.clock.monotonic() < this.#reusedUntilMs) return this.#lags
+    const measured = this.#measuring.run(() => this.#renew())
+    await within(env.clock, waitMs, measured)
+    return this.#lags
+  }
+
+  async #renew(): Promise<void> {
+    const { clock } = this.#sources.env
+    const startedMs = clock.monotonic()
+    this.#lags = await this.#measure().catch((error: unknown) => {
+      this.#sources.log.error({ err: error }, 'the lag of groups could not be measured')
+      return []
+    })
+    this.#reusedUntilMs = clock.monotonic() + Math.min(REUSE_MS_MAX, REUSE_FACTOR * (clock.monotonic() - startedMs))
+  }
+
+  async #measure(): Promise<Lag[]> {
+    const { groups, shares, env, waitingConsumers } = this.#sources
+    await Promise.all([groups.offsets.loadAll(), shares.loadAll()])
+    const timeSlice = new TimeSlice(env.clock)
+    const readers = await this.#observe(await topicsOf(this.#sources, timeSlice), timeSlice)
+    await this.#askLeaders(readers, timeSlice)
+    const waiting = waitingConsumers.byGroup()
+    const lags: Lag[] = []
+    for (const { group, topic, members, positions: byPartition } of readers) {
+      const [positions, nowMs] = [[...byPartition.values()], env.clock.now()]
+      const cause = causeOf({ topic: topic.name, members, positions, waiting: waiting.get(group) }, nowMs)
+      lags.push({ group, topic: topic.name, members, cause, ...figuresOf(positions, topic.retentionMs, nowMs) })
+      if (timeSlice.isOver) await timeSlice.next()
+    }
+    return lags
+  }
+
+  /** A topic is left out if one of its leaders does not answer, because a partial lag would look like progress. */
+  async #observe(topics: ReadonlyMap<TopicId, MeasuredTopic>, timeSlice: TimeSlice): Promise<Reader[]> {
+    const memberCounts = this.#sources.groups.offsets.memberCounts()
+    const kept = new Map<string, Reader>()
+    const observed: Reader[] = []
+    for (const { groupId: group, topicId, partitions } of progressOf(this.#sources)) {
+      const [key, topic, nowMs] = [`${topicId} ${group}`, topics.get(topicId), this.#sources.env.clock.now()]
+      if (topic === undefined) continue
+      const before = this.#readers.get(key)
+      const reader = { group, topic, members: memberCounts.get(group) ?? null, positions: new Map<number, Position>() }
+      for (const { partition, offset, committedMs, lagIn } of partitions) {
+        const log = topic.bounds.of(topicId, partition)
+        if (log === null) break
+        const seen = { offset, committedMs, records: lagIn(log), logStartOffset: log.logStartOffset, highWatermark: log.highWatermark }
+        const position = before?.positions.get(partition) ?? new Position(partition, seen, nowMs)
+        position.observe(seen, nowMs)
+        reader.positions.set(partition, position)
+      }
+      const isWhole = reader.positions.size === partitions.length
+      kept.set(key, isWhole ? reader : (before ?? reader))
+      if (isWhole) observed.push(reader)
+      if (timeSlice.isOver) await timeSlice.next()
+    }
+    this.#readers = kept
+    return observed
+  }
+
+  /** Searches are scarce, so the partitions that have waited longest come first. Among new ones, each group's largest lag does. */
+  async #askLeaders(readers: readonly Reader[], timeSlice: TimeSlice): Promise<void> {
+    const asked: { leader: Incarnation | null; topicId: TopicId; position: Position; turn: number }[] = []
+    for (const { topic, positions } of readers) {
+      const behind = [...positions.values()].filter(one => one.isBehind)
+      behind.sort((a, b) => b.seen.records - a.seen.records)
+      for (const [turn, position] of behind.entries()) {
+        const leader = remoteLeaderOf(this.#sources, { topicId: topic.id, partition: position.partition })?.broker.incarnation ?? null
+        asked.push({ leader, topicId: topic.id, position, turn })
+      }
+      if (timeSlice.isOver) await timeSlice.next()
+    }
+    asked.sort((a, b) => a.position.searchedMs - b.position.searchedMs || a.turn - b.turn)
+    const byLeader = Map.groupBy(asked, ({ leader }) => leader)
+    await Promise.all(
+      Array.from(byLeader, async ([leader, all]) => {
+        for (let at = 0; at < all.length; at += QUESTIONS_PER_REQUEST) {
+          const some = all.slice(at, at + QUESTIONS_PER_REQUEST)
+          const questions = some.map(({ topicId, position }): Question => [topicId, position.partition, position.searchFrom])
+          const answers = await this.#ask(leader, questions)
+          if (answers === null) return
+          for (const [i, answer] of answers.entries()) if (answer !== null) some[i]!.position.learn(answer, this.#sources.env.clock.now())
+          if (timeSlice.isOver) await timeSlice.next()
+        }
+      }),
+    )
+  }
+}
+
+function figuresOf(positions: readonly Position[], retentionMs: number, nowMs: number): Omit<Lag, 'group' | 'topic' | 'members' | 'cause'> {
+  const oldestMs = (some: readonly Position[]): number => some.reduce((most, one) => Math.max(most, one.ageMs(nowMs) ?? 0), 0)
+  const ageMs = oldestMs(positions)
+  const isKnown = ageMs > 0 || positions.every(one => one.ageMs(nowMs) !== null)
+  return {
+    records: positions.reduce((sum, { seen }) => sum + seen.records, 0),
+    seconds: isKnown ? ageMs / 1000 : null,
+    unmeasured: positions.filter(one => one.searchFrom !== null || one.ageMs(nowMs) === null).length,
+    retentionRatio: isKnown && retentionMs > 0 ? oldestMs(positions.filter(({ seen }) => seen.offset !== null)) / retentionMs : null,
+    deletedUnread: positions.reduce((sum, one) => sum + one.deletedUnread, 0),
+  }
+}
+
+/** Loads the bounds of the topics that groups read. Only the ends of mirrors and attached topics are not taken from memory. */
+async function topicsOf(sources: LagSources, timeSlice: TimeSlice): Promise<Map<TopicId, MeasuredTopic>> {
+  const [inMemory, current] = [new LogBounds(sources, 'in memory'), new LogBounds(sources)]
+  const topics = new Map<TopicId, MeasuredTopic>()
+  for (const { topicId: id } of progressOf(sources)) {
+    const topic = topics.has(id) ? null : sources.topics.byId(id)
+    if (topic !== null) {
+      const { retention, isMirror = false } = logConfigOfTopic(topic, sources.config)
+      const bounds = isMirror || isAttached(topic) ? current : inMemory
+      topics.set(id, { id, name: topic.name, retentionMs: isAttached(topic) ? -1 : (retention?.ms ?? -1), bounds })
+    }
+    if (timeSlice.isOver) await timeSlice.next()
+  }
+  const loads = [inMemory, current].map(bounds => bounds.load(new Set(topics.keys().filter(id => topics.get(id)!.bounds === bounds))))
+  await Promise.all([...loads, ...topics.keys().map(id => refreshAttached(sources, id))])
+  return topics
+}
+
+/** Refreshes the end offset of an attached topic. It moves only when a request asks for it, and a group that is stuck sends no requests. */
+async function refreshAttached(sources: LagSources, topicId: TopicId): Promise<void> {
+  const topic = sources.topics.byId(topicId)
+  if (topic === null || !isAttached(topic) || remoteLeaderOf(sources, { topicId, partition: 0 }) !== null) return
+  await sources.topics.partition(topicId, 0)?.refresh?.()
+}
+
+function* progressOf({ groups, shares }: LagSources): Generator<Progress, void> {
+  for (const { groupId, topicId, offsets, committedMs } of groups.offsets.progress()) {
+    const partitions = Array.from(offsets, ([partition, offset]) => ({
+      partition,
+      offset,
+      committedMs: committedMs.get(partition) ?? null,
+      lagIn: (log: Bounds) => recordsBehind(offset, log),
+    }))
+    yield { groupId, topicId, partitions }
+  }
+  for (const [groupId, ofGroup] of shares.groups()) {
+    for (const [topicId, ofTopic] of Map.groupBy(ofGroup.values(), ({ key }) => key.topicId)) {
+      const partitions = ofTopic.map(({ key, deliveries }) => ({
+        partition: key.partition,
+        offset: deliveries.startOffset,
+        committedMs: null,
+        lagIn: (log: Bounds) => deliveries.lag(log.highWatermark) - deliveries.lag(log.logStartOffset),
+      }))
+      yield { groupId, topicId, partitions }
+    }
+  }
+}

@@ -1,0 +1,97 @@
+/** What a coordinator remembers of one group in one partition between measurements. Times are Unix milliseconds. */
+import type { TimedOffset } from '../../storage/parquet/time-query.ts'
+import type { Answer } from './record-times.ts'
+
+export interface Observation {
+  /** Null if nothing is committed. */
+  readonly offset: number | null
+  readonly committedMs: number | null
+  readonly records: number
+  readonly logStartOffset: number
+  readonly highWatermark: number
+}
+
+export class Position {
+  readonly partition: number
+  seen: Observation
+  /** The latest time at which the offset can have changed. */
+  movedMs: number
+  searchedMs = 0
+  /** The offsets that the log start has passed before the group did. */
+  deletedUnread = 0
+  #countedTo = 0
+  readonly #firstEnd: number
+  /** When the group was last seen with nothing to read, or the transaction that held it ended. */
+  #excusedMs = 0
+  #next: TimedOffset | null = null
+  /** No record lies between the group's offset and this one. */
+  #emptyTo = 0
+  /** The age that the last search found, which stands in until the next one. */
+  #lastAgeMs: number | null = null
+  #openOffset: number | null = null
+
+  constructor(partition: number, seen: Observation, nowMs: number) {
+    this.partition = partition
+    this.seen = seen
+    this.movedMs = Math.min(nowMs, seen.committedMs ?? nowMs)
+    this.#firstEnd = seen.highWatermark
+  }
+
+  observe(seen: Observation, nowMs: number): void {
+    const { offset, logStartOffset } = seen
+    if (offset !== this.seen.offset) {
+      this.movedMs = Math.min(nowMs, seen.committedMs ?? nowMs)
+      this.#next = null
+      this.#emptyTo = 0
+    }
+    if (this.#next !== null && this.#next.offset < logStartOffset) this.#next = null
+    if (offset !== null) this.deletedUnread += Math.max(0, logStartOffset - Math.max(offset, this.#countedTo))
+    this.#countedTo = logStartOffset
+    this.seen = seen
+    if (!this.isBehind) this.#lastAgeMs = null
+    // A consumer that began at the end has nothing to commit until a record arrives.
+    if (!this.isBehind || (offset === null && seen.highWatermark === this.#firstEnd)) this.#excusedMs = nowMs
+  }
+
+  get isBehind(): boolean {
+    return this.seen.records > 0 && this.#emptyTo < this.seen.highWatermark
+  }
+
+  /** Where the next record has to be searched; null if it is known, or there is none. */
+  get searchFrom(): number | null {
+    return this.isBehind && this.#next === null ? this.nextOffset : null
+  }
+
+  get nextOffset(): number {
+    return this.#next?.offset ?? Math.max(this.seen.offset ?? 0, this.seen.logStartOffset, this.#emptyTo)
+  }
+
+  /** A group that has committed beyond the start of an open transaction reads uncommitted records, and does not wait for it. */
+  get isAtOpenTransaction(): boolean {
+    return this.#openOffset === this.nextOffset
+  }
+
+  learn({ openOffset, next }: Answer, nowMs: number): void {
+    if (this.isAtOpenTransaction && openOffset !== this.#openOffset) this.#excusedMs = nowMs
+    this.#openOffset = openOffset
+    if (next !== undefined) this.searchedMs = nowMs
+    if (next === 'none') this.#emptyTo = this.seen.highWatermark
+    if (typeof next !== 'object') return
+    this.#next = { offset: next.offset, timestampMs: Math.min(nowMs, next.timestampMs) }
+    this.#lastAgeMs = this.ageMs(nowMs)
+  }
+
+  /** The age of the next record; null if it is not known. */
+  ageMs(nowMs: number): number | null {
+    if (!this.isBehind) return 0
+    if (this.#next === null) return this.#lastAgeMs
+    return this.#next.timestampMs < 0 ? null : Math.max(0, nowMs - this.#next.timestampMs)
+  }
+
+  /** For how long the offset has stood still while a record waited. */
+  stalledMs(nowMs: number): number {
+    // A single offset that was not searched yet may be the marker of a transaction.
+    if (!this.isBehind || (this.#next === null && this.seen.records === 1)) return 0
+    return nowMs - Math.max(this.movedMs, this.#excusedMs, this.#next?.timestampMs ?? 0)
+  }
+}
