@@ -73,6 +73,8 @@ export class Position {
 
   learn({ openOffset, next }: Answer, nowMs: number): void {
     if (this.isAtOpenTransaction && openOffset !== this.#openOffset) this.#excusedMs = nowMs
+    // The next record may have been aborted, and some clients commit nothing until a later one arrives.
+    if (openOffset !== this.#openOffset && this.nextOffset >= (this.#openOffset ?? Infinity)) this.#next = null
     this.#openOffset = openOffset
     if (next !== undefined) this.searchedMs = nowMs
     if (next === 'none') this.#emptyTo = this.seen.highWatermark

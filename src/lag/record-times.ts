@@ -17,7 +17,7 @@ export type Question = readonly [topicId: TopicId, partition: number, fromOffset
 export interface Answer {
   /** Where the first open transaction begins; null if there is none. */
   readonly openOffset: number | null
-  /** Absent if no search was made. `none`: no record is left, only transaction markers or gaps. */
+  /** Absent if no search was made. `none`: no record is left, only transaction markers, aborted records or gaps. */
   readonly next?: TimedOffset | 'none' | 'failed'
 }
 

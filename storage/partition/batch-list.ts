@@ -161,6 +161,9 @@ export class BatchList {
   maxTimestamp(number: number): number {
     return this.#rows.doubles[(number - this.#origin) * ROW + MAX_TIMESTAMP]!
   }
+  producerId(number: number): number {
+    return this.#rows.doubles[(number - this.#origin) * ROW + PRODUCER_ID]!
+  }
   attributes(number: number): number {
     return this.#rows.ints[(number - this.#origin) * INTS + ATTRIBUTES]!
   }

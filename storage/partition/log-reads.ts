@@ -3,7 +3,7 @@
  * flushed ones whose segments are still kept), or from the table. A *reservation* is a batch that only reserves offsets for rows that
  * another program has appended; those rows are read from the table.
  */
-import { NO_TIMESTAMP, baseOffset, isControl } from '../../protocol/records/batch.ts'
+import { NO_TIMESTAMP, baseOffset, isControl, isTransactional } from '../../protocol/records/batch.ts'
 import { DecompressionError } from '../../protocol/records/errors.ts'
 import { LaneObjectMissingError } from '../lane/read-batches.ts'
 import type { BatchRef } from '../lane/read-batches.ts'
@@ -369,22 +369,40 @@ export class LogReads {
 
   firstRecordFrom(offset: Offset, mayUseStore: () => boolean): Promise<OffsetAndTimestamp | null> | null {
     const { batches, highWatermark, logStartOffset } = this.#log
-    const from = Math.max(offset, logStartOffset)
+    const from = this.#skipUndelivered(Math.max(offset, logStartOffset))
+    if (from >= highWatermark) return Promise.resolve(null)
+    const search = async (): Promise<OffsetAndTimestamp | null> => {
+      const found = await this.offsetForTimestamp(NO_TIMESTAMP, from)
+      // A search that begins in the table can end at an aborted batch.
+      const next = found && this.#skipUndelivered(found.offset)
+      return next === null || next === found!.offset ? found : await this.firstRecordFrom(next, () => true)
+    }
     if (!this.#isDropped(from)) {
-      const end = batches.firstAtOrAfter(highWatermark)
-      let number = batches.firstAtOrAfter(from)
-      while (number < end && isControl(batches.attributes(number)) && !isReservation(batches.attributes(number))) number++
-      if (number >= end) return Promise.resolve(null)
+      const number = batches.firstAtOrAfter(from)
       const run = batches.run(number, number + 1)
       const bytes = hasReservation(run) ? null : run.bytes(0)
-      const search = (): Promise<OffsetAndTimestamp | null> => this.offsetForTimestamp(NO_TIMESTAMP, from)
       // The copy of a compacted batch may lack its last records.
       if (bytes)
         return this.#findTimestamp(bytes, NO_TIMESTAMP, from).then(found =>
           found ? { ...found, leaderEpoch: run.leaderEpoch(0) } : search(),
         )
     }
-    return mayUseStore() ? this.offsetForTimestamp(NO_TIMESTAMP, from) : null
+    return mayUseStore() ? search() : null
+  }
+
+  /** Returns the first offset from this one that is neither a marker nor aborted, or else the high watermark. The table has neither. */
+  #skipUndelivered(offset: Offset): Offset {
+    if (this.#isDropped(offset)) return offset
+    const { batches, highWatermark, transactions } = this.#log
+    const abortedTo = new Map<number, Offset>()
+    for (let number = batches.firstAtOrAfter(offset), end = batches.firstAtOrAfter(highWatermark); number < end; number++) {
+      const [attributes, base, producerId] = [batches.attributes(number), batches.baseOffset(number), batches.producerId(number)]
+      const isAborted = (): boolean => isTransactional(attributes) && base < (abortedTo.get(producerId) ?? 0)
+      if ((isControl(attributes) && !isReservation(attributes)) || isAborted()) continue
+      for (const one of transactions?.aborted(base, base + 1) ?? []) abortedTo.set(one.producerId, one.lastOffset)
+      if (!isAborted()) return Math.max(offset, base)
+    }
+    return highWatermark
   }
 
   offsetForTimestamp(timestampMs: number, fromOffset: Offset = 0): Promise<OffsetAndTimestamp | null> {

@@ -294,8 +294,8 @@ export interface PartitionLog {
   /** The first record whose timestamp is at or after the target, in log order; null when there is none. */
   offsetForTimestamp(timestampMs: number): Promise<OffsetAndTimestamp | null>
   /**
-   * Finds the first record at or after an offset; transaction markers are not records. If that needs the store, it asks `mayUseStore`, and
-   * returns null instead of a promise if it may not.
+   * Finds the first record at or after an offset, without transaction markers and aborted records. If that needs the store, it asks
+   * `mayUseStore`, and returns null instead of a promise if it may not.
    */
   firstRecordFrom?(offset: Offset, mayUseStore: () => boolean): Promise<OffsetAndTimestamp | null> | null
   /** The record with the greatest timestamp; null on an empty partition. */

@@ -52,8 +52,10 @@ test('lag has an age and a cause', async t => {
   await produceOk(toFirst, { name: 'orders' }, batchOf(old.map(one => ({ ...one, timestamp: Math.round(one.timestamp) }))))
   await eventually('the flush', async () => first.services.topics.partition(orders, 0)!.flushedOffset === 600, 60_000)
   await cluster.move(orders, second)
+  const ids = new Map<string, typeof orders>()
   for (const name of ['open', 'ended']) {
-    const log = second.services.topics.partition(await cluster.createTopic(name, second), 0)!
+    ids.set(name, await cluster.createTopic(name, second))
+    const log = second.services.topics.partition(ids.get(name)!, 0)!
     const producer = { producerId: 7, producerEpoch: 0 }
     const batch = batchOf([{ timestamp: Date.now() - 600_000 }], { ...producer, baseSequence: 0, transactional: true })
     assert.equal(log.append(batch, { origin: 'client' }).kind, 'appended')
@@ -118,6 +120,17 @@ test('lag has an age and a cause', async t => {
     await commit('gone', 'orders', 600)
     await eventually('no cause', async () => !(await scrape()).keys().some(name => name.includes('cause{group="gone"')), 30_000)
     assert.deepEqual([await deleted(), searches.mock.callCount()], [40, 1])
+  })
+
+  await t.test('aborted records are no lag, but a record behind them is', async () => {
+    const log = second.services.topics.partition(ids.get('open')!, 0)!
+    const seconds = async () => (await scrape()).get('lag_seconds{group="blocked",topic="open"}')!
+    assert.ok((await seconds()) >= 600)
+    log.appendMarker({ producerId: 7, producerEpoch: 0, coordinatorEpoch: 0, committed: false })
+    await eventually('no lag', async () => (await seconds()) === 0, 30_000)
+    const offset = await produceOk(toSecond, { name: 'open' }, batchOf([{ timestamp: Date.now() - DAY_MS }]))
+    await eventually('the lag', async () => (await seconds()) >= 86_400, 30_000)
+    assert.equal((await log.firstRecordFrom!(0, () => true))?.offset, offset)
   })
 
   await t.test('searches in the store are rationed by time, and those in memory are not', async () => {
