@@ -11,17 +11,19 @@ export interface Situation {
   readonly topic: string
   /** Null if it is not known. */
   readonly members: number | null
+  /** The group of a derived topic has no consumers to start, and its offsets cannot be changed. Its halts have their own reports. */
+  readonly isDerived: boolean
   readonly positions: readonly Position[]
   /** Set if a consumer of the group spends its time waiting for commits. */
   readonly waiting: { readonly message: string; readonly advice: string } | undefined
 }
 
 /** Returns null if the group keeps up, or is merely slow. */
-export function causeOf({ topic, members, positions, waiting }: Situation, nowMs: number): LagCause | null {
+export function causeOf({ topic, members, isDerived, positions, waiting }: Situation, nowMs: number): LagCause | null {
   const longestFirst = positions.filter(one => one.isBehind).sort((a, b) => b.stalledMs(nowMs) - a.stalledMs(nowMs))
   const minutes = (one: Position): string => `${Math.floor(one.stalledMs(nowMs) / 60_000)} min`
   const where = (one: Position): string => `offset ${one.nextOffset} of partition ${one.partition} of ${topic} for ${minutes(one)}`
-  const stalled = longestFirst.filter(one => !one.isAtOpenTransaction && one.stalledMs(nowMs) >= STALL_MS)
+  const stalled = isDerived ? [] : longestFirst.filter(one => !one.isAtOpenTransaction && one.stalledMs(nowMs) >= STALL_MS)
   const [stuck] = stalled
   // Consumers that assign their partitions themselves are no members, but their offsets move.
   if (stuck !== undefined && members === 0 && positions.every(({ movedMs }) => nowMs - movedMs >= STALL_MS)) {

@@ -4,6 +4,7 @@
  */
 import type { StorageEngine } from '../../storage/engine/engine.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
+import { storedTopic } from '../../storage/journal/soft-deleted-topics.ts'
 import { SingleFlight } from '../../storage/tasks/single-flight.ts'
 import { within } from '../../storage/tasks/timeout.ts'
 import { TimeSlice } from '../../storage/tasks/time-slices.ts'
@@ -14,6 +15,7 @@ import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { recordsBehind } from '../groups/progress.ts'
 import type { LagCause } from '../http/api/contract/groups.ts'
 import type { Logger } from '../logging/logging.ts'
+import { topicOfDerivedId } from '../security/derived-clients.ts'
 import type { ShareCoordinator } from '../share/coordinator.ts'
 import { LogBounds } from '../share/log-bounds.ts'
 import type { Bounds } from '../share/log-bounds.ts'
@@ -114,7 +116,7 @@ export class GroupLags {
   }
 
   async #measure(): Promise<Lag[]> {
-    const { groups, shares, env, waitingConsumers } = this.#sources
+    const { groups, shares, env, journal, waitingConsumers } = this.#sources
     await Promise.all([groups.offsets.loadAll(), shares.loadAll()])
     const timeSlice = new TimeSlice(env.clock)
     const readers = await this.#observe(await topicsOf(this.#sources, timeSlice), timeSlice)
@@ -123,7 +125,9 @@ export class GroupLags {
     const lags: Lag[] = []
     for (const { group, topic, members, positions: byPartition } of readers) {
       const [positions, nowMs] = [[...byPartition.values()], env.clock.now()]
-      const cause = causeOf({ topic: topic.name, members, positions, waiting: waiting.get(group) }, nowMs)
+      const derivedId = topicOfDerivedId(group)
+      const isDerived = derivedId !== null && storedTopic(journal.state, derivedId)?.derivation !== undefined
+      const cause = causeOf({ topic: topic.name, members, isDerived, positions, waiting: waiting.get(group) }, nowMs)
       lags.push({ group, topic: topic.name, members, cause, ...figuresOf(positions, topic.retentionMs, nowMs) })
       if (timeSlice.isOver) await timeSlice.next()
     }

@@ -10,6 +10,7 @@ import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
 import { DeleteRecords } from '../../protocol/messages/21-delete-records.ts'
 import { ConsumerGroupHeartbeat } from '../../protocol/messages/68-consumer-group-heartbeat.ts'
 import { httpClient } from '../../src/http/api/contract/http-client.ts'
+import { Position } from '../../src/lag/position.ts'
 import { RecordTimes, SEARCHES_SAVED_MAX, SEARCH_EVERY_MS } from '../../src/lag/record-times.ts'
 import type { Question } from '../../src/lag/record-times.ts'
 import type { PartitionLog } from '../../storage/partition/types.ts'
@@ -143,5 +144,23 @@ test('lag has an age and a cause', async t => {
     nowMs += 10 * SEARCH_EVERY_MS
     assert.equal(await found(cold), 5)
     assert.equal(await found([[orders, 0, await produceOk(toSecond, { name: 'orders' }, batchOf(['new']))]]), 1)
+  })
+
+  await t.test('the group of a paused derived topic has no cause until the topic is detached', async () => {
+    const api = httpClient({ url })
+    await api.call('POST /derived-topics', { name: 'copy', sql: 'SELECT 1 AS n FROM ended' })
+    const derived = async (metric: string) => [...(await scrape())].find(([name]) => name.startsWith(`${metric}{group="__derived.`))
+    await eventually('its commit', () => derived('lag_records'), 90_000)
+    await api.call('POST /derived-topics/:topic/pause', { topic: 'copy' })
+    t.mock.method(Position.prototype, 'stalledMs', () => 600_000)
+    const isBehind = async (): Promise<boolean> => {
+      await produceOk(toSecond, { name: 'ended' }, batchOf(['late']))
+      return ((await derived('lag_seconds'))?.[1] ?? 0) > 0
+    }
+    await eventually('its lag', isBehind, 30_000)
+    assert.equal(await derived('lag_cause'), undefined)
+    await api.call('DELETE /derived-topics/:topic', { topic: 'copy' })
+    await produceOk(toSecond, { name: 'ended' }, batchOf(['later']))
+    await eventually('a cause', () => derived('lag_cause'), 30_000)
   })
 })
