@@ -191,6 +191,7 @@ groups:
           summary: A broker does not reach another one.
           description: Requests of {{ $labels.instance }} get no response. Check the advertised addresses and network policies.
 
+      # A client can choose any text as the id of its group, so commands that are pasted into a shell have a placeholder.
       - alert: BayouGroupHasNoMember
         expr: max by (job, namespace, group, topic) (bayou_group_lag_cause{job="bayou", cause="no-member"}) > 0
         for: 10m
@@ -198,7 +199,7 @@ groups:
           severity: warning
         annotations:
           summary: Records wait for a group without members.
-          description: 'Nothing reads {{ $labels.topic }} for {{ $labels.group }}. Start its consumers, or remove the group with bayou groups delete.'
+          description: 'Nothing reads {{ $labels.topic }} for {{ $labels.group }}. Start its consumers, or remove the group with bayou groups delete GROUP.'
 
       # A consumer that keeps crashing on a record is a member only now and then.
       - alert: BayouGroupStuck
@@ -208,7 +209,7 @@ groups:
           severity: warning
         annotations:
           summary: The offset of a partition stands still while records wait.
-          description: 'bayou groups describe {{ $labels.group }} names the partition of {{ $labels.topic }}, its consumer and the record. Restart that consumer, or skip the record with bayou groups reset.'
+          description: '{{ $labels.group }} is stuck in {{ $labels.topic }}. bayou groups describe GROUP names the partition, its consumer and the record. Restart that consumer, or skip the record with bayou groups reset.'
 
       - alert: BayouGroupWaitsForTransaction
         expr: max by (job, namespace, group, topic) (bayou_group_lag_cause{job="bayou", cause="open-transaction"}) > 0
@@ -226,7 +227,7 @@ groups:
           severity: warning
         annotations:
           summary: A group is behind because it waits for its commits.
-          description: 'Let the consumers of {{ $labels.topic }} commit less often, or set the group config bayou.commit.durability=buffered. bayou groups describe {{ $labels.group }} names the setting of the client.'
+          description: '{{ $labels.group }} is behind in {{ $labels.topic }}. Let it commit less often; bayou groups describe GROUP names the setting of the client. Or, if a crash of a broker may undo the last second of commits, run kafka-configs.sh --bootstrap-server BROKER --group GROUP --alter --add-config bayou.commit.durability=buffered'
 
       - alert: BayouGroupNearRetention
         expr: max by (job, namespace, group, topic) (bayou_group_lag_retention_ratio{job="bayou"}) > 0.8
