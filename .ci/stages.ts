@@ -385,7 +385,7 @@ export const suites: readonly Suite[] = [
       stage('reference-kills', 450, reference('^kill-')),
       stage('reference-machines', 400, reference('machine-vanishes|^standby-')),
       stage('reference-apart', 230, reference('brokers-apart|rolling-restart')),
-      stage('reference-store', 230, reference('^minio-')),
+      stage('reference-store', 230, reference('^minio-|lag-causes')),
       stage('reference-admin', 220, reference('^admin-')),
       stage('reference-load', 320, reference('^saturated-|overload')),
     ],

@@ -38,12 +38,13 @@ const START_SECONDS = 180
 const STUCK_SECONDS = 65
 
 async function prepare({ brokers, applications }: Deployment, scene: Scene): Promise<Cast & Pick<Result, 'isAsPlanned'>> {
-  const clients = [...usual, ...(scene.clients ?? [])]
+  const first = scene.usual ?? usual
+  const clients = [...first, ...(scene.clients ?? [])]
   const topics = topicsOf(clients)
   await brokers.createTopics(topics)
   note('the clients start')
   // All clients at once could saturate a packed leader that has just started. The last round begins without the backlog of the start.
-  for (const some of [usual, ...Map.groupBy(scene.clients ?? [], ({ library }) => library).values(), []]) {
+  for (const some of [first, ...Map.groupBy(scene.clients ?? [], ({ library }) => library).values(), []]) {
     await applications.start(some)
     assert.deepEqual(await applications.catchUp(START_SECONDS), [], 'clients are behind before the fault')
   }

@@ -49,10 +49,10 @@ export class Pod {
   }
 
   /** Runs a command in the container. */
-  exec(command: readonly string[]): ChildProcess {
+  exec(command: readonly string[], { isPiped = false } = {}): ChildProcess {
     const { checkout, variables } = this.#spec()
     const words = command.map(word => (word === 'dist/src/main.js' ? join(checkout, 'src/main.ts') : word))
-    return this.host.run(words, { env: { ...IMAGE_VARIABLES, ...variables } })
+    return this.host.run(words, { env: { ...IMAGE_VARIABLES, ...variables }, isPiped })
   }
 
   /** Resolves when the pod is ready. To save time, its first probes do not wait for their period. */

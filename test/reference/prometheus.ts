@@ -2,14 +2,36 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { until } from '../failover/until.ts'
 import { NAMESPACE } from './brokers.ts'
 import type { Brokers } from './brokers.ts'
 import type { Host } from './network.ts'
+import { note } from './time.ts'
 
 interface Sample {
   readonly metric: Readonly<Record<string, string>>
   readonly value: readonly [number, string]
+}
+
+interface Alert {
+  readonly state: string
+  readonly labels: Sample['metric']
+  readonly annotations: { readonly description: string }
+}
+
+interface Rule {
+  readonly expr: string
+  readonly for?: string
+}
+
+/** A broker takes five minutes to call a partition stuck. */
+const FIRING_WAIT_MS = 8 * 60_000
+
+/** In the rules for the causes of lag, each minute lasts three seconds, so that they fire within a scene. */
+function hurried(rule: Rule): Rule {
+  const shortened = (text: string): string => text.replaceAll(/\b(\d+)m\b/g, (_, minutes: string) => `${3 * Number(minutes)}s`)
+  return rule.expr.includes('bayou_group_lag_cause') ? { ...rule, expr: shortened(rule.expr), for: shortened(rule.for!) } : rule
 }
 
 export class Prometheus {
@@ -32,7 +54,9 @@ export class Prometheus {
         static_configs: pods.map(pod => ({ targets: [pod.addressOf(port)], labels: { namespace: NAMESPACE, pod: pod.host.name } })),
       })),
     }
-    writeFileSync(join(host.folder, 'rules.yaml'), JSON.stringify(rendered.one('PrometheusRule').spec))
+    const { groups } = rendered.one('PrometheusRule').spec as unknown as { groups: { rules: Rule[] }[] }
+    const rules = { groups: groups.map(group => ({ ...group, rules: group.rules.map(hurried) })) }
+    writeFileSync(join(host.folder, 'rules.yaml'), JSON.stringify(rules))
     writeFileSync(join(host.folder, 'prometheus.yaml'), JSON.stringify(config))
     host.run(['prometheus', '--config.file=prometheus.yaml', '--storage.tsdb.path=data'])
   }
@@ -45,6 +69,19 @@ export class Prometheus {
   async alertsSince(sinceMs: number): Promise<string[]> {
     const samples = await this.query(`count by (alertname) (count_over_time(ALERTS[${Date.now() - sinceMs}ms]))`)
     return samples.map(({ metric }) => metric['alertname']!).sort()
+  }
+
+  /** Waits until an alert fires for a consumer group, and returns its description. */
+  async firing(name: string, group: string): Promise<string> {
+    for (const endMs = performance.now() + FIRING_WAIT_MS; ; await sleep(2000)) {
+      const { alerts } = await this.#get<{ alerts: Alert[] }>('alerts')
+      const alert = alerts.find(({ state, labels }) => state === 'firing' && labels['alertname'] === name && labels['group'] === group)
+      if (alert !== undefined) {
+        note(`${name} fires: ${alert.annotations.description}`)
+        return alert.annotations.description
+      }
+      assert.ok(performance.now() < endMs, `${name} does not fire for ${group}: ${JSON.stringify(alerts.map(({ labels }) => labels))}`)
+    }
   }
 
   /** Resolves when it has scraped every broker, and evaluated every rule without an error. */

@@ -1,6 +1,7 @@
 /** The faults. Each scene gets a new deployment, in which all clients are at work. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Deployment } from './deployment.ts'
+import { lagScene } from './lag-scene.ts'
 import type { Heal } from './network.ts'
 import { PlainWriter } from './plain-writer.ts'
 import type { Pod } from './pod.ts'
@@ -31,6 +32,8 @@ export interface Scene {
   readonly isPacked?: boolean
   /** For helm's `--set`. */
   readonly values?: readonly string[]
+  /** Instead of the usual clients of workloads.ts. */
+  readonly usual?: readonly Client[]
   /** Besides the usual ones. */
   readonly clients?: readonly Client[]
   /** Its pauses are so short that the start of another deployment would distort them. */
@@ -102,6 +105,7 @@ function storeFault(name: string, about: string, fault: (deployment: Deployment)
 
 /** The longest come first, so that a run of several at a time ends soon. */
 export const scenes: readonly Scene[] = [
+  lagScene,
   ...storeScenes,
   {
     name: 'machine-vanishes',

@@ -51,7 +51,7 @@ const severalOf = (library: Library): Client[] => [
 
 export const guarded: readonly Client[] = severalOf('guarded-kafkajs')
 
-/** Every scene has these. */
+/** A scene has these unless it names others. */
 export const usual: readonly Client[] = [
   ...severalOf('kafkajs'),
   ...producers(1, 'librdkafka', 'plain', EVENTS),
