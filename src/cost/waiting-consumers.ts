@@ -160,7 +160,7 @@ function sumOf(lags: readonly PartitionLag[]): number {
 function clientRemedy({ clientSoftware, clientId }: Client, partitions: number): string {
   const kafkajs =
     partitions > 1
-      ? `In kafkajs, give consumer.run the option partitionsConsumedConcurrently: ${partitions}.`
+      ? `In kafkajs, commit once for each batch, and give consumer.run the option partitionsConsumedConcurrently: ${partitions}.`
       : 'In kafkajs, commit once for each batch, and raise maxBytesPerPartition.'
   const kafkaGo = 'In kafka-go, set CommitInterval in the ReaderConfig.'
   const other = 'commit less often, or without waiting for the answer.'
