@@ -163,7 +163,10 @@ const causes: Readonly<Record<string, Cause>> = {
     },
     async cure(story, text) {
       const { tools, brokers } = story.deployment
-      assert.match(await story.run(found(text, /bayou groups describe GROUP/)), /waiting for offset commits[^]*In kafkajs/)
+      assert.match(
+        await story.run(found(text, /bayou groups describe GROUP/)),
+        /waiting for offset commits[^]*In kafkajs.*once for each batch/,
+      )
       // An admin client sends the same request as kafka-configs.sh, and needs no JVM.
       const args = [brokers.bootstrap, found(text, /--group (\w+)/), found(text, /--add-config (\S+=\w+)/)]
       await story.run([tools.python, join(import.meta.dirname, 'clients/set_group_config.py'), ...args].join(' '))
@@ -176,7 +179,8 @@ const causes: Readonly<Record<string, Cause>> = {
 export const lagScene: Scene = {
   name: 'lag-causes',
   about: 'groups lag for each of the four causes, and are cured as their alerts say',
-  values: [`config.lane\\.interval\\.ms=${WRITE_INTERVAL_MS}`],
+  // With an interval, the cluster would pack, and no coordinator would have to ask another leader.
+  values: [`config.lane\\.interval\\.ms=${WRITE_INTERVAL_MS}`, 'config.auto\\.leader\\.rebalance\\.enable=false'],
   usual: [...producers(1, 'librdkafka', 'plain', EVENTS), ...group(1, 'librdkafka', EVENTS)],
   targets: [],
   async play(deployment) {
