@@ -67,6 +67,7 @@ export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles
         warn('rows that another program wrote cannot become records and stay in the table as they are', { topic, path, err: cause })
       },
     },
+    batchesLost: () => metrics.batchQuarantined(),
     info: (message, fields) => log.info(fields, message),
     warn,
   }

@@ -67,6 +67,8 @@ export interface EngineObserver {
   readonly flush: FlushObserver
   readonly maintenance: MaintenanceObserver
   readonly appended?: AppendedObserver
+  /** A recovery has found objects of the lanes missing or damaged. How many batches they had is not known. */
+  batchesLost?(): void
   info(message: string, fields: Readonly<Record<string, unknown>>): void
   warn(message: string, fields: Readonly<Record<string, unknown>>): void
 }

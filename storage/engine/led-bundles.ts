@@ -44,7 +44,7 @@ export interface LedBundlesConfig extends RecoveryDependencies {
   readonly services: ShardServices
   /** Writes a checkpoint of the lane. */
   readonly checkpoint: () => Promise<void>
-  readonly observer: Pick<EngineObserver, 'info' | 'warn'>
+  readonly observer: Pick<EngineObserver, 'info' | 'warn' | 'batchesLost'>
   readonly signal: AbortSignal
 }
 
@@ -302,6 +302,7 @@ export class LedBundles {
       this.#doubted.values().some(id => state.shardIds.has(id)) ? { ...state, isComplete: false, completeBeforeMs: -Infinity } : state,
     )
     const hasSkipped = await restoreLogs({ ...this.#deps, warn: observer.warn.bind(observer) }, shards, states)
+    if (hasSkipped && !this.#deps.isReadOnly) observer.batchesLost?.()
     for (const id of ids) this.#doubted.delete(id)
     return { batches: states.reduce((sum, { batches }) => sum + batches.length, 0), hasSkipped }
   }
