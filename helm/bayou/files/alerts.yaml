@@ -93,8 +93,11 @@ groups:
           summary: Some groups and transactions have no coordinator.
           description: Their consumers cannot join or commit, and their transactions cannot end. The logs of the brokers tell why none takes over.
 
+      # A recovery may find the damage before the first scrape, and then increase() sees no change.
       - alert: BayouQuarantine
-        expr: increase(bayou_quarantined_batches_total{job="bayou"}[1h]) > 0
+        expr: |
+          increase(bayou_quarantined_batches_total{job="bayou"}[1h]) > 0
+            or (bayou_quarantined_batches_total{job="bayou"} > 0 and time() - process_start_time_seconds{job="bayou"} < 3600)
         labels:
           severity: critical
         annotations:
