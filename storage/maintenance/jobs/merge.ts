@@ -98,6 +98,7 @@ async function* merge(table: MaintainedTable, isQuiet: boolean, deps: Maintenanc
     }
   }
 
+  let hasFailed = true
   try {
     if (shard.isSplit) count(planOf(yield* splitByShard(shard)))
     const planBulk = (): BulkPlan => bulk.plan({ spanMs: limits.spanMs, isQuiet })
@@ -112,10 +113,12 @@ async function* merge(table: MaintainedTable, isQuiet: boolean, deps: Maintenanc
       if (timeSlice.isOver) await timeSlice.next()
       yield* series(() => planMerge(shard.table.snapshot, partition, options), inMemory)
     }
+    hasFailed = false
   } finally {
     // A merge is due since its last file was written, but not since before the last pass that left none.
     const ageMs = left.values().reduce((most, { files }) => Math.max(most, env.clock.now() - newestModifiedMs(files)), 0)
-    table.setBehind(mergeJob, left.size > 0, Math.max(behindSinceMs, table.nowMs - ageMs))
+    // The plan of a merge that keeps failing takes in each new file, so its age says nothing.
+    table.setBehind(mergeJob, left.size > 0, hasFailed ? behindSinceMs : Math.max(behindSinceMs, table.nowMs - ageMs))
   }
   return done.files === 0 ? null : done
 }
