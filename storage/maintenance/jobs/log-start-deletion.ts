@@ -31,8 +31,11 @@ export const deletionJob: MaintenanceJob = {
     // when they are flushed.
     table.isTrimDue = table.shard.logs.some(log => log.flushedOffset < log.logStartOffset)
     try {
-      return yield* deleteBelowLogStarts(table.shard, deps)
+      const done = yield* deleteBelowLogStarts(table.shard, deps)
+      table.setBehind(deletionJob, false)
+      return done
     } catch (error) {
+      table.setBehind(deletionJob, true)
       table.isTrimDue = true
       throw error
     }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RowRemoval } from '../../../storage/erasure/rows.ts'
+import { StoreError } from '../../../storage/objects/object-store.ts'
 import { Allowance } from '../../../storage/tasks/allowance.ts'
 import { Door } from '../engine/support.ts'
 import { World } from './world.ts'
@@ -33,6 +34,26 @@ test('a table that waits for the store holds up no other one, and its wait is me
     assert.deepEqual(world.broker.engine.maintenanceBacklog, { tables: 0, lagMs: 0, topic: null })
     assert.deepEqual(world.broker.warnings, [])
   }, merging))
+
+test('a deletion that fails counts as lag until it succeeds', () =>
+  World.run(
+    async world => {
+      const topic = await world.topic('locked')
+      await topic.flush('a')
+      const usual = world.gate
+      world.gate = (operation, key) =>
+        operation === 'putIfAbsent' && key.startsWith('topics/')
+          ? Promise.reject(new StoreError('denied', 'locked'))
+          : usual(operation, key)
+      await world.broker.engine.deleteRecords(topic.led.topicId, 0, 1)
+      await world.env.clock.sleep(20 * 60_000)
+      assert.ok(topic.led.maintenanceLagMs > 15 * 60_000)
+      world.gate = usual
+      await world.env.clock.sleep(10 * 60_000)
+      assert.deepEqual([topic.files.length, topic.led.maintenanceLagMs], [0, 0])
+    },
+    { retentionCheckIntervalMs: 300_000 },
+  ))
 
 test('a step that outlasts its term is no longer in the backlog', () =>
   World.run(async world => {
