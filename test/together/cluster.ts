@@ -109,7 +109,7 @@ export class Cluster {
 }
 
 /** A broker that cannot be reached counts as one that is not ready. */
-function send(port: number | undefined, method: string, path: string, body?: object): Promise<{ status: number; text: string }> {
+export function send(port: number | undefined, method: string, path: string, body?: object): Promise<{ status: number; text: string }> {
   return new Promise(resolve => {
     const failed = (error: Error): void => resolve({ status: 503, text: error.message })
     if (port === undefined) return failed(new Error('no broker is ready'))
