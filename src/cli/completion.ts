@@ -91,9 +91,10 @@ async function candidates(typed: readonly string[], begun: string, cli: Cli): Pr
 /** Returns the names of topics or groups. Returns none if the broker does not answer soon, since a completion cannot show an error. */
 async function namesOf(kind: string, options: Readonly<Record<string, string>>, { host }: Cli): Promise<readonly string[]> {
   if (kind !== 'topic' && kind !== 'group') return []
+  const { clientOf } = await import('./client/client.ts')
   const signal = AbortSignal.timeout(BROKER_MS)
   try {
-    using api = (await import('./client/client.ts')).clientOf(await targetOf(options, host.environment))
+    using api = clientOf(await targetOf(options, host.environment))
     signal.addEventListener('abort', () => api[Symbol.dispose]())
     if (kind === 'group') return (await api.call('GET /groups', {}, signal)).groups.map(({ id }) => id)
     return (await api.call('GET /topics', {}, signal)).topics.flatMap(({ name, isInternal }) => (isInternal ? [] : [name]))
