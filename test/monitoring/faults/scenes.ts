@@ -135,7 +135,7 @@ const administration: Scene = {
     })
   },
   faults: [
-    fault('nobody renews a certificate', { BayouCertificateExpires: 16 }, async () => () => undefined),
+    fault('a certificate is not renewed', { BayouCertificateExpires: 16 }, async () => () => undefined),
     fault('the clock of the store is wrong', { 'BayouStoreMisconfigured code="store.clock"': 17 }, async site => {
       return () => (site.world.storeClockAheadMs = 5 * MINUTE_MS)
     }),
