@@ -72,9 +72,14 @@ export class HollowStore extends RetryingStore {
   #counted(key: string, body: readonly Uint8Array[]): Uint8Array[] {
     const bytes = bodyBytes(body)
     this.writtenBytes += bytes
+    this.countAsStored(key, bytes)
+    return [body[0]!.subarray()]
+  }
+
+  /** The bytes count until the key is deleted, whether it has an object or not. */
+  countAsStored(key: string, bytes: number): void {
     this.storedBytes += bytes - (this.#sizes.get(key) ?? 0)
     this.#sizes.set(key, bytes)
-    return [body[0]!.subarray()]
   }
 
   override async delete(keys: readonly string[]): Promise<void> {

@@ -4,8 +4,10 @@ import { flushAppId } from '../../../storage/delta/app-ids.ts'
 import type { CommitOutcome, TableChange } from '../../../storage/delta/change.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
 import { CommittedFiles } from '../../../storage/flush/committed-files.ts'
+import { addOfFile } from '../../../storage/flush/file-stats.ts'
 import { isApplied, writeFile } from '../../../storage/maintenance/rewriting.ts'
 import { TableMaintenance } from '../../../storage/maintenance/table-maintenance.ts'
+import { bodyBytes } from '../../../storage/objects/keys.ts'
 import type { FileSlice } from '../../../storage/parquet/file-slices.ts'
 import type { TopicLogConfig } from '../../../storage/partition/types.ts'
 import { deltaCommitKey } from '../../../storage/paths.ts'
@@ -55,6 +57,9 @@ export class HollowTopic {
   readonly #flush: { readonly rows: number; readonly ms: number }
   /** The end offset of every partition. */
   #end = 0
+  /** The part of `SkippingEnv.skippedMs` whose files the table has. */
+  #skippedMs = 0
+  #unmerged: Pick<AddFile, 'path' | 'size'>[] = []
 
   constructor(week: Week, name: string) {
     const { env, store, scope, cache, deps, options, problems } = (this.#week = week)
@@ -91,13 +96,24 @@ export class HollowTopic {
   async create(): Promise<void> {
     const { env, options } = this.#week
     await this.table.create({ topicId: this.topicId, name: this.name, layout: sharedLayout }, env.uuid())
-    const flushBytes = (this.#flush.rows * RECORD_BYTES) / options.compression
+    await this.#addMerged(options.historyMs, env.clock.now(), slices => this.#write(slices))
+  }
+
+  /** The bytes of the flushed files that are still in the table. */
+  unmergedBytes(): number {
+    this.#unmerged = this.#unmerged.filter(({ path }) => this.table.snapshot.hasFile(path))
+    return this.#unmerged.reduce((sum, { size }) => sum + size, 0)
+  }
+
+  /** Commits the files that merges would have made of the `ms` before `untilMs`. */
+  async #addMerged(ms: number, untilMs: number, write: (slices: readonly FileSlice[]) => Promise<AddFile>): Promise<void> {
+    const flushBytes = (this.#flush.rows * RECORD_BYTES) / this.#week.options.compression
     const flushes = Math.min(HISTORY.flushes, Math.ceil(HISTORY.fileBytes / flushBytes))
     const width = Math.max(1, Math.round(HISTORY.fileBytes / flushes / flushBytes))
-    const [nowMs, adds] = [env.clock.now(), [] as Promise<AddFile>[]]
-    for (let left = Math.floor(options.historyMs / flushes / this.#flush.ms) - 1; left >= 0; left--) {
-      const slices = this.#nextSlices(flushes, nowMs - left * flushes * this.#flush.ms)
-      for (let at = 0; at < slices.length; at += width) adds.push(this.#write(slices.slice(at, at + width)))
+    const adds: Promise<AddFile>[] = []
+    for (let left = Math.floor(ms / flushes / this.#flush.ms) - 1; left >= 0; left--) {
+      const slices = this.#nextSlices(flushes, untilMs - left * flushes * this.#flush.ms)
+      for (let at = 0; at < slices.length; at += width) adds.push(write(slices.slice(at, at + width)))
       if (adds.length >= 2000 || left === 0) await this.#commit(await Promise.all(adds.splice(0)))
     }
   }
@@ -105,21 +121,23 @@ export class HollowTopic {
   /** `phase` is in [0, 1), and keeps topics from doing everything at the same time. */
   async produce(phase: number): Promise<void> {
     const week = this.#week
-    const { clock } = week.env
+    const { env } = week
+    const nowMs = (): number => env.clock.now() - env.skippedMs + this.#skippedMs
     const [{ flushesPerCommit: length }, { ms }] = [week.options, this.#flush]
-    for (
-      let fromMs = clock.now() - phase * length * ms;
-      await this.scope.sleep(fromMs + length * ms - clock.now());
-      fromMs += length * ms
-    ) {
+    for (let fromMs = nowMs() - phase * length * ms; await this.scope.sleep(fromMs + length * ms - nowMs()); fromMs += length * ms) {
       for (const log of this.logs) log.highWatermark = this.#end
       if (!this.isProducing) continue
       const adds = await Promise.all(Array.from({ length }, (_, n) => this.#write(this.#nextSlices(1, fromMs + (n + 1) * ms))))
       await this.#commit(adds)
+      const gapMs = env.skippedMs - this.#skippedMs
+      this.#skippedMs += gapMs
+      fromMs += gapMs
+      if (gapMs > 0) await this.#addMerged(gapMs, fromMs + length * ms, async slices => this.#synthesise(slices))
       // The next records are waiting, so the table is not quiet, however many flushes share a commit.
       for (const log of this.logs) log.highWatermark++
       this.committedFiles.keep([])
-      for (const { size } of adds) {
+      for (const { path, size } of adds) {
+        this.#unmerged.push({ path, size })
         week.flushedBytes += size
         this.maintenance.committed()
       }
@@ -135,6 +153,15 @@ export class HollowTopic {
   async #write(slices: readonly FileSlice[]): Promise<AddFile> {
     const { options, deps } = this.#week
     return (await writeFile(this.table, slices[0]!.partition, hollowFile(slices, options), slices[0]!.timestamps!.maxMs, deps))!.add
+  }
+
+  /** A merged file without an object, so a job that reads it fails. */
+  #synthesise(slices: readonly FileSlice[]): AddFile {
+    const { env, options, store } = this.#week
+    const [file, path] = [hollowFile(slices, options), sharedLayout.dataFilePath(-1, 0, env.uuid())]
+    const add = addOfFile(path, {}, bodyBytes(file.parquet!), slices[0]!.timestamps!.maxMs, file)
+    store.countAsStored(`${this.table.location}/${path}`, add.size)
+    return { ...add, dataChange: false }
   }
 
   async #commit(adds: readonly AddFile[]): Promise<void> {

@@ -2,7 +2,6 @@
  * Days of steady traffic in virtual time. The Delta log, the jobs of maintenance with their planners and scheduler, retention and the
  * periodic checks are the broker's. Producers and flushes are a model (`topic.ts`), and data files have no rows (`hollow-files.ts`).
  */
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
 import { WINDOW_COMMITS_MAX } from '../../../storage/delta/window-rule.ts'
 import { startTableChecks } from '../../../storage/engine/loops.ts'
 import { CommittedFileCache } from '../../../storage/flush/committed-files.ts'
@@ -13,11 +12,11 @@ import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import type { TopicLogConfig } from '../../../storage/partition/types.ts'
 import { Scope } from '../../../storage/tasks/scope.ts'
 import { S3Model } from '../../support/s3-model.ts'
-import { SimEnv } from '../sim-env.ts'
 import { SimulatedS3 } from '../simulated-s3.ts'
 import type { StoreRequest } from '../simulated-s3.ts'
 import { HollowParquet, HollowStore } from './hollow-files.ts'
 import type { FileShape } from './hollow-files.ts'
+import { SkippingEnv, TimedCheckpoints } from './time.ts'
 import { HollowTopic } from './topic.ts'
 
 export const MINUTE = 60_000
@@ -31,6 +30,7 @@ export interface WeekOptions extends FileShape {
   /** Of the records of all topics. */
   readonly bytesPerSecond: number
   readonly mergedBytesPerSecond: number
+  readonly checkpointActionsPerSecond: number
   /** The tables begin with the merged files of so much time, which costs far less than simulating it. */
   readonly historyMs: number
   /** So many flushes share a commit, which saves CPU time. Their files stay as they are. */
@@ -49,6 +49,7 @@ const defaults: WeekOptions = {
   partitions: 16,
   bytesPerSecond: 20e6,
   mergedBytesPerSecond: 100e6,
+  checkpointActionsPerSecond: Infinity,
   compression: 1,
   columns: 0,
   historyMs: 0,
@@ -70,10 +71,12 @@ export interface Figures {
   readonly writes: number
   /** The highest lag of maintenance in this period. */
   readonly lagMs: number
+  /** The flushed files that wait for a merge, on average in this period. */
+  readonly backlogBytes: number
 }
 
 export class Week {
-  readonly env = new SimEnv(1)
+  readonly env = new SkippingEnv(1)
   readonly scope = new Scope(this.env.clock)
   readonly objects = new MemoryStore({ clock: this.env.clock })
   readonly cache = new CommittedFileCache()
@@ -97,7 +100,7 @@ export class Week {
       env,
       store: this.store,
       parquet: this.parquet as never,
-      checkpoints: new InlineCheckpointEngine(),
+      checkpoints: new TimedCheckpoints(env.clock, options.checkpointActionsPerSecond),
       options: { parquetCompression: 'zstd', ...maintenance },
       observer: {
         done: () => undefined,
@@ -130,10 +133,11 @@ export class Week {
   async pass(ms: number): Promise<Figures> {
     const { env, store, flushedBytes } = this
     const { writtenBytes } = store
-    let [files, slices, liveBytes, lagMs] = [0, 0, 0, 0]
+    let [files, slices, liveBytes, lagMs, backlogBytes] = [0, 0, 0, 0, 0]
     for (let leftMs = ms; leftMs > 0; leftMs -= MINUTE) {
       await env.pass(Math.min(leftMs, MINUTE))
       lagMs = Math.max(lagMs, this.deps.budget.backlog(env.nowMs).lagMs)
+      for (const topic of this.topics) backlogBytes += topic.unmergedBytes() / Math.ceil(ms / MINUTE)
     }
     for (const { snapshot } of this.topics.map(({ table }) => table)) {
       files += snapshot.fileCount
@@ -141,6 +145,6 @@ export class Week {
       for (const file of snapshot.allFiles()) slices += snapshot.fileSlices(file).length
     }
     const writes = (store.writtenBytes - writtenBytes) / (this.flushedBytes - flushedBytes)
-    return { files, slices, liveBytes, storedBytes: store.storedBytes, writes, lagMs }
+    return { files, slices, liveBytes, storedBytes: store.storedBytes, writes, lagMs, backlogBytes }
   }
 }
