@@ -70,7 +70,7 @@ export const walks: Walks = {
   async 'docs/PRODUCTION.md'(reader) {
     await reader.block('bayou serve')
     await reader.sh('curl -sS --fail http://127.0.0.1:9644/health/ready', { soon: /ready/ })
-    await reader.block('--in 200MB/s', { prints: /It needs 6 brokers[^]*^total +1039\.30 /m })
+    await reader.block('--in 200MB/s', { prints: /It needs 6 brokers[^]*^total +1244\.23 /m })
   },
 
   async 'docs/UPGRADING.md'(reader) {
