@@ -17,7 +17,8 @@ import { StandInParquet } from './stand-in-parquet.ts'
 const MiB = 1024 * 1024
 const [topics = 120, batchBytes = 16_000, megabytes = 20, seconds = 60] = process.argv.slice(2).map(Number)
 const env = new SimEnv(1)
-const batchOf = (value: Uint8Array, offset = 0) => encodeBatch({ baseOffset: offset, records: [{ timestamp: 1_700_000_000_000, key: null, value }] })
+const batchOf = (value: Uint8Array, offset = 0) =>
+  encodeBatch({ baseOffset: offset, records: [{ timestamp: 1_700_000_000_000, key: null, value }] })
 const zero = { sent: 0, flushes: 0, flushed: 0, laneReads: 0, waitMsMax: 0 }
 let counts = { ...zero }
 
