@@ -6,6 +6,7 @@ import { mergedBytesMax } from '../../storage/delta/file-weight.ts'
 import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-engine.ts'
 import type { TableFile } from '../../storage/delta/snapshot.ts'
 import { DeltaTable } from '../../storage/delta/table.ts'
+import { listPages } from '../../storage/objects/list-pages.ts'
 import { RECORD_BYTES } from '../../test/simulation/week/hollow-files.ts'
 import { Week } from '../../test/simulation/week/week.ts'
 import { eventually } from '../../test/support/broker.ts'
@@ -138,11 +139,17 @@ async function besideModel(context: CaseContext): Promise<Numbers> {
   await target.stop()
   await using reader = await tableOf(context, target)
   // Replaced files stay in the store for an hour.
-  const stored = await reader.store.list(`topics/${topic}/data/`, { limit: 100_000 })
+  const stored = (await Array.fromAsync(listPages(reader.store, `topics/${topic}/data/`))).flat()
   const real = figuresOf(reader.table, sum(stored.map(({ bytes }) => bytes)))
   const bytesPerSecond = sendsPerSecond * recordsPerSend * RECORD_BYTES
-  const week = await Week.start({ partitions, bytesPerSecond, compression: (bytesPerSecond * seconds) / reader.table.snapshot.bytes })
-  const model = figuresOf(week.topics[0]!.table, (await week.pass(seconds * 1000)).storedBytes)
+  const compression = (bytesPerSecond * seconds) / reader.table.snapshot.bytes
+  console.error(`broker: ${JSON.stringify({ ...real, compression })}`)
+  const week = await Week.start({ partitions, bytesPerSecond, compression, onRequest: () => undefined })
+  await week.pass(seconds * 1000)
+  if (week.problems.length > 0) throw new Error(`the model has failed: ${week.problems[0]}`)
+  const model = figuresOf(week.topics[0]!.table, week.store.writtenBytes)
+  console.error(`model: ${JSON.stringify(model)}`)
+  if (model['largeFiles'] === 0) throw new Error('the run is too short for a bulk merge')
   return { ...real, ...Object.fromEntries(Object.entries(real).map(([key, value]) => [`${key}Ratio`, value / model[key]!])), ...cost }
 }
 
