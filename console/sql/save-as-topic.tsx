@@ -3,7 +3,7 @@ import { api } from '../lib/api.ts'
 import { navigate } from '../lib/router.ts'
 import { TopicNameField } from '../topics/create-topic.tsx'
 import { FormDialog } from '../ui/dialogs.tsx'
-import { SelectField } from '../ui/fields.tsx'
+import { Checkbox, SelectField } from '../ui/fields.tsx'
 import type { Options, Values } from '../ui/fields.tsx'
 
 const starts: Options = [
@@ -18,7 +18,16 @@ const policies: Options = [
 export function SaveAsTopic({ sql }: { sql: string }): ReactNode {
   const save = async (values: Values): Promise<string> => {
     const [from, onError] = [values.text('from') as 'earliest' | 'latest', values.text('onError') as 'list' | 'stop']
-    const { name, warnings } = await api.call('POST /derived-topics', { name: values.text('name'), sql, from, onError })
+    const configs = values.optional('compact') === undefined ? {} : { 'cleanup.policy': 'compact' }
+    const skipFiltered = values.optional('skipFiltered') === undefined ? undefined : true
+    const { name, warnings } = await api.call('POST /derived-topics', {
+      name: values.text('name'),
+      sql,
+      from,
+      onError,
+      configs,
+      skipFiltered,
+    })
     navigate(['topics', name])
     return [`Created ${name}`, ...warnings].join('. ')
   }
@@ -30,6 +39,8 @@ export function SaveAsTopic({ sql }: { sql: string }): ReactNode {
         <SelectField label="Records" name="from" options={starts} />
         <SelectField label="A bad record" name="onError" options={policies} />
       </div>
+      <Checkbox label="Keep only the last row of each key" name="compact" />
+      <Checkbox label="Never delete the key of a record that is filtered out" name="skipFiltered" />
     </FormDialog>
   )
 }

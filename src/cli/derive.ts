@@ -1,7 +1,8 @@
 /** `bayou derive`: topics that get the rows of a query over other topics. */
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import type { DerivedFailure, DerivedTopic } from '../http/api/contract/derived.ts'
+import { ApiError } from '../http/api/contract/api-error.ts'
+import type { DerivedFailure, DerivedTopic, DerivedTrial } from '../http/api/contract/derived.ts'
 import { acceptSqlComments, pairs, wholeNumber, withChoices } from './arguments.ts'
 import type { Pair } from './arguments.ts'
 import { usageError } from './failure.ts'
@@ -14,6 +15,8 @@ import { counted } from './terminal/units.ts'
 interface QueryOptions {
   readonly from?: 'earliest' | 'latest'
   readonly onError?: 'list' | 'stop'
+  readonly skipFiltered?: boolean
+  readonly yes?: boolean
   readonly dryRun?: boolean
   readonly partitions?: number
   readonly config?: readonly Pair[]
@@ -36,6 +39,8 @@ export function derive(command: Command, cli: Cli): void {
           'stop',
         ]),
       )
+      .option('--skip-filtered', 'write no tombstone for a record that yields no row')
+      .option('--no-skip-filtered', 'let such a record delete its key from a compacted topic')
       .option('--dry-run', 'only check the query, and show its columns and first rows')
 
   onBroker(verb('list', 'list the derived topics with their state and lag'), cli, list)
@@ -44,9 +49,9 @@ export function derive(command: Command, cli: Cli): void {
     .option('-p, --partitions <number>', 'default: the most that a source has', wholeNumber)
     .option('-c, --config <name=value>', 'a config of the topic; may be repeated', pairs)
   onBroker(create, cli, async (session, options: QueryOptions, name: string) => {
-    const { from, onError, partitions, config = [] } = options
-    const definition = { sql: create.processedArgs[1] as string, from, partitions, configs: Object.fromEntries(config) }
-    if (options.dryRun === true) return await dryRun(session, definition)
+    const { from, onError, skipFiltered, partitions, config = [] } = options
+    const definition = { sql: create.processedArgs[1] as string, from, skipFiltered, partitions, configs: Object.fromEntries(config) }
+    if (options.dryRun === true) return printTrial(session, await session.api.call('POST /derived-topic-trials', definition))
     const created = await session.api.call('POST /derived-topics', { name, ...definition, onError })
     session.show(created, () => {
       session.terminal.line(`Created ${name} with ${counted(created.partitions, 'partition')}. See: bayou derive status ${name}`)
@@ -65,13 +70,20 @@ export function derive(command: Command, cli: Cli): void {
     show(found, () => (found.failures.length === 0 ? terminal.line('No record has failed.') : printFailures(terminal, found.failures)))
   })
 
-  const alter = withQuery(named('alter', 'set another query for the records that follow').argument('[query]'))
-  onBroker(alter, cli, async (session, { from, onError, dryRun: isDry }: QueryOptions, topic: string) => {
+  const alter = withQuery(named('alter', 'set another query for the records that follow').argument('[query]')).option(...yesOption)
+  onBroker(alter, cli, async (session, { from, onError, skipFiltered, yes, dryRun: isDry }: QueryOptions, topic: string) => {
     const sql = alter.processedArgs[1] as string | undefined
-    if (sql === undefined && (onError === undefined || isDry === true))
-      throw usageError(isDry === true ? 'pass a query' : 'pass a query or --on-error')
-    if (isDry === true) return await dryRun(session, { sql: sql! })
-    printStatus(session, await session.api.call('PATCH /derived-topics/:topic', { topic, sql, from, onError }))
+    if (sql === undefined && (isDry === true || skipFiltered !== undefined)) throw usageError('pass a query')
+    if (sql === undefined && onError === undefined) throw usageError('pass a query or --on-error')
+    const query = { sql: sql!, from, skipFiltered }
+    if (isDry === true)
+      return printTrial(session, (await tryAlter(session, topic, query)) ?? (await session.api.call('POST /derived-topic-trials', query)))
+    if (sql !== undefined && yes !== true && session.terminal.streams.stdin.isTTY === true) {
+      const conflicts = (await tryAlter(session, topic, query))?.conflicts ?? []
+      for (const conflict of conflicts) session.terminal.warn(conflict)
+      if (conflicts.length > 0) await session.confirm(`Alter ${topic} all the same?`)
+    }
+    printStatus(session, await session.api.call('PATCH /derived-topics/:topic', { topic, sql, from, onError, skipFiltered }))
   })
 
   onBroker(named('pause', 'read no more records for now'), cli, async (session, _: never, topic: string) =>
@@ -103,8 +115,18 @@ async function list({ api, terminal, show }: Session): Promise<void> {
   )
 }
 
-async function dryRun({ api, terminal, show }: Session, definition: { sql: string }): Promise<void> {
-  const trial = await api.call('POST /derived-topic-trials', definition)
+/** Returns null, with a warning, if the caller may not run this check, or if the broker is of 0.5.0 and does not know `alters`. */
+async function tryAlter({ api, terminal }: Session, alters: string, query: { sql: string }): Promise<DerivedTrial | null> {
+  try {
+    return await api.call('POST /derived-topic-trials', { ...query, alters })
+  } catch (error) {
+    if (!(error instanceof ApiError && (error.code === 'INVALID_INPUT' || error.status === 403))) throw error
+    terminal.warn(`The query could not be checked against ${alters} and its descendants: ${error.message}`)
+    return null
+  }
+}
+
+function printTrial({ terminal, show }: Session, trial: DerivedTrial): void {
   show(trial, () => {
     terminal.table(
       ['COLUMN', 'TYPE'],

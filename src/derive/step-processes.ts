@@ -100,8 +100,5 @@ export class StepProcesses {
 
 /** Whether the error is of a kind that a step with fewer records may avoid. */
 export function exceedsLimits(error: unknown): error is SqlError {
-  if (!(error instanceof SqlError)) return false
-  return (
-    ['timeout', 'memory', 'spill'].includes(error.kind) || /^(DuckDB has failed|the process of the query has ended)/.test(error.message)
-  )
+  return error instanceof SqlError && ['timeout', 'memory', 'spill', 'crashed'].includes(error.kind)
 }

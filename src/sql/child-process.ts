@@ -159,7 +159,7 @@ export class DuckDbProcess {
   #deathOf(cause: string): SqlError {
     if (this.#stderr.includes('out of memory')) return pastMemory(this.#limits.memoryBytes)
     const hint = cause === 'SIGKILL' ? 'The machine or the container may have less free memory than sql.memory.bytes.' : undefined
-    return Object.assign(new SqlError('failed', `the process of the query has ended with ${cause}`, hint), { cause: this.#stderr })
+    return Object.assign(new SqlError('crashed', `the process of the query has ended with ${cause}`, hint), { cause: this.#stderr })
   }
 
   async #restrain(pid: number): Promise<void> {

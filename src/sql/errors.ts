@@ -15,6 +15,8 @@ export type SqlErrorKind =
   | 'unavailable'
   /** The process or its scratch folder has failed. */
   | 'failed'
+  /** The process has ended, or DuckDB has failed while it evaluated records. The input may be the cause. */
+  | 'crashed'
 
 export class SqlError extends Error {
   override readonly name = 'SqlError'

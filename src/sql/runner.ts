@@ -41,7 +41,8 @@ export class SqlRunner {
       metrics.sqlEnded('ok')
       return result
     } catch (error) {
-      metrics.sqlEnded(error instanceof SqlError ? error.kind : signal.aborted ? 'cancelled' : 'table')
+      const outcome = error instanceof SqlError ? error.kind : signal.aborted ? 'cancelled' : 'table'
+      metrics.sqlEnded(outcome === 'crashed' ? 'failed' : outcome)
       throw error
     }
   }

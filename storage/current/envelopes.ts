@@ -13,11 +13,14 @@ import type { ValueField } from '../values/value-fields.ts'
  * `schemas.enable` was changed.
  */
 export function envelopesOf(metadata: Metadata): EnvelopePath[] {
-  const columns = valueFieldsOf(metadata).filter(({ name }) => name !== 'keyFields')
-  return envelopePaths.filter(path => {
-    const fields = path.length === 0 ? columns : structIn(columns, path[0])
-    return isEnvelope(kindsOf(fields), kindsOf(structIn(fields, 'source')).get('connector'))
-  })
+  const columns = valueFieldsOf(metadata)
+  return envelopePaths.filter(path => hasEnvelopes(path.length === 0 ? columns : structIn(columns, path[0])))
+}
+
+/** Whether these are the typed columns of Debezium's envelopes. */
+export function hasEnvelopes(columns: readonly ValueField[]): boolean {
+  const fields = columns.filter(({ name }) => name !== keyColumn)
+  return isEnvelope(kindsOf(fields), kindsOf(structIn(fields, 'source')).get('connector'))
 }
 
 /** The columns of the database for which Debezium may send null in place of a large value. */

@@ -84,6 +84,7 @@ describe('SQL in the console', needsBrowser, () => {
       await field(page, 'Statement').fill(sql)
       await button(page, 'Save as topic').click()
       await field(page, 'Name').fill('ids')
+      await page.getByLabel('Never delete the key').check()
       await button(page, 'Create').click()
     }
     await save('SELECT id FROM orders LIMIT 100')

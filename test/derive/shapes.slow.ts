@@ -39,8 +39,8 @@ test('the shapes of derived topics', async t => {
       topic: 'typed',
       sql: `SELECT amount::DECIMAL(12,4) AS amount, "at"::TIMESTAMP AS local, n * 1.1 AS more FROM sales`,
     })
-    assert.match(altered.configs['bayou.value.json.hints'], /^amount:decimal\(12,2\),.*,local:timestamp$/)
-    assert.match(altered.warnings.join(), /needs amount:decimal\(12,4\)\./)
+    assert.match(altered.configs['bayou.value.json.hints'], /^amount:decimal\(14,4\),.*,local:timestamp$/)
+    assert.doesNotMatch(altered.warnings.join(), /needs amount/)
     assert.match((await query('SELECT n FROM sales WHERE value IS NOT NULL')).warnings.join(), /"value" is NULL in the rows of sales/)
   })
 

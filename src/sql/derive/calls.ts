@@ -113,6 +113,10 @@ export interface Findings {
   readonly readsChanges: boolean
   /** Whether one of the query's own conditions tells deletes from other records. */
   readonly choosesDeletes: boolean
+  /** Whether `after` has a value even in deletes and truncates, which then count as updates. */
+  readonly fillsAfter: boolean
+  /** The parts of the record, such as `key`, that a nested field of that name sets without an AS. */
+  readonly impliedParts: readonly string[]
   /** Whether the truncates of a database yield rows regardless of the query's conditions. */
   readonly passesTruncates: boolean
   readonly callsHash: boolean

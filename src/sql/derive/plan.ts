@@ -6,6 +6,8 @@ import type { ValueField } from '../../../storage/values/value-fields.ts'
  * `planText` stores every plan in a form that it can run.
  */
 export const planFormat = 2
+/** The format of a plan that skips filtered records. Release 0.5.0 would delete their keys, and holds such a topic up instead. */
+export const skippingFormat = 3
 
 /** The members of an object, or of the objects in a list, each with its nested members. A null name stands for every key of a map. */
 export type Members = readonly (readonly [name: string | null, members?: Members])[]
@@ -107,6 +109,12 @@ export interface Plan extends Compiled {
   readonly readsStates?: boolean
   /** The deletes of a source did not reach the topic when this query or an earlier one was set, ran, or was replaced. */
   readonly droppedDeletes?: true
+  /** Whether this query or an earlier one loses deletes or truncates of a database. Absent in plans of 0.5.0. */
+  readonly losesChanges?: boolean
+  /** Whether a record that yields no row never becomes a tombstone. Absent unless the user has chosen. */
+  readonly skipsFiltered?: boolean
+  /** The paths of columns that earlier queries of the topic wrote, and this one does not. */
+  readonly formerFields?: readonly string[]
 }
 
 /** A plan as it is stored: a plan of format 1, with the parts that differ in a later format under `later`. */
@@ -165,11 +173,6 @@ export function sourceName(index: number): string {
 /** Whether each row goes to the partition with the number of its source partition. */
 export function keepsPartitions({ sets, sources }: Plan): boolean {
   return !sets.key && sources.length === 1
-}
-
-/** Whether a source has Debezium's envelopes. `has` tells whether it has a top-level field. */
-export function hasEnvelopes(has: (name: string) => boolean): boolean {
-  return has('op') && (has('before') || has('after')) && (has('source') || has('ts_ms'))
 }
 
 /** Whether the derived messages are made of the bytes of the source messages, and not of fields. */

@@ -34,10 +34,14 @@ const named: ReadonlyMap<string, Omit<Hint, 'path'>> = new Map([
   ['base64', { type: 'binary', encoding: 'base64' }],
 ])
 
+/** Splits the config at the commas that are not within a decimal type. Returns at most one item more than a topic may have. */
+export function hintItems(text: string): string[] {
+  return text.trim() === '' ? [] : text.split(/,(?!\s{0,9}\d{1,9}\s{0,9}\))/, hintsMax + 1)
+}
+
 /** Returns the hints, or what is wrong with them. */
 export function parseHints(text: string): Hint[] | string {
-  if (text.trim() === '') return []
-  const items = text.split(/,(?!\s{0,9}\d{1,9}\s{0,9}\))/, hintsMax + 1)
+  const items = hintItems(text)
   if (items.length > hintsMax) return `must have at most ${hintsMax} hints`
   const hints: Hint[] = []
   for (const item of items) {

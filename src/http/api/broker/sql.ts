@@ -26,7 +26,7 @@ import { viewOf } from '../../../sql/views.ts'
 import { onCluster, onTopic } from '../../gate/caller.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { sqlRoutes } from '../contract/sql.ts'
-import { appendedWarnings, lacksOf } from '../derived/lacks.ts'
+import { appendedWarnings, chainOf, failureWarnings, lacksOf } from '../derived/lacks.ts'
 import type { Operations } from '../kafka/calls.ts'
 import { timeOf } from '../kafka/partitions.ts'
 import type { BrokerContext } from './context.ts'
@@ -45,6 +45,7 @@ const problems: Record<SqlErrorKind, readonly [status: number, code: string]> = 
   busy: [503, 'BUSY'],
   unavailable: [501, 'SQL_NOT_AVAILABLE'],
   failed: [500, 'SQL_FAILED'],
+  crashed: [500, 'SQL_FAILED'],
 }
 
 export const sqlOperations: Operations<keyof typeof sqlRoutes, BrokerContext> = {
@@ -95,6 +96,7 @@ export async function answerQuery(query: Query, context: BrokerContext, checked?
   const { parts, caller } = context
   const { broker, stopping } = parts
   const warnings: string[] = []
+  const found: TopicRecord[] = []
   const topicsOf = (openEarly: Topics['open']): Topics => ({
     currentRows: parts.currentRows,
     stepLimits: stepLimitsOf(broker.config),
@@ -111,6 +113,7 @@ export async function answerQuery(query: Query, context: BrokerContext, checked?
       const warning = view.check?.(topic, broker.config) ?? null
       if (warning !== null) warnings.push(warning)
       warnings.push(...lacksOf(topic, broker, view.maintained !== undefined))
+      found.push(topic)
       return topic
     },
     async open(topic, signal) {
@@ -139,9 +142,10 @@ export async function answerQuery(query: Query, context: BrokerContext, checked?
   stopping.addEventListener('abort', stop, { signal: context.signal })
   try {
     const answer = await parts.sql.run(work, context.signal, caller.holder)
+    warnings.push(...(await failureWarnings(chainOf(found, broker), context)).values())
     return { ...answer, warnings: [...new Set([...warnings, ...answer.warnings])] }
   } catch (error) {
-    if (error instanceof SqlError && error.kind === 'failed') broker.log.warn({ err: error }, 'an SQL query has failed')
+    if (error instanceof SqlError && ['failed', 'crashed'].includes(error.kind)) broker.log.warn({ err: error }, 'an SQL query has failed')
     throw apiErrorOf(error)
   }
 }

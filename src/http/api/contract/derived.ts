@@ -10,6 +10,12 @@ const sql = z
   .refine(text => text.isWellFormed() && !text.includes('\0'), { error: 'must be valid Unicode without NUL' })
 const from = z.enum(['earliest', 'latest']).default('earliest').describe('Where it begins in a source that it has not read before.')
 const onError = z.enum(['list', 'stop']).describe('What a failed record does: it is listed in `TOPIC.errors`, or it stops the topic.')
+const skipFiltered = z
+  .boolean()
+  .optional()
+  .describe(
+    'True: a record that yields no row never becomes a tombstone. False: it may, without a warning. A later query keeps the choice.',
+  )
 const named = z.strictObject({ topic: topicName })
 const columns = z.array(z.object({ name: z.string(), type: z.string() }))
 const warnings = z.array(z.string())
@@ -47,12 +53,14 @@ const trial = z.object({
   failures: z.array(failure),
   read: z.int().describe('The number of source records that were tried: the first ones of each source.'),
   warnings,
+  conflicts: warnings.describe('With `alters`: the warnings about topics that read a field which the query drops or gives another type.'),
 })
 export type DerivedTrial = z.infer<typeof trial>
 
 const definition = {
   sql,
   from,
+  skipFiltered,
   partitions: z.int32().min(1).optional().describe('Default: the most that a source has.'),
   configs: configs.default({}),
 }
@@ -76,7 +84,11 @@ export const derivedRoutes = {
     id: 'tryDerivedTopic',
     summary: 'Check the query of a derived topic, and run it over the first records of its sources',
     exposes: 'records',
-    input: z.strictObject({ ...definition, limit: z.int().min(1).max(100).default(10).describe('Of records, and of failures.') }),
+    input: z.strictObject({
+      ...definition,
+      alters: topicName.optional().describe('Try it as the next query of this derived topic.'),
+      limit: z.int().min(1).max(100).default(10).describe('Of records, and of failures.'),
+    }),
     output: trial,
   },
   'GET /derived-topics/:topic': {
@@ -97,7 +109,7 @@ export const derivedRoutes = {
     id: 'alterDerivedTopic',
     summary: 'Set another query for the records that follow, or what failed records do. A stopped topic runs again',
     exposes: 'change',
-    input: named.extend({ sql: sql.optional(), from, onError: onError.optional() }),
+    input: named.extend({ sql: sql.optional(), from, onError: onError.optional(), skipFiltered }),
     output: derived.extend({ configs }),
   },
   'POST /derived-topics/:topic/pause': {

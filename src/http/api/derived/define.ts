@@ -1,5 +1,5 @@
 /** Compiles the query of a derived topic with the caller's rights, using the current types of its sources' fields. */
-import { columnFlawsProperty, flawsIn } from '../../../../storage/delta/flaws.ts'
+import { marksIn } from '../../../../storage/delta/typing.ts'
 import { valueFieldsOf } from '../../../../storage/delta/value-columns.ts'
 import type { Derivation, DerivationSource } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
@@ -8,13 +8,15 @@ import { obstacleTo } from '../../../../storage/journal/obstacles.ts'
 import type { ValuesConfig } from '../../../../storage/partition/types.ts'
 import { parsedSchemaKey, partsOf } from '../../../../storage/values/auto/marks.ts'
 import { addColumns, withDeclaredTypes } from '../../../../storage/values/auto/readings.ts'
+import { parsedLack } from '../../../../storage/values/lack-marks.ts'
+import type { LackReason } from '../../../../storage/values/lack-marks.ts'
 import { messageLayout } from '../../../../storage/values/layout/layout.ts'
 import { ValueSchema } from '../../../../storage/values/schema-growth.ts'
 import type { KnownSchema } from '../../../../storage/values/schema/schema-readers.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import type { Findings } from '../../../sql/derive/calls.ts'
-import { hasHadOtherKeys, passesBytes, planFormat, planText } from '../../../sql/derive/plan.ts'
+import { hasHadOtherKeys, planFormat, planText } from '../../../sql/derive/plan.ts'
 import type { Plan, SourcePlan } from '../../../sql/derive/plan.ts'
 import { valuesConfigOf } from '../../../sql/derive/source-schemas.ts'
 import { SqlError } from '../../../sql/errors.ts'
@@ -24,12 +26,14 @@ import type { BrokerContext } from '../broker/context.ts'
 import { sampleOf } from '../broker/message-sample.ts'
 import { findTopic } from '../broker/sql.ts'
 import { EARLIEST, LATEST, offsetsAt, placesOf, topicOf } from '../kafka/partitions.ts'
-import { areChanges, hasDroppedDeletes, hasStates } from './deletes.ts'
+import { areChanges, hasDroppedDeletes, hasLostChanges, hasStates } from './deletes.ts'
 import { examplesOf } from './examples.ts'
 
 export interface Definition {
   readonly plan: Plan
   readonly sources: readonly TopicRecord[]
+  /** The typed columns of each source. */
+  readonly fields: readonly (readonly ValueField[])[]
   /** The sources whose records are states of keys, or the changes of a database. */
   readonly deleting: readonly TopicRecord[]
   readonly findings: Findings
@@ -51,6 +55,8 @@ const PLAN_LENGTH_MAX = 400_000
 const SAMPLE_RECORDS = 10_000
 const LISTED_MAX = 20
 const SCHEMAS_MAX = 100
+/** The reasons for which a whole field has no column. */
+const WITHOUT_COLUMN: ReadonlySet<LackReason | undefined> = new Set(['limit', 'map', 'name'])
 const READING_CONFIGS = ['bayou.value.subject', 'bayou.value.message', 'bayou.value.json.hints']
 
 export function inJob<T>({ parts, signal, caller }: BrokerContext, work: (job: Job) => Promise<T>): Promise<T> {
@@ -94,15 +100,16 @@ export async function define(job: Job, sql: string, context: BrokerContext): Pro
       warnings.push(
         `Expressions see only the members that ${typedObjects[at]!.slice(0, LISTED_MAX).join(', ')} of ${topic.name} had so far. New ones are left out until the query is set again. In JSON messages, json_each(decode(value), '$.field') finds all.`,
       )
-    const hasMark = (fields: readonly ValueField[]): boolean => fields.some(({ name }) => name === '__deleted')
-    if (hasMark(typed[at]!.fields) && !hasMark(sources[at]!.named ?? sources[at]!.fields) && !passesBytes(plan))
-      warnings.push(`The rows lack __deleted, so the deletes of ${topic.name} look like other rows. Only its tombstones delete a key.`)
     const times = typed[at]!.isTextInSql ? timesIn(sources[at]!.fields) : []
     if (times.length > 0)
       warnings.push(
         `Expressions see ${times.slice(0, LISTED_MAX).join(', ')} of ${topic.name} as dates or as times in UTC. In SQL they are texts, unless the topic has bayou.value.format=auto, so the results may differ.`,
       )
   }
+  for (const part of findings.impliedParts)
+    warnings.push(
+      `A nested field named ${part} sets the ${part} of the record, and is no field of the rows. To keep it as a field, select it AS value_${part}, and EXCLUDE it from a star. If it is meant for the record, select it AS "record.${part}".`,
+    )
   if (declared.length > 0) warnings.push(`No record has had ${declared.join(', ')} yet. The cast gets the text of such a field.`)
   if (callsHash) warnings.push('The results of hash() may change with an upgrade. Those of md5_number() do not.')
   if (inMicroseconds.length > 0)
@@ -111,7 +118,7 @@ export async function define(job: Job, sql: string, context: BrokerContext): Pro
     )
   const topics = named.map(({ topic }) => topic)
   const deleting = topics.filter((topic, at) => hasStates(topic, context.parts.broker.config) || areChanges(typed[at]!.fields))
-  return { plan, sources: topics, deleting, findings, warnings }
+  return { plan, sources: topics, fields: typed.map(({ fields }) => fields), deleting, findings, warnings }
 }
 
 function timesIn(fields: readonly ValueField[], parent = ''): string[] {
@@ -154,7 +161,7 @@ async function typedSource(topic: TopicRecord, context: BrokerContext): Promise<
     context,
   )
   const table = state?.metadata ?? null
-  const tableLacks = table !== null && flawsIn(table, columnFlawsProperty).some(flaw => flaw.includes('have no column'))
+  const tableLacks = [...marksIn(state?.files ?? [])].some(mark => WITHOUT_COLUMN.has(parsedLack(mark)?.reason))
   const batch = sample.batch ?? examplesOf(topic, config.jsonHints)
   // Without records, use the newest registered schema. Records with a schema would get the columns of that version anyway.
   if (batch === null) {
@@ -178,7 +185,7 @@ async function typedSource(topic: TopicRecord, context: BrokerContext): Promise<
     fields: valueFieldsOf(metadata),
     schemaIds: [...new Set(ids)].slice(0, SCHEMAS_MAX),
     sampled: isAll ? null : sample.records,
-    lacksColumns: tableLacks || values.missed.some(({ reason }) => reason === 'limit' || reason === 'map' || reason === 'name'),
+    lacksColumns: tableLacks || values.missed.some(({ reason }) => WITHOUT_COLUMN.has(reason)),
     isTextInSql: !isAuto && refs.length === 0,
   }
 }
@@ -216,7 +223,8 @@ export async function queryOf(
   }
   const hadOtherKeys = before !== undefined && hasHadOtherKeys(before)
   const droppedDeletes = altered !== null && hasDroppedDeletes(altered, context.parts.broker)
-  const text = planText({ ...plan, ...(hadOtherKeys && { hadOtherKeys }), ...(droppedDeletes && { droppedDeletes }) })
+  const losesChanges = plan.losesChanges === true || (altered !== null && hasLostChanges(altered))
+  const text = planText({ ...plan, losesChanges, ...(hadOtherKeys && { hadOtherKeys }), ...(droppedDeletes && { droppedDeletes }) })
   const { principal, clientHost } = context.caller
   return { sql, plan: text, owner: principal.name, host: clientHost, sources }
 }

@@ -1,19 +1,68 @@
 /** Decides whether a derived topic may keep keys that its sources have deleted. Its plan and the configs of today both count. */
+import { isEnvelope } from '../../../../storage/current/debezium/change-events.ts'
+import type { FieldKind } from '../../../../storage/current/debezium/change-events.ts'
+import { hasEnvelopes } from '../../../../storage/current/envelopes.ts'
 import { currentTableOf } from '../../../../storage/current/location.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import type { Broker } from '../../../api/common/services.ts'
 import type { Config } from '../../../config/settings.ts'
-import { hasEnvelopes, planOf } from '../../../sql/derive/plan.ts'
+import { planOf } from '../../../sql/derive/plan.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
+import { passesMessages, rowFieldsOf } from './row-fields.ts'
 import { isCompacted } from './rules.ts'
 
 type Configured = Pick<TopicRecord, 'name' | 'configs'>
 
+const KINDS: Readonly<Record<string, FieldKind>> = { VARCHAR: 'string', STRUCT: 'group', MAP: 'group', JSON: 'group', SQLNULL: 'null' }
+
 /** Whether these are the fields of Debezium's events, with their envelope or flattened. */
 export function areChanges(fields: readonly ValueField[]): boolean {
-  const has = (name: string): boolean => fields.some(field => field.name === name)
-  return has('__deleted') || hasEnvelopes(has)
+  return hasDeleteMark(fields) || hasEnvelopes(fields)
+}
+
+export function hasDeleteMark(fields: readonly ValueField[]): boolean {
+  return fields.some(({ name }) => name === '__deleted')
+}
+
+/** Whether the rows of a query over envelopes are envelopes too, by the rule with which their current state is computed. */
+export function writesEnvelopes(plan: Plan): boolean {
+  const fields = rowFieldsOf(plan)
+  if (fields === null) return passesMessages(plan)
+  const kinds = fields.map(({ path, type }) => ({ path, kind: KINDS[type] ?? 'other' }))
+  const top = new Map(kinds.flatMap(({ path, kind }) => (path.length === 1 ? [[path[0]!, kind] as const] : [])))
+  return isEnvelope(top, kinds.find(({ path }) => path.length === 2 && path.join() === 'source,connector')?.kind)
+}
+
+/** Whether the rows of a query over flattened changes keep the mark of deletes. */
+export function writesDeleteMark(plan: Plan): boolean {
+  return rowFieldsOf(plan)?.some(({ path }) => path[0] === '__deleted') ?? passesMessages(plan)
+}
+
+/** Whether deletes or truncates of a database have not reached a topic as such. For a plan of 0.5.0, the fields that it names decide. */
+export function hasLostChanges({ derivation }: TopicRecord): boolean {
+  if (derivation === undefined) return false
+  const plan = planOf(derivation)
+  const readsRows = plan.sources.some(({ named, fields }) => (named ?? fields).some(isRowOfChange))
+  return plan.losesChanges ?? (readsRows && readsStates(plan) && !writesEnvelopes(plan))
+}
+
+/**
+ * Warns that a filter deletes keys of a compacted topic, although a later event of a source does not replace an earlier one. `deleting` are
+ * the sources with states or changes, if the caller knows them.
+ */
+export function filterWarnings(
+  plan: Plan,
+  target: Configured,
+  sources: readonly TopicRecord[],
+  config: Config,
+  deleting: readonly TopicRecord[] = sources.filter(source => readsStates(plan) || hasStates(source, config)),
+): string[] {
+  const plain = sources.find(source => !deleting.includes(source))
+  if (plain === undefined || plan.skipsFiltered !== undefined || !mayDrop(plan) || !makesTombstones(plan, target, config)) return []
+  return [
+    `A record of ${plain.name} that yields no row becomes a tombstone, which deletes its key from ${target.name}. To skip such records, set the query with --skip-filtered. If they should delete, set it with --no-skip-filtered.`,
+  ]
 }
 
 /**
@@ -35,10 +84,17 @@ export function losesKeys({ sets, mapsKeys }: Plan): boolean {
 
 /** Whether a delete in the sources may yield neither a row nor a tombstone in `target`, or only one with another key. */
 export function dropsDeletes(plan: Plan, target: Configured, sources: readonly TopicRecord[], config: Config): boolean {
-  const makesTombstones = !plan.sets.key && (plan.passesDeletes === true || isCompacted(target, config))
-  // A plan of 0.4.0 does not state it.
-  const { mayDrop = plan.multiplies || /\b(WHERE|JOIN)\b/.test(plan.statement) } = plan
-  return (mayDrop || losesKeys(plan)) && !makesTombstones && (readsStates(plan) || sources.some(source => hasStates(source, config)))
+  if (makesTombstones(plan, target, config)) return false
+  return (mayDrop(plan) || losesKeys(plan)) && (readsStates(plan) || sources.some(source => hasStates(source, config)))
+}
+
+function makesTombstones(plan: Plan, target: Configured, config: Config): boolean {
+  return !plan.sets.key && plan.skipsFiltered !== true && (plan.passesDeletes === true || isCompacted(target, config))
+}
+
+/** A plan of 0.4.0 does not state it. */
+function mayDrop(plan: Plan): boolean {
+  return plan.mayDrop ?? (plan.multiplies || /\b(WHERE|JOIN)\b/.test(plan.statement))
 }
 
 /** Whether a topic drops deletes now, or its plan says that it once did. */
@@ -51,9 +107,11 @@ export function hasDroppedDeletes(topic: TopicRecord, { journal, config }: Pick<
 
 /** A plan of 0.4.0 does not state it, but has the fields that its query names. Other messages have a field `op` too. */
 function readsStates(plan: Plan): boolean {
-  const isOfChange = ({ name, type }: ValueField): boolean =>
-    name === 'op'
-      ? /'[cudrt]'/.test(plan.statement)
-      : name === '__deleted' || (['before', 'after'].includes(name) && typeof type === 'object')
+  const isOfChange = (field: ValueField): boolean =>
+    field.name === 'op' ? /'[cudrt]'/.test(plan.statement) : field.name === '__deleted' || isRowOfChange(field)
   return plan.readsStates ?? plan.sources.some(({ fields }) => fields.some(isOfChange))
+}
+
+function isRowOfChange({ name, type }: ValueField): boolean {
+  return ['before', 'after'].includes(name) && typeof type === 'object'
 }

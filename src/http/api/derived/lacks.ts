@@ -4,9 +4,24 @@
  */
 import type { TableState } from '../../../../storage/delta/table-state.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
+import { atOnce } from '../../../../storage/tasks/at-once.ts'
+import type { TopicId } from '../../../../storage/types.ts'
 import type { Broker } from '../../../api/common/services.ts'
 import { haltedMirrorWarning } from '../../../link/halted-mirrors.ts'
-import { hasDroppedDeletes } from './deletes.ts'
+import { errorsTopicOf } from '../../../sql/derive/origin.ts'
+import type { BrokerContext } from '../broker/context.ts'
+import { ApiError } from '../contract/api-error.ts'
+import { hasDroppedDeletes, hasLostChanges } from './deletes.ts'
+import { outdatedSourcesOf } from './descendants.ts'
+import { connectAs, positionsOf } from './progress.ts'
+
+/** Returns the topics, and then their sources at all levels. */
+export function chainOf(topics: readonly TopicRecord[], { journal }: Pick<Broker, 'journal'>): TopicRecord[] {
+  const chain = new Map(topics.map(topic => [topic.id, topic]))
+  for (const { derivation } of chain.values())
+    for (const source of derivation?.sources.flatMap(({ id }) => journal.state.topics.get(id) ?? []) ?? []) chain.set(source.id, source)
+  return [...chain.values()]
+}
 
 /**
  * Returns warnings about the topic's sources at all levels. `needsAll` says that the reader expects the state of all keys, so that skipping
@@ -14,9 +29,8 @@ import { hasDroppedDeletes } from './deletes.ts'
  */
 export function lacksOf(topic: TopicRecord, broker: Pick<Broker, 'journal' | 'config'>, needsAll: boolean): string[] {
   const { state } = broker.journal
-  const chain = new Map([[topic.id, topic]])
   const lacks: string[] = []
-  for (const link of chain.values()) {
+  for (const link of chainOf([topic], broker)) {
     const { state: running = 'running', sources = [] } = link.derivation ?? {}
     if (link !== topic && running !== 'running')
       lacks.push(
@@ -25,9 +39,16 @@ export function lacksOf(topic: TopicRecord, broker: Pick<Broker, 'journal' | 'co
     if (link !== topic) lacks.push(...[haltedMirrorWarning(link, state) ?? []].flat())
     if (needsAll && hasDroppedDeletes(link, broker))
       lacks.push(`current.${topic.name} may keep deleted keys, because the query of ${link.name} drops deletes, or once did.`)
+    else if (needsAll && hasLostChanges(link))
+      lacks.push(
+        `current.${topic.name} may keep rows that the database has deleted or truncated, because the query of ${link.name} does not pass on all such change events, or once did not.`,
+      )
+    for (const { name } of outdatedSourcesOf(link, state))
+      lacks.push(
+        `${topic.name} may lack rows or values, because the query of ${link.name} reads a field that ${name} no longer writes. Set another with bayou derive alter ${link.name}`,
+      )
     for (const { id, name, skipBelow } of sources) {
       const source = state.topics.get(id)
-      if (source !== undefined) chain.set(id, source)
       if (needsAll && skipBelow.some(offset => offset > 0))
         lacks.push(
           `current.${topic.name} may lack keys and changes, because ${link.name} has not read the first records of ${source?.name ?? name}.`,
@@ -35,6 +56,43 @@ export function lacksOf(topic: TopicRecord, broker: Pick<Broker, 'journal' | 'co
     }
   }
   return lacks
+}
+
+/**
+ * Returns a warning for each of these topics that has failed records. The first failure creates the errors topic, so other topics cost no
+ * request to a coordinator.
+ */
+export async function failureWarnings(topics: readonly TopicRecord[], context: BrokerContext): Promise<Map<TopicId, string>> {
+  const listing = topics.filter(({ name, derivation }) => derivation && context.parts.broker.topics.byName(errorsTopicOf(name)) !== null)
+  const warnings = new Map<TopicId, string>()
+  await atOnce(8, listing, async topic => {
+    const failed = await failedIn(topic, context)
+    const what =
+      failed === null ? 'may lack the rows of failed records' : `lacks the rows of ${failed} failed record${failed === 1 ? '' : 's'}`
+    if (failed !== 0)
+      warnings.set(topic.id, `${topic.name} ${what}, like every topic that is derived from it. See bayou derive errors ${topic.name}`)
+  })
+  return warnings
+}
+
+/** Counts with the owner's rights, because a reader needs no right on the sources. Returns null if the number is not known. */
+async function failedIn({ id, derivation, derivedFrom = [] }: TopicRecord, context: BrokerContext): Promise<number | null> {
+  const asOwner = { ...context, kafka: connectAs(id, derivation!, context.parts) }
+  try {
+    let sum = 0
+    for (const sourceId of derivedFrom) {
+      const source = context.parts.broker.topics.byId(sourceId)
+      if (source === null) return null
+      for (const { failed } of await positionsOf(asOwner, id, { id: sourceId, name: source.name, skipBelow: [] }, source, false))
+        sum += failed
+    }
+    return sum
+  } catch (error) {
+    if (error instanceof ApiError) return null
+    throw error
+  } finally {
+    asOwner.kafka.end()
+  }
 }
 
 /** Warns a query on a derived topic's table if another program has appended rows to it. */

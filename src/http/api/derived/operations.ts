@@ -1,5 +1,4 @@
 /** Operations on derived topics (docs/DERIVED.md). Kafka has no API for them. */
-import { currentTableOf } from '../../../../storage/current/location.ts'
 import { isDerived } from '../../../../storage/journal/derivations.ts'
 import type { Derivation } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
@@ -20,15 +19,17 @@ import type { DerivedTopic, derivedRoutes } from '../contract/derived.ts'
 import type { Checked } from '../contract/routes.ts'
 import { invalid } from '../kafka/calls.ts'
 import type { Operations } from '../kafka/calls.ts'
+import { HINTS } from './altered-hints.ts'
 import { changeDerivation, derivationIn, inState } from './changes.ts'
 import { define, inJob, queryOf, startsOf } from './define.ts'
 import type { Definition } from './define.ts'
+import { impactOf } from './descendants.ts'
 import { lastFailures } from './failures.ts'
-import { lacksOf } from './lacks.ts'
+import { historyWarnings } from './retention.ts'
 import { feeds, keyConflict } from './rules.ts'
-import { HINTS, alteredShapeOf, shapeOf } from './shape.ts'
+import { alteredShapeOf, shapeOf } from './shape.ts'
 import type { Given, Shape } from './shape.ts'
-import { statusesOf, visibleDerived } from './status.ts'
+import { lackWarnings, statusesOf, visibleDerived } from './status.ts'
 import { tryDefinition } from './trial.ts'
 
 /** Limits the derived topics of a cluster, because every broker holds all definitions in memory. */
@@ -47,13 +48,7 @@ export const derivedOperations: Operations<keyof typeof derivedRoutes, BrokerCon
 
   'POST /derived-topics': (input, context) => withApiErrors(() => create(input, context)),
 
-  'POST /derived-topic-trials': (input, context) =>
-    withApiErrors(() =>
-      inJob(context, async job => {
-        const definition = await define(job, input.sql, context)
-        return await tryDefinition(job, definition, checkedShape('the derived topic', definition, input, context), input.limit, context)
-      }),
-    ),
+  'POST /derived-topic-trials': (input, context) => withApiErrors(() => dryRun(input, context)),
 
   'GET /derived-topics/:topic': async ({ topic }, context) => await statusOf((await derivedNamed(topic, context)).topic, context),
 
@@ -138,18 +133,34 @@ async function create(input: Checked<'POST /derived-topics'>, context: BrokerCon
   const outcome = await topics.create(spec, { owner: ownerOf(caller.principal) })
   if (outcome.kind === 'error') throw failure(outcome.code, `topic ${name}`, outcome.message)
   await Promise.all([announcer.announce([outcome.topic]), topics.whenReadable(outcome.topic)])
-  return { name, partitions, configs, columns: [...plan.columns], warnings: warningsOf(shape, outcome.topic, context) }
+  return { name, partitions, configs, columns: [...plan.columns], warnings: await warningsOf(shape, outcome.topic, context) }
 }
 
-async function alter({ topic: name, sql, from, onError }: Checked<'PATCH /derived-topics/:topic'>, context: BrokerContext) {
+async function dryRun(input: Checked<'POST /derived-topic-trials'>, context: BrokerContext) {
+  const { sql, from, alters, skipFiltered, limit } = input
+  if (alters !== undefined && (input.partitions !== undefined || Object.keys(input.configs).length > 0))
+    throw invalid('alters: the topic keeps its partitions and configs, so give neither')
+  if (alters !== undefined) context.caller.require(onTopic('DESCRIBE_CONFIGS', alters), 'a dry run of alter')
+  const topic = alters === undefined ? null : (await derivedNamed(alters, context)).topic
+  return await inJob(context, async job => {
+    const definition = await define(job, sql, context)
+    const shape =
+      topic === null
+        ? checkedShape('the derived topic', definition, input, context)
+        : checkedAlteration(topic, definition, skipFiltered, context)
+    const { sources } = await queryOf(sql, definition, from, topic, context)
+    shape.warnings.push(...historyWarnings(shape, sources, context.parts.broker))
+    return await tryDefinition(job, definition, shape, limit, context)
+  })
+}
+
+async function alter({ topic: name, sql, from, onError, skipFiltered }: Checked<'PATCH /derived-topics/:topic'>, context: BrokerContext) {
+  if (sql === undefined && skipFiltered !== undefined) throw invalid('skipFiltered is set together with a query: give sql too')
   if (sql === undefined && onError === undefined) throw invalid('give sql or onError')
   const { topic } = await derivedNamed(name, context)
   if (sql !== undefined) requireWrites(name, context)
   const definition = sql === undefined ? null : await inJob(context, job => define(job, sql, context))
-  const conflict = definition && keyConflict(definition.plan, topic, definition.sources, context.parts.broker.config)
-  if (conflict !== null) throw invalid(conflict)
-  if (definition !== null && feeds(name, definition.sources, context.parts.broker.journal.state)) throw cycle(name)
-  const shape = definition && alteredShapeOf(topic, definition, context.parts.broker.config)
+  const shape = definition && checkedAlteration(topic, definition, skipFiltered, context)
   const query = shape && (await queryOf(sql!, { ...definition, plan: shape.plan }, from, topic, context))
   const hints = shape?.configs[HINTS]
   if (hints !== undefined && hints !== topic.configs[HINTS]) {
@@ -166,11 +177,23 @@ async function alter({ topic: name, sql, from, onError }: Checked<'PATCH /derive
     context,
   )
   const status = { ...(await statusOf(altered, context)), configs: { ...altered.configs } }
-  return shape === null ? status : { ...status, warnings: warningsOf(shape, altered, context) }
+  return shape === null ? status : { ...status, warnings: await warningsOf(shape, altered, context) }
 }
 
-function warningsOf({ warnings }: Shape, target: TopicRecord, { parts }: BrokerContext): string[] {
-  return [...warnings, ...lacksOf(target, parts.broker, currentTableOf(target) !== null)]
+/** Checks a new query against the topic and its descendants, and changes nothing. */
+function checkedAlteration(topic: TopicRecord, definition: Definition, skipFiltered: boolean | undefined, context: BrokerContext): Shape {
+  const { config, journal } = context.parts.broker
+  const conflict = keyConflict(definition.plan, topic, definition.sources, config)
+  if (conflict !== null) throw invalid(conflict)
+  if (feeds(topic.name, definition.sources, journal.state)) throw cycle(topic.name)
+  const { plan, warnings, ...shape } = alteredShapeOf(topic, definition, skipFiltered, config)
+  const { conflicts, formerFields } = impactOf(topic, definition, context)
+  return { ...shape, plan: { ...plan, ...(formerFields.length > 0 && { formerFields }) }, warnings: [...conflicts, ...warnings], conflicts }
+}
+
+async function warningsOf({ warnings }: Shape, target: TopicRecord, context: BrokerContext): Promise<string[]> {
+  const lacksIn = await lackWarnings([target], context)
+  return [...new Set([...warnings, ...lacksIn(target)])]
 }
 
 function cycle(name: string): ApiError {

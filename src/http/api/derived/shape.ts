@@ -2,6 +2,7 @@
  * Derives the shape of a derived topic from its definition: its partitions, its configs, and whether deletes reach it. `create`, `alter`
  * and the dry run show the shape (ADR 103).
  */
+import { hasEnvelopes } from '../../../../storage/current/envelopes.ts'
 import { hintFor, parseHints } from '../../../../storage/values/json-forms/hints.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
@@ -9,11 +10,13 @@ import { withDefaults, topicRules } from '../../../topics/topic-defaults.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'
 import type { Config } from '../../../config/settings.ts'
 import type { Leaf } from '../../../sql/derive/calls.ts'
-import { keepsPartitions, passesBytes, planOf } from '../../../sql/derive/plan.ts'
+import { keepsPartitions, passesBytes, planOf, skippingFormat } from '../../../sql/derive/plan.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
 import { SqlError } from '../../../sql/errors.ts'
+import { HINTS, alteredHints, holdsDecimal } from './altered-hints.ts'
 import type { Definition } from './define.ts'
-import { dropsDeletes, losesKeys } from './deletes.ts'
+import { dropsDeletes, filterWarnings, hasDeleteMark, losesKeys, writesDeleteMark, writesEnvelopes } from './deletes.ts'
+import { inheritedRetention } from './retention.ts'
 import { compactionWarnings, isCompacted } from './rules.ts'
 
 export interface Shape {
@@ -24,14 +27,16 @@ export interface Shape {
   readonly plan: Plan
   /** Includes the warnings of the definition. */
   readonly warnings: string[]
+  /** For a topic whose query changes: the warnings that are about its descendants. */
+  readonly conflicts?: string[]
 }
 
 export interface Given {
   readonly partitions?: number | undefined
+  readonly skipFiltered?: boolean | undefined
   readonly configs: Readonly<Record<string, string>>
 }
 
-export const HINTS = 'bayou.value.json.hints'
 const HINTS_MAX = 100
 const LISTED_MAX = 20
 /**
@@ -51,8 +56,6 @@ export function shapeOf(name: string, definition: Definition, given: Given, conf
       'Select a column key to choose others.',
     )
   const kept = sources.map(topic => (isAttached(topic) ? undefined : logConfigOf(topic.configs, config)))
-  // Retention uses the timestamps of the rows. If the query sets them, they may be of any age, so retention is unlimited.
-  const lives = plan.sets.timestamp ? [-1] : kept.map(one => one?.retention?.ms ?? -1)
   const compacts = keepsPartitions(plan) && !plan.multiplies && isCompacted(sources[0]!, config)
   const largest = Math.max(...kept.map(one => one?.maxMessageBytes ?? 0))
   const chosen = Object.fromEntries(withDefaults(topicRules(config), name, new Map(Object.entries(given.configs)))) as Record<
@@ -62,7 +65,7 @@ export function shapeOf(name: string, definition: Definition, given: Given, conf
   const hints = hintsText(hintsOf(definition), chosen[HINTS])
   const usual = {
     'bayou.value.format': 'auto',
-    'retention.ms': String(lives.includes(-1) ? -1 : Math.max(...lives)),
+    ...inheritedRetention(definition, chosen, config),
     'cleanup.policy': compacts ? (kept[0]?.retention === undefined || plan.sets.timestamp ? 'compact' : 'compact,delete') : 'delete',
     // A large record that the source has accepted must not fail in the derived topic.
     ...((passesBytes(plan) || largest > config['message.max.bytes']) && {
@@ -73,20 +76,41 @@ export function shapeOf(name: string, definition: Definition, given: Given, conf
   }
   const configs = { ...usual, ...chosen, ...(hints !== '' && { [HINTS]: hints }) }
   const isChosen = chosen['cleanup.policy'] !== undefined
-  const shape = completed({ name, partitions: given.partitions ?? most, configs }, definition, !isChosen, config)
+  const shape = completed({ name, partitions: given.partitions ?? most, configs }, definition, !isChosen, given.skipFiltered, config)
   if (plan.sets.timestamp && chosen['retention.ms'] === undefined)
     shape.warnings.push(`The query sets the timestamps by which retention goes, so ${name} keeps its rows for good: retention.ms=-1.`)
   return shape
 }
 
-/** Returns the shape of a topic whose query changes. Only new columns get hints, because another type might not hold the old rows. */
-export function alteredShapeOf(topic: TopicRecord, definition: Definition, config: Config): Shape {
+/** Returns the shape of a topic whose query changes. Without `skipFiltered`, the earlier choice stays. */
+export function alteredShapeOf(topic: TopicRecord, definition: Definition, skipFiltered: boolean | undefined, config: Config): Shape {
   const before = planOf(topic.derivation!)
-  const known = new Set([...before.columns.map(({ name }) => name), ...(before.members ?? [])])
-  const added = hintsOf(definition).filter(([path]) => !known.has(path.split('.')[0]!))
-  const hints = hintsText(added, topic.configs[HINTS])
-  const configs = { ...topic.configs, ...(hints !== '' && { [HINTS]: hints }) }
-  return completed({ name: topic.name, partitions: topic.partitions, configs }, definition, before.passesDeletes === true, config)
+  const { kept, added } = alteredHints(topic.configs[HINTS] ?? '', before, definition.plan, hintsOf(definition))
+  const hints = hintsText(added, kept)
+  const configs = { ...topic.configs, ...(hints !== (topic.configs[HINTS] ?? '') && { [HINTS]: hints }) }
+  return completed(
+    { name: topic.name, partitions: topic.partitions, configs },
+    definition,
+    before.passesDeletes === true,
+    skipFiltered ?? before.skipsFiltered,
+    config,
+  )
+}
+
+/** Returns a warning for each source with the changes of a database whose deletes or truncates do not reach the topic as such. */
+function lostChanges(name: string, { plan, sources, fields, findings }: Definition): string[] {
+  return sources.flatMap((source, at) => {
+    const testsMark = findings.mayDrop && hasDeleteMark(plan.sources[at]!.fields)
+    if (hasDeleteMark(fields[at]!) && !writesDeleteMark(plan) && !testsMark)
+      return `The rows lack __deleted, so the deletes of ${source.name} look like other rows. Only its tombstones delete a key.`
+    if (!hasEnvelopes(fields[at]!)) return []
+    if (!writesEnvelopes(plan))
+      return `The rows are not change events, so the deletes and truncates of ${source.name} look like other rows. Only its tombstones delete a key. For a current state, select op, source and after.`
+    if (findings.fillsAfter)
+      return `The column after is not NULL in the deletes and truncates of ${source.name}, so they look like updates. Write CASE WHEN after IS NOT NULL THEN … END AS after.`
+    if (!findings.mayDrop || findings.passesTruncates) return []
+    return `A truncate of ${source.name} has no fields, and reaches ${name} only if it yields a row all the same.`
+  })
 }
 
 /**
@@ -97,6 +121,7 @@ function completed(
   topic: Pick<Shape, 'name' | 'partitions' | 'configs'>,
   definition: Definition,
   mayDelete: boolean,
+  skipsFiltered: boolean | undefined,
   config: Config,
 ): Shape {
   const { plan, sources, deleting, findings } = definition
@@ -108,10 +133,19 @@ function completed(
       `The query sets the timestamps, so the retention of ${name} deletes a row as soon as its own time is ${retention!.ms} ms old.`,
     )
   const stateful = findings.readsChanges ? sources[0] : sources.find(source => isCompacted(source, config))
-  const needsTombstones = stateful !== undefined && findings.mayDrop && !isCompacted(topic, config)
+  const needsTombstones = stateful !== undefined && findings.mayDrop && !isCompacted(topic, config) && skipsFiltered !== true
   const passesDeletes = needsTombstones && !findings.choosesDeletes && keepsPartitions(plan) && (mayDelete || findings.readsChanges)
   const readsStates = findings.readsChanges || deleting.length > 0
-  const shaped: Plan = { ...plan, mayDrop: findings.mayDrop, readsStates, ...(passesDeletes && { passesDeletes }) }
+  const lost = lostChanges(name, definition)
+  const shaped: Plan = {
+    ...plan,
+    mayDrop: findings.mayDrop,
+    readsStates,
+    losesChanges: lost.length > 0,
+    ...(passesDeletes && { passesDeletes }),
+    ...(skipsFiltered !== undefined && { skipsFiltered }),
+    ...(skipsFiltered === true && { v: skippingFormat }),
+  }
   const droppedDeletes = dropsDeletes(shaped, topic, sources, config)
   const when = losesKeys(plan)
     ? 'unless they have the fields that its keys come from, and the former key of a row stays'
@@ -119,12 +153,7 @@ function completed(
   if (passesDeletes)
     warnings.push(`A record of ${stateful.name} that yields no row becomes a tombstone, so that deleted keys leave ${name} too.`)
   else if (droppedDeletes) warnings.push(`The deletes of ${(stateful ?? deleting[0]!).name} do not reach ${name} ${when}.`)
-  if (findings.readsChanges && !plan.sources[0]!.own.includes('value') && !plan.columns.some(column => column.name === 'op'))
-    warnings.push(
-      `The rows lack op, so the deletes and truncates of ${sources[0]!.name} look like other rows. Only its tombstones delete a key.`,
-    )
-  else if (findings.readsChanges && findings.mayDrop && !findings.passesTruncates)
-    warnings.push(`A truncate of ${sources[0]!.name} has no fields, and reaches ${name} only if it yields a row all the same.`)
+  warnings.push(...lost, ...filterWarnings(shaped, topic, sources, config, deleting))
   return { ...topic, plan: { ...shaped, ...(droppedDeletes && { droppedDeletes }) }, warnings }
 }
 
@@ -175,7 +204,7 @@ function typeWarnings({ name, configs }: Pick<Shape, 'name' | 'configs'>, defini
   const others = definition.findings.leaves.flatMap(({ path: names }) => {
     const [path, hint] = [names.join('.'), wanted.get(names.join('.'))]
     // Most texts stay texts without a hint.
-    const isSame = typeOf(path) === hint || (hint === 'text' && typeOf(path) === undefined)
+    const isSame = typeOf(path) === hint || holdsDecimal(typeOf(path), hint) || (hint === 'text' && typeOf(path) === undefined)
     return isSame ? [] : [hint === undefined ? `no hint for ${path}` : `${path}:${hint}`]
   })
   if (configs['bayou.value.format'] !== 'auto') return []

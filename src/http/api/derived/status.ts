@@ -14,8 +14,10 @@ import { askAll } from '../broker/reports.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { DerivedTopic } from '../contract/derived.ts'
 import { LATEST, offsetsAt } from '../kafka/partitions.ts'
-import { lacksOf } from './lacks.ts'
+import { filterWarnings } from './deletes.ts'
+import { chainOf, failureWarnings, lacksOf } from './lacks.ts'
 import { connectAs, positionsOf } from './progress.ts'
+import { historyWarnings } from './retention.ts'
 
 /** Returns the derived topics that the caller may describe. */
 export async function visibleDerived({ caller, parts }: BrokerContext): Promise<TopicRecord[]> {
@@ -34,6 +36,19 @@ export async function problemsOf(topics: readonly TopicRecord[], { parts }: Brok
   )
 }
 
+/** Returns a function that lists what one of these topics may lack by its ancestors, its plan and the configs of today. */
+export async function lackWarnings(topics: readonly TopicRecord[], context: BrokerContext): Promise<(topic: TopicRecord) => string[]> {
+  const { broker } = context.parts
+  const sourcesOf = ({ derivation }: TopicRecord): TopicRecord[] => derivation!.sources.flatMap(({ id }) => broker.topics.byId(id) ?? [])
+  const failures = await failureWarnings(chainOf(topics.flatMap(sourcesOf), broker), context)
+  return topic => [
+    ...lacksOf(topic, broker, currentTableOf(topic) !== null),
+    ...chainOf(sourcesOf(topic), broker).flatMap(({ id }) => failures.get(id) ?? []),
+    ...historyWarnings(topic, topic.derivation!.sources, broker),
+    ...filterWarnings(planOf(topic.derivation!), topic, sourcesOf(topic), broker.config),
+  ]
+}
+
 export async function statusesOf(topics: readonly TopicRecord[], context: BrokerContext): Promise<DerivedTopic[]> {
   const { caller } = context
   const [problems, reports] = await Promise.all([
@@ -41,6 +56,7 @@ export async function statusesOf(topics: readonly TopicRecord[], context: Broker
     topics.length === 0 ? [] : askAll(context.parts, 'derivedNotes'),
   ])
   const notes = new Map(reports.flatMap(({ report }) => Object.entries(report ?? {})))
+  const lacksIn = await lackWarnings(topics, context)
   const statuses: DerivedTopic[] = []
   await atOnce(8, topics, async topic => {
     const { sql, state, owner, onError } = topic.derivation!
@@ -50,7 +66,7 @@ export async function statusesOf(topics: readonly TopicRecord[], context: Broker
       sources.reduce<number | null>((all, one) => (all === null || one[part] === null ? null : all + one[part]), 0)
     const seesQuery = caller.permission.allows('records') && caller.may(onTopic('DESCRIBE_CONFIGS', topic.name))
     const shown = { problem: problems.get(topic.id) ?? null, sql: seesQuery ? sql : null, owner: `User:${owner}` }
-    const lacks = lacksOf(topic, context.parts.broker, currentTableOf(topic) !== null)
+    const lacks = lacksIn(topic)
     const warnings = [...lacks, ...fieldWarnings(topic, notes.get(topic.id) ?? {}, context)]
     statuses.push({ name: topic.name, state, ...shown, onError, sources, lag: sum('lag'), failed: sum('failed'), warnings })
   })

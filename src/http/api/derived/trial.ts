@@ -40,12 +40,12 @@ const details: Partial<Record<FailureKind, string>> = {
 export async function tryDefinition(
   job: Job,
   { sources }: Definition,
-  { plan, warnings, ...target }: Shape,
+  { plan, warnings, conflicts = [], ...target }: Shape,
   limit: number,
   context: BrokerContext,
 ): Promise<DerivedTrial> {
   const { partitions, configs } = target
-  const trial: DerivedTrial = { partitions, configs, columns: [...plan.columns], records: [], failures: [], read: 0, warnings }
+  const trial: DerivedTrial = { partitions, configs, columns: [...plan.columns], records: [], failures: [], read: 0, warnings, conflicts }
   const shown: DerivedTrial['records'][] = []
   for (const [index, source] of sources.entries()) {
     const starts = (await startsOf(source, 'earliest', context)).slice(0, PARTITIONS_MAX)

@@ -12,8 +12,9 @@ import { leavesOf, partsOf } from './outputs.ts'
 import type { Output, RecordParts } from './outputs.ts'
 import { probesOf } from './probes.ts'
 import { relationWith } from './readings.ts'
+import { impliedParts } from './record-names.ts'
 import { over } from './relations.ts'
-import { Rewriter } from './rewrite.ts'
+import { Rewriter, fillsAfter } from './rewrite.ts'
 import { isFurther } from './source-use.ts'
 import { aliasOf, namesIn, nodesOf, refusal } from './tree.ts'
 import type { Node } from './tree.ts'
@@ -139,6 +140,8 @@ async function compileTree(connection: DuckDBConnection, query: Node, given: rea
       mayDrop,
       readsChanges,
       choosesDeletes,
+      fillsAfter: fillsAfter(written),
+      impliedParts: impliedParts(written, outputs, shapes),
       passesTruncates,
       callsHash,
     },

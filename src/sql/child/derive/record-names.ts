@@ -2,6 +2,7 @@
  * Messages may have fields with the names of the parts of a record, such as `timestamp`. A query over such a source must say which it means:
  * the field is `value_timestamp`, and the part is `record.timestamp`.
  */
+import type { SourceShape } from '../../derive/plan.ts'
 import { isOwnName, recordAlias } from '../../fields/columns.ts'
 import { SqlError } from '../../errors.ts'
 import { folded } from '../../sql-text.ts'
@@ -51,4 +52,29 @@ export function resolveRecordNames(query: Node, uses: readonly SourceUse[]): str
     if (prefix === recordAlias && isPart(part) && more === undefined) item.alias = part
   }
   return [...new Set(bare.flatMap(([names]) => names.map(folded)))]
+}
+
+/**
+ * Returns the result columns that set a part of the record only because a nested field has that name, as in `SELECT object.*`. `query` is
+ * the tree as it was written.
+ */
+export function impliedParts(query: Node, columns: readonly { readonly name: string }[], shapes: readonly SourceShape[]): string[] {
+  const nodes = [...nodesOf(query)]
+  const tables = new Set(nodes.flatMap(node => (node.type === 'BASE_TABLE' || node.subquery !== undefined ? folded(aliasOf(node)) : [])))
+  const isNested = (qualifier: string | undefined): boolean => qualifier !== undefined && !tables.has(folded(qualifier))
+  const items = nodes.flatMap(({ select_list: list = [] }) => list)
+  const given = [
+    ...items.flatMap(({ alias = '', rename_list: list = [] }) => [alias, ...list.map(({ value }) => value)]),
+    ...nodes.flatMap(node => node.column_name_alias ?? (node['aliases'] as string[] | undefined) ?? []),
+  ].map(folded)
+  const bare = items.filter(({ alias }) => alias === undefined)
+  const flattens = bare.some(item => (item.class === 'STAR' ? isNested(item.relation_name) : folded(item.function_name ?? '') === 'unnest'))
+  return columns
+    .map(({ name }) => folded(name))
+    .filter(part => {
+      if (!isPart(part) || given.includes(part) || given.includes(`${recordAlias}.${part}`)) return false
+      if (!shapes.some(({ own }) => own.includes(part))) return true
+      const named = bare.filter(({ column_names: path }) => folded(path?.at(-1) ?? '') === part)
+      return named.length === 0 ? flattens : named.some(({ column_names: path }) => isNested(path!.at(-2)))
+    })
 }

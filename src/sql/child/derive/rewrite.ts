@@ -3,8 +3,9 @@
  * record. A relation *flows* if its rows come from a source topic. Each flowing relation gets two columns after its own: `rowName`, the
  * number of the record, and `orderName`, a list that orders the rows of one record.
  */
+import { hasEnvelopes } from '../../../../storage/current/envelopes.ts'
 import type { QuerySource } from '../../derive/calls.ts'
-import { hasEnvelopes, exactName, hiddenPrefix, orderName, rowName, sourceName } from '../../derive/plan.ts'
+import { exactName, hiddenPrefix, orderName, rowName, sourceName } from '../../derive/plan.ts'
 import { folded } from '../../sql-text.ts'
 import { addPositions } from './joined-lists.ts'
 import type { Positioned } from './joined-lists.ts'
@@ -73,7 +74,7 @@ export class Rewriter {
     if (!this.#flows(query, new Map())) throw refusal('a query that reads no topic', 'Name a topic in its FROM.')
     this.bare = resolveRecordNames(query, this.uses)
     const tested = testedIn(query)
-    this.readsChanges = sources.length === 1 && hasEnvelopes(name => this.uses[0]!.has(name))
+    this.readsChanges = sources.length === 1 && hasEnvelopes(sources[0]!.fields)
     this.choosesDeletes = tested.has('value') || (this.readsChanges && tested.has('op'))
     this.passesTruncates = this.readsChanges && !this.choosesDeletes && keepsOp(query)
     if (this.passesTruncates) passTruncates(query)
@@ -337,6 +338,17 @@ function keepsOp({ select_list: items = [], from_table: from, cte_map: ctes }: N
     item.class === 'STAR'
       ? folded(item.relation_name ?? table) === table && !changedBy(item).map(folded).includes('op')
       : ['op', `${table}.op`].includes(folded(item.column_names?.join('.') ?? '')) && folded(item.alias ?? 'op') === 'op',
+  )
+}
+
+/** Whether a query builds the column `after` with a function whose result is not NULL for a delete or truncate, which have no row. */
+export function fillsAfter(query: Node): boolean {
+  const builds = (node: Node): boolean =>
+    node.class === 'CAST'
+      ? builds(node['child'] as Node)
+      : node.type === 'OPERATOR_COALESCE' || /^(struct_(pack|update|insert|concat)|row|map|json_object)$/i.test(node.function_name ?? '')
+  return nodesOf(query).some(
+    node => (node.alias === 'after' && builds(node)) || node.replace_list?.some(({ key, value }) => key === 'after' && builds(value)),
   )
 }
 

@@ -124,6 +124,7 @@ export class RowBatches {
 
   #keepsKeyOf(record: RecordCursor): boolean {
     const { target, plan } = this.#step
+    if (plan.skipsFiltered === true) return false
     return (target.isCompacted || plan.passesDeletes === true) && !plan.sets.key && record.keyStart >= 0
   }
 

@@ -118,7 +118,7 @@ async function errorOf(begin: () => Promise<DuckDBResult>, take: (chunk: DuckDBD
     const { message } = error as Error
     if (/^(Failed to [\w ]+: )?Out of Memory/.test(message)) throw error
     const [, kind] = /^(?:Failed to [\w ]+: )?(IO|INTERNAL|FATAL) Error/.exec(message) ?? []
-    if (kind !== undefined) throw new SqlError('failed', `DuckDB has failed with an error of the kind ${kind}`)
+    if (kind !== undefined) throw new SqlError('crashed', `DuckDB has failed with an error of the kind ${kind}`)
     return message.replace(/\s*LINE \d+:.*/s, '').slice(0, 1000)
   } finally {
     result?.closeSync()
