@@ -14,7 +14,7 @@ import { isCompacted } from './rules.ts'
 
 type Configured = Pick<TopicRecord, 'name' | 'configs'>
 
-const KINDS: Readonly<Record<string, FieldKind>> = { VARCHAR: 'string', STRUCT: 'group', MAP: 'group', JSON: 'group', SQLNULL: 'null' }
+const KINDS: Readonly<Record<string, FieldKind>> = { VARCHAR: 'string', STRUCT: 'group', MAP: 'group', JSON: 'group', '"NULL"': 'null' }
 
 /** Whether these are the fields of Debezium's events, with their envelope or flattened. */
 export function areChanges(fields: readonly ValueField[]): boolean {
