@@ -89,9 +89,15 @@ export type Ask = { readonly id: string } & (
       readonly largest: readonly (readonly [name: string, bytes: number])[]
     }
   | { readonly kind: 'vectors'; readonly files: readonly number[] }
-  /** For `statisticsPath`: a line of JSON for each file with statistics in the log, with its index and their text. */
-  | { readonly kind: 'statistics' }
+  /**
+   * For `statisticsPath`: a line of JSON for each of the files that has statistics, with its index and their text. `paths` has the physical
+   * names of the columns. Other files and columns may be there too.
+   */
+  | { readonly kind: 'statistics'; readonly files: readonly number[]; readonly paths: readonly (readonly string[])[] }
 )
+
+/** Up to this many files, reading their footers is quicker than reading the statistics in the Delta log. */
+export const footersMax = 32
 
 /**
  * `query` is the statement of the user. `covered` reads only the row groups that the last such statement was about: those that can match its
@@ -165,6 +171,8 @@ export interface Calls {
   inspect(input: { readonly sql: string }): Inspection
   /** Creates the view of a table, without its deleted rows. Only `select` can read it. */
   mount(input: MountedTable): null
+  /** Adds files to the table that was mounted last. One message with all files of a large table would block the broker. */
+  addFiles(input: readonly MountedFile[]): null
   /** Runs statements of the broker, which may read and write the scratch folder. */
   execute(input: { readonly sql: string }): null
   /** Writes Parquet files with the values of rows in typed columns. */

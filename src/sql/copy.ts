@@ -11,9 +11,10 @@ import type { TableFile } from '../../storage/delta/table-file.ts'
 import { FileGoneError } from '../../storage/partition/fetch-ahead.ts'
 import { allEnded } from '../../storage/tasks/all-ended.ts'
 import { Slots } from '../../storage/tasks/slots.ts'
-import { dataPath, statisticsPath, tailsPath, vectorPath } from './calls.ts'
+import { dataPath, footersMax, statisticsPath, tailsPath, vectorPath } from './calls.ts'
 import type { Ask, Range } from './calls.ts'
-import { statisticsOf } from './log-statistics.ts'
+import { statisticsInLog, statisticsInSnapshot } from './log-statistics.ts'
+import type { Statistics } from './log-statistics.ts'
 import type { Table } from './tables.ts'
 
 /** A copy holds at most `WRITE_BYTES` × `AT_ONCE` bytes in memory, and has at most `AT_ONCE` requests to the store in flight. */
@@ -51,7 +52,8 @@ export class TableCopy {
   bytes = 0
   readonly #target: Target
   readonly #vectors = new Set<number>()
-  #hasStatistics = false
+  /** The file of statistics begins with so many bytes from the Delta log, which is read only once. */
+  #loggedBytes: number | undefined
 
   constructor(table: Table, target: Target) {
     this.table = table
@@ -60,7 +62,7 @@ export class TableCopy {
 
   /** Settles when nothing writes to the folder any more. Rejects with FileGoneError, StoreError, DeltaError, or the reason of the signal. */
   async supply(ask: Ask): Promise<void> {
-    if (ask.kind === 'statistics') return await this.#copyStatistics()
+    if (ask.kind === 'statistics') return await this.#copyStatistics(ask)
     const steps = ask.kind === 'vectors' ? this.#stepsOfVectors(ask.files) : this.#stepsOfRanges(ask.ranges, ask.kind)
     // The first loop that fails closes the generator for all.
     const loops = Array.from({ length: AT_ONCE }, async () => {
@@ -131,14 +133,20 @@ export class TableCopy {
     }
   }
 
-  async #copyStatistics(): Promise<void> {
-    if (this.#hasStatistics) return
+  async #copyStatistics({ files, paths }: Extract<Ask, { kind: 'statistics' }>): Promise<void> {
     const { folder, id, unlessEnded } = this.#target
-    await using handle = await open(join(folder, statisticsPath(id)), 'w')
-    const pieces = statisticsOf(this.table, bytes => (this.bytes += bytes))
-    for (let piece; (piece = await unlessEnded(pieces.next())).done !== true;)
-      await handle.appendFile(piece.value.map(line => `${JSON.stringify(line)}\n`).join(''))
-    this.#hasStatistics = true
+    await using handle = await open(join(folder, statisticsPath(id)), 'a')
+    await handle.truncate(this.#loggedBytes ?? 0)
+    const append = async (pieces: Statistics): Promise<void> => {
+      for (let piece; (piece = await unlessEnded(pieces.next())).done !== true;)
+        await handle.appendFile(piece.value.map(line => `${JSON.stringify(line)}\n`).join(''))
+    }
+    const lacking = files.filter(index => this.#fileAt(index).columnStats === undefined)
+    if (this.#loggedBytes === undefined && lacking.length > footersMax) {
+      await append(statisticsInLog(this.table, bytes => (this.bytes += bytes)))
+      this.#loggedBytes = (await handle.stat()).size
+    }
+    await append(statisticsInSnapshot(this.table, files, paths))
   }
 
   #fileAt(index: number): TableFile {

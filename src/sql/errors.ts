@@ -32,10 +32,10 @@ export class SqlError extends Error {
 }
 
 /** Returns the error for an exceeded limit. `what` is a phrase such as `runs longer than`. */
-export function pastLimit(kind: SqlErrorKind, what: string, setting: string, value: number): SqlError {
+export function pastLimit(kind: SqlErrorKind, what: string, setting: string, value: number, detail: string | null = null): SqlError {
   return new SqlError(
     kind,
-    `the query ${what} ${setting} (${value})`,
+    `the query ${what} ${setting} (${value})${detail === null ? '' : `: ${detail}`}`,
     `Read fewer records with "since", or raise ${setting}. For larger work, use an engine of your own on the Iceberg catalog at /iceberg.`,
   )
 }

@@ -34,6 +34,7 @@ export class Job {
   readonly folder: string
   /** Aborted when the job has ended, with the reason. */
   readonly signal: AbortSignal
+  isOpeningTables = false
   readonly #parts: JobParts
   readonly #copies = new Map<string, TableCopy>()
   #copying: Promise<void> = Promise.resolve()
@@ -48,6 +49,14 @@ export class Job {
 
   get scanBytes(): number {
     return this.#copies.values().reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  /** How far the job has come, for the error of its time limit. Null if it reads no table. */
+  get progress(): string | null {
+    if (this.isOpeningTables) return 'its tables are still being flushed or loaded, so try again'
+    const sum = (count: (copy: TableCopy) => number): number => this.#copies.values().reduce((all, copy) => all + count(copy), 0)
+    if (this.#copies.size === 0) return null
+    return `it has read ${this.scanBytes} bytes, from ${sum(({ keys }) => keys.size)} of ${sum(({ table }) => table.files.length)} files`
   }
 
   /** What has been read of all versions of a table, and of its current-state table if that is given. */
@@ -74,13 +83,10 @@ export class Job {
       bits += 8 * (kept?.[index]!.length ?? 0)
       return { ...mountedFileOf(file, table), ...(kept && { firstBit }) }
     }
-    const files: MountedFile[] = []
-    for (const [index, file] of table.files.entries()) {
-      files.push(mountedFile(file, index))
-      if (index % STEP_ITEMS === STEP_ITEMS - 1) await this.unlessEnded(table.log.clock.sleep(0))
-    }
+    const filesFrom = (at: number): MountedFile[] => table.files.slice(at, at + STEP_ITEMS).map((file, n) => mountedFile(file, at + n))
+    const files = filesFrom(0)
     const keptRows = `${id} kept`
-    if (kept !== undefined && bits > 0) {
+    if (kept?.some(({ length }) => length > 0) === true) {
       await writeFile(join(folder, keptRows), Buffer.concat(kept))
       // As a variable the bits are a constant of the plan. A join might copy them for each row.
       await this.execute(`SET VARIABLE ${identifier(keptRows)} = (SELECT content::BIT FROM read_blob(${literal(keptRows)}))`)
@@ -88,6 +94,8 @@ export class Job {
     await this.unlessEnded(
       this.#parts.child.call('mount', { id, fields, partitionColumns, fixedColumns, files, ...(kept && { keptRows }) }),
     )
+    for (let at = STEP_ITEMS; at < table.files.length; at += STEP_ITEMS)
+      await this.unlessEnded(this.#parts.child.call('addFiles', filesFrom(at)))
     return identifier(id)
   }
 

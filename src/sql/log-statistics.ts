@@ -1,22 +1,38 @@
-/** Reads the statistics of a table's files from its log. A snapshot keeps only those of the fixed columns, so that brokers stay small. */
+/** Finds the statistics of a table's files. A snapshot has those of Bayou's files with typed columns, and the others are read from the log. */
 import { decodePath, fileKey, parseCommitInSlices } from '../../storage/delta/actions.ts'
 import type { AddFile } from '../../storage/delta/actions.ts'
 import { readCheckpointPart } from '../../storage/delta/checkpoint-engine.ts'
 import { readHint } from '../../storage/delta/checkpoint-hint.ts'
 import { readCheckpoint } from '../../storage/delta/checkpoint-parts.ts'
+import { narrowedStats } from '../../storage/delta/column-stats.ts'
 import { DeltaError } from '../../storage/delta/errors.ts'
 import { readInOrder } from '../../storage/delta/load.ts'
 import { listLog } from '../../storage/delta/log-files.ts'
 import { deltaCommitKey } from '../../storage/paths.ts'
-import { STEP_ITEMS } from '../../storage/tasks/time-slices.ts'
+import { STEP_ITEMS, eachInSteps, runInSlices } from '../../storage/tasks/time-slices.ts'
+import type { ColumnPath } from '../../storage/values/value-fields.ts'
 import type { Table } from './tables.ts'
 
-/**
- * Yields the indexes of files with their `stats`, in pieces. Files that the log no longer mentions are left out. Rejects with StoreError.
- */
-export async function* statisticsOf(table: Table, count: (bytes: number) => void): AsyncGenerator<[index: number, stats: string][], void> {
-  const { files } = table
-  const indexes = new Map(files.map(({ key }, index) => [key, index]))
+/** The indexes of files with their `stats`, in pieces. */
+export type Statistics = AsyncGenerator<[index: number, stats: string][], void>
+
+export async function* statisticsInSnapshot({ files }: Table, indexes: readonly number[], paths: readonly ColumnPath[]): Statistics {
+  const textOf = narrowedStats(paths)
+  const step = Math.ceil(STEP_ITEMS / Math.min(10, paths.length))
+  for (let at = 0; at < indexes.length; at += step) {
+    const known = indexes.slice(at, at + step).filter(index => files[index]!.columnStats !== undefined)
+    yield known.map(index => [index, textOf(files[index]!.columnStats!)])
+  }
+}
+
+/** Yields what the snapshot lacks. Files that the log no longer mentions are left out. Rejects with StoreError. */
+export async function* statisticsInLog(table: Table, count: (bytes: number) => void): Statistics {
+  const { files, log } = table
+  const indexes = new Map<string, number>()
+  await runInSlices(
+    log.clock,
+    eachInSteps(files.entries(), ([index, { key, columnStats }]) => columnStats === undefined && indexes.set(key, index)),
+  )
   const linesOf = (add: AddFile): [number, string][] => {
     const index = indexes.get(decodePath(add.path))
     if (index === undefined || typeof add.stats !== 'string') return []
@@ -27,7 +43,11 @@ export async function* statisticsOf(table: Table, count: (bytes: number) => void
   }
   try {
     for await (const adds of addsOf(table, count))
-      for (let at = 0; at < adds.length; at += STEP_ITEMS) yield adds.slice(at, at + STEP_ITEMS).flatMap(linesOf)
+      for (let at = 0; at < adds.length; at += STEP_ITEMS) {
+        yield adds.slice(at, at + STEP_ITEMS).flatMap(linesOf)
+        // The caller does not wait for the disk if a piece is empty.
+        await log.clock.sleep(0)
+      }
   } catch (error) {
     // A clean-up may have deleted a part of the log. The footers of the files have their bounds, too.
     if (!(error instanceof DeltaError)) throw error

@@ -84,7 +84,9 @@ const RESERVED = new Set(['system', 'temp', 'memory', 'main', 'information_schem
 export async function runQuery(job: Job, query: Query, topics: Topics): Promise<Answer> {
   const inspection = await job.inspect(query.sql)
   const names = await namesOf(inspection.references, query, topics)
+  job.isOpeningTables = true
   const sources = await openAll(job, names, query.sinceMs, topics)
+  job.isOpeningTables = false
   for (let tries = 1; ; tries++) {
     try {
       return await answer(job, query, { inspection, names, sources, topics })

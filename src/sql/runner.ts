@@ -68,14 +68,17 @@ export class SqlRunner {
     const [timeoutMs, scanBytesMax] = [config['sql.timeout.ms'], config['sql.scan.bytes.max']]
     const startMs = clock.monotonic()
     const ending = new AbortController()
-    const timer = clock.schedule(timeoutMs, () => ending.abort(pastLimit('timeout', 'runs longer than', 'sql.timeout.ms', timeoutMs)))
+    let job: Job | undefined
+    const timer = clock.schedule(timeoutMs, () =>
+      ending.abort(pastLimit('timeout', 'runs longer than', 'sql.timeout.ms', timeoutMs, job?.progress)),
+    )
     using _ = { [Symbol.dispose]: () => timer.cancel() }
     const process = await this.#pool.take(holder, AbortSignal.any([caller, ending.signal]))
     const { folder, child, failed } = process
     const signal = AbortSignal.any([caller, ending.signal, failed])
     // `work` may go on after its job has ended. Its calls are then refused, because the process may already serve the next job.
     const call: DuckDbProcess['call'] = (...args) => (signal.aborted ? Promise.reject(signal.reason as Error) : child.call(...args))
-    const job = new Job({ folder, child: { call }, signal, scanBytesMax })
+    job = new Job({ folder, child: { call }, signal, scanBytesMax })
     // Reports the share of its limits that the job uses. Spills to disk need not be counted: a job spills only when it already uses most of
     // its memory.
     child.onResident = bytes => use(Math.max(bytes / config['sql.memory.bytes'], job.scanBytes / scanBytesMax))

@@ -112,6 +112,27 @@ export function unpackStats(packed: PackedStats | undefined): (path: ColumnPath,
   }
 }
 
+/** Returns a function that gives the `stats` of a file as JSON, with only these columns. */
+export function narrowedStats(paths: readonly ColumnPath[]): (packed: PackedStats) => string {
+  const wanted = [['numRecords'], ...['minValues', 'maxValues', 'nullCount'].flatMap(part => paths.map(path => [part, ...path]))]
+  const templates = new Map<string, readonly (string | number)[]>()
+  return packed => {
+    if (!templates.has(packed.names)) templates.set(packed.names, templateOf(shapeOf(packed).document, wanted))
+    const values = packed.values.split('\0')
+    return templates.get(packed.names)!.reduce<string>((text, part) => text + (typeof part === 'string' ? part : values[part]), '')
+  }
+}
+
+/** The JSON of some paths of a `Shape`, in pieces. A number is the index of a value. */
+function templateOf(tree: unknown, paths: readonly ColumnPath[]): (string | number)[] {
+  if (Array.isArray(tree)) return [Number(tree[0])]
+  const members = Object.entries(tree ?? {}).flatMap(([name, child]) => {
+    const below = paths.filter(path => path[0] === name).map(path => path.slice(1))
+    return below.length === 0 ? [] : [',', `${JSON.stringify(name)}:`, ...templateOf(child, below)]
+  })
+  return ['{', ...members.slice(1), '}']
+}
+
 /** The columns about which `unpackStats` may know something. */
 export function statedPaths(packed: PackedStats | undefined): readonly ColumnPath[] {
   return shapeOf(packed).paths

@@ -42,6 +42,7 @@ export async function jobInProcess(t: TestContext, scanBytesMax = Infinity): Pro
 
 export interface Add {
   readonly parquet: Uint8Array
+  readonly path?: string
   readonly partitionValues?: Record<string, string | null>
   readonly stats?: string
   readonly deleted?: readonly number[]
@@ -59,7 +60,7 @@ export async function tableWith(fields: readonly DeltaField[], adds: readonly Ad
   }
   const actions: object[] = [{ protocol: { minReaderVersion: 1, minWriterVersion: 2 } }, { metaData }]
   for (const [index, { parquet, deleted, ...more }] of adds.entries()) {
-    const path = `${index}.parquet`
+    const path = more.path ?? `${index}.parquet`
     await store.put(`${location}/${path}`, [parquet])
     const add = { path, size: parquet.length, partitionValues: {}, modificationTime: index, dataChange: true, ...more }
     actions.push({ add })

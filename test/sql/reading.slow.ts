@@ -98,6 +98,22 @@ test('with many files, their statistics in the log save the footers', async t =>
   assert.equal(await filesRead(), 2)
 })
 
+test("thousands of Bayou's files are skipped without the log, and a scan of all is refused before it begins", async t => {
+  const job = await jobInProcess(t, 100_000)
+  const parquet = await parquetOf(rowsFrom(4400, 1))
+  const own = Array.from({ length: 4500 }, (_, id) => {
+    const bounds = { id, 'odd":[0]': 1, s: { a: id } }
+    const stats = JSON.stringify({ numRecords: 1, minValues: bounds, maxValues: bounds, nullCount: { n: Number(id !== 4400) } })
+    return { parquet, stats, path: `data/${String(id).padStart(22, 'a')}.parquet` }
+  })
+  const view = await job.mount(await tableWith(fields, [{ parquet }, ...own]))
+  assert.deepEqual((await job.select(`SELECT count(*) FROM ${view}`, 1)).rows, [[4501]])
+  for (const filter of ['s.a = 4400', 'id = 4400', 'n IS NOT NULL'])
+    assert.deepEqual((await job.select(`SELECT id FROM ${view} WHERE ${filter}`, 10)).rows, [[4400], [4400]], filter)
+  await assert.rejects(job.select(`SELECT sum(id) FROM ${view}`, 1), /needs at least \d{7} bytes/)
+  assert.equal(job.progress, `it has read ${2 * parquet.length} bytes, from 2 of 4501 files`)
+})
+
 test('hundreds of files are read in batches, and a failure in one leaves the job whole', async t => {
   const job = await jobInProcess(t)
   const [small, large] = [await parquetOf(rowsFrom(1, 1)), await parquetOf(rowsFrom(0, 1000))]

@@ -103,7 +103,8 @@ export class Database {
         for (const batch of batches) await this.#sendRows(batch)
         return selected
       }
-      await (name === 'mount' ? this.#tables.mount(input) : this.#connection.run(input.sql))
+      if (name === 'addFiles') this.#tables.addFiles(input)
+      else await (name === 'mount' ? this.#tables.mount(input) : this.#connection.run(input.sql))
       return null
     } catch (error) {
       throw error instanceof SqlError ? error : this.#explained(error as Error)

@@ -65,6 +65,10 @@ export class LocalFiles {
     if (files.length === 0) return
     using tails = opened(tailsPath(this.#table.id))
     const fetchFrom = (at: number): Promise<void> => this.#fetchTails(files.slice(at, at + FOOTERS_AT_ONCE), () => TAIL_BYTES)
+    // Lets the broker refuse at once if the tails alone exceed the scan limit.
+    const later = files.slice(FOOTERS_AT_ONCE).filter(file => !this.#tails.has(file))
+    const bytesLeft = later.reduce((sum, file) => sum + Math.min(TAIL_BYTES, this.#table.files[file]!.bytes), 0)
+    if (bytesLeft > 0) await this.#supply({ kind: 'tails', id: this.#table.id, ranges: [], bytesLeft, largest: [] })
     await fetchFrom(0)
     for (let at = 0; at < files.length; at += FOOTERS_AT_ONCE) {
       const lengths = new Map(files.slice(at, at + FOOTERS_AT_ONCE).map(file => [file, this.#footerLength(tails.fd, file)]))

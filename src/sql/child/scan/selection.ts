@@ -4,7 +4,7 @@
  */
 import { createReadStream } from 'node:fs'
 import { createInterface } from 'node:readline'
-import { fileColumn, isPartitionColumn, rowColumn, statisticsPath } from '../../calls.ts'
+import { fileColumn, footersMax, isPartitionColumn, rowColumn, statisticsPath } from '../../calls.ts'
 import type { MountedTable } from '../../calls.ts'
 import { compare, mayMatch, pathsOf, typeAt } from './conditions.ts'
 import type { Bounds, BoundsOf, Condition, FieldPath } from './conditions.ts'
@@ -45,9 +45,6 @@ interface OpenFile {
   /** The row groups that can match, and also the others if row positions are needed. */
   readonly groups: readonly (Candidate & Group & { readonly mayMatch: boolean })[]
 }
-
-/** Up to this many files, reading their footers is quicker than reading the statistics in the Delta log. */
-const FOOTERS_MAX = 32
 
 export class Selection {
   readonly need: Need
@@ -138,8 +135,9 @@ export class Selection {
     for (const file of within?.map(part => part.file) ?? files.keys()) judge(file, null)
     const asked = [...pathsOf(condition), ...(stop?.order === undefined ? [] : [stop.order.path])].filter(path => this.#isStored(path))
     const lacksBounds = ({ file }: Candidate): boolean => asked.some(path => this.#boundsInLog(file, path, null).min === undefined)
-    if (found.values().filter(lacksBounds).drop(FOOTERS_MAX).next().done === true) return [...found.values()]
-    await this.#supply({ kind: 'statistics', id })
+    if (found.values().filter(lacksBounds).drop(footersMax).next().done === true) return [...found.values()]
+    const paths = new Map(asked.map(path => [path.at(-1), path.map(({ physicalName }) => physicalName)]))
+    await this.#supply({ kind: 'statistics', id, files: [...found.keys()], paths: [...paths.values()] })
     for await (const line of createInterface({ input: createReadStream(statisticsPath(id)) })) {
       const [file, stats] = JSON.parse(line) as [number, string]
       if (found.has(file)) judge(file, parsed(stats))

@@ -4,7 +4,7 @@
  */
 import { mkdirSync } from 'node:fs'
 import type { DuckDBConnection } from '@duckdb/node-api'
-import type { Calls, MountedTable, Selected } from '../../calls.ts'
+import type { Calls, MountedFile, MountedTable, Selected } from '../../calls.ts'
 import { identifier } from '../../sql-text.ts'
 import { columnsOf, mount, showParts, showStandIn, standInOf, unreadColumnOf } from '../mount.ts'
 import { always, despiteNulls } from './conditions.ts'
@@ -19,7 +19,7 @@ import type { Chosen, Need } from './selection.ts'
 type Statement = Parameters<Calls['select']>[0]
 
 interface Mounted {
-  readonly table: MountedTable
+  readonly table: MountedTable & { readonly files: MountedFile[] }
   readonly local: LocalFiles
   /**
    * The rows that the user's last statement *covered*: those that can match its filters, up to where its LIMIT was met. Statements with the
@@ -44,10 +44,15 @@ export class Tables {
     this.#supply = supply
   }
 
-  async mount(table: MountedTable): Promise<void> {
+  async mount(input: MountedTable): Promise<void> {
+    const table = { ...input, files: [...input.files] }
     mkdirSync(table.id)
     await mount(this.#connection, table)
     this.#mounted.push({ table, local: new LocalFiles(table, this.#supply) })
+  }
+
+  addFiles(files: readonly MountedFile[]): void {
+    this.#mounted.at(-1)!.table.files.push(...files)
   }
 
   /** `run` runs the statement, maybe several times. Returns its last result. */
