@@ -49,7 +49,10 @@ export async function freeSpaceOf(
     if (!(error instanceof StoreError) || error.retriable) throw error
     warnings.push(`Old versions below ${store.url}/${location}/ take space until an administrator deletes them: ${error.message}`)
   }
-  for (const folder of folders) await removeAll(store, env, folder, signal)
+  for (const folder of folders) {
+    const refusal = await removeAll(store, env, folder, signal)
+    if (refusal !== null) warnings.push(`Some space stays in use, because ${refusal.message}`)
+  }
   signal.throwIfAborted()
   return warnings
 }

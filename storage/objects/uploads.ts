@@ -78,11 +78,15 @@ export class FileUpload {
   }
 }
 
+export function isUploadNote(key: string): boolean {
+  return key.includes(NOTES) && key.endsWith(`.parquet${NOTE_ENDING}`)
+}
+
 /** Aborts the uploads whose notes are among `objects` and were written up to `untilMs`. Complete files stay. Throws StoreError. */
 export async function abortUploads(store: ObjectStore, objects: readonly ObjectMeta[], untilMs = Infinity): Promise<void> {
   for (const { key, modifiedMs } of objects) {
     const at = key.lastIndexOf(NOTES)
-    if (at < 0 || !key.endsWith(`.parquet${NOTE_ENDING}`) || modifiedMs > untilMs) continue
+    if (!isUploadNote(key) || modifiedMs > untilMs) continue
     const id = Buffer.from((await store.get(key, ID_BYTES_MAX)) ?? []).toString()
     const file = `${key.slice(0, at)}/${key.slice(at + NOTES.length, -NOTE_ENDING.length)}`
     try {

@@ -8,9 +8,10 @@ export const sweepJob: MaintenanceJob = {
   async run(table, { store, env }) {
     const { upkeep, sweep } = table
     const isLeft = sweep?.after === null && (await upkeep.leavesSweep())
-    if (sweep?.after === null && !isLeft) await abortAbandoned(store, table.shard.table.location, env.clock.now())
     const { deleted, after } = isLeft ? { deleted: 0, after: null } : await upkeep.sweep(sweep?.after)
     table.sweep = after === null ? null : { after }
+    // This comes last, so that a refusal does not stop the search.
+    if (sweep?.after === null && !isLeft) await abortAbandoned(store, table.shard.table.location, env.clock.now())
     return deleted === 0 ? null : { deleted }
   },
 }

@@ -7,7 +7,7 @@ import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { putAnySize } from '../../../storage/objects/multipart.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import { FileUpload, abandonedAfterMs, abortAbandoned } from '../../../storage/objects/uploads.ts'
-import { removeAll } from '../../../storage/shard/purge.ts'
+import { purgeTopic, removeAll } from '../../../storage/shard/purge.ts'
 import { World } from '../maintenance/world.ts'
 
 const location = 'topics/orders'
@@ -37,6 +37,18 @@ for (const [name, clean] of Object.entries(cleaners)) {
       assert.deepEqual([world.objects.uploads, await world.objects.list(`${location}/_bayou_uploads/`)], [0, []])
     }))
 }
+
+test('a purge that may not abort an upload deletes all else, says so, and can be repeated', t =>
+  World.run(async ({ objects, env }) => {
+    await new FileUpload(objects, location, 'data/left.parquet').add(part)
+    for (let n = 0; n < 1100; n++) await objects.put(`${location}/data/${n}.parquet`, [part])
+    const denial = t.mock.method(objects, 'multipart', () => Promise.reject(new StoreError('denied', 'status 403')))
+    const purge = () => purgeTopic(objects, env, location, new AbortController().signal)
+    await assert.rejects(purge(), /cannot be aborted: status 403/)
+    assert.equal((await objects.list(location)).length, 1)
+    denial.mock.restore()
+    assert.deepEqual([await purge(), objects.uploads, await objects.list(location)], [true, 0, []])
+  }))
 
 test('an upload is complete although the reply that says so is lost', () =>
   World.run(async ({ objects, env }) => {
