@@ -3,7 +3,6 @@
  * files that it added. No file is rewritten, because the old ones stay in the store for a while. If a VACUUM has deleted them, the files
  * with both copies of the rows are merged instead.
  */
-import { mergedBytesMax } from '../../delta/file-weight.ts'
 import { isMergeable } from '../../delta/merge-plan.ts'
 import { damageMessages } from '../../delta/foreign-files.ts'
 import { isLasting } from '../../delta/locate-files.ts'
@@ -14,6 +13,11 @@ import type { MaintenanceJob } from '../job.ts'
 import type { JobSteps } from '../rewriter/step.ts'
 import type { RewrittenShard } from '../rewriting.ts'
 import { locateRows } from './locate-rows.ts'
+
+/** The table's other jobs wait for a merge of copies. */
+const COPIES_BYTES_MAX = 4 * 1024 ** 3
+/** Why a merge of copies has failed, by the first file of their commit. Otherwise each pass would read them again. */
+const failures = new WeakMap<TableFile, string>()
 
 export const repeatedRowsJob: MaintenanceJob = {
   name: 'repair of repeated rows',
@@ -64,12 +68,15 @@ async function* mergeCopies(shard: RewrittenShard, commit: RepeatingCommit, loca
   if (added === undefined) return false
   if (added.some(file => file.range.kind !== 'known' || (file.nullOffsets ?? 0) > 0)) throw refusal('it has rows that are no records')
   const files = [...new Set([...added.flatMap(file => ownOverlapping(table.snapshot, file)), ...added])]
-  if (files.reduce((sum, file) => sum + file.objectBytes, 0) > mergedBytesMax) throw refusal('its own are too large to merge')
+  if (files.reduce((sum, file) => sum + file.objectBytes, 0) > COPIES_BYTES_MAX) throw refusal('the files with these rows exceed 4 GiB')
+  if (failures.has(added[0]!)) throw refusal(failures.get(added[0]!)!)
   const repeated = rowsIn(added) - rowsIn(commit.replaced.map(({ file }) => file))
   try {
     return (yield { rewrites: [{ files, rows: { kind: 'distinct', repeated } }], isRepair: true }).isDone
   } catch (error) {
-    throw isLasting(error) ? refusal((error as Error).message) : error
+    if (!isLasting(error)) throw error
+    failures.set(added[0]!, (error as Error).message)
+    throw refusal((error as Error).message)
   }
 }
 

@@ -142,11 +142,13 @@ async function* partsOf(
 /** Returns the offset ranges in which the files are rewritten. An undefined piece stands for all rows. */
 function piecesFor({ table }: RewrittenShard, rewrite: Rewrite, { options }: RewriterDependencies): readonly (OffsetRanges | undefined)[] {
   const { wholeBytesMax = mergedBytesMax } = options
-  const [file] = rewrite.files as readonly [TableFile]
-  if (rewrite.files.length > 1 || file.objectBytes <= wholeBytesMax || rewrite.rows.kind === 'latest' || rewrite.isNeeded !== undefined)
-    return [undefined]
+  const { files, rows, isNeeded } = rewrite
+  // The plans of other merges limit their size.
+  const isDivisible = rows.kind === 'distinct' || (files.length === 1 && rows.kind !== 'latest' && isNeeded === undefined)
+  if (!isDivisible || files.reduce((sum, file) => sum + file.objectBytes, 0) <= wholeBytesMax) return [undefined]
+  const slices = files.flatMap(file => (file.isShared ? table.snapshot.slicesOf(file) : file))
   // Half the limit, because the rows may take more space in our encoding than in the other writer's.
-  return piecesOf(file.isShared ? table.snapshot.slicesOf(file) : [file], wholeBytesMax / 2)
+  return piecesOf(slices, wholeBytesMax / 2)
 }
 
 interface Merge {

@@ -228,6 +228,25 @@ for (const partitions of [1, 3]) {
       },
       { maintenance: { wholeBytesMax: 8000 } },
     ))
+
+  test(`large files with ${partitions} partitions that repeat rows are merged in pieces if a VACUUM prevents their restoring`, () =>
+    World.run(
+      async world => {
+        const topic = await world.topic('orders', partitions)
+        const keys = Array.from({ length: 300 }, (_, i) => `k${i}`)
+        for (const at of [0, 100, 200]) await topic.flush(...keys.slice(at, at + 100).map(key => `${key}=${world.env.uuid()}`))
+        const { files, led } = topic
+        await rewrite(led, mergeOf(files.slice(1)), led.maintenance.deps)
+        const foreign = topic.foreign.bind(topic)
+        topic.foreign = (...commit) => world.objects.delete([`${led.table.location}/${files[0].key}`]).then(() => foreign(...commit))
+        await topic.optimize(files)
+        await world.env.clock.sleep(65_000)
+        for (const partition of topic.partitions)
+          assert.equal(await topic.query(partition), keys.map((key, at) => `${key}@${at}`).join(' '))
+        assert.ok(topic.files.length > partitions && topic.files.every(({ records }) => records < 300))
+      },
+      { maintenance: { wholeBytesMax: 8000 }, takesAppendedRows: false },
+    ))
 }
 
 test('a file that cannot be cut is reported once and not read again, and the others are cut', () =>
