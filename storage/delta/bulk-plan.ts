@@ -70,6 +70,12 @@ export function planBulkMerges(
   return { due, isReserved: file => isWorthWaiting(file) && !released.has(file) }
 }
 
+/** When the next merge will be due if files keep coming at the same pace, Unix milliseconds. Until then, small files do not pile up. */
+export function deadlineOf({ files }: MergePlan): number {
+  const times = files.map(({ modifiedMs }) => modifiedMs)
+  return 2 * Math.max(...times) - Math.min(...times)
+}
+
 /** The runs of neighbours that no further file will join, each with the most partitions that one of its files spans. */
 function* completeRuns(
   snapshot: SnapshotView,

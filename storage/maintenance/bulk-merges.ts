@@ -42,13 +42,11 @@ export class BulkMerges {
     return planBulkMerges(table.snapshot, small.shared, small.partitions, { ...options, nowMs: env.clock.now(), partitionsMax })
   }
 
-  /** Returns whether the files were merged. Throws what a step throws. */
+  /** The table must have its turn (`bulk-turns.ts`). Returns whether the files were merged. Throws what a step throws. */
   async *run(plan: MergePlan): JobSteps<boolean> {
     const { table, name, scope } = this.#shard
-    const { env, observer, reserveBulkMerge } = this.#deps
-    const turn = reserveBulkMerge?.()
+    const { env, observer } = this.#deps
     try {
-      yield { until: turn?.granted ?? null }
       await this.#tidy()
       if (!plan.files.every(file => isLive(table, file))) return false
       const { isDone } = yield {
@@ -63,8 +61,6 @@ export class BulkMerges {
       this.#failures = 0
       this.#restsUntilMs = env.clock.monotonic() + REST_MS
       return false
-    } finally {
-      turn?.release()
     }
   }
 

@@ -8,6 +8,7 @@ import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import type { StoredPartitionLog } from '../partition/log.ts'
 import type { TopicLogConfig } from '../partition/types.ts'
 import type { Claim } from '../tasks/allowance.ts'
+import type { TurnTaker } from './bulk-turns.ts'
 import type { RewriterOptions, JobSteps } from './rewriter/step.ts'
 import type { RewritingDependencies, RewrittenShard } from './rewriting.ts'
 import type { BudgetLimits, MaintenanceBudget } from './scheduler.ts'
@@ -45,7 +46,7 @@ export const passLimits = { bytes: 256 * 1024 * 1024, files: 256 } as const
 export type Occasion = 'commit' | 'minute' | 'pass'
 
 /** The state of a table that the jobs keep between maintenance passes. */
-export interface MaintainedTable {
+export interface MaintainedTable extends TurnTaker {
   readonly shard: MaintainedShard
   readonly upkeep: TableUpkeep
   /** Number of our commits since the last maintenance pass; null before the first pass. */
@@ -155,6 +156,4 @@ export interface MaintenanceDependencies extends RewritingDependencies {
   readonly budget: MaintenanceBudget
   /** Claims memory that a job keeps from one step to the next. Absent outside of the steps of the scheduler. */
   readonly reservePassBytes?: (bytes: number) => Claim
-  /** Claims the turn for a bulk merge. Absent like `reservePassBytes`. */
-  readonly reserveBulkMerge?: () => Claim
 }

@@ -10,6 +10,7 @@ import { Allowance } from '../tasks/allowance.ts'
 import type { Claim } from '../tasks/allowance.ts'
 import type { Scope } from '../tasks/scope.ts'
 import { Serial } from '../tasks/serial.ts'
+import { BulkTurns } from './bulk-turns.ts'
 
 /** Maximum number of tables that run a step at once. Each may hold a part of its log in memory. */
 const TABLES_AT_ONCE = 16
@@ -65,7 +66,7 @@ export class MaintenanceBudget {
   readonly tables = new Allowance(TABLES_AT_ONCE)
   readonly threads: Allowance
   /** A bulk merge may take a minute, so it does not hold one of `threads`, for which the short jobs of all tables wait. */
-  readonly bulkMerges: Allowance
+  readonly bulkTurns: BulkTurns
   /** Memory for the files that are being rewritten: their successors are built in memory. */
   readonly bytes: Allowance
   /** Memory for the passes of compaction by key, which keep it from one step to the next. */
@@ -81,7 +82,7 @@ export class MaintenanceBudget {
   constructor({ threads = 1, keyBytesMax = 0, mergedBytes = mergedBytesMax }: BudgetLimits) {
     this.mergedBytes = mergedBytes
     this.threads = new Allowance(threads)
-    this.bulkMerges = new Allowance(threads)
+    this.bulkTurns = new BulkTurns(threads)
     this.bytes = new Allowance(threads * mergedBytesMax + SPARE_BYTES)
     this.passBytes = new Allowance(keyBytesMax + SPARE_BYTES)
   }
@@ -105,7 +106,7 @@ export class MaintenanceBudget {
 
   backlog(nowMs: number): MaintenanceBacklog {
     const oldest = oldestOf(this.due.work)
-    return { tables: this.due.tables.size, lagMs: nowMs - (oldest?.sinceMs ?? nowMs), topic: oldest?.shard.name ?? null }
+    return { tables: this.due.tables.size, lagMs: Math.max(0, nowMs - (oldest?.sinceMs ?? nowMs)), topic: oldest?.shard.name ?? null }
   }
 }
 
@@ -132,7 +133,7 @@ export class TableScheduler {
   /** Age of the oldest step that is due and not done; 0 if there is none. */
   get lagMs(): number {
     const oldest = oldestOf(this.#due)
-    return oldest === undefined ? 0 : this.#clock.monotonic() - oldest.sinceMs
+    return oldest === undefined ? 0 : Math.max(0, this.#clock.monotonic() - oldest.sinceMs)
   }
 
   /** Runs a task as a step, after those that were asked for before. It must not wait for another step of the table. */
@@ -174,7 +175,7 @@ export class TableScheduler {
     return this.#behind.get(job)?.sinceMs ?? null
   }
 
-  /** Notes since when a job has work that it has not asked a step for yet; null if it has none. That counts in `lagMs`. */
+  /** Notes since when a job has work that it has not asked a step for yet; null if it has none. `lagMs` counts from then on. */
   setBehind(job: object, sinceMs: number | null): void {
     if (this.#behind.has(job)) this.#forget(this.#behind.get(job)!)
     if (sinceMs === null || this.#shard.scope.isClosed) this.#behind.delete(job)

@@ -153,6 +153,12 @@ export class TableMaintenance implements MaintainedTable {
     scope.spawn(() => this.#passes.request(begun => void this.#scheduler.whileDue(begun)))
   }
 
+  async runPass(): Promise<void> {
+    if (this.shard.scope.isClosed) return
+    this.requestPass()
+    await this.#passes.request()
+  }
+
   isBehind(job: MaintenanceJob): boolean {
     return this.behindSinceMs(job) !== null
   }
@@ -237,7 +243,6 @@ function withinBudget(deps: MaintenanceDependencies, scheduler: TableScheduler):
     ...deps,
     parquet,
     withBytes: (bytes, task) => scheduler.holding(budget.bytes, bytes, task),
-    reserveBulkMerge: () => scheduler.reserve(budget.bulkMerges, 1),
     reservePassBytes: bytes => scheduler.reserve(budget.passBytes, bytes),
   }
 }

@@ -2,6 +2,7 @@
  * Merges small data files. Once the table has gone quiet, it runs every merge that is worthwhile. `delta/bulk-plan.ts` and
  * `delta/merge-plan.ts` choose the files.
  */
+import { deadlineOf } from '../../delta/bulk-plan.ts'
 import type { BulkPlan } from '../../delta/bulk-plan.ts'
 import { planArrangement, planMerge, planOf, quietTable } from '../../delta/merge-plan.ts'
 import type { MergePlan, MergePlanOptions } from '../../delta/merge-plan.ts'
@@ -71,13 +72,14 @@ async function* merge(table: MaintainedTable, isQuiet: boolean, deps: Maintenanc
     targetBytes: Math.min(shard.config.segment.bytes, budget.mergedBytes),
     spanMs: Math.max(shard.config.segment.ms, MERGED_SPAN_MS_MIN),
   }
-  const behindSinceMs = table.behindSinceMs(mergeJob) ?? table.nowMs
+  const behindSinceMs = Math.min(table.behindSinceMs(mergeJob) ?? Infinity, table.nowMs)
   const isDue = isQuiet || table.merges === 'due' || table.nowMs - behindSinceMs > POSTPONED_MS_MAX
   table.merges = 'done'
   if (!bulkMerges.has(table)) bulkMerges.set(table, new BulkMerges(shard, deps))
   const bulk = bulkMerges.get(table)!
   const done = { files: 0, bytes: 0 }
-  const left = new Set<MergePlan>()
+  /** The merges that are not done, with the Unix time from which they are late. */
+  const left = new Map<MergePlan, number>()
   const count = ({ files, bytes }: MergePlan): void => {
     done.files += files.length
     done.bytes += bytes
@@ -87,7 +89,7 @@ async function* merge(table: MaintainedTable, isQuiet: boolean, deps: Maintenanc
   async function* series<Plan extends MergePlan>(next: () => Plan | null, run: (plan: Plan) => JobSteps<boolean>): JobSteps<void> {
     const endMs = table.nowMs + MS_PER_PASS
     for (let merges = 0, plan = next(); plan !== null; merges++, plan = next()) {
-      left.add(plan)
+      left.set(plan, newestModifiedMs(plan.files))
       if (!isDue && plan.bytes >= limits.targetBytes * LARGE_MERGE_SHARE && budget.givesWay(table.nowMs))
         return void (table.merges = 'left')
       if (merges === MERGES_PER_PASS || table.nowMs > endMs) return table.requestPass()
@@ -98,14 +100,22 @@ async function* merge(table: MaintainedTable, isQuiet: boolean, deps: Maintenanc
     }
   }
 
+  /** Leaves a bulk merge for a later pass if other tables come first. */
+  function inTurn(plan: MergePlan | undefined): MergePlan | null {
+    if (plan === undefined || budget.bulkTurns.take(table, deadlineOf(plan))) return plan ?? null
+    left.set(plan, deadlineOf(plan))
+    return null
+  }
+
   let hasFailed = true
   try {
     if (shard.isSplit) count(planOf(yield* splitByShard(shard)))
     const planBulk = (): BulkPlan => bulk.plan({ spanMs: limits.spanMs, isQuiet })
     yield* series(
-      () => planBulk().due[0] ?? null,
+      () => inTurn(planBulk().due[0]),
       plan => bulk.run(plan),
     )
+    budget.bulkTurns.end(table)
     const ordinary = (): MergePlanOptions => ({ ...limits, isReserved: planBulk().isReserved })
     yield* series(() => planArrangement(shard.table.snapshot, ordinary(), smallFilesOf(shard).shared), inMemory)
     const [options, timeSlice] = [ordinary(), new TimeSlice(env.clock)]
@@ -115,8 +125,9 @@ async function* merge(table: MaintainedTable, isQuiet: boolean, deps: Maintenanc
     }
     hasFailed = false
   } finally {
-    // A merge is due since its last file was written, but not since before the last pass that left none.
-    const ageMs = left.values().reduce((most, { files }) => Math.max(most, env.clock.now() - newestModifiedMs(files)), 0)
+    budget.bulkTurns.end(table)
+    // No merge is late since before the last pass that left none.
+    const ageMs = env.clock.now() - left.values().reduce((first, ms) => Math.min(first, ms), Infinity)
     // The plan of a merge that keeps failing takes in each new file, so its age says nothing.
     table.setBehind(mergeJob, left.size > 0, hasFailed ? behindSinceMs : Math.max(behindSinceMs, table.nowMs - ageMs))
   }

@@ -29,6 +29,18 @@ for (const [partitions, compression] of [
   })
 }
 
+for (const [partitions, bytesPerSecond, compression, hours] of [
+  [1, 26e3, 2, 14],
+  [10, 1e6, 4, 4.5],
+] as const) {
+  test(`flushes of ${partitions} partitions that are too small when compressed ${compression}:1 reach large files with a second merge`, async () => {
+    const week = await Week.start({ ...cheap, partitions, bytesPerSecond, compression })
+    const { writes, liveBytes } = await week.pass(hours * HOUR)
+    const largeBytes = sizesOf(week).reduce((sum, bytes) => sum + (bytes >= 120e6 ? bytes : 0), 0)
+    assert.ok(writes <= 3 && largeBytes > 0.6 * liveBytes, `${writes} writes, ${largeBytes} of ${liveBytes} bytes`)
+  })
+}
+
 test('files and lag are flat once retention has begun, also across midnight', async () => {
   const week = await Week.start({ ...cheap, topics: 3, partitions: 8, bytesPerSecond: 3e6, config: { retention: { ms: HOUR, bytes: -1 } } })
   await week.pass(HOUR)
@@ -48,6 +60,22 @@ test('the lag grows while merges are slower than producers, and ends when they h
   await week.pass(15 * MINUTE)
   assert.equal((await week.pass(MINUTE)).lagMs, 0)
   assert.ok(sizesOf(week).length < 110)
+})
+
+test('merges of many topics that are due at once are no lag, unless they are slower than producers', async () => {
+  const week = await Week.start({
+    ...cheap,
+    topics: 12,
+    partitions: 1,
+    bytesPerSecond: 1.2e6,
+    flushesPerCommit: 8,
+    mergedBytesPerSecond: 1.6e6,
+  })
+  const { lagMs } = await week.pass(3 * HOUR)
+  assert.ok(lagMs < 10 * MINUTE, `${lagMs} ms`)
+  week.parquet.bytesPerSecond = 0.8e6
+  assert.ok((await week.pass(2 * HOUR)).lagMs > 15 * MINUTE)
+  assert.deepEqual(week.problems, [])
 })
 
 test('merges keep up although producers have to wait all the time', async () => {
