@@ -1,5 +1,4 @@
 /** What a broker sustains when its tables are merged and trimmed too, and a check of the model that simulates weeks of that. */
-import { randomBytes } from 'node:crypto'
 import kafkajs from 'kafkajs'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { mergedBytesMax } from '../../storage/delta/file-weight.ts'
@@ -118,32 +117,31 @@ async function untilMerged(context: CaseContext, target: Target, records: number
 }
 
 async function besideModel(context: CaseContext): Promise<Numbers> {
-  const [seconds, partitions, sendsPerSecond, recordsPerSend] = [secondsOf(context, 600, 180), 48, 4, 1248]
+  const [seconds, partitions, rate] = [secondsOf(context, 600, 180), 48, 5000]
   const target = await context.start({ args: ['--lane-retention-bytes', '0'] })
   await load(context, target, 'create', { topic, partitions })
-  const producer = kafkaOf(target).producer({ createPartitioner: kafkajs.Partitioners.DefaultPartitioner })
-  await producer.connect()
-  const [meter, startedMs, sends] = [await Meter.start(target), performance.now(), [] as Promise<unknown>[]]
-  for (let n = 0; n < seconds * sendsPerSecond; n++) {
-    await Promise.all([sleep(Math.max(0, startedMs + (1000 * n) / sendsPerSecond - performance.now())), sends[n - 2 * sendsPerSecond]])
-    if (performance.now() - startedMs > (1000 * n) / sendsPerSecond + 30_000) break
-    const bytes = randomBytes(recordsPerSend * RECORD_BYTES)
-    const valueAt = (at: number): Buffer => bytes.subarray(at * RECORD_BYTES, (at + 1) * RECORD_BYTES).fill(0, RECORD_BYTES / 2)
-    const messages = Array.from({ length: recordsPerSend }, (_, at) => ({ partition: at % partitions, value: valueAt(at) }))
-    sends.push(producer.send({ topic, messages }))
-  }
-  await Promise.all(sends)
-  await Promise.all([producer.disconnect(), flushed(target)])
-  if (sends.length < seconds * sendsPerSecond) throw new Error('the producer has fallen 30 seconds behind its rate')
+  const meter = await Meter.start(target)
+  // With so many values, none repeats within a page, and merged files compress as flushed ones do.
+  const sent = await load(context, target, 'spread', {
+    topic,
+    partitions,
+    seconds,
+    rate,
+    size: RECORD_BYTES,
+    linger: 200,
+    distinct: 20_011,
+  })
+  if (sent.seconds! > seconds + 30) throw new Error(`the producer has needed ${sent.seconds} seconds instead of ${seconds}`)
+  await flushed(target)
   const cost = await meter.stop()
   await target.stop()
   await using reader = await tableOf(context, target)
   // Replaced files stay in the store for an hour.
   const stored = (await Array.fromAsync(listPages(reader.store, `topics/${topic}/data/`))).flat()
   const real = figuresOf(reader.table, sum(stored.map(({ bytes }) => bytes)))
-  const bytesPerSecond = sendsPerSecond * recordsPerSend * RECORD_BYTES
+  const bytesPerSecond = rate * RECORD_BYTES
   const compression = (bytesPerSecond * seconds) / reader.table.snapshot.bytes
-  console.error(`broker: ${JSON.stringify({ ...real, compression })}`)
+  console.error(`broker: ${JSON.stringify({ ...real, compression, lateMsMax: sent.generatorLateMsMax })}`)
   const week = await Week.start({ partitions, bytesPerSecond, compression, onRequest: () => undefined })
   await week.pass(seconds * 1000)
   if (week.problems.length > 0) throw new Error(`the model has failed: ${week.problems[0]}`)

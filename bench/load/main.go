@@ -20,6 +20,7 @@ import (
 )
 
 type options struct {
+	distinct    int
 	brokers     string
 	topic       string
 	partitions  int
@@ -82,6 +83,7 @@ func main() {
 	flags.StringVar(&o.login, "login", "", "NAME:PASSWORD for SASL/PLAIN")
 	flags.StringVar(&o.clientID, "client-id", "kgo", "client id")
 	flags.BoolVar(&o.shared, "shared", false, "bursts: other runs write to the topic, too; their records are read, but do not count")
+	flags.IntVar(&o.distinct, "distinct", 1024, "spread: values that are sent in turn")
 	flags.IntVar(&o.groups, "groups", 1, "members: groups")
 	flags.Float64Var(&o.interval, "interval", 5, "members: seconds between two requests of a group")
 	if err := flags.Parse(os.Args[2:]); err != nil {

@@ -41,7 +41,7 @@ func spread(o options) (map[string]any, error) {
 		return nil, err
 	}
 
-	pool := values(o.size, 1024)
+	pool := values(o.size, o.distinct)
 	total := max(1, int64(o.seconds*o.rate))
 	pace := openLoop{start: time.Now().Add(50 * time.Millisecond), rate: o.rate, burst: 1, total: total, smooth: true}
 	warm := int64(o.warmup * o.rate)
