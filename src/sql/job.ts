@@ -181,6 +181,11 @@ export class Job {
     await this.#copies.get(ask.id)!.supply(ask)
   }
 
+  /** To be awaited before going through the files of a table. If it has many, other requests run first. */
+  async pauseFor({ files, log }: Table): Promise<void> {
+    if (files.length > STEP_ITEMS) await this.unlessEnded(log.clock.sleep(0))
+  }
+
   /** Settles as `work` does, or rejects as soon as the job has ended. */
   unlessEnded<T>(work: Promise<T>): Promise<T> {
     const { signal } = this

@@ -1,10 +1,13 @@
 /** The job of a user's query: finds its topics, mounts their tables, defines the names of the statement as views, and runs it. */
 import type { StepLimits } from '../../storage/current/backlog.ts'
+import type { TableFile } from '../../storage/delta/table-file.ts'
 import type { TableState } from '../../storage/delta/table-state.ts'
 import type { CurrentRows } from '../../storage/current/current-rows.ts'
 import type { Layouts } from '../../storage/current/source-schema.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { FileGoneError } from '../../storage/partition/fetch-ahead.ts'
+import { eachInSteps, runInSlices, sortInSteps } from '../../storage/tasks/time-slices.ts'
+import type { Steps } from '../../storage/tasks/time-slices.ts'
 import type { TopicId } from '../../storage/types.ts'
 import type { Column, Inspection, TableReference } from './calls.ts'
 import { SqlError } from './errors.ts'
@@ -120,6 +123,7 @@ async function answer(job: Job, { sql, sinceMs, limit }: Query, { inspection, na
     for (let parts = 1; parts < path.length; parts++) definitions.push(`CREATE SCHEMA IF NOT EXISTS ${pathText(path.slice(0, parts))}`)
     definitions.push(`CREATE OR REPLACE VIEW ${pathText(path)} AS ${select}`)
     if (path !== name.path) renames.push(...name.references.map(reference => ({ reference, to: pathText(path) })))
+    await job.pauseFor(table)
     const seen = topicViewOf(name, { name: pathText(path), select, rows: covered, table }, formats, inspection)
     views.push(maintained === null ? seen : ofMaintainedRows(seen, maintained))
   }
@@ -165,13 +169,19 @@ async function openAll(job: Job, names: readonly Name[], sinceMs: number | null,
     const read: Source['read'] = async () => {
       const current = await newestCurrent?.()
       const table = await newest()
-      // Statistics may be rounded down to milliseconds.
-      const files = table.files.filter(({ maxTimestampMs = Infinity }) => maxTimestampMs + 1 >= fromMs)
-      return { current, table: { ...table, files: files.sort((a, b) => a.modifiedMs - b.modifiedMs || a.addedAt - b.addedAt) } }
+      return { current, table: { ...table, files: await runInSlices(table.log.clock, filesSince(table, fromMs)) } }
     }
     return { topic, read, ...(await read()), rows: '' }
   })
   return new Map((await Promise.all(opening)).map(source => [source.topic.id, source]))
+}
+
+/** Returns the files that may have records from `fromMs` on, the oldest first. */
+function* filesSince(table: Table, fromMs: number): Steps<TableFile[]> {
+  const files: TableFile[] = []
+  // Statistics may be rounded down to milliseconds.
+  yield* eachInSteps(table.files, file => (file.maxTimestampMs ?? Infinity) + 1 >= fromMs && files.push(file))
+  return yield* sortInSteps(files, (a, b) => a.modifiedMs - b.modifiedMs || a.addedAt - b.addedAt)
 }
 
 /** Takes the newest version of each table. Returns whether one has changed. */

@@ -142,7 +142,7 @@ export class FreshTables {
     const { engine, journal } = this.#parts
     const { clock } = engine.env
     const untilMs = clock.monotonic() + FLUSH_WAIT_MS
-    let reason = 'its flush takes too long'
+    let reason = 'its flush takes too long, or the table is still being loaded'
     while (clock.monotonic() < untilMs && signal?.aborted !== true) {
       // A leader that has been replaced does not know what its successor has acknowledged.
       await journal.poll()

@@ -132,6 +132,20 @@ export function* mapInSteps<T, R>(items: Iterable<T>, map: (item: T) => R): Step
   return results
 }
 
+/** As `toSorted`, in steps. */
+export function* sortInSteps<T>(items: readonly T[], compare: (a: T, b: T) => number): Steps<T[]> {
+  if (items.length <= STEP_ITEMS) return items.toSorted(compare)
+  const left = yield* sortInSteps(items.slice(0, items.length >> 1), compare)
+  yield
+  const right = yield* sortInSteps(items.slice(items.length >> 1), compare)
+  if (compare(left.at(-1)!, right[0]!) <= 0) return left.concat(right)
+  const merged: T[] = []
+  let [l, r] = [0, 0]
+  while (l < left.length && r < right.length)
+    if (merged.push(compare(left[l]!, right[r]!) <= 0 ? left[l++]! : right[r++]!) % (4 * STEP_ITEMS) === 0) yield
+  return merged.concat(left.slice(l), right.slice(r))
+}
+
 /** Runs the first step at once, and each further one in a later turn of the event loop. */
 export async function runInSlices<T>(clock: Pick<Clock, 'sleep'>, steps: Steps<T>): Promise<T> {
   for (;;) {

@@ -105,6 +105,7 @@ function withTypeHint(error: unknown, views: readonly TopicView[]): unknown {
 async function checked(job: Job, view: TopicView, added: AddedFields | undefined, services: FieldServices): Promise<string[]> {
   const warnings: string[] = []
   const check = async (what: string, find: () => Promise<string[]>): Promise<void> => {
+    await job.pauseFor(view.table)
     try {
       warnings.push(...(await find()))
     } catch (error) {
@@ -166,6 +167,7 @@ function untypedWarnings(view: TopicView): string[] {
 function staleRowsOf({ progress, table, filter }: TopicView): string | null {
   if (progress === null) return filter
   const stale = new Set(progress.stale.filter(isTyped))
+  if (stale.size === 0) return null
   const indexes = table.files.flatMap((file, index) => (stale.has(file) ? index : []))
   return indexes.length === 0 ? null : `${filter} AND ${fileColumn} IN (${indexes.join(', ')})`
 }

@@ -115,7 +115,8 @@ function sumOf(files: readonly TableFile[], measure: (file: TableFile) => number
  */
 async function areAllTyped(job: Job, { table }: TopicView, files: readonly TableFile[]): Promise<boolean> {
   for (const [index, { columnStats, records, isMisstated, current }] of files.entries()) {
-    const nullsOf = (column: string): number | undefined => unpackStats(columnStats)([column], 'string').nulls
+    const stated = unpackStats(columnStats)
+    const nullsOf = (column: string): number | undefined => stated([column], 'string').nulls
     if (isMisstated || current !== undefined || nullsOf(templateColumn) !== 0 || nullsOf('value') !== records) return false
     if (index % STEP_ITEMS === STEP_ITEMS - 1) await job.unlessEnded(table.log.clock.sleep(0))
   }
