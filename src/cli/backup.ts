@@ -165,7 +165,7 @@ async function restoreBackup({ places, options, terminal, onProgress, warn, show
   const topic = from === undefined ? undefined : { from, name: name!, skipsSchemas: options.skipSchemas }
   const request = { id, atMs: at, erasuresFrom, topic, keepsRecords, onProgress, warn }
   const { backup: used, clusterId, repeated, knownUntilMs, schemas, leftOut } = await restore(places, store, request)
-  const erasures = repeated.map(one => ({ topic: one.topic, id: one.id, records: one.records, searches: one.searches !== undefined }))
+  const erasures = repeated.map(one => ({ topic: one.topic, id: one.id, records: one.records, searches: (one.searches ?? []).length > 0 }))
   const lines = tellLeftOut(leftOut, name, warn)
   show(
     { backup: described(used), store, clusterId, topic: name ?? null, erasures, erasuresKnownUntilMs: knownUntilMs, schemas, leftOut },

@@ -1,17 +1,18 @@
 /** Finds the rows of a derived topic that must be erased because of an erasure in its source. */
+import { rowsBefore, sparingDeletes } from '../../storage/erasure/deletes.ts'
 import type { ErasedKeys } from '../../storage/erasure/documents.ts'
 import { readFingerprints } from '../../storage/erasure/fingerprints.ts'
 import { nameOfRule } from '../../storage/erasure/keyed-hashes.ts'
-import { searchKeys } from '../../storage/erasure/search.ts'
+import { filesAt, searchKeys } from '../../storage/erasure/search.ts'
 import type { SearchDependencies } from '../../storage/erasure/search.ts'
 import { RUNS_MAX } from '../../storage/erasure/selection.ts'
-import { difference, positionsOf, runsOf } from '../../storage/parquet/positions.ts'
+import { positionsOf, runsOf } from '../../storage/parquet/positions.ts'
 import type { Positions, Run } from '../../storage/parquet/positions.ts'
 import type { Offset, TopicId } from '../../storage/types.ts'
 import type { RunJob } from '../sql/derive/evaluator.ts'
 import { originHeader } from '../sql/derive/origin.ts'
 import type { Job } from '../sql/job.ts'
-import { hiddenRows, inGroups, marked, runsIn } from '../sql/position-sets.ts'
+import { inGroups, marked, runsIn } from '../sql/position-sets.ts'
 import { literal } from '../sql/sql-text.ts'
 import type { Table } from '../sql/tables.ts'
 
@@ -46,6 +47,8 @@ export async function erasedRows(
   { sources, keys, dropsHidden }: Wanted,
   deps: SearchDependencies,
 ): Promise<ErasedRows> {
+  const { state } = table
+  if (state === null) return { positions: new Map(), isCut: false, keepsTombstones: false, later: new Map() }
   const keyed = keys === null ? new Map() : await withKeys(table, keys, deps)
   const later = new Map<number, Offset>()
   let runs: Run[] = []
@@ -67,12 +70,16 @@ export async function erasedRows(
       runs.length = Math.min(runs.length, RUNS_MAX)
     }
   const isOfSources = `${ORIGIN}[1] IN (${Array.from(sources.keys(), literal).join(', ')})`
-  if (dropsHidden) add(runsOf((await hiddenRows(run, table, positionsOf(runs), isOfSources)).older))
+  const hidden = dropsHidden ? await rowsBefore('deletes', state, positionsOf(runs), deps) : new Map()
+  for (const files of hidden.size === 0 ? [] : inGroups(filesAt(state, hidden)))
+    await run(async job => {
+      const rows = `(SELECT "partition" AS p, "offset" AS o FROM ${await job.mount({ ...table, files })} WHERE ${isOfSources})`
+      add(await runsIn(job, `(FROM ${await marked(job, rows, 'hidden', hidden)} WHERE hidden)`))
+    })
   // Runs beyond the limit are left to the next round. The first runs hold the older rows of a partition, so no tombstone is erased before
   // the rows that it hides.
-  const positions = positionsOf(runs.slice(0, RUNS_MAX))
-  const { tombstones } = await hiddenRows(run, table, positions)
-  return { positions: difference(positions, tombstones), isCut: runs.length >= RUNS_MAX, keepsTombstones: tombstones.size > 0, later }
+  const { positions, spared } = await sparingDeletes(state, positionsOf(runs.slice(0, RUNS_MAX)), deps)
+  return { positions, isCut: runs.length >= RUNS_MAX, keepsTombstones: spared > 0, later }
 }
 
 async function withKeys({ state }: Table, erasure: ErasedKeys, deps: SearchDependencies): Promise<Positions> {

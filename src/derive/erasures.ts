@@ -39,7 +39,7 @@ type Parts = Pick<BrokerParts, 'broker' | 'dispatcher' | 'tables' | 'parquet'>
 
 const SEARCH_MS = 3_600_000
 const READS_AT_ONCE = 8
-const TOMBSTONES = 'that are tombstones, and hide older rows of their key'
+const TOMBSTONES = 'that are tombstones or delete events, and hide older rows of their key'
 
 export class DerivedErasures {
   readonly #parts: Parts

@@ -121,7 +121,7 @@ export async function findLaterErasures(
       const { positions, searches, ofSources } = repetitions.get(topic.id) ?? {}
       if (positions === undefined || searches === undefined) return []
       const { id: topicId, name } = renamed(topic)
-      const own = { records: countOf(positions), positions, ...(searches.length > 0 && { searches }) }
+      const own = { records: countOf(positions), positions, searches }
       const byOrigins = ofSources && {
         records: 0,
         positions: new Map(),

@@ -86,6 +86,8 @@ export interface EngineDependencies {
     | 'decodeSlices'
     | 'findTimes'
     | 'findRows'
+    | 'listErased'
+    | 'findHidden'
     | 'offsetRange'
     | 'lacksLeaves'
     | 'mergeByOffset'

@@ -41,7 +41,7 @@ export interface ErasureOrder extends ErasureFacts {
   readonly searchedMs?: number
   /** `unneeded`: offsets are enough to find all its records. `omitted`: there would be too many fingerprints. */
   readonly fingerprints?: 'written' | 'unneeded' | 'omitted'
-  /** For a restore: what has to be searched for. The result is a second order, which replaces this one. */
+  /** Set in a restore or a mirror, also without fingerprints to search for. The leader then writes a second order, which replaces this one. */
   readonly searches?: readonly FingerprintSearch[]
   /**
    * For the restore of a derived topic: by source topic id, the erased records from which it may have rows. The coordinator finds those

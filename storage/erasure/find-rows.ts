@@ -53,7 +53,7 @@ type Visitor = (view: RowView, row: number) => void
 
 const placeColumns = new Set(['partition', 'offset'] as const)
 const keyColumns = new Set([...placeColumns, 'key'] as const)
-const recordColumns = new Set([...keyColumns, 'value', 'headers'])
+const recordColumns = new Set([...keyColumns, 'timestamp', 'value', 'headers'])
 
 /** Throws ParquetFormatError, UnsupportedColumnError, and whatever the reader rejects with. */
 export async function findRows(reader: RangeReader, { wanted, partition: ofFile }: FindRowsOptions): Promise<FoundRows> {
@@ -113,8 +113,8 @@ function hasKeyWithId(view: RowView, row: number): boolean {
   return key !== null && hasSchemaId(key, view, row)
 }
 
-/** Like `everyRow`, but also reads values and headers. Unless `asStored`, values are decoded as consumers get them. */
-async function everyRecord({ reader, footer, deleted }: OpenFile, asStored: boolean, visit: Visitor): Promise<void> {
+/** Like `everyRow`, but also reads timestamps, values and headers. Unless `asStored`, values are decoded as consumers get them. */
+export async function everyRecord({ reader, footer, deleted }: OpenFile, asStored: boolean, visit: Visitor): Promise<void> {
   let start = 0
   for (const group of footer.rowGroups) {
     const rows = new RowGroupReader(reader, footer, group, { isNarrow: false, asStored })

@@ -17,7 +17,7 @@ import { visibleRows } from './rows.ts'
 
 export interface SearchDependencies {
   readonly store: ObjectStore
-  readonly parquet: Pick<ParquetCodec, 'findRows'>
+  readonly parquet: Pick<ParquetCodec, 'findRows' | 'listErased' | 'findHidden'>
   readonly signal: AbortSignal
   /** Limit on the runs (ranges of consecutive offsets) that are collected. A result with more runs than this is incomplete. */
   readonly runsMax?: number
@@ -33,7 +33,7 @@ export interface Matches {
   readonly fingerprints: string[]
 }
 
-const FILES_AT_ONCE = 4
+export const FILES_AT_ONCE = 4
 
 /** Throws StoreError, FileGoneError, and the errors of files that cannot be read. */
 export async function searchFiles(

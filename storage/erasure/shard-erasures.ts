@@ -27,7 +27,7 @@ import type { ErasureOrder } from './documents.ts'
 import { discreet } from './failures.ts'
 import { deleteAll, deleteHistory, hasCheckpointFrom, writtenMs } from './history.ts'
 import type { Orphan } from './history.ts'
-import { searchRestored } from './restored-rows.ts'
+import { searchRepeated } from './repeated-rows.ts'
 import { RowRemoval, markErased } from './rows.ts'
 import type { RemovalShard } from './rows.ts'
 
@@ -121,7 +121,7 @@ export class ShardErasures {
     let known = this.#known.get(id)
     if (known === undefined) {
       let order = await readOrder(this.#deps.store, { topicId: this.#shard.topicId, id })
-      if (order.searches !== undefined) await this.#awaitOffsets()
+      if (order.searches !== undefined) await (order.searches.length > 0 ? this.#awaitOffsets() : this.#shard.table.poll())
       // Upsert first, so that an erased record replaces the row of its key. Otherwise the row would depend on when the last upsert ran.
       await this.#shard.currentMaintainer?.catchUp()
       if (order.searches !== undefined) order = await writeFound(this.#deps.store, await this.#search(order))
@@ -144,7 +144,7 @@ export class ShardErasures {
   #search(order: ErasureOrder): Promise<ErasureOrder> {
     const { table, currentMaintainer, scope } = this.#shard
     const { store, env, parquet } = this.#deps
-    return searchRestored(order, stateOf(table), currentMaintainer, { store, env, parquet, signal: scope.signal })
+    return searchRepeated(order, stateOf(table), currentMaintainer, { store, env, parquet, signal: scope.signal })
   }
 
   async #eraseHistory(order: ErasureOrder, version: number, isOld: boolean): Promise<{ readonly foreignFiles: number } | null> {

@@ -139,6 +139,8 @@ export interface MaintenanceDependencies extends RewritingDependencies {
     ParquetCodec,
     | 'offsetRange'
     | 'findRows'
+    | 'listErased'
+    | 'findHidden'
     | 'lacksLeaves'
     | 'mergeByOffset'
     | 'mergeShared'

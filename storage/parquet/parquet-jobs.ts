@@ -5,6 +5,7 @@ import type { ParquetInput, RangeReader } from './byte-source.ts'
 import type { DecodeFileOptions } from './decode.ts'
 import type { EncodeOptions } from './encode.ts'
 import type { FindRowsOptions } from '../erasure/find-rows.ts'
+import type { HiddenOptions, ListOptions } from '../erasure/hidden-rows.ts'
 import type { AbsentKeysOptions } from './foreign/deleted-keys.ts'
 import type { MatchRowsOptions } from './foreign/match-rows.ts'
 import type { CountOptions, NumberRowsOptions } from './foreign/number-rows.ts'
@@ -235,6 +236,20 @@ const jobs = {
     priority: 'long',
     code: () => import('../erasure/find-rows.ts'),
     run: ({ findRows }, request: OneFile & FindRowsOptions, { files }) => findRows(files[0]!, request),
+  }),
+  /** Lists the erased records of a file with their keys. */
+  listErased: job({
+    pool: 'foreign',
+    priority: 'long',
+    code: () => import('../erasure/hidden-rows.ts'),
+    run: ({ listErased }, request: OneFile & ListOptions, { files }) => listErased(files[0]!, request),
+  }),
+  /** Finds the rows of a file that the listed records hide. */
+  findHidden: job({
+    pool: 'foreign',
+    priority: 'long',
+    code: () => import('../erasure/hidden-rows.ts'),
+    run: ({ findHidden }, request: OneFile & HiddenOptions, { files }) => findHidden(files[0]!, request),
   }),
   /** Makes records of rows of any Delta table. */
   rowsAsRecords: job({

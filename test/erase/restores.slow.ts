@@ -163,3 +163,19 @@ simulated('fingerprints stay as long as an earlier backup, also one of the origi
   await deleteBackupNotes(live.store, [earlier.backup.id])
   assert.equal(await leftAfter(live, 4), 0)
 })
+
+for (const [by, left] of [
+  ['alice', 'bob:1'],
+  [/alice/, 'alice:secret alice bob:1'],
+] as const)
+  simulated(`a deleted key does not return from a backup that has more history than the erasure saw (${by})`, async env => {
+    const live = await new Site(env).start()
+    await live.send('people', 'alice:secret')
+    await live.send('people', 'alice bob:1')
+    const backup = await live.backUp()
+    await expire(live, 1)
+    await live.erase('people', by)
+    const { notReached } = (await live.restoreTopic(backup, 'people', 'copy'))!
+    assert.equal(await live.records('copy'), left)
+    assert.equal(/Tombstones that match.*: 1/.test(notReached.join()), by !== 'alice')
+  })

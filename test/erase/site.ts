@@ -77,10 +77,14 @@ export class Site {
     return topicByName(this.broker.journal.state, name) ?? assert.fail(`there is no topic ${name}`)
   }
 
-  /** Each text is a key, a colon and a value. Returns when they are in the table, unless `flushes` is false. */
+  /** Each text is a key, a colon and a value, or only the key of a tombstone. Returns when they are in the table, unless `flushes` is false. */
   async send(name: string, texts: string, flushes = true): Promise<void> {
     if (topicByName(this.broker.journal.state, name) === null) await this.broker.createTopic(name)
-    await send(this.broker, this.topic(name).id, ...texts.split(' ').map(text => text.split(':') as [string, string]))
+    await send(
+      this.broker,
+      this.topic(name).id,
+      ...texts.split(' ').map(text => [text.split(':')[0], text.split(':')[1] ?? null] as [string, string | null]),
+    )
     if (flushes) await this.#table(name)
   }
 
@@ -181,7 +185,10 @@ export class Site {
     return batches
       .flat()
       .flatMap(batch => recordsOf(batch))
-      .map(({ offset, key, value }) => ({ offset, text: `${Buffer.from(key!).toString()}:${Buffer.from(value!).toString()}` }))
+      .map(({ offset, key, value }) => ({
+        offset,
+        text: [key, value].flatMap(part => (part === null ? [] : Buffer.from(part).toString())).join(':'),
+      }))
       .sort((a, b) => a.offset - b.offset)
   }
 }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FollowErasures } from '../../src/link/erasures/follow-erasures.ts'
+import { readOrder } from '../../storage/erasure/documents.ts'
 import { eventually } from '../support/broker.ts'
 import { startBayou } from './start-bayou.ts'
 import { ask } from './support.ts'
@@ -42,4 +43,36 @@ test('a mirror repeats an erasure of its source, which lists it', async t => {
   assert.deepEqual(await asked('a', 3_600_000), [[{ partition: 0, bounds: [0, 1, 2, 3] }]])
   await source.ok('acls create --principal someone --operation read --topic people')
   assert.deepEqual(await asked('b', 3_600_000), [])
+})
+
+test('a deleted key does not return in a mirror that keeps more history', async t => {
+  const [[, source], [targets, target]] = await Promise.all([
+    startBayou(t, 1, { '--log-retention-check-interval-ms': '200' }),
+    startBayou(t, 1),
+  ])
+  await source.create('people')
+  await source.send('people', ...['ann', 'bob', 'cy'].map(key => ({ key, value: key })))
+  await target.ok(`link create standby --bootstrap ${source.address} --topics people --no-forward`)
+  await target.equals(source, 'people')
+  await target.ok('topics alter people --config bayou.table.retention.ms=-1')
+  await source.send(
+    'people',
+    { key: 'ann', value: null },
+    { key: 'bob', value: null },
+    { key: 'cy', value: 'new' },
+    { key: 'di', value: 'di' },
+  )
+  await target.equals(source, 'people')
+  await source.ok('topics trim people --partition 0 --before 3 --yes')
+  await eventually('the deletion', async () => (await source.rows('people'))[0] === 3)
+  const { journal, engine } = targets.brokers[0]
+  const gapsOf = async selection => {
+    const { id } = JSON.parse(await source.ok(`erase people ${selection} --yes --json`))
+    await eventually('the erasure here', () => target.ok('link resume standby').then(() => journal.state.erasures.has(id)))
+    await eventually('its first step', () => journal.state.erasures.get(id).step !== 'rows')
+    return (await readOrder(engine.store, journal.state.erasures.get(id))).gaps.join()
+  }
+  assert.doesNotMatch(await gapsOf('--key ann --key cy'), /Tombstones/)
+  assert.match(await gapsOf('--where people.offset=4'), /had left the source.*Tombstones that match.*: 1/)
+  assert.deepEqual(await target.rows('people'), [1, 4, 6])
 })

@@ -65,10 +65,11 @@ export function checkRecords(reader: string, topic: Topic, found: readonly Found
   if (!isConsumer) for (const record of missing) checkTombstone(record, present, fail)
 }
 
-/** No key returns: a tombstone leaves after the older rows of its key. Retention takes each partition by itself. */
+/** No key returns: a tombstone leaves after the older rows of its key, also if it is erased. Retention takes each partition by itself. */
 function checkTombstone(tombstone: Sent, present: ReadonlySet<Sent>, fail: (what: string, record: Sent) => never): void {
   const { value, gone, isDoubtful, mayLeave, key, timestamp, partition } = tombstone
-  if (value !== null || gone !== null || isDoubtful || mayLeave.includes('superseded')) return
+  const mayBeErased = gone === 'erased' || tombstone.mayBeSpared === true
+  if (value !== null || (!mayBeErased && (gone !== null || isDoubtful)) || mayLeave.includes('superseded')) return
   for (const older of present)
     if (older.key === key && older.timestamp < timestamp && older.value !== null)
       if (older.partition === partition || !mayLeave.includes('retention')) fail('gets a row whose tombstone has left', older)

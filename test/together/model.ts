@@ -27,6 +27,8 @@ export interface Sent {
   isDoubtful: boolean
   /** It is doubtful because a backup ran, which has all of its transaction or nothing. */
   isOutsideBackup?: boolean
+  /** It is a doubtful tombstone because a restore has repeated its erasure, which must leave it if an older row of its key stays. */
+  mayBeSpared?: boolean
   /** The log start may have passed it. */
   mayBeHidden: boolean
   mayLeave: Leave[]

@@ -24,6 +24,10 @@ const scripts = {
     1,
     'create json 1 policy=compact; write a b; partitions; tombstone a; write c; days 1.5; write c; days 1.5',
   ],
+  'an erased tombstone stays in a restored topic that has older rows of its key': [
+    1,
+    'create json 1 retention=2; write a b; days 1.5; tombstone a; check; backup; days 1; check; erase whereKey a; check; restoreTopic newest keep-records here',
+  ],
   'compaction keeps records without a key': [1, 'create json 1; keyless; write a a; policy compact; write b; days 1.5'],
   'the current-state table of a deleted topic goes on': [
     2,

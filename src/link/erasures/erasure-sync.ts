@@ -24,7 +24,7 @@ const ROUND_MS = 30_000
 /** The link starts no erasure while this many are running, which leaves capacity for the erasures that users request here. */
 const RUNNING_MAX = 50
 const GAP =
-  'Records that had left the source before its erasure, and that this mirror still had. Erase them here, with the key or the condition.'
+  'Records that had left the source before its erasure, and that this mirror may still have. Erase them here, with the key or the condition.'
 
 export class ErasureSync {
   /** Why the last round has failed. */
@@ -110,6 +110,7 @@ export class ErasureSync {
       clusterId: engine.clusterId,
       ends,
       positions,
+      searches: [],
       gaps: [GAP],
     })
     const outcome = await journal.append(state => (obstacleTo('erase', topic, state) === null ? beginning(state, name) : []), {

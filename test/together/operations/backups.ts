@@ -125,7 +125,8 @@ function restored(run: Run, backup: Backup, original: Topic, into: Cluster, agin
     const isKnown = isRead && (identity === topic.identity || (isAlone && atMs > backup.atMs))
     for (const record of topic.records) {
       if (!records.has(record.timestamp) || record.gone === 'erased') continue
-      if (isKnown && !(unseen.has(record.timestamp) && warnsOfUnseen)) record.gone = 'erased'
+      if (record.value === null && !record.isDoubtful && unseen.size > 0) Object.assign(record, { isDoubtful: true, mayBeSpared: true })
+      else if (isKnown && !(unseen.has(record.timestamp) && warnsOfUnseen)) record.gone = 'erased'
       else Object.assign(record, { isDoubtful: true, isOutsideBackup: false })
     }
   }

@@ -68,20 +68,22 @@ export const topics: Operations = {
       await run.writes.run(async () => undefined)
       await caughtUp(run, held)
       if (run.isBusy) writeBeside(run, held)
-      await erase(run, held, person, by === 'key')
+      await erase(run, held, person, by!)
       run.silent = null
     },
   },
 }
 
-async function erase(run: Run, { cluster, topic }: Held, person: string, isByKey: boolean): Promise<void> {
+/** `by`: `key`, `where` for a condition on a field, or `whereKey` for one on the key, which matches deletes too. */
+async function erase(run: Run, { cluster, topic }: Held, person: string, by: string): Promise<void> {
+  const isByKey = by === 'key'
   const isOfDatabase = topic.kind === 'debezium'
-  const condition = isByKey
-    ? { keys: [isOfDatabase ? JSON.stringify({ id: person }) : person] }
-    : { where: `${isOfDatabase ? 'after.note' : 'note'} LIKE 'note-${person}-%'` }
+  const key = isOfDatabase ? JSON.stringify({ id: person }) : person
+  const where = by === 'whereKey' ? `hex("key") = hex('${key}')` : `${isOfDatabase ? 'after.note' : 'note'} LIKE 'note-${person}-%'`
+  const condition = isByKey ? { keys: [key] } : { where }
   const atMs = run.nowMs
   const answer = await cluster.api<{ id: string; warnings: string[] }>('POST', `/topics/${topic.name}/erasures`, condition)
-  const records = topic.records.filter(record => record.person === person && (isByKey || record.fields !== null))
+  const records = topic.records.filter(record => record.person === person && (by !== 'where' || record.fields !== null))
   const doubt = (): void => records.forEach(record => (record.isDoubtful = record.gone === null))
   if (!run.isDone('erase', answer)) return answer.wasRepeated ? doubt() : undefined
   age(topic, run.nowMs)

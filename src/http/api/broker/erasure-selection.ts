@@ -3,22 +3,22 @@ import { factsOf } from '../../../../storage/current/table-format.ts'
 import { isLasting } from '../../../../storage/delta/locate-files.ts'
 import { isAppendOnly, suspension } from '../../../../storage/delta/schema.ts'
 import type { TableState } from '../../../../storage/delta/table-state.ts'
+import { sparedGaps, sparingDeletes } from '../../../../storage/erasure/deletes.ts'
 import { OMITTED_GAP, omitsFingerprints } from '../../../../storage/erasure/fingerprints.ts'
 import type { Selected } from '../../../../storage/erasure/fingerprints.ts'
 import { ErasureRefusedError } from '../../../../storage/erasure/failures.ts'
 import { RUNS_MAX, findKeys, flushAll, tooManyError, unplacedError } from '../../../../storage/erasure/selection.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
-import { countOf, difference, positionsOf } from '../../../../storage/parquet/positions.ts'
-import type { Positions, Run } from '../../../../storage/parquet/positions.ts'
+import { positionsOf } from '../../../../storage/parquet/positions.ts'
+import type { Run } from '../../../../storage/parquet/positions.ts'
 import { storedOf } from '../../../sql/changes/apply.ts'
 import type { Stored } from '../../../sql/changes/apply.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import { listText, rowsText } from '../../../sql/fields/topic-view.ts'
 import type { Job } from '../../../sql/job.ts'
-import { hiddenRows } from '../../../sql/position-sets.ts'
 import { folded, identifier } from '../../../sql/sql-text.ts'
 import { hasOnlyBytes, lackedColumns, placedRecords, placesOfKeys, storedRecords } from '../../../sql/stored-records.ts'
-import { fieldsOf, tableOf } from '../../../sql/tables.ts'
+import { fieldsOf } from '../../../sql/tables.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { Checked } from '../contract/routes.ts'
 import { invalid } from '../kafka/calls.ts'
@@ -71,34 +71,27 @@ export async function selectRecords(
   const { runs, warnings } =
     where === undefined ? await withKeys(state, current, keys!, context) : await withCondition(topic, state, current, where, context)
   const matched = positionsOf(runs)
-  const tombstones = where === undefined ? new Map() : await neededTombstones(state, matched, context)
-  const kept = `Tombstones that match, but hide older records of their keys which do not: ${countOf(tombstones)}. Erase these keys.`
+  // An erasure by key takes all rows of its keys.
+  const { positions, spared } =
+    where === undefined
+      ? { positions: matched, spared: 0 }
+      : await sparingDeletes(state, matched, { store: parts.tables.store, parquet: parts.parquet, signal }).catch(refuseUnreadable)
   const gaps = [
-    tombstones.size > 0 && kept,
+    ...sparedGaps(spared),
     warnings.length > 0 && 'Records that the condition could not see, as the warnings of its query say.',
     where !== undefined &&
       current?.stored.facts.isDatabase === true &&
       'Large values that a later change has left out, and that its row in the current-state table has taken over, unless the condition matches that row too.',
   ].filter(gap => gap !== false)
-  const told = [...new Set(warnings), ...(tombstones.size > 0 ? [kept] : [])]
-  const selected = { state, keys, positions: difference(matched, tombstones) }
+  const told = [...new Set(warnings), ...sparedGaps(spared)]
+  const selected = { state, keys, positions }
   const omitted = omitsFingerprints(topic.id, selected) ? [`Not reached: ${OMITTED_GAP}`] : []
   const sideEffects = current?.stored.facts.isDatabase === true && current.stored.notes !== null ? [FORGOTTEN_DELETES] : []
   return { ...selected, ends, warnings: [...told, ...omitted], gaps, sideEffects }
 }
 
-async function neededTombstones(
-  state: TableState,
-  positions: Positions,
-  { parts, clock, signal, caller }: BrokerContext,
-): Promise<Positions> {
-  const { store, checkpoints } = parts.tables
-  const table = tableOf({ store, location: state.location, log: { checkpoints, clock } }, state)
-  try {
-    return (await hiddenRows(work => parts.sql.run(work, signal, caller.holder), table, positions)).tombstones
-  } catch (error) {
-    throw apiErrorOf(error)
-  }
+function refuseUnreadable(error: unknown): never {
+  throw isLasting(error) ? new ErasureRefusedError(`a file of the table cannot be searched: ${(error as Error).message}`) : error
 }
 
 /**
@@ -129,7 +122,7 @@ async function withKeys(
     return { runs: runs.concat(places.map(([partition, offset]) => ({ partition, first: offset, last: offset }))), warnings: [] }
   } catch (error) {
     if (error instanceof SqlError) throw apiErrorOf(error)
-    throw isLasting(error) ? new ErasureRefusedError(`a file of the table cannot be searched: ${(error as Error).message}`) : error
+    return refuseUnreadable(error)
   }
 }
 

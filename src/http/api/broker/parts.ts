@@ -28,7 +28,7 @@ export interface BrokerParts {
   readonly source: HttpSource
   readonly tables: TableAccess
   readonly currentRows: CurrentRows
-  readonly parquet: Pick<ParquetCodec, 'findRows'>
+  readonly parquet: Pick<ParquetCodec, 'findRows' | 'listErased' | 'findHidden'>
   readonly groupLags: GroupLags
   readonly recordTimes: RecordTimes
   readonly history: History

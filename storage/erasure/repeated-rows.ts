@@ -1,6 +1,6 @@
 /**
- * Finds the erased records of a restored topic by their fingerprints (keyed hashes of keys and records), before the topic is served (ADR
- * 68).
+ * Completes an erasure that a restore or a mirror repeats, for the history that this copy of the topic has (ADR 151). A restore also finds
+ * records by their fingerprints, which are keyed hashes of keys and records (ADR 68).
  */
 import { decodePath } from '../delta/actions.ts'
 import { readCommits } from '../delta/load.ts'
@@ -10,9 +10,10 @@ import type { Env } from '../env.ts'
 import type { KeyRule } from '../current/debezium/database-keys.ts'
 import type { HashedKeys } from './find-rows.ts'
 import { nameOfRule } from './keyed-hashes.ts'
-import { countOf, intersection, positionsBetween, positionsOf, runsOf } from '../parquet/positions.ts'
+import { countOf, intersection, positionsBetween, positionsOf, runsOf, union } from '../parquet/positions.ts'
 import type { Positions, Run } from '../parquet/positions.ts'
 import type { CurrentMaintainer } from './current-table.ts'
+import { rowsBefore, sparedGaps, sparingDeletes } from './deletes.ts'
 import type { ErasureOrder, FingerprintSearch } from './documents.ts'
 import { readFingerprints } from './fingerprints.ts'
 import type { Fingerprints } from './fingerprints.ts'
@@ -23,18 +24,18 @@ type Dependencies = SearchDependencies & { readonly env: Env }
 type Wanted = FingerprintSearch & Fingerprints
 
 /**
- * Runs the fingerprint searches that the order of an erasure lists, and returns the order with the found positions added. The table must
+ * Runs the fingerprint searches that the order of an erasure lists, and returns the order with the positions to erase. The table must
  * have the records of the backup, and its appended rows must have their offsets. Throws StoreError, FileGoneError, and the errors of files
  * that cannot be read.
  */
-export async function searchRestored(
+export async function searchRepeated(
   { searches = [], ...order }: ErasureOrder,
   state: TableState,
   current: CurrentMaintainer | null,
   deps: Dependencies,
 ): Promise<ErasureOrder> {
   const wanted: Wanted[] = []
-  const gaps: string[] = []
+  const gaps = [...(order.gaps ?? [])]
   for (const search of searches) {
     const fingerprints = await readFingerprints(deps.store, search)
     if (fingerprints !== null) wanted.push({ ...search, ...fingerprints })
@@ -71,8 +72,10 @@ export async function searchRestored(
   }
   if (unplaced > 0)
     gaps.push(`Erased rows that another program has appended, and that get no offsets: ${unplaced}. Delete them with that program.`)
-  const positions = positionsOf(found.flatMap(some => [...runsOf(some)]))
-  return { ...order, positions, records: countOf(positions), gaps }
+  // The source of a mirror has erased all records of these keys that it still had.
+  if (order.condition === 'key') found.push(await rowsBefore('records', state, order.positions, deps))
+  const { positions, spared } = await sparingDeletes(state, union(found), deps)
+  return { ...order, positions, records: countOf(positions), gaps: [...gaps, ...sparedGaps(spared)] }
 }
 
 /** Returns the offsets assigned to the backup's appended rows. Rows appended from `version` on are new, and are left out. */
