@@ -14,16 +14,18 @@ const causes: Readonly<Record<string, string>> = {
   metadata: 'Metadata',
 }
 
-export function Bill({ bill }: { bill: Overview['bill'] }): ReactNode {
+export function Bill({ bill, brokers }: Pick<Overview, 'bill' | 'brokers'>): ReactNode {
   const [chosen, choose] = useState('')
   const store = bill.stores.find(({ name }) => name === chosen) ?? bill.stores[0]
   if (store === undefined) return null
   const parts = [...Object.entries(store.byCause), ['Storage', store.storage] as const].toSorted((a, b) => b[1] - a[1])
+  const counted = brokers.filter(({ status }) => status !== null).length
+  const share = counted < brokers.length ? `, for only ${counted} of ${brokers.length} brokers` : ''
   const names = bill.stores.map(({ name }) => name)
   return (
     <Card
       title="Monthly bill"
-      note={`What a cloud store would charge at the rate of the last ${duration(bill.seconds * 1000)}`}
+      note={`What a cloud store would charge at the rate of the last ${duration(bill.seconds * 1000)}${share}`}
       actions={<Select aria-label="Prices of" options={names} value={store.name} onChange={event => choose(event.target.value)} />}
     >
       <div className="card-body bill">

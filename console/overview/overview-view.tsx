@@ -50,7 +50,7 @@ export function OverviewView(): ReactNode {
             {overview.topics > 0 && <Charts overview={overview} />}
             <div className="columns">
               <Findings query={doctor} />
-              <Bill bill={overview.bill} />
+              <Bill bill={overview.bill} brokers={overview.brokers} />
             </div>
             <Card title="Brokers" note="Their topics and partitions include the internal ones.">
               <BrokerTable brokers={overview.brokers} />
