@@ -139,7 +139,7 @@ class Upsert {
         (_, partition) => [partition, upsertedOf(partition)] as const,
       )
       if (isAnew || isBackfill || !this.#hasChangedColumns(stored.facts))
-        stored = { ...stored, facts: { ...stored.facts, typing: typingIn(source.state.metadata) } }
+        stored = { ...stored, facts: { ...stored.facts, typing: typingIn(source.state) } }
       if (isBackfill) stored = this.#withUntyped(stored, backlog, removableBelow)
       const lostMs = !isAnew && this.#mayLackTombstones() ? this.#nowMs : lostBeforeMs(backlog, topic, upsertedOf, removableBelow)
       if (lostMs !== null) stored = this.#withLoss(stored, lostMs)
@@ -260,7 +260,7 @@ class Upsert {
   }
 
   #hasChangedColumns(facts: Facts): boolean {
-    return this.#progress !== null && hasChangedColumns(facts, this.#parts.source.state.metadata)
+    return this.#progress !== null && hasChangedColumns(facts, this.#parts.source.state)
   }
 
   #nextNotes(): number {

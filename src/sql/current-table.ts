@@ -125,8 +125,7 @@ function startOf(
   const upsertedOf = (partition: number): number => current.txns.get(appIds.partition(partition)) ?? 0
   if (mayHaveLost(state, topic, upsertedOf))
     warnings.push(`current.${topic.name} may lack changes: retention or compaction has passed records that are not merged into its table.`)
-  const hasOtherColumns =
-    (progress !== null && hasChangedColumns(stored.facts, state.metadata)) || hasReturnedToBytes(stored, source, values)
+  const hasOtherColumns = (progress !== null && hasChangedColumns(stored.facts, state)) || hasReturnedToBytes(stored, source, values)
   if (!isTyping && hasOtherColumns) {
     const step = whole()
     const getsRows = stored.facts.shape === 'records' && shapeOf(state.metadata, fields, stored.facts.isDatabase).kind !== 'records'

@@ -81,7 +81,7 @@ export class TableLog {
       return outcome.kind === 'committed'
     }
     const metadata = change.metadata!
-    const body = encodeCommit({ ...commitOf(change, env.clock.now(), { metadata, allFiles: () => [] }), protocol: tableProtocol, metadata })
+    const body = encodeCommit({ ...commitOf(change, env.clock.now(), null), protocol: tableProtocol, metadata })
     const isMine = (bytes: Uint8Array): boolean => Buffer.from(bytes).includes(change.commitId)
     const { kind } = await createOnce(store, env, deltaCommitKey(location, 0), [body], isMine, { signal })
     if (kind === 'aborted') throw new StoreError('timeout', `${location}: the store did not say whether the table was made`)

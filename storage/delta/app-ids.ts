@@ -65,6 +65,9 @@ export const editedAppId = 'bayou/edited'
 /** `txn.appId` whose version is that of the last commit that gave up lost files. */
 export const lostAppId = 'bayou/lost'
 
+/** With a `lacks:` mark, the `txn.appId` which says that another program has rewritten a file with that mark. Its version is 1. */
+export const inheritedPrefix = 'bayou/inherited/'
+
 /** `txn.appId` whose version counts the erasures of a table. */
 export const erasedAppId = 'bayou/erased'
 

@@ -7,9 +7,7 @@ import type { AddFile, ChangeDataFile, Commit, CommitInfo, Metadata, RemoveFile 
 import { assertNever } from '../types.ts'
 import { fitsInto, withDoubles } from '../values/schema-growth.ts'
 import type { ColumnPath, ValueField } from '../values/schema-growth.ts'
-import { withColumnFlaws } from './column-flaws.ts'
-import type { TableBefore } from './column-flaws.ts'
-import { withCompleteness } from './completeness.ts'
+import { metadataAfter } from './metadata-changes.ts'
 import { DeltaError } from './errors.ts'
 import { engineInfo, hasChangeDataFeed, isAppendOnly, logIdProperty, suspension } from './schema.ts'
 import type { Snapshot } from './snapshot.ts'
@@ -142,11 +140,14 @@ export function suspensionOf(snapshot: Snapshot, deletesRows = false): string | 
   return null
 }
 
-/** The actions of the change as a commit made at `nowMs`. `shard`: the first partition of the shard that makes the commit. */
-export function commitOf(change: TableChange, nowMs: number, table: TableBefore, shard = 0): Commit {
-  const before = table.metadata
+/**
+ * The actions of the change as a commit made at `nowMs`. `table` is null if the change creates it, and so has `metadata`. `shard`: the first
+ * partition of the shard that makes the commit.
+ */
+export function commitOf(change: TableChange, nowMs: number, table: Snapshot | null, shard = 0): Commit {
+  const before = table?.metadata ?? change.metadata!
   const logId = before.configuration[logIdProperty]
-  const metadata = change.metadata ?? withColumnFlaws(withCompleteness(metadataOf(change, before), table, change), table, change)
+  const metadata = change.metadata ?? metadataAfter(metadataOf(change, before), table!, change)
   const commitInfo: CommitInfo = {
     timestamp: nowMs,
     operation: change.operation,

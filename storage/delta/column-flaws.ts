@@ -1,10 +1,7 @@
 /**
- * Maintains the table property `bayou.column.flaws`, which says which message values are missing from the table's columns. The flaws follow
- * from the *marks* of the files, which say how their rows were typed, and from `Typing`, the table property that says how they should be
- * typed. The commit that changes those also updates the flaws, so they need no commit of their own.
- *
- * A commit with `metaData` fails the jobs of other writers. So messages without fields are not reported in the property, only by
- * `columnFlawsIn` (ADR 107).
+ * Says which message values are missing from a table's columns. These flaws follow from the *marks* of the files, which say how their rows
+ * were typed, and from `Typing`, the table property that says how they should be typed. The property `bayou.column.flaws` has them as of the
+ * last change of the metadata (`metadata-changes.ts`), without malformed messages.
  */
 import { isOwnDataFile } from '../paths.ts'
 import { subjectKey, unmarkedMark, untypedMark } from '../values/auto/marks.ts'
@@ -12,17 +9,14 @@ import { parsedLack } from '../values/lack-marks.ts'
 import type { LackReason } from '../values/lack-marks.ts'
 import { declaredColumnsMax } from '../values/schema-growth.ts'
 import { keyColumn, schemaColumn } from '../values/value-fields.ts'
-import { decodePath } from './actions.ts'
-import type { Commit, Metadata } from './actions.ts'
+import type { Metadata } from './actions.ts'
 import { columnFlawsProperty, flawsIn, namesOf, withFlawsIn } from './flaws.ts'
+import { currentProperty } from './schema.ts'
+import type { SnapshotView } from './snapshot.ts'
 import type { TableFile } from './table-file.ts'
-import { hasMalformed, marksIn, marksOfAdd, typingOf, wasTyped } from './typing.ts'
+import { inheritedLacksOf } from './table-state.ts'
+import { hasMalformed, marksIn, typingOf, wasTyped } from './typing.ts'
 import { valueFieldsOf } from './value-columns.ts'
-
-export interface TableBefore {
-  readonly metadata: Metadata
-  allFiles(): Iterable<TableFile>
-}
 
 /** Beyond this many flaws, further ones do not name their field. */
 const NAMED_MAX = 20
@@ -49,78 +43,89 @@ const lackTexts: Readonly<Record<Exclude<LackReason, 'malformed'>, (field: strin
 
 interface FlawedTable {
   readonly metadata: Metadata
-  readonly files: Iterable<Pick<TableFile, 'marks'>>
+  readonly files: readonly (Pick<TableFile, 'key' | 'marks' | 'hasOnlyColumns'> & Partial<Pick<TableFile, 'range'>>)[]
+  /** See `TableState`. */
+  readonly inheritedLacks?: readonly string[]
 }
 
-/** The flaws that Bayou shows: those of the property, and messages without fields if others have columns. */
-export function columnFlawsIn({ metadata, files }: FlawedTable): string[] {
-  const stated = flawsIn(metadata, columnFlawsProperty)
+/** The present flaws of a table. Messages without fields count only if others have columns. */
+export function columnFlawsIn(table: FlawedTable): string[] {
+  const { metadata, files } = table
+  if (currentProperty in metadata.configuration) return flawsIn(metadata, columnFlawsProperty)
+  const flaws = [...historyFlawsOf(metadata), ...lacksOf(table)]
   const hasColumns = valueFieldsOf(metadata).some(({ name }) => name !== keyColumn && name !== schemaColumn)
-  if (hasColumns) return Iterator.from(files).some(hasMalformed) ? [...stated, MALFORMED] : stated
+  if (hasColumns) return files.some(hasMalformed) ? [...flaws, MALFORMED] : flaws
   // Release 0.4.0 has stated this flaw for topics of plain text too.
   const unread = lackTexts.message('')
-  if (!stated.includes(unread) || typingOf(metadata) === null) return stated
+  if (!flaws.includes(unread) || typingOf(metadata) === null) return flaws
   const lacksSchema = marksIn(files)
     .values()
     .some(mark => mark.startsWith('u:') || mark.startsWith(`${subjectKey}=`))
-  return lacksSchema ? stated : stated.filter(flaw => flaw !== unread)
+  return lacksSchema ? flaws : flaws.filter(flaw => flaw !== unread)
 }
 
 /** Whether some columns have the first of several values of their field. */
-export function hasRepeatedFields(metadata: Metadata): boolean {
-  return flawsIn(metadata, columnFlawsProperty).includes(lackTexts.repeated(''))
+export function hasRepeatedFields(table: FlawedTable): boolean {
+  return columnFlawsIn(table).includes(lackTexts.repeated(''))
 }
 
-type LoadedTable = TableBefore & { readonly version: number }
-const lastFlaws = new WeakMap<LoadedTable, { readonly version: number; readonly flaws: readonly string[] }>()
+const lastFlaws = new WeakMap<SnapshotView, { readonly version: number; readonly flaws: readonly string[] }>()
 
 /** Like `columnFlawsIn`, but cached per version. Empty for a table that is not loaded. */
-export function columnFlawsOf(table: { readonly isLoaded: boolean; readonly snapshot: LoadedTable }): readonly string[] {
+export function columnFlawsOf(table: { readonly isLoaded: boolean; readonly snapshot: SnapshotView }): readonly string[] {
   if (!table.isLoaded) return []
   const { snapshot } = table
   const { version, metadata } = snapshot
   if (lastFlaws.get(snapshot)?.version !== version)
-    lastFlaws.set(snapshot, { version, flaws: columnFlawsIn({ metadata, files: snapshot.allFiles() }) })
+    lastFlaws.set(snapshot, {
+      version,
+      flaws: columnFlawsIn({ metadata, files: [...snapshot.allFiles()], inheritedLacks: inheritedLacksOf(snapshot) }),
+    })
   return lastFlaws.get(snapshot)!.flaws
 }
 
-/** Whether the property no longer fits the files, as after a DELETE of another program. Any commit that adds no file corrects it. */
-export function hasOutdatedFlaws(table: TableBefore): boolean {
-  return withColumnFlaws(table.metadata, table, { adds: [], removes: [] }) !== table.metadata
+/** Returns `after` with updated flaws. `table` has the files after a commit, and the metadata before it. */
+export function withColumnFlaws(after: Metadata, table: FlawedTable): Metadata {
+  return withFlawsIn(after, columnFlawsProperty, [...historyFlawsOf(after), ...lacksOf(table)])
 }
 
-/** Returns the table's metadata after a commit, with updated flaws. `after`: that metadata, still with the flaws of `before`. */
-export function withColumnFlaws(after: Metadata, before: TableBefore, { adds, removes }: Pick<Commit, 'adds' | 'removes'>): Metadata {
-  const known = lacksIn(before.metadata)
-  const added = adds.map(add => ({ key: decodePath(add.path), marks: marksOfAdd(add, add.path) }))
-  const mayEnd = known.length > 0 && (removes.length > 0 || adds.length === 0)
-  const removed = new Set(mayEnd ? removes.map(({ path }) => path) : [])
-  const kept = mayEnd ? Array.from(before.allFiles()).filter(({ path }) => !removed.has(path)) : []
-  const lacks = new Set(mayEnd ? unmarkedLacks(known, [...kept, ...added], after) : known)
-  for (const mark of [...marksIn([...kept, ...added])].sort()) {
+/** The flaws of messages that the property has. */
+export function statedLacks(metadata: Metadata): string[] {
+  return lacksIn(metadata, flawsIn(metadata, columnFlawsProperty))
+}
+
+export function isInOtherColumn(flaw: string): boolean {
+  return flaw.endsWith(IN_OTHER_COLUMN)
+}
+
+function lacksOf(table: FlawedTable): string[] {
+  const known = withLacks(statedLacks(table.metadata), table.inheritedLacks ?? [])
+  return withLacks(known.length === 0 ? [] : unmarkedLacks(known, table), marksIn(table.files))
+}
+
+/** Adds the flaws that `marks` state to the `known` ones. */
+function withLacks(known: readonly string[], marks: Iterable<string>): string[] {
+  const lacks = new Set(known)
+  for (const mark of [...marks].sort()) {
     const lack = parsedLack(mark)
     if (lack === null || lack.reason === 'malformed' || !Object.hasOwn(lackTexts, lack.reason)) continue
     const textOf = lackTexts[lack.reason]
     const text = textOf(lack.field === undefined ? 'a column' : namesOf([lack.field]))
     lacks.add(lacks.size < NAMED_MAX || lacks.has(text) ? text : textOf('a column'))
   }
-  return withFlawsIn(after, columnFlawsProperty, [...historyFlawsOf(after), ...[...lacks].sort()])
+  return [...lacks].sort()
 }
 
 /** Returns the `known` flaws that may persist without a mark, in files of other programs or in Bayou's files made from them. */
-function unmarkedLacks(
-  known: readonly string[],
-  files: readonly Pick<TableFile, 'key' | 'marks' | 'hasOnlyColumns'>[],
-  metadata: Metadata,
-): readonly string[] {
-  const unmarked = files.filter(({ key, marks }) =>
-    marks === '' || marks === untypedMark ? !isOwnDataFile(key) : marks?.includes(` ${unmarkedMark}`) === true,
+function unmarkedLacks(known: readonly string[], { files, metadata }: FlawedTable): readonly string[] {
+  const unmarked = files.filter(({ key, marks, range }) =>
+    marks === '' || marks === untypedMark ? !isOwnDataFile(key) && range?.kind !== 'none' : marks?.includes(` ${unmarkedMark}`) === true,
   )
   if (unmarked.length === 0) return []
   const typing = typingOf(metadata)
   // A file that replaces one with any other flaw gets `untypedMark`, and is backfilled.
   const areTyped = typing !== null && wasTyped(typing) && unmarked.every(file => file.marks === '' && file.hasOnlyColumns === true)
-  return areTyped ? known.filter(flaw => flaw.endsWith(IN_OTHER_COLUMN)) : known
+  return areTyped ? known.filter(isInOtherColumn) : known
 }
 
 /**
@@ -128,11 +133,11 @@ function unmarkedLacks(
  * rows that the topic no longer has.
  */
 export function withColumnFlawsOf(topic: FlawedTable, current: Metadata, keepsOwn: boolean): Metadata {
-  const lacks = new Set([...lacksIn(topic.metadata, columnFlawsIn(topic)), ...(keepsOwn ? lacksIn(current) : [])])
+  const lacks = new Set([...lacksIn(topic.metadata, columnFlawsIn(topic)), ...(keepsOwn ? statedLacks(current) : [])])
   return withFlawsIn(current, columnFlawsProperty, [...lacks].sort())
 }
 
-function lacksIn(metadata: Metadata, flaws = flawsIn(metadata, columnFlawsProperty)): string[] {
+function lacksIn(metadata: Metadata, flaws: readonly string[]): string[] {
   const ofHistory = historyFlawsOf(metadata)
   return flaws.filter(flaw => !ofHistory.includes(flaw))
 }

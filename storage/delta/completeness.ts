@@ -1,17 +1,17 @@
 /**
  * A table's metadata has a `Typing`, the state of its typed columns. Its flag `isComplete` tells readers that every value of every readable
- * message is in a column. This file keeps the flag true to the files: a commit that adds a value without a column also clears it (ADR 77).
+ * message is in a column. This file computes the flag (ADR 77), and `metadata-changes.ts` decides whether a commit writes it.
  */
 import { expectedGaps } from '../values/auto/marks.ts'
 import { decodePath } from './actions.ts'
 import type { Commit, Metadata } from './actions.ts'
 import { appendedSuffix } from './app-ids.ts'
-import type { TableBefore } from './column-flaws.ts'
+import type { SnapshotView } from './snapshot.ts'
 import { isSameTyping, isUnchecked, lacksValues, marksIn, marksOfAdd, stalenessUnder, typingOf, wasTyped, withTyping } from './typing.ts'
 import type { MarkedFile, Typing } from './typing.ts'
 import { valueFieldsOf } from './value-columns.ts'
 
-type Actions = Pick<Commit, 'adds' | 'removes'> & { readonly txns: readonly { readonly appId: string }[] }
+export type Actions = Pick<Commit, 'adds' | 'removes'> & { readonly txns: readonly { readonly appId: string }[] }
 
 /** Whether every value of these files is in a column, and stays there. */
 export function isCompleteWith(typing: Typing, files: readonly MarkedFile[]): boolean {
@@ -20,7 +20,7 @@ export function isCompleteWith(typing: Typing, files: readonly MarkedFile[]): bo
 }
 
 /** Returns the table's metadata after a commit, with `isComplete` updated. `after`: that metadata as the change alone would leave it. */
-export function withCompleteness(after: Metadata, before: TableBefore, { adds, removes, txns }: Actions): Metadata {
+export function withCompleteness(after: Metadata, before: SnapshotView, { adds, removes, txns }: Actions): Metadata {
   const noted = typingOf(after)
   // A hand-over changes nothing here, because its rows were in the table before. Besides, a `metaData` action for each append would make
   // all concurrent appends fail.

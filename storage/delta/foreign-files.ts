@@ -51,6 +51,8 @@ export class ForeignFiles {
   restoredAt = 0
   /** Version of the last commit since the checkpoint in which another program deleted or changed rows; 0 if there is none. */
   editedAt = 0
+  /** The `lacks:` marks of files that other programs have rewritten since the checkpoint, unless a backfill will restore them. */
+  readonly inheritedLacks = new Set<string>()
   /** Like `editedAt`, for a commit that gave up lost files. */
   lostAt = 0
   /**

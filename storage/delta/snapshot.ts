@@ -16,6 +16,8 @@ import { decodePath, detailBytesOf, fileKey, isAbsolutePath } from './actions.ts
 import { decodeSlices, slicesKey } from '../parquet/file-slices.ts'
 import type { FileSlice } from '../parquet/file-slices.ts'
 import { isOwnDataFile } from '../paths.ts'
+import { parseMarks } from '../values/auto/marks.ts'
+import { isLackMark } from '../values/lack-marks.ts'
 import { expansionOf, mergedBytesMax, weightOf } from './file-weight.ts'
 import { ForeignFiles, changesRows, copiesRows, isEdit, isOwnCommit, originOf } from './foreign-files.ts'
 import type { FileOrigin } from './foreign-files.ts'
@@ -245,6 +247,9 @@ export class Snapshot implements SnapshotView {
     let hasStaleRows = false
     if (isStale !== null) yield* eachInSteps(removes, remove => (hasStaleRows ||= isStale(this.liveFile(remove))))
     this.foreign.hasStaleRows ||= hasStaleRows
+    yield* eachInSteps(hasStaleRows || commit.adds.length === 0 ? [] : removes, remove => {
+      for (const mark of parseMarks(this.liveFile(remove)?.marks)) if (isLackMark(mark)) this.foreign.inheritedLacks.add(mark)
+    })
     yield* this.absorbInSteps(hasStaleRows ? { ...commit, adds: commit.adds.map(asUntyped) } : commit, version, originOf(commit, version))
     this.#version = version
     if (!(yield* changesRows(commit))) return

@@ -1,7 +1,7 @@
 /** One fixed version of a table, for long-running readers. Unlike a snapshot, it does not change with the next commit. */
 import type { FileSlice } from '../parquet/file-slices.ts'
 import type { Metadata, Protocol } from './actions.ts'
-import { editedAppId, lostAppId } from './app-ids.ts'
+import { editedAppId, inheritedPrefix, lostAppId } from './app-ids.ts'
 import type { PartitionSpan } from './shared-files.ts'
 import type { SnapshotView, TableFile } from './snapshot.ts'
 
@@ -21,6 +21,8 @@ export interface TableState {
   readonly editedAt: number
   /** The version of the last commit that gave up lost files, even before the last checkpoint; 0 if there is none. */
   readonly lostAt: number
+  /** The `lacks:` marks that were lost when other programs rewrote files. They may hold for any file that has no marks. */
+  readonly inheritedLacks: readonly string[]
   /** The first and the last partition of a file that several partitions share; undefined if the file is gone. */
   partitionSpan(file: TableFile): PartitionSpan | undefined
   /** Which rows of a file belong to which partition, as far as it is known; empty if the table is partitioned by `partition`. */
@@ -39,7 +41,13 @@ export function stateOf({ location, snapshot }: { readonly location: string; rea
   const [files, txns] = [[...snapshot.allFiles()], new Map(snapshot.txns)]
   const editedAt = Math.max(snapshot.foreign.editedAt, txns.get(editedAppId) ?? 0)
   const lostAt = Math.max(snapshot.foreign.lostAt, txns.get(lostAppId) ?? 0)
-  const state = { location, version, protocol, metadata, lineage: snapshot, files, txns, editedAt, lostAt, partitionSpan, fileSlices }
+  const foreign = { editedAt, lostAt, inheritedLacks: inheritedLacksOf(snapshot) }
+  const state = { location, version, protocol, metadata, lineage: snapshot, files, txns, ...foreign, partitionSpan, fileSlices }
   states.set(snapshot, state)
   return state
+}
+
+export function inheritedLacksOf({ txns, foreign }: SnapshotView): string[] {
+  const noted = txns.keys().filter(appId => appId.startsWith(inheritedPrefix))
+  return [...foreign.inheritedLacks, ...noted.map(appId => appId.slice(inheritedPrefix.length))]
 }

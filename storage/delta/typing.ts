@@ -19,7 +19,7 @@ export interface Typing {
   readonly epoch: number
   /** By the key of a mark, the value that it should have. A file whose mark has another value is stale. */
   readonly expected: Readonly<Record<string, string>>
-  /** For readers: every value of every readable message is in a column (`completeness.ts`). */
+  /** For readers: every value of every readable message was in a column when this was written (`completeness.ts`). */
   readonly isComplete: boolean
   /** See the function `wasTyped`. Release 0.3.0 stored this in `isComplete`. */
   readonly wasTyped?: boolean

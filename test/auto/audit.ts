@@ -30,7 +30,10 @@ export interface Audit {
 
 /** The messages are compact, as from `JSON.stringify`. The job must be done. */
 export async function audit(scene: Scene): Promise<Audit> {
-  const live = new Map<string, { readonly bytes: Uint8Array; readonly first: number; readonly lacking: string[] }>()
+  const live = new Map<
+    string,
+    { readonly bytes: Uint8Array; readonly first: number; readonly lacking: string[]; readonly isMarked: boolean }
+  >()
   const messages = scene.sent.map(bytes => JSON.parse(bytes!.toString()) as unknown)
   const lackingIn = (bytes: Uint8Array, first: number, columns: readonly ValueField[]): string[] =>
     rowsOf(bytes).flatMap((cells, row) => {
@@ -51,9 +54,10 @@ export async function audit(scene: Scene): Promise<Audit> {
       const lacking = lackingIn(bytes, first, valueFieldsOf(metadata))
       const marks = marksOfAdd(add, add.path)
       if (marks !== undefined && !lacksValues({ key: add.path, marks })) assert.deepEqual(lacking, [], `not counted at version ${version}`)
-      live.set(add.path, { bytes, first, lacking })
+      live.set(add.path, { bytes, first, lacking, isMarked: lacksValues({ key: add.path, marks }) })
     }
-    if (typingOf(metadata)?.isComplete !== true) continue
+    const isMarked = commit.metadata === undefined && live.values().some(file => file.isMarked)
+    if (typingOf(metadata)?.isComplete !== true || isMarked) continue
     completeVersions++
     for (const { lacking } of live.values()) assert.deepEqual(lacking, [], `version ${version} is not complete`)
   }

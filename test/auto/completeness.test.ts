@@ -1,6 +1,7 @@
-/** A field that gets its column late gets it in older rows too, and `isComplete` is false while a value has no column. */
+/** A field that gets its column late gets it in older rows too, and no commit writes `isComplete` while a value has no column. */
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
+import { columnFlawsOf } from '../../storage/delta/column-flaws.ts'
 import { typingOf } from '../../storage/delta/typing.ts'
 import { removalOf } from '../../storage/maintenance/rewriting.ts'
 import { ValueSchema } from '../../storage/values/schema-growth.ts'
@@ -18,9 +19,11 @@ test('the keys of a map that get their columns later have them in all rows', () 
   Scene.run(narrow, async scene => {
     await scene.flush(...once(['user']))
     await scene.flush(...once(keys))
-    assert.deepEqual([Object.keys(scene.types), isComplete(scene)], [['p.user'], false])
+    assert.deepEqual([Object.keys(scene.types), isComplete(scene)], [['p.user'], true])
+    assert.match(columnFlawsOf(scene.topic.table).join(), /keys of a map have no column/)
     await scene.flush(...once(['key3']))
     assert.equal((await scene.column('p.key3'))!.filter(value => value === 'x').length, 2)
+    assert.equal(isComplete(scene), false)
     await audit(scene)
   }))
 

@@ -1,4 +1,4 @@
-/** The property `bayou.column.flaws` says at each version what the columns of a table lack. */
+/** Bayou shows at each version what the columns of a table lack, and `bayou.column.flaws` has it as of the last change of columns. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Metadata } from '../../storage/delta/actions.ts'
@@ -13,13 +13,13 @@ import { Scene, auto } from './scene.ts'
 const flawsOf = (scene: Scene) => flawsIn(scene.snapshot.metadata, columnFlawsProperty).join('\n')
 const shownBy = (scene: Scene) => columnFlawsOf(scene.topic.table).join('\n')
 
-test('the flush that reaches the limit says so, later commits leave the property alone, and a higher limit ends the flaw', () =>
+test('the flush that reaches the limit says so, leaves the property alone, and a higher limit ends the flaw', () =>
   Scene.run({ values: { ...auto, columnsMax: 2 } }, async scene => {
     await scene.flush('{"a":1,"b":2}', null, '')
     assert.equal(flawsOf(scene), '')
     const { version } = scene.snapshot
     await scene.flush('{"a":1,"ada@example.com":2}')
-    assert.match(flawsOf(scene), /^fields have no column, because the table has reached bayou\.value\.columns\.max[^\n]*$/)
+    assert.match(shownBy(scene), /^fields have no column, because the table has reached bayou\.value\.columns\.max[^\n]*$/)
     assert.doesNotMatch(JSON.stringify(await readCommit(scene.store, location, version + 1)), /example/)
     await scene.flush('{"a":1,"c":2}')
     await scene.env.clock.sleep(600_000)
@@ -58,6 +58,31 @@ test('a message without fields brings no metaData action, which would fail the a
     assert.match(shownBy(scene), /^messages have NULL in all columns/)
   }))
 
+for (const values of [auto, { format: 'json' }] as const)
+  test(`with ${values.format}, no flaw brings a metaData action when its message arrives or leaves`, () =>
+    Scene.run({ values: { ...values, columnsMax: 2 } }, async scene => {
+      await scene.flush('{"a":1,"x":0.5}', '{"a":2,"x":0.5}')
+      const { metadata } = scene.snapshot
+      const unknown = values === auto ? [Buffer.from([0, 0, 0, 0, 77, 2])] : []
+      for (const message of ['{"a":1,"a":2}', '{"b":1}', '{"":1}', '{"a":[true]}', '{"x":1e400}', ...unknown]) {
+        await scene.flush(message)
+        assert.notEqual(shownBy(scene), '', String(message))
+        await scene.broker.engine.deleteRecords(scene.id, 0, scene.sent.length)
+        await scene.env.clock.sleep(600_000)
+        assert.equal(shownBy(scene), '', String(message))
+        assert.equal(scene.snapshot.metadata, metadata, String(message))
+      }
+      scene.sent.length = 0
+      await scene.flush('{"a":3}')
+    }))
+
+test('the next change of columns brings the properties up to date', () =>
+  Scene.run({ values: auto }, async scene => {
+    for (const message of ['{"a":1}', '{"a":1,"a":2}', '{"b":1}']) await scene.flush(message)
+    assert.match(flawsOf(scene), /^objects have a field twice/)
+    assert.equal(typingOf(scene.snapshot.metadata)!.isComplete, false)
+  }))
+
 test('a message of an unknown schema has fields, so the property names it, also in a table without columns', () =>
   Scene.run({ values: auto }, async scene => {
     await scene.flush(Buffer.from([0, 0, 0, 0, 77, 2]))
@@ -84,24 +109,24 @@ for (const [types, jsonHints] of [
     ['0.5', '9007199254740993'],
     ['0.5', '1e400'],
   ]) {
-    test(`with json and ${types} types, the property names a column that cannot hold ${misfit}`, () =>
+    test(`with json and ${types} types, the flaw names a column that cannot hold ${misfit}`, () =>
       Scene.run({ values: { format: 'json', columnsMax: 200, jsonHints } }, async scene => {
         await scene.flush(`{"n":${first}}`)
         await scene.flush(`{"n":${misfit}}`)
         assert.equal((await scene.column('n'))![1], null)
-        assert.match(flawsOf(scene), /^"n" lacks or has rounded numbers/)
+        assert.match(shownBy(scene), /^"n" lacks or has rounded numbers/)
       }))
   }
 }
 
-test('with json, the property names a BIGINT column that lacks fractions because its table cannot be rewritten, and auto mends it', () =>
+test('with json, the flaw names a BIGINT column that lacks fractions because its table cannot be rewritten, and auto mends it', () =>
   Scene.run(
     { values: { format: 'json', columnsMax: 200 } },
     async scene => {
       await scene.flush('{"n":1}')
       await scene.flush('{"n":1.5}')
       assert.deepEqual(await scene.column('n'), [1n, null])
-      assert.match(flawsOf(scene), /^"n" lacks or has rounded numbers/)
+      assert.match(shownBy(scene), /^"n" lacks or has rounded numbers/)
       await scene.configure({ values: auto })
       assert.deepEqual([await scene.column('n'), flawsOf(scene)], [[1, 1.5], ''])
     },
@@ -112,7 +137,7 @@ test('a repeated field is a flaw, and so are keys whose column a field of the va
   Scene.run({ values: { ...auto, keyFormat: 'auto' } }, async scene => {
     await scene.flush('{"keyFields":1,"keyFields":2}')
     await scene.flushRecords({ key: Buffer.from('{"id":1}'), value: Buffer.from('{"keyFields":3}') })
-    assert.match(flawsOf(scene), /^keys have no columns, because a field of the values.*\nobjects have a field twice[^\n]*$/)
+    assert.match(shownBy(scene), /^keys have no columns, because a field of the values.*\nobjects have a field twice[^\n]*$/)
   }))
 
 test('with the format json, a flaw names its column and outlasts merges, and auto still backfills the file', () =>
@@ -124,7 +149,7 @@ test('with the format json, a flaw names its column and outlasts merges, and aut
       for (let i = 0; i < 12; i++) await scene.flush('{"a b":2}')
       await scene.env.clock.sleep(3_600_000)
       assert.ok(scene.snapshot.fileCount < 5)
-      assert.match(flawsOf(scene), /^"a b" lacks values of another type/)
+      assert.match(shownBy(scene), /^"a b" lacks values of another type/)
       await scene.configure({ values: auto })
       assert.equal(scene.types['at'], 'date')
     },
@@ -142,13 +167,9 @@ test('a record of a schema that is one BINARY column for lack of columns is a fl
 
 test('a flaw leaves with the last file that has it, unless another program may have its rows in a file without marks', () => {
   const empty = { configuration: {} } as Metadata
-  const add = { path: 'part-0.parquet', tags: { 'bayou.typing': 'lacks:map lacks:of-a-later-release' } }
-  const flawed = withColumnFlaws(empty, { metadata: empty, allFiles: () => [] }, { adds: [add], removes: [] })
-  const without = (removed: string, ...files: object[]) =>
-    flawsIn(
-      withColumnFlaws(flawed, { metadata: flawed, allFiles: () => files }, { adds: [], removes: [{ path: removed }] }),
-      columnFlawsProperty,
-    )
+  const flawed = withColumnFlaws(empty, { metadata: empty, files: [{ key: 'a', marks: 'lacks:map lacks:of-a-later-release' }] })
+  const without = (removed: string, ...files: { path: string; key: string; marks: string }[]) =>
+    flawsIn(withColumnFlaws(flawed, { metadata: flawed, files: files.filter(({ path }) => path !== removed) }), columnFlawsProperty)
   const files = [
     { path: 'a', key: 'a', marks: 'lacks:map' },
     { path: 'b', key: 'b', marks: 'json' },

@@ -63,7 +63,7 @@ export async function asBytesWarnings(
   const columns = named.map(({ column }) => column)
   const names = columns.map(column => pathText(column.names))
   const namesMany = leavesOf(columns).length > NARROW_FIELDS_MAX
-  const hasRepeats = table.state !== null && hasRepeatedFields(table.state.metadata)
+  const hasRepeats = table.state !== null && hasRepeatedFields(table.state)
   const mayLack =
     !namesMany && !hasRepeats && named.every(({ column, spelled }) => spelled !== null && isExactOrNull(column))
       ? `(${columns.map(column => `${valueAt(column.names)} IS NULL`).join(' OR ')})`

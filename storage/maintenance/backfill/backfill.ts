@@ -9,9 +9,10 @@
  * them in together with the schema. Until then, *notes* in the table's folder record the progress, so that the next leader can resume.
  */
 import type { TableChange } from '../../delta/change.ts'
-import { columnFlawsIn, hasOutdatedFlaws } from '../../delta/column-flaws.ts'
+import { columnFlawsIn } from '../../delta/column-flaws.ts'
 import { isCompleteWith } from '../../delta/completeness.ts'
 import { isLasting } from '../../delta/locate-files.ts'
+import { metadataAfter } from '../../delta/metadata-changes.ts'
 import { hasChangeDataFeed } from '../../delta/schema.ts'
 import { newestRecordMs } from '../../delta/snapshot.ts'
 import type { SnapshotView, TableFile } from '../../delta/snapshot.ts'
@@ -27,6 +28,7 @@ import {
   stalenessUnder,
   typingOf,
   wasTyped,
+  withTyping,
 } from '../../delta/typing.ts'
 import type { PendingSwap, Typing } from '../../delta/typing.ts'
 import { typingProgress } from '../../delta/typing-progress.ts'
@@ -442,10 +444,12 @@ export class Backfill {
     return (await rewrite(this.#shard, { staged, metadata }, this.#deps)).isDone
   }
 
-  /** Sets the `Typing` property, and updates the table's flaws with it. Returns false if another writer came first. */
+  /** Sets the `Typing` property and the table's flaws, if that is worth a commit. Returns false if another writer came first. */
   async #commit(to: Typing | null): Promise<boolean> {
     const from = this.#typing
-    if (isSameTyping(from, to) && (to === null || !hasOutdatedFlaws(this.#snapshot))) return true
+    const { metadata } = this.#snapshot
+    if ((from ?? to) === null || metadataAfter(withTyping(metadata, to), this.#snapshot, { adds: [], removes: [], txns: [] }) === metadata)
+      return true
     return (await rewrite(this.#shard, { metadata: { operation: 'SET TBLPROPERTIES', typing: { from, to } } }, this.#deps)).isDone
   }
 

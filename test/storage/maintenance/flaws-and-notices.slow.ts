@@ -7,6 +7,7 @@ import { checkTables } from '../../../src/doctor/tables.ts'
 import { columnFlawsOf } from '../../../storage/delta/column-flaws.ts'
 import { typingOf } from '../../../storage/delta/typing.ts'
 import { RowRemoval } from '../../../storage/erasure/rows.ts'
+import { noteEdits } from '../../../storage/maintenance/jobs/checkpoint.ts'
 import { noticesOf } from '../../../storage/maintenance/notices.ts'
 import { TypingPlans } from '../../../storage/maintenance/backfill/typing-plans.ts'
 import { removalOf } from '../../../storage/maintenance/rewriting.ts'
@@ -106,6 +107,9 @@ test('with json, a flaw stays when Bayou rewrites the file that another program 
     await topic.deleteRecords(0, 2)
     await world.until(() => topic.rows() === 1)
     assert.match(flawsOf(topic), /^"n" lacks or has rounded numbers/)
+    await noteEdits(topic.led.table, world)
+    topic.snapshot.foreign.inheritedLacks.clear()
+    assert.match(flawsOf(topic), /^"n" lacks/, 'after a checkpoint has hidden the rewrite')
     await topic.flush(`d=${plain}`)
     await topic.deleteRecords(0, 3)
     await world.until(() => flawsOf(topic) === '')
@@ -149,6 +153,14 @@ test('an append of another program brings no metaData action, which would fail t
     await world.env.clock.sleep(300_000)
     assert.deepEqual([await topic.query(), topic.files.filter(({ marks }) => !marks?.includes('json'))], ['a@0 b@1 c@2', []])
     assert.equal(topic.snapshot.metadata, metadata)
+
+    await topic.flush('d={"m":1,"m":2}')
+    const flawed = topic.snapshot.metadata
+    assert.match(flawed.configuration['bayou.column.flaws'], /field twice/)
+    await topic.deleteRecords(0, 4)
+    await world.env.clock.sleep(300_000)
+    assert.equal(flawsOf(topic), '')
+    assert.equal(topic.snapshot.metadata, flawed, 'nor does the end of a stated flaw')
   }))
 
 test('for a day after a backfill, the status and the doctor say that streams lack its values', () =>

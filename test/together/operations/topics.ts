@@ -68,7 +68,7 @@ export const topics: Operations = {
       await run.writes.run(async () => undefined)
       await caughtUp(run, held)
       if (run.isBusy) writeBeside(run, held)
-      await erase(run, held, person, by!)
+      await erase(run, held, person, by)
       run.silent = null
     },
   },

@@ -1,0 +1,64 @@
+/**
+ * Decides whether a commit has a `metaData` action, which fails the running appends of Spark and delta-rs (ADR 152). A flaw in a message is
+ * no reason for one. The properties that report such flaws are updated when the columns, or the way they are filled, change anyway.
+ */
+import { expectedGaps, isGap } from '../values/auto/marks.ts'
+import { decodePath } from './actions.ts'
+import type { Metadata } from './actions.ts'
+import { appendedSuffix } from './app-ids.ts'
+import { isInOtherColumn, statedLacks, withColumnFlaws } from './column-flaws.ts'
+import { withCompleteness } from './completeness.ts'
+import type { Actions } from './completeness.ts'
+import { currentProperty } from './schema.ts'
+import type { SnapshotView } from './snapshot.ts'
+import { inheritedLacksOf } from './table-state.ts'
+import { isSameTyping, lacksValues, marksIn, marksOfAdd, typingOf, wasTyped, withTyping } from './typing.ts'
+import type { MarkedFile, Typing } from './typing.ts'
+import { valueFieldsOf } from './value-columns.ts'
+
+/**
+ * Returns the table's metadata after a commit, which is the present object if the commit needs no `metaData` action. `wanted`: the metadata
+ * as the change alone would leave it.
+ */
+export function metadataAfter(wanted: Metadata, table: SnapshotView, actions: Actions): Metadata {
+  const before = table.metadata
+  // A current-state table gets its flaws from its topic.
+  if (currentProperty in before.configuration) return wanted
+  const typed = withCompleteness(wanted, table, actions)
+  const added = actions.adds.map(add => ({ key: decodePath(add.path), marks: marksOfAdd(add, add.path) }))
+  const changesColumns = typed.schemaString !== before.schemaString || !isSameTyping(rulesOf(before), rulesOf(typed))
+  const stated = statedLacks(before)
+  const mayWithdraw = stated.length > 0 && (actions.removes.length > 0 || added.length === 0) && !hasHadAppends(table)
+  // Without flaws, `isComplete` only says whether a backfill is under way.
+  const isBackfillNews = (metadata: Metadata): boolean =>
+    typingOf(metadata)?.isComplete !== typingOf(before)?.isComplete && stated.every(isInOtherColumn)
+  if (!changesColumns && (added.some(lacksValues) || !(mayWithdraw || isBackfillNews(typed)))) return before
+
+  const removed = new Set(actions.removes.map(({ path }) => path))
+  const files = [...Array.from(table.allFiles()).filter(({ path }) => !removed.has(path)), ...added]
+  const after = withColumnFlaws(withGaps(typed, files), { metadata: before, files, inheritedLacks: inheritedLacksOf(table) })
+  if (changesColumns) return after
+  const lacks = statedLacks(after)
+  const withdraws = mayWithdraw && stated.some(flaw => !lacks.includes(flaw))
+  return lacks.every(isInOtherColumn) && (withdraws || isBackfillNews(after)) ? after : before
+}
+
+/** The table's `Typing` without the parts that flaws in messages change. */
+function rulesOf(metadata: Metadata): Typing | null {
+  const typing = typingOf(metadata)
+  if (typing === null) return null
+  const expected = Object.fromEntries(Object.entries(typing.expected).filter(([key]) => !isGap(key)))
+  return { ...typing, expected, isComplete: false, wasTyped: wasTyped(typing) }
+}
+
+/** Updates `Typing` for the values without a column that earlier commits have added. */
+function withGaps(metadata: Metadata, files: readonly MarkedFile[]): Metadata {
+  const typing = typingOf(metadata)
+  if (typing === null) return metadata
+  const expected = { ...typing.expected, ...expectedGaps(marksIn(files), valueFieldsOf(metadata)) }
+  return withTyping(metadata, { ...typing, expected, ...(files.some(lacksValues) && { isComplete: false, wasTyped: wasTyped(typing) }) })
+}
+
+function hasHadAppends({ txns }: SnapshotView): boolean {
+  return txns.keys().some(appId => appId.endsWith(appendedSuffix))
+}
