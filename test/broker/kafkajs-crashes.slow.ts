@@ -52,7 +52,8 @@ test('kill -9 in the middle: nothing acknowledged is lost, nothing is there twic
 test('a second broker on the same store takes over; the first one refuses, says so, and ends', async () => {
   const store = await freshStore()
   const first = await startTestBroker({ store, args: fast })
-  const producer = client(first).producer({ retry: { retries: 0 } })
+  // A send that finds its broker gone rejects only when the client has used up its own retries to connect.
+  const producer = client(first, 3).producer({ retry: { retries: 0 } })
   await producer.connect()
   await producer.send({ topic: 'fence', messages: [{ value: 'before' }] })
   const second = await startTestBroker({ store, args: fast })

@@ -8,11 +8,11 @@ import type { TestBroker } from '../support/broker.ts'
 process.env['KAFKAJS_NO_PARTITIONER_WARNING'] = '1'
 export const fast = ['--group-initial-rebalance-delay-ms', '0', '--table-flush-interval-ms', '100', '--lane-checkpoint-interval-ms', '200']
 
-export function client(broker: TestBroker): Kafka {
+export function client(broker: TestBroker, retries = 300): Kafka {
   return new Kafka({
     brokers: [broker.address],
     logLevel: logLevel.NOTHING,
-    retry: { retries: 300, initialRetryTime: 50, maxRetryTime: 500 },
+    retry: { retries, initialRetryTime: 50, maxRetryTime: 500 },
   })
 }
 
