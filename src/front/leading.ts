@@ -27,7 +27,7 @@ export class Leading {
     this.#broker = broker
   }
 
-  /** The brokers that lead a topic or coordinate. It is the same object for as long as they are the same. */
+  /** The brokers that lead a topic, or the coordinators if there is none. It is the same object for as long as they are the same. */
   get brokers(): ReadonlySet<Incarnation> {
     const { journal, env } = this.#broker
     if (this.#state === journal.state) return this.#brokers
@@ -38,7 +38,7 @@ export class Leading {
     return (this.#brokers = brokers)
   }
 
-  /** Whether this broker leads everything. */
+  /** Whether this broker leads all topics. */
   get isOnlyHere(): boolean {
     return this.#isOnlyHere(this.brokers)
   }
@@ -64,7 +64,10 @@ export class Leading {
 function leadingIn(state: JournalState): Set<Incarnation> {
   const leading = new Set<Incarnation>()
   if (liveIncarnations(state).some(({ host }) => host['fronts'] !== frontsMark.fronts)) return leading
+  const coordinators = new Set<Incarnation>()
   for (const [id, { leader }] of state.leaders)
-    if (!leading.has(leader) && (isInternalBundle(id) || topicOfShard(state.topics, id) !== undefined)) leading.add(leader)
-  return leading
+    if (isInternalBundle(id)) coordinators.add(leader)
+    else if (!leading.has(leader) && topicOfShard(state.topics, id) !== undefined) leading.add(leader)
+  // In a spread cluster every broker coordinates. A front can leave a silent coordinator, which its clients could not.
+  return leading.size > 0 ? leading : coordinators
 }

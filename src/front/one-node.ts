@@ -3,7 +3,7 @@
  *
  * kafkajs uses its first connection for whichever node has that address. If the id of that node changes, calls in progress fail. So a
  * broker does not change its role for a connection unless it must, and is not listed under its own id while calls may go to it (ADR 92). A
- * consumer or a transaction is told of no other node (ADR 95 and 114). Brokers that lead something are preferred (ADR 113).
+ * consumer or a transaction is told of no other node (ADR 95 and 114). Brokers that lead a topic are preferred (ADR 113).
  *
  * `Client.role` is what the client takes this broker for: the one node (`one`), another node (`other`), or the broker under its real id
  * (`real`). `Client.use` is `forwarding` once the client has sent a request to forward, and `beside` if it may know this broker by its real
@@ -184,7 +184,7 @@ function noteUse(use: 'beside' | 'forwarding', call: Call, client: Client): void
 }
 
 /**
- * Ranks the serving brokers: those of the client's zone first, then those that lead something, then by rendezvous hash. So all brokers
+ * Ranks the serving brokers: those of the client's zone first, then those that lead a topic, then by rendezvous hash. So all brokers
  * name the same one node, and few clients move when brokers come and go.
  */
 function candidatesOf({ leaders, journal, engine }: Broker, { endpoint, name, zone, leading }: Asker, bias: Bias): Candidate[] {

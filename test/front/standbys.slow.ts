@@ -95,6 +95,20 @@ for (const bootstrap of ['the brokers', 'a Service'])
     assert.deepEqual((await valuesOf(topic)).filter(value => value.startsWith('value-')).toSorted(), apps.sent.toSorted())
   })
 
+test('kafkajs does not use a broker that only coordinates', async t => {
+  const { cluster, topics, kafka, connect } = await scene(t, false, 1)
+  const leader = cluster.brokers[0]!
+  await cluster.move(internalBundle, await cluster.add(1))
+  const brokers = cluster.brokers.map(({ address }) => address)
+  const apps = await startApplications((name, create) => connect(create(kafka(name, { brokers }))), topics[0]!.name, 2)
+  try {
+    await apps.step()
+    assert.deepEqual(new Set(await apps.step()), new Set([leader.address]))
+  } finally {
+    await apps.stop()
+  }
+})
+
 test('with the example of the manual, producers and a consumer leave a front that hangs', async t => {
   const { cluster, topics, connect } = await scene(t, false, 1)
   const [staying, topic] = [cluster.brokers[0]!, topics[0]!]

@@ -29,8 +29,8 @@ const cluster = await TestCluster.start(3, {
 after(() => cluster.stop())
 const { brokers } = cluster
 const topic = await topicAt(cluster, brokers[1]!, 2)
-// Only a broker that leads something becomes the node of kafkajs.
-await topicAt(cluster, brokers[2]!)
+// Only a broker that leads a topic becomes the node of kafkajs.
+for (const id of [0, 2]) await topicAt(cluster, brokers[id]!)
 const portOf = (id: number, listener = 0): number => brokers[id]!.addresses.endpoints[listener]!.address.port
 
 async function at(t: test.TestContext, id: number, listener: number, clientId = 'raw'): Promise<RawClient> {
