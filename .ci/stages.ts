@@ -382,7 +382,7 @@ export const suites: readonly Suite[] = [
     covers: ['src/peers', 'storage/objects', 'test/reference'],
     always: [inParts('reference-short', 80, ['gateway-forgets', 'store-outage'].map(reference))],
     more: [
-      stage('reference-kills', 450, reference('^kill-')),
+      stage('reference-kills', 570, reference('^kill-')),
       stage('reference-machines', 400, reference('machine-vanishes|^standby-')),
       stage('reference-apart', 230, reference('brokers-apart|rolling-restart')),
       stage('reference-store', 230, reference('^minio-')),

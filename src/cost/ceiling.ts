@@ -1,7 +1,6 @@
 /** Builds the log message at startup that says how much writes can cost with the current settings. */
 import type { LoadedConfig } from '../config/load.ts'
 import { monthSeconds } from './bill.ts'
-import { homeDollars } from './budget.ts'
 import type { StorePrices } from './prices.ts'
 import { budgetPrices } from './providers.ts'
 import type { Providers } from './providers.ts'
@@ -20,11 +19,10 @@ export function costCeiling(loaded: LoadedConfig, providers: Providers): { reado
   const fields = { profile, prices: [...new Set([main?.name, lane?.name])].filter(Boolean).join(' and ') }
   const perTopic = dollars(WRITES_PER_FLUSH / config['table.flush.interval.ms'], main)
   if (budget > 0) {
-    const asHome = homeDollars(loaded) > budget ? `, or $${homeDollars(loaded)} while other brokers only stand by` : ''
     return {
       fields: { ...fields, dollarsPerMonth: budget },
       message:
-        `writes cost at most $${budget} a month (cost.budget.dollars)${asHome}, unless full segments and tables need more: ` +
+        `writes cost at most $${budget} a month (cost.budget.dollars), unless full segments and tables need more: ` +
         `they are never held back, and a quiet topic takes about $${perTopic.toFixed(2)}. Reads and storage come on top`,
     }
   }

@@ -1,4 +1,5 @@
 /** The text of `bayou cost`: a table of the monthly bill by cause and store, and the settings that would change it most. */
+import { SPREAD_FROM } from '../../storage/cluster/packing.ts'
 import type { StoreCause } from '../../storage/objects/metered-store.ts'
 import { budgetDollarsMin } from '../config/relations.ts'
 import { presets } from '../config/settings.ts'
@@ -26,6 +27,8 @@ const optionalCauses: ReadonlySet<StoreCause> = new Set(['parcels', 'backups'])
 const HINT_SHARE = 0.1
 /** Writes to the write-ahead log per second with `lane.interval.ms=250`. */
 const PACED_WRITES = 4
+/** A cluster packs below half of its limit of traffic, in which a byte counts when it is written and again when it is read. */
+const PACKED_BYTES_PER_SECOND = SPREAD_FROM.traffic / 4
 
 /**
  * Returns the report. `source` says what was observed, and completes the opening words "From …". `setup` is that of the `busiest` broker.
@@ -40,7 +43,7 @@ export function costReport(
   }: { readonly busiest?: BrokerShare | undefined; readonly lacks?: readonly string[] } = {},
 ): string {
   const bills = storePrices.map(prices => monthlyBill(usage, prices))
-  const hints = hintsFor(busiest.usage, bills[0]!, setup)
+  const hints = hintsFor(busiest.usage, usage, bills[0]!, setup)
   return [
     `From ${source}. US dollars for a month at this rate, without traffic out of the region:`,
     '',
@@ -69,8 +72,8 @@ export function billTable(bills: readonly Bill[], isStorageKnown: boolean): stri
   return rows.map(row => row.map((cell, column) => (column === 0 ? cell.padEnd(widths[0]!) : cell.padStart(widths[column]!))).join('  '))
 }
 
-/** Budgets and intervals apply to each broker, so their hints are for the `usage` of one. The others are for the whole `bill`. */
-function hintsFor(usage: Usage, bill: Bill, setup: Setup | undefined): string[] {
+/** Budgets and intervals apply to each broker, so their hints are for the `usage` of one. The others are for the `cluster` and its `bill`. */
+function hintsFor(usage: Usage, cluster: Usage, bill: Bill, setup: Setup | undefined): string[] {
   const hints: { readonly saved: number; readonly text: string }[] = []
   const cost = (cause: StoreCause): number => bill.byCause.get(cause) ?? 0
   const laneWrites = writesPerSecond(usage, 'lane')
@@ -96,6 +99,13 @@ function hintsFor(usage: Usage, bill: Bill, setup: Setup | undefined): string[] 
       text: `lane.interval.ms=250: ${PACED_WRITES} writes per second instead of ${laneWrites.toFixed(0)}; producers wait up to 250 ms longer`,
     })
   }
+  const allWrites = writesPerSecond(cluster, 'lane')
+  const laneBytes = cluster.requests.reduce((sum, { cause, bytes }) => sum + (cause === 'lane' ? bytes : 0), 0)
+  if (setup?.profile === 'balanced' && allWrites > laneWrites * 1.5 && laneBytes / cluster.seconds < PACKED_BYTES_PER_SECOND)
+    hints.push({
+      saved: cost('lane') * (1 - PACED_WRITES / allWrites),
+      text: 'profile=low-cost: one broker leads a small load, and its failure pauses all clients; producers wait up to 250 ms longer',
+    })
   hints.push(
     zoneHint(bill.betweenZones),
     {

@@ -9,7 +9,7 @@ import { wake } from '../cluster/wake.ts'
 import type { Config } from '../config/settings.ts'
 import { noProviders } from '../cost/providers.ts'
 import type { Providers } from '../cost/providers.ts'
-import { savesWrites } from '../cost/saving.ts'
+import { packsLeaders } from '../cost/saving.ts'
 import type { Metrics } from '../metrics/metrics.ts'
 import { notifyFenced } from '../peers/fence-notice.ts'
 import type { Peers } from '../peers/peers.ts'
@@ -51,7 +51,7 @@ export function memberOptions(config: Config, { main }: Providers = noProviders)
     session: { intervalMs: config['broker.heartbeat.interval.ms'], timeoutMs: config['broker.session.timeout.ms'] },
     ...(config['auto.leader.rebalance.enable'] && {
       balanceIntervalMs: config['leader.imbalance.check.interval.seconds'] * 1000,
-      packs: savesWrites(config),
+      packs: packsLeaders(config),
     }),
     idleAfterMs: IDLE_AFTER_MS,
     ...(limitsOverwrites && { overwriteMs: OVERWRITE_MS }),

@@ -25,7 +25,7 @@ import type { LoadedConfig } from '../config/load.ts'
 import type { Config } from '../config/settings.ts'
 import { watchThreads } from '../runtime/busy-threads.ts'
 import { containedEnv } from '../runtime/contained-env.ts'
-import { homeDollars, writeBudget } from '../cost/budget.ts'
+import { writeBudget } from '../cost/budget.ts'
 import type { WriteBudget } from '../cost/budget.ts'
 import { packageVersion } from '../config/package-version.ts'
 import { noProviders } from '../cost/providers.ts'
@@ -108,11 +108,7 @@ export async function openStorage(
 ): Promise<Storage> {
   const withHistory = publishedHistory({ config, origins })
   let member: ClusterMember | null = null
-  const hasStandby = (): boolean => {
-    const packing = member?.packing
-    return packing?.kind === 'packed' && packing.standbys > 0 && packing.home.key === identity.key
-  }
-  const budget = writeBudget(config, providers, { dollars: homeDollars({ config, origins }), clock: env.clock, hasStandby })
+  const budget = writeBudget(config, providers)
   watchCostGauges(metrics, config, providers, budget)
   const store = new MeteredStore(watched, env.clock, observation => {
     metrics.storeOperation(observation)

@@ -33,8 +33,8 @@ export type Packing<Broker = Member> =
   | { readonly kind: 'off'; readonly refusing: readonly number[] }
   /** `trafficMax`: the present limit of the traffic. */
   | { readonly kind: 'spread'; readonly trafficMax: number }
-  /** `gathering`: other brokers still lead bundles that belong to the home. `standbys`: the number of other brokers that lead no topic. */
-  | { readonly kind: 'packed' | 'gathering'; readonly home: Broker; readonly standbys: number }
+  /** `gathering`: other brokers still lead bundles that belong to the home. */
+  | { readonly kind: 'packed' | 'gathering'; readonly home: Broker }
 
 export function packingOf<Broker extends Member>(loads: Members<Broker>): Packing<Broker> {
   const refusing = loads.brokers.filter(broker => !packs(broker)).map(({ brokerId }) => brokerId)
@@ -47,8 +47,7 @@ export function packingOf<Broker extends Member>(loads: Members<Broker>): Packin
   // Choosing the broker with the most bundles needs the fewest moves. Ties go to the newest one, which a rolling restart stops last.
   const [home] = loads.targets.toSorted((a, b) => b.free - a.free || b.partitions - a.partitions || b.incarnation - a.incarnation)
   if (home === undefined || !(isLight || (isPacked && share < 1))) return { kind: 'spread', trafficMax }
-  const standbys = loads.targets.filter(broker => broker !== home && broker.partitions + broker.free === 0).length
-  return { kind: isPacked ? 'packed' : 'gathering', home, standbys }
+  return { kind: isPacked ? 'packed' : 'gathering', home }
 }
 
 /** The traffic from which a cluster with these brokers is spread. */

@@ -29,8 +29,8 @@ export class Bucket extends VirtualWorld {
     this.#model = new S3Model(seed === undefined ? {} : { random: () => this.env.random() })
   }
 
-  async startNode(nodeId = 1): Promise<Process> {
-    const broker = await this.start(this.cluster.store, nodeId, this.#flags)
+  async startNode(nodeId = 1, flags: Flags = {}): Promise<Process> {
+    const broker = await this.start(this.cluster.store, nodeId, { ...this.#flags, ...flags })
     this.cluster.brokers.set(nodeId, broker)
     void broker.ended.then(() => this.cluster.brokers.delete(nodeId))
     return broker

@@ -6,12 +6,13 @@ import { storePrices } from '../../src/cost/prices.ts'
 import type { Overview } from '../../src/http/api/contract/cluster.ts'
 import { Bucket, longestChain } from '../budgets/bucket.ts'
 import { commit, createTopics, events, send, upTo } from '../budgets/clients.ts'
+import { packingFlags } from '../support/packing.ts'
 
-function packedTest(name: string, body: (bucket: Bucket, topics: string[]) => Promise<void>, profile = 'balanced'): void {
+function packedTest(name: string, body: (bucket: Bucket, topics: string[]) => Promise<void>, flags = packingFlags): void {
   test(name, async () => {
-    const bucket = new Bucket({ profile })
+    const bucket = new Bucket()
     const run = async (): Promise<void> => {
-      for (const id of [1, 2, 3]) await bucket.startNode(id)
+      for (const id of [1, 2, 3]) await bucket.startNode(id, flags)
       const topics = await createTopics(bucket, 6)
       await commit(bucket, 'first', topics[0]!, 1, 0)
       await bucket.clock.sleep(40_000)
@@ -67,10 +68,10 @@ packedTest(
       assert.equal(longestChain(requests.filter(({ key }) => /^lanes\/\d+\/\d+\/\d/.test(key))).length, 3)
     }
   },
-  'low-cost',
+  { '--profile': 'low-cost' },
 )
 
-packedTest('the home spends a part of the budget of a standby, and only its own once it is alone', async (bucket, [topic]) => {
+packedTest('the cluster spends one budget, and the heartbeats of its standbys', async (bucket, [topic]) => {
   const dollarsOfWrites = async (): Promise<number> => {
     await trickle(bucket, topic!, 90)
     const writes = (await bucket.requestsOf(() => trickle(bucket, topic!, 30))).filter(({ kind }) => kind === 'PUT' || kind === 'LIST')
@@ -80,7 +81,22 @@ packedTest('the home spends a part of the budget of a standby, and only its own 
   assert.ok(withStandbys > 175 && withStandbys < 175 + 2 * 10, `$${withStandbys}`)
   for (const id of [2, 3]) await bucket.cluster.brokers.get(id)!.stop()
   const alone = await dollarsOfWrites()
-  assert.ok(alone > 135 && alone < 145, `$${alone}`)
+  assert.ok(alone > 170 && alone < 180, `$${alone}`)
+})
+
+packedTest('a rolling restart with the profile balanced spreads the topics, and they stay spread', async (bucket, topics) => {
+  for (const id of [3, 2, 1]) {
+    await bucket.cluster.brokers.get(id)!.stop()
+    await bucket.startNode(id, { '--profile': 'balanced' })
+  }
+  for (const minutes of [7, 16]) {
+    await bucket.clock.sleep(minutes * 60_000)
+    const work = () => Promise.all(topics.map(topic => send(bucket, [topic])))
+    const segments = (await bucket.requestsOf(work)).filter(({ kind, key }) => kind === 'PUT' && key.startsWith('lanes/'))
+    assert.equal(new Set(segments.map(({ key }) => key.split('/')[1])).size, 3)
+    const { placement } = (await bucket.cluster.api<Overview>('GET', '/overview')).body
+    assert.deepEqual(placement, { mode: 'spread', reason: 'balanced by traffic and partitions' })
+  }
 })
 
 packedTest('200 idle groups cost less than $45 a month, with the heartbeats of the brokers', async (bucket, [topic]) => {

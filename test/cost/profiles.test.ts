@@ -67,8 +67,8 @@ test('the log says what the settings can cost', async () => {
     return costCeiling(loaded, providers)?.message
   }
   assert.equal(await lineOf({}), undefined)
-  assert.match((await lineOf({ store: 'gs://bucket' }))!, /^writes cost at most \$140 a month .* or \$175 while .* full segments/)
-  assert.match((await lineOf({ store: 'gs://bucket', 'cost.budget.dollars': 140 }))!, /^writes cost at most \$140 a month \S+ unless/)
+  assert.match((await lineOf({ store: 'gs://bucket' }))!, /^writes cost at most \$140 a month \S+ unless full segments/)
+  assert.match((await lineOf({ store: 'gs://bucket', 'cost.budget.dollars': 90 }))!, /^writes cost at most \$90 a month \S+ unless/)
   assert.match((await lineOf({ store: 'gs://bucket', profile: 'low-cost' }))!, /^writes can cost up to \$55 a month/)
 })
 
@@ -85,4 +85,16 @@ bayou_store_operations_total{cause="tables",operation="put"} 1000000
   assert.match(report, /profile balanced\. Its writes cost \$118\.00 of a budget of \$140\./)
   assert.match(report, /log on S3 Express One Zone and the rest on S3 Standard, the total is \$118\.00/)
   assert.match(report, /less with cost\.budget\.dollars=70/)
+})
+
+test('the report advises low-cost only where several brokers write a small load', () => {
+  const setup = { profile: 'balanced', budgetDollars: 140, store: 'S3 Standard', laneStore: 'S3 Standard' }
+  const reportOf = (leaders: number, bytes: number): string => {
+    const lane = { cause: 'lane', operation: 'putIfAbsent', requests: 10, bytes } as const
+    const usageOf = (length: number) => ({ seconds: 1, storedBytes: 0, requests: Array.from({ length }, () => lane) })
+    return costReport(usageOf(leaders), 'a second', setup, { busiest: { name: 'Broker 1', usage: usageOf(1) } })
+  }
+  assert.match(reportOf(3, 1e5), /up to \$336\.96 less with profile=low-cost: .* pauses all clients/)
+  assert.doesNotMatch(reportOf(1, 1e5), /low-cost/)
+  assert.doesNotMatch(reportOf(3, 1e7), /low-cost/)
 })

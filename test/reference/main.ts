@@ -22,7 +22,7 @@ const USAGE = `node test/reference/main.ts
   --keep               keep the logs of a run that passes
 
 Scenes:
-${scenes.map(({ name, about }) => `  ${name.padEnd(21)}${about}`).join('\n')}`
+${scenes.map(({ name, about }) => `  ${name.padEnd(23)}${about}`).join('\n')}`
 
 function exit(message: string, code = 2): never {
   console.log(message)

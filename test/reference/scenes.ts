@@ -1,5 +1,6 @@
 /** The faults. Each scene gets a new deployment, in which all clients are at work. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { packingSettings } from '../support/packing.ts'
 import type { Deployment } from './deployment.ts'
 import { lagScene } from './lag-scene.ts'
 import type { Heal } from './network.ts'
@@ -46,9 +47,12 @@ export interface Scene {
 const STARVED_CORES = 0.15
 const UPLINK_BYTES_PER_SECOND = 1_000_000
 const BULK = numbered('bulk', 6)
-/** On MinIO the default profile is `low-latency`, which does not pack. */
-const packed = { isPacked: true, values: ['config.profile=balanced'] }
-const spread = { values: [...packed.values, 'config.auto\\.leader\\.rebalance\\.enable=false'] }
+const valuesOf = (settings: object): string[] =>
+  Object.entries(settings).map(([name, value]) => `config.${name.replaceAll('.', '\\.')}=${value}`)
+const packed = { isPacked: true, values: valuesOf(packingSettings) }
+/** The default on the clouds. It packs on 0.5.0, unless balancing is off. */
+const balanced = { values: valuesOf({ profile: 'balanced' }) }
+const spread = { values: valuesOf({ profile: 'balanced', 'auto.leader.rebalance.enable': false }) }
 
 /** Lets a fault last for at least this long, and then until all clients go on in spite of it, or `--fault-seconds` are over. */
 export async function endure({ applications }: Deployment, seconds: number, ...heals: Heal[]): Promise<void> {
@@ -65,9 +69,12 @@ function kills(suffix: string, cores: number | null): Scene[] {
   }
   const about = `kill -9 of a leader, with 48 topics and 15 groups${cores === null ? '' : `; the others have ${cores} cores each`}`
   const common = { about, clients: wide, isAlone: cores === null, play }
+  const targets = pausesNear(`kill-spread${suffix}`)
+  // Starved, a packed cluster meets only the target of the producers, which is why `balanced` does not pack (ADR 142).
   return [
     { ...common, ...spread, name: `kill-spread${suffix}`, targets: [] },
-    { ...common, ...packed, name: `kill-packed${suffix}`, targets: pausesNear(`kill-spread${suffix}`) },
+    { ...common, ...packed, name: `kill-packed${suffix}`, targets: cores === null ? targets : targets.slice(0, 1) },
+    ...(cores === null ? [] : [{ ...common, ...balanced, name: `kill-balanced${suffix}`, targets }]),
   ]
 }
 

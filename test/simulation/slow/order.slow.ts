@@ -10,6 +10,7 @@ import { anonymous } from '../../../src/security/principal.ts'
 import { compareAll } from '../cluster/finale.ts'
 import { SimConnection } from '../wide/network.ts'
 import { beginLoad, comeToRest, start } from '../wide/wide-run.ts'
+import { packingFlags } from '../../support/packing.ts'
 import { Line } from './line.ts'
 import { pipeline } from './pipelining.ts'
 import { SlowWorld } from './world.ts'
@@ -94,7 +95,7 @@ test('a partition that arrives takes no batch behind one that it has refused, un
 
 test('a broker that was saturated ends a connection at its first batch for a partition that has left, even if no append waits', async () => {
   const world = new SlowWorld(1, undefined, true)
-  world.flags = { '--profile': 'balanced' }
+  world.flags = packingFlags
   world.replaceOutside()
   const run = async () => {
     await start(world, 2)

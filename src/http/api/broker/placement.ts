@@ -2,7 +2,7 @@
 import { SPREAD_FROM } from '../../../../storage/cluster/packing.ts'
 import type { Packing } from '../../../../storage/cluster/packing.ts'
 import type { Config } from '../../../config/settings.ts'
-import { savesWrites } from '../../../cost/saving.ts'
+import { packsLeaders } from '../../../cost/saving.ts'
 import type { Overview } from '../contract/cluster.ts'
 
 const LIMITS = `${SPREAD_FROM.traffic / 2 ** 20} MiB/s or ${SPREAD_FROM.partitions} partitions`
@@ -14,7 +14,7 @@ function limitsAt(trafficMax: number): string {
 
 export function placementOf(packing: Packing, config: Config): NonNullable<Overview['placement']> {
   if (!config['auto.leader.rebalance.enable']) return { mode: 'fixed', reason: 'auto.leader.rebalance.enable is false' }
-  if (!savesWrites(config)) return { mode: 'spread', reason: 'balanced by traffic and partitions' }
+  if (!packsLeaders(config)) return { mode: 'spread', reason: 'balanced by traffic and partitions' }
   switch (packing.kind) {
     case 'off':
       return { mode: 'spread', reason: `brokers with an earlier release or other settings do not pack: ${packing.refusing.join(', ')}` }
