@@ -1,10 +1,12 @@
-/** Foldable JSON. Each token is shown as it was written, so that no number is rounded and no field is moved. */
+/** Foldable JSON. Each token is taken from the text, so that no number is rounded and no field is moved. */
 import { parseTree } from 'jsonc-parser'
 import type { Node, ParseError } from 'jsonc-parser'
 import { ChevronRight } from 'lucide-react'
 import { useState } from 'react'
 import type { ReactNode } from 'react'
+import { replaceNonFinite } from '../../storage/json/message-json.ts'
 import { count, plural } from '../lib/format.ts'
+import { shownText } from './shown-text.ts'
 
 const childrenPerStep = 100
 
@@ -13,7 +15,9 @@ export function treeOf(text: string): Node | null {
   if (!/^\s*[[{]/.test(text)) return null
   const errors: ParseError[] = []
   try {
-    const tree = parseTree(text, errors, { disallowComments: true })
+    // Only the positions of tokens are used, so any number of the same length can stand for NaN.
+    const strict = replaceNonFinite(text, name => '1'.repeat(name.length))
+    const tree = parseTree(strict, errors, { disallowComments: true })
     return errors.length === 0 ? (tree ?? null) : null
   } catch {
     // Nested deeper than the stack allows; it is shown as text.
@@ -33,7 +37,7 @@ export function JsonTree({ text, node: entry, depth = 0, isLast = true }: JsonPr
   const children = node.children ?? []
   const [isOpen, setOpen] = useState(depth === 0 || (depth === 1 && children.length <= 12))
   const [shown, setShown] = useState(childrenPerStep)
-  const source = ({ offset, length }: Node): string => text.slice(offset, offset + length)
+  const source = ({ offset, length }: Node): string => shownText(text.slice(offset, offset + length))
   const label = name && <span className="token-name">{source(name)}: </span>
   const comma = isLast ? '' : ','
   if (children.length === 0) {

@@ -7,6 +7,7 @@ import { bytesOf, hexOf, isText } from '../lib/bytes.ts'
 import { bytes, timestamp } from '../lib/format.ts'
 import { Scroller } from '../ui/data-table.tsx'
 import { MessageDetail } from './message-detail.tsx'
+import { shownText } from './shown-text.ts'
 
 interface MessageTableProps {
   readonly topic: TopicDetail
@@ -84,14 +85,17 @@ const Preview = memo(({ content, marked }: { content: Bytes; marked: string | un
       </>
     )
   }
-  const hit = marked === undefined ? null : new RegExp(marked.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'), 'i').exec(content)
-  if (hit === null) return content.slice(0, previewLength)
+  const pattern = marked === undefined ? null : new RegExp(marked.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'), 'i')
+  const shown = shownText(content)
+  // A search for an escape finds it only in the original.
+  const hit = pattern?.exec(shown) ?? pattern?.exec(content) ?? null
+  if (hit === null) return shown.slice(0, previewLength)
   const end = hit.index + hit[0].length
   return (
     <>
-      {hit.index > 30 ? `…${content.slice(hit.index - 24, hit.index)}` : content.slice(0, hit.index)}
+      {hit.index > 30 ? `…${hit.input.slice(hit.index - 24, hit.index)}` : hit.input.slice(0, hit.index)}
       <mark>{hit[0]}</mark>
-      {content.slice(end, end + previewLength)}
+      {hit.input.slice(end, end + previewLength)}
     </>
   )
 })

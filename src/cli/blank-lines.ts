@@ -1,4 +1,5 @@
 /** Skips blank lines among JSON lines, where they would become rows without values. In any other input they are sent as empty values. */
+import { parseMessage } from '../../storage/json/message-json.ts'
 import { counted } from './terminal/units.ts'
 
 export interface Line {
@@ -50,7 +51,7 @@ function isBlank({ key, value }: Line): boolean {
 
 function isDocument(value: Buffer): boolean {
   try {
-    return typeof (JSON.parse(value.toString()) ?? 0) === 'object'
+    return typeof (parseMessage(value.toString()) ?? 0) === 'object'
   } catch {
     return false
   }

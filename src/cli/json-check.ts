@@ -1,5 +1,6 @@
 /** Warns of lines that are not JSON but are sent to a topic with typed columns. Their columns stay empty, so a sum would miss them. */
 import { isUtf8 } from 'node:buffer'
+import { parseMessage } from '../../storage/json/message-json.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Client } from './client/client.ts'
 
@@ -19,11 +20,11 @@ export class JsonCheck {
   }
 
   /** `sent` resolves when the lines are sent, which may create the topic. Warns at once, because a stream may never end. */
-  async add(lines: readonly { readonly value: Buffer; readonly line: number }[], sent: () => Promise<void>): Promise<void> {
+  async add(lines: readonly { readonly value: Buffer | null; readonly line: number }[], sent: () => Promise<void>): Promise<void> {
     for (const { value, line } of lines) {
       if (this.#hasColumns === false) return
       this.#lines++
-      const fault = faultOf(value)
+      const fault = value && faultOf(value)
       if (fault === null || this.#faulty++ > 0) continue
       await sent()
       this.#hasColumns = await this.#askForColumns()
@@ -52,7 +53,7 @@ export class JsonCheck {
 function faultOf(value: Buffer): string | null {
   if (!isUtf8(value)) return 'not UTF-8'
   try {
-    if (value.length > 0) JSON.parse(value.toString())
+    if (value.length > 0) parseMessage(value.toString())
     return null
   } catch {
     return 'not JSON (a record is one line; for CSV use --csv)'

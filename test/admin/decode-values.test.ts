@@ -86,6 +86,7 @@ test('Protobuf by message indexes, by name and without either', () => {
 test('JSON becomes one line with its own digits', () => {
   const source = sourceOf('JSON', {})
   assert.equal(shown(source, Buffer.from('\uFEFF{\r\n  "a": 1.10, "b": 9007199254740993\n}')), '{"a": 1.10, "b": 9007199254740993}')
+  assert.equal(shown(source, Buffer.from('[NaN, "NaN", -Infinity]')), '["NaN", "NaN", "-Infinity"]')
   assert.match(shown(source, Buffer.from('1}, "x": {2')), /not JSON/)
 })
 

@@ -2,8 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
+import { shownText } from '../../console/messages/shown-text.ts'
+import { resolveEscapes } from '../../src/http/api/kafka/json-escapes.ts'
 import { SearchPace } from '../../src/http/api/kafka/search-pace.ts'
-import { matcherOf } from '../../src/http/api/kafka/text-matcher.ts'
+import { filterOf, matcherOf } from '../../src/http/api/kafka/text-matcher.ts'
+import { writtenBy, writtenText } from '../support/json-writers.ts'
 
 test('a text in ASCII is found where the lower case of the bytes has it, and only within the range', () => {
   const textOf = (units: string[], minLength: number, maxLength: number) =>
@@ -22,6 +25,35 @@ test('a text is found after bytes that repeat its end', () => {
   const contains = matcherOf(`B${'a'.repeat(999)}`, false)
   const hay = Buffer.from(`${'A'.repeat(100_000)}b${'A'.repeat(999)}`)
   assert.deepEqual([contains(hay, 0, hay.length), contains(hay, 0, hay.length - 1)], [true, false])
+})
+
+test('a text is shown and found alike, whichever library has written the JSON', () => {
+  for (const [writer, json] of Object.entries(writtenBy)) {
+    const bytes = Buffer.from(json)
+    const finds = (text: string, matchCase = true) => matcherOf(text, matchCase)(bytes, 0, bytes.length)
+    const shown = JSON.stringify(writtenText)
+    assert.ok(shownText(json).includes(shown), writer)
+    for (const text of [...writtenText.split(' '), writtenText, `"text": ${shown}`, `"text":${shown}`, json])
+      assert.ok(finds(text), `${writer}: ${text}`)
+    assert.deepEqual([finds('MÜLLER', false), finds('MÜLLER'), finds('Möller', false)], [true, false, false], writer)
+  }
+  assert.equal(shownText(String.raw`C:\u00fc`), String.raw`C:\u00fc`)
+})
+
+test('any part of a shown text is found, wherever its batch is cut into pieces', () => {
+  const unit = fc.constantFrom(...String.raw`\ \\ \\ \" \/ / \n u00fc \u00fc \u6771 \uD83D \ude00 \u0022 \u005C \u000a \u00 ü a`.split(' '))
+  const texts = fc.array(unit, { maxLength: 40, size: 'max' }).map(units => `"${units.join('')}`)
+  const holds = (json: string, place: number, length: number, step: number) => {
+    const [bytes, target, shown] = [Buffer.from(json), Buffer.alloc(300), shownText(json)]
+    assert.equal(target.toString('utf8', 0, resolveEscapes(bytes, target)), shown)
+    const characters = Array.from(shown)
+    const filter = filterOf(characters.splice(place % characters.length, length).join(''), true)
+    assert.ok(bytes.some((_, at) => at % step === 0 && filter.hasMatch(bytes.subarray(at, at + step + filter.matchBytesMax))))
+  }
+  fc.assert(fc.property(texts, fc.nat(), fc.integer({ min: 1, max: 5 }), fc.integer({ min: 1, max: 60 }), holds), {
+    seed: 1,
+    numRuns: 2000,
+  })
 })
 
 /** Returns the time of a search through 96 MB whose reads of 1 MB take 25 ms. */

@@ -74,6 +74,12 @@ test('fields and keys of derived topics', async t => {
     await assert.rejects(run('SELECT first_name, 1 AS "first name" FROM t', [record]), /two columns/)
   })
 
+  await t.test('NaN and infinity in the source are numbers, and are copied as they are', async () => {
+    const records = ['{"id":1,"x":0.5}', '{"id":2,"x":NaN}', '{"id":3,"x":-Infinity}']
+    const { values, failed } = await run('SELECT id, x FROM t WHERE NOT isfinite(x)', records)
+    assert.deepEqual([values, failed], [records.slice(1), []])
+  })
+
   await t.test('NaN and infinity fail their record in any spelling', async () => {
     const { values, failed } = await run('SELECT decode(value)::JSON AS raw FROM t', ['{"a":"info"}', '{"a":nan}', '{"a":-inf}'])
     assert.deepEqual([values, failed], [['{"raw":{"a":"info"}}'], ['1 json', '2 json']])

@@ -110,7 +110,8 @@ export class JsonFields {
       aggregates.push(
         most(`(regexp_full_match(text, '-?\\d+') AND abs(TRY_CAST(text AS DOUBLE)) >= ${2 ** 53})::INTEGER`),
         most(`length(regexp_extract(text, '\\d+'))`),
-        most(`CASE WHEN contains(lower(text), 'e') THEN ${DIGITS_MAX} ELSE length(regexp_extract(text, '\\.(\\d+)', 1)) END`),
+        // An exponent, NaN and Infinity rule out a DECIMAL.
+        most(`CASE WHEN regexp_matches(lower(text), '[en]') THEN ${DIGITS_MAX} ELSE length(regexp_extract(text, '\\.(\\d+)', 1)) END`),
       )
       return type
     })

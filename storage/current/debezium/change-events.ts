@@ -3,6 +3,7 @@
  *
  * Source: Debezium, "Data change events" of its connectors, and "New record state extraction".
  */
+import { parseMessage } from '../../json/message-json.ts'
 import { levelAt } from '../../values/leaf-column.ts'
 import type { LeafValues } from '../../values/leaf-column.ts'
 import { firstEntry, listStep } from '../../values/repeats.ts'
@@ -210,7 +211,7 @@ export class ChangeEvents {
     const { offsets } = this.#view.value!
     const [start, end] = [offsets[row]!, offsets[row + 1]!]
     try {
-      const message = fieldsOf(JSON.parse(utf8.decode(this.#values.subarray(Math.max(start, idEnd(this.#values, start, end)), end))))
+      const message = fieldsOf(parseMessage(utf8.decode(this.#values.subarray(Math.max(start, idEnd(this.#values, start, end)), end))))
       return [message, fieldsOf(message['payload'])]
     } catch {
       // Any other message is an ordinary value.

@@ -2,7 +2,7 @@
  * Collects which columns the rows in a database's changes have: the *form* of each row. That changes rarely, so only a few messages are
  * parsed. Rows are first grouped by their *sign*, a hash of what decides which fields a message has, which needs no parsing.
  */
-import { jsonOrUndefined } from '../../json/json-or-undefined.ts'
+import { messageOrUndefined } from '../../json/message-json.ts'
 import { idEnd, refAt } from '../../values/schema/schema-ids.ts'
 import type { SchemaRef } from '../../values/schema/schema-ids.ts'
 import { ValueWriter } from '../../values/value-writer.ts'
@@ -147,7 +147,7 @@ function printedJson(): Readonly<Record<string, unknown>> | undefined {
   const { bytes, used } = printed
   const body = Math.max(0, idEnd(bytes, 0, used))
   // A binary message can begin with a brace.
-  const message = bytes[body] === OPEN ? jsonOrUndefined(utf8.decode(bytes.subarray(body, used))) : undefined
+  const message = bytes[body] === OPEN ? messageOrUndefined(utf8.decode(bytes.subarray(body, used))) : undefined
   return message === undefined ? undefined : fieldsOf(message)
 }
 

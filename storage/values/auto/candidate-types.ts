@@ -180,12 +180,14 @@ export class CandidateTypes {
 
 const time = { seconds: 0, nanos: 0 }
 
-/** Counts the rows in which a leaf has an entry with at least this definition level. */
-function rowsOf({ levels, repeats }: LeafColumn, level: number): number {
+/** Counts the rows in which a leaf has an entry with at least this definition level. NaN is left out, since it can mean a missing text. */
+function rowsOf({ type, depth, words, levels, repeats }: LeafColumn, level: number): number {
+  const doubles = type === 'double' && level === depth ? new DataView(words.buffer, words.byteOffset, words.byteLength) : null
   let rows = 0
   for (let entry = 0, isCounted = false; entry < Math.min(levels.length, repeats?.entries ?? Infinity); entry++) {
     if (repeats === null || repeats.levels[entry] === 0) isCounted = false
     if (isCounted || levels[entry]! < level) continue
+    if (doubles !== null && Number.isNaN(doubles.getFloat64(entry * 8, true))) continue
     isCounted = true
     rows++
   }

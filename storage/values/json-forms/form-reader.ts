@@ -116,9 +116,9 @@ export class FormReader {
       const repaired = failure === 'malformed' ? repairedDocument(bytes, start, end, isBare) : null
       return repaired === null ? failure : (this.fill(repaired, 0, repaired.length, row) ?? 'encoding')
     }
-    const { misses, empties, hasStandIn } = this.#filler
+    const { misses, empties, isUnprintable } = this.#filler
     if (empties.size > 0) for (const member of empties) member.wasEmpty = true
-    if (misses.length === 0) return hasStandIn ? 'encoding' : null
+    if (misses.length === 0) return isUnprintable ? 'encoding' : null
     for (const { name, reason, slot, wanted = null } of misses) {
       this.#schema.missed.counter(name, reason).values++
       if (slot !== undefined && slot.hint === undefined) this.#schema.widen(slot.node, wanted)

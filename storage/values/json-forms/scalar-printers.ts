@@ -19,8 +19,8 @@
 import { digitsOf, isDecimal } from '../decimal-type.ts'
 import { decimalText, unscaledAt, unscaledLength, writeUnscaled } from '../decimals.ts'
 import { shortestFloat } from '../floats.ts'
-import { kind, kinds, skipValue } from '../json/json-syntax.ts'
-import { foundNumber, style } from '../json/json-text.ts'
+import { kind, kinds, skipStrictValue } from '../json/json-syntax.ts'
+import { style } from '../json/json-text.ts'
 import type { ScalarPrinter } from '../json/steps.ts'
 import { doubleAt, floatAt, letters, printValue } from '../json/template.ts'
 import type { LeafType, LeafValues } from '../leaf-column.ts'
@@ -127,7 +127,6 @@ export function styleOf(type: LeafType, spelling: string, hint: Hint | undefined
 }
 
 const time = { seconds: 0, nanos: 0 }
-const number = foundNumber()
 
 /** Returns a function that formats a value as a string, or null if `printValue` or `timePrinter` handles this spelling. */
 function textMaker(type: LeafType, spelling: string): ((leaf: LeafValues, entry: number, nanos: number) => string | null) | null {
@@ -174,5 +173,5 @@ function base64Of(leaf: LeafValues, entry: number): string {
 
 function isJson({ bytes, starts, ends }: LeafValues, entry: number): boolean {
   const [start, end] = [starts[entry]!, ends[entry]!]
-  return start < end && (kinds[bytes[start]!]! & (kind.string | kind.null)) === 0 && skipValue(bytes, start, end, number, 0) === end
+  return start < end && (kinds[bytes[start]!]! & (kind.string | kind.null)) === 0 && skipStrictValue(bytes, start, end) === end
 }

@@ -3,6 +3,7 @@
  * *hint* is a type for a field that comes from `bayou.value.json.hints` or from a schema in the message. `auto` is the value format of that
  * name.
  */
+import { nonFiniteNames } from '../../json/message-json.ts'
 import { isDecimal, precisionMax } from '../decimal-type.ts'
 import { setRoundedBytes, setScaled, setScaledBytes } from '../decimals.ts'
 import { parseInfinity } from '../declared/infinities.ts'
@@ -55,8 +56,9 @@ export function scalarReader(type: LeafType, hint: Hint | undefined, isAuto = fa
       return readBoolean
     case 'long':
     case 'integer':
-    case 'double':
       return hint === undefined ? readPlainNumber : readQuotedNumber
+    case 'double':
+      return hint !== undefined ? readQuotedNumber : isAuto ? readDouble : readPlainNumber
     case 'timestamp':
     case 'date':
       return timeReader(type, hint, isAuto)
@@ -147,7 +149,15 @@ const readQuotedNumber: ScalarReader = (column, entry, bytes, at, end, scan) => 
   return true
 }
 
-const namedNumbers = /^(?:NaN|-?Infinity)$/
+/** Also reads `"NaN"`, `"Infinity"` and `"-Infinity"`, which is how Jackson and Json.NET write these doubles. */
+const readDouble: ScalarReader = (column, entry, bytes, at, end, scan) => {
+  if (bytes[at] !== quote) return readPlainNumber(column, entry, bytes, at, end, scan)
+  const text = shortText(bytes, at, end, scan)
+  if (!nonFiniteNames.includes(text)) return false
+  column.setDouble(entry, Number(text))
+  scan.styles = 0
+  return true
+}
 
 /** Reads a field that is declared as FLOAT or DOUBLE. Rounding is acceptable, because consumers round it too. */
 function floatReader(isSingle: boolean): ScalarReader {
@@ -155,7 +165,7 @@ function floatReader(isSingle: boolean): ScalarReader {
     const { found } = scan
     if (bytes[at] === quote) {
       const text = shortText(bytes, at, end, scan)
-      if (!namedNumbers.test(text)) return false
+      if (!nonFiniteNames.includes(text)) return false
       found.value = Number(text)
     } else readNumber(bytes, at, end, found)
     if (found.at < 0) return false

@@ -47,9 +47,9 @@ export class SlotFiller {
     this.#slots = slots
   }
 
-  /** Whether a column holds a substitute for a value of the last document, such as the latest time for `infinity`. */
-  get hasStandIn(): boolean {
-    return this.#scan.hasStandIn
+  /** Whether no form can print the last document: it has NaN or an infinity, or a column holds a substitute for one of its values. */
+  get isUnprintable(): boolean {
+    return this.#scan.hasStandIn || this.#scan.found.hasNonFinite
   }
 
   /**
@@ -65,7 +65,7 @@ export class SlotFiller {
     if (this.empties.size > 0) this.empties.clear()
     this.hasNews = false
     this.outline = 0
-    this.#scan.hasStandIn = false
+    this.#scan.hasStandIn = this.#scan.found.hasNonFinite = false
     const at = skipPrelude(bytes, start, end)
     const to = at < end ? this.#document(at) : -1
     if (this.#entries > rowEntriesMax) return 'limit'

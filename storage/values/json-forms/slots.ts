@@ -5,7 +5,7 @@
 import type { SchemaUse } from '../auto/candidate-types.ts'
 import { FieldNode, nodesBelow, shapeName } from '../field-node.ts'
 import type { Shape } from '../field-node.ts'
-import { kind, kinds } from '../json/json-syntax.ts'
+import { isNanAt, kind, kinds } from '../json/json-syntax.ts'
 import type { LeafColumn, LeafType } from '../leaf-column.ts'
 import type { MissReason } from '../missed-fields.ts'
 import { isMapKey } from '../repeats.ts'
@@ -158,7 +158,9 @@ export class Slots {
       this.#schema.moved.add(main.name)
       // Another type of number is not a candidate, because a numeric column has the widest type already.
       const areNumbers = [main, sibling.slot!].every(hasNumbers)
-      if (!areNumbers && !isRefused && (isMap || this.#mayPass(main))) this.#schema.candidates.count(main.node, shapeName(shape))
+      // Nor is NaN, which pandas has for a missing value of any type.
+      const counts = !areNumbers && !isNanAt(this.#bytes, value.start)
+      if (counts && !isRefused && (isMap || this.#mayPass(main))) this.#schema.candidates.count(main.node, shapeName(shape))
       return sibling.slot
     }
     return null
@@ -189,7 +191,7 @@ export class Slots {
     slot.countKind = (bytes, start, end) => {
       const found = kinds[bytes[start]!]
       const isScalar = found === kind.number || found === kind.boolean
-      if (!isScalar && !candidates.isFound(node)) return
+      if (isNanAt(bytes, start) || (!isScalar && !candidates.isFound(node))) return
       const shape = isScalar ? scalarType(bytes, start, end, this.#scan, true) : strayShape(bytes, treeOf(bytes, start, end), slot.depth)
       // All numbers count as BIGINT, since the first fraction widens that column.
       if (shape !== 'string') candidates.count(node, found === kind.number ? 'long' : shapeName(shape))

@@ -1,7 +1,9 @@
-/** Finds where the values of a JSON document begin and end (RFC 8259). */
+/** Finds where the values of a JSON document begin and end (RFC 8259). `NaN`, `Infinity` and `-Infinity` are numbers too. */
 import { isUtf8 } from 'node:buffer'
-import { closingQuote, readNumber } from './json-text.ts'
+import { closingQuote, foundNumber, isWord, readNumber } from './json-text.ts'
 import type { FoundNumber } from './json-text.ts'
+
+export { isWord }
 
 /** Kinds of JSON values, as bits. */
 export const kind = { string: 1, number: 2, boolean: 4, null: 8, object: 16, array: 32 } as const
@@ -21,7 +23,7 @@ const nestingMax = 100
 export const kinds = new Uint8Array(256)
 for (const [bytes, found] of [
   ['"', kind.string],
-  ['-0123456789', kind.number],
+  ['-0123456789NI', kind.number],
   ['tf', kind.boolean],
   ['n', kind.null],
   ['{', kind.object],
@@ -36,10 +38,18 @@ export function skipSpace(bytes: Uint8Array, start: number, end: number): number
   return at
 }
 
-export function isWord(bytes: Uint8Array, at: number, end: number, word: string): boolean {
-  if (at + word.length > end) return false
-  for (let i = 0; i < word.length; i++) if (bytes[at + i] !== word.charCodeAt(i)) return false
-  return true
+const skipped = foundNumber()
+
+/** Like `skipValue`, but refuses NaN and the infinities. Printers use it, because every release must print a stored row alike. */
+export function skipStrictValue(bytes: Uint8Array, start: number, end: number): number {
+  skipped.hasNonFinite = false
+  const to = skipValue(bytes, start, end, skipped, 0)
+  return skipped.hasNonFinite ? -1 : to
+}
+
+/** Whether the valid JSON value at `at` is `NaN`. */
+export function isNanAt(bytes: Uint8Array, at: number): boolean {
+  return bytes[at] === 0x4e
 }
 
 /** Returns the end of the value at `start`, or -1 if it is not valid JSON. */

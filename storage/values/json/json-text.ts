@@ -5,6 +5,7 @@
  * Source: RFC 8259; ECMA-262, "JSON.stringify" and "Number::toString"; the encoders of Python's `json` and of Go's `encoding/json`.
  */
 import { isUtf8 } from 'node:buffer'
+import { nonFiniteNames } from '../../json/message-json.ts'
 import type { LeafColumn, LeafValues } from '../leaf-column.ts'
 
 /** Styles as bits. Strings have one of the first three, numbers one of the other two. */
@@ -247,10 +248,12 @@ export interface FoundNumber extends TextEnd {
   isHuge: boolean
   /** `value` is not exact: it differs from the written integer, or from one of the written digits of another number. */
   isRounded: boolean
+  /** Set by `NaN`, `Infinity` and `-Infinity`. Only the caller resets it, so it can cover a whole document. */
+  hasNonFinite: boolean
 }
 
 export function foundNumber(): FoundNumber {
-  return { at: 0, isPlain: true, isWhole: false, value: 0, large: null, isHuge: false, isRounded: false }
+  return { at: 0, isPlain: true, isWhole: false, value: 0, large: null, isHuge: false, isRounded: false, hasNonFinite: false }
 }
 
 /** Returns the column type for this number and others like it. A STRING column holds the number's JSON text. */
@@ -273,10 +276,7 @@ export function readNumber(bytes: Uint8Array, start: number, end: number, found:
   const wholeDigits = at - first
   found.large = null
   found.isHuge = found.isRounded = false
-  if (wholeDigits === 0 || (wholeDigits > 1 && bytes[first] === zero)) {
-    found.at = -1
-    return 0
-  }
+  if (wholeDigits === 0 || (wholeDigits > 1 && bytes[first] === zero)) return readNonFinite(bytes, start, end, found)
   const after = at < end ? bytes[at]! : 0
   if (after !== point && (after | 0x20) !== 0x65) {
     found.at = at
@@ -315,6 +315,25 @@ export function readNumber(bytes: Uint8Array, start: number, end: number, found:
 
 const latin = (bytes: Uint8Array, start: number, end: number): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset + start, end - start).toString('latin1')
+
+export function isWord(bytes: Uint8Array, at: number, end: number, word: string): boolean {
+  if (at + word.length > end) return false
+  for (let i = 0; i < word.length; i++) if (bytes[at + i] !== word.charCodeAt(i)) return false
+  return true
+}
+
+/** The slow path for text that is no number of RFC 8259. No style prints NaN or an infinity, so their documents are stored as bytes. */
+function readNonFinite(bytes: Uint8Array, start: number, end: number, found: FoundNumber): number {
+  found.at = -1
+  for (const name of nonFiniteNames) {
+    if (!isWord(bytes, start, end, name)) continue
+    found.at = start + name.length
+    found.value = Number(name)
+    found.isWhole = found.isPlain = false
+    found.hasNonFinite = true
+  }
+  return 0
+}
 
 function readLarge(bytes: Uint8Array, start: number, end: number, found: FoundNumber): number {
   found.isPlain = false

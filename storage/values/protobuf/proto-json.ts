@@ -3,8 +3,7 @@ import { oneSpelling } from '../declared/conversions.ts'
 import type { Conversion } from '../declared/conversions.ts'
 import { treeOf } from '../json-forms/json-tree.ts'
 import type { JsonValue } from '../json-forms/json-tree.ts'
-import { kind, letterT, parsedString, skipSpace, skipValue as skipJson } from '../json/json-syntax.ts'
-import { foundNumber } from '../json/json-text.ts'
+import { kind, letterT, parsedString, skipSpace, skipStrictValue } from '../json/json-syntax.ts'
 import type { WireInput } from '../layout/wire-input.ts'
 import { closeHead, openHead, putVarint } from '../layout/wire-output.ts'
 import type { PrintedBytes } from '../printed-bytes.ts'
@@ -27,7 +26,6 @@ const tags = {
 /** Maximum nesting of objects and arrays. Deeper JSON could not be printed back. */
 const nestingMax = 100
 
-const number = foundNumber()
 const double = new Float64Array(1)
 const doubleBytes = new Uint8Array(double.buffer)
 
@@ -46,7 +44,7 @@ export function jsonConversion(message: JsonMessage): Conversion {
       const bytes = Buffer.from(leaf.bytes.buffer, leaf.bytes.byteOffset + leaf.starts[entry]!, leaf.ends[entry]! - leaf.starts[entry]!)
       const start = skipSpace(bytes, 0, bytes.length)
       // Other programs can write any text.
-      if (skipJson(bytes, start, bytes.length, number, 0) < 0) return
+      if (skipStrictValue(bytes, start, bytes.length) < 0) return
       const value = treeOf(bytes, start, bytes.length)
       if (message === 'value') putValue(out, bytes, value)
       else if (value.kind === (message === 'struct' ? kind.object : kind.array)) putItems(out, bytes, value)

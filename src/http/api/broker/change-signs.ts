@@ -1,4 +1,5 @@
 /** Inspects the newest message of a topic for the doctor: whether it is a Debezium change event, and what its schema says. */
+import { parseMessage } from '../../../../storage/json/message-json.ts'
 import { fieldsOf } from '../../../../storage/current/debezium/change-events.ts'
 import { textOf } from '../../../../storage/current/debezium/connectors.ts'
 import { lookUp } from '../../../../storage/schemas/schema-lookup.ts'
@@ -83,7 +84,7 @@ function listOf(value: unknown): Members[] {
 
 function parsed(text: string): Members {
   try {
-    return fieldsOf(JSON.parse(text))
+    return fieldsOf(parseMessage(text))
   } catch {
     // A message that is not JSON is no change event.
     return {}

@@ -1,5 +1,6 @@
 /** Turns keys and values into JSON. This code runs in the display thread. */
 import { isUtf8 } from 'node:buffer'
+import { parseMessage, replaceNonFinite } from '../../../../storage/json/message-json.ts'
 import { Interrupted, runWithin } from '../../../../storage/threads/interruptible.ts'
 import { parseAvro } from '../../../../storage/schemas/formats/avro/avro-types.ts'
 import { loadProto } from '../../../../storage/schemas/formats/protobuf/proto-files.ts'
@@ -142,14 +143,14 @@ function printerOf(source: SchemaSource): Printer {
 
 /**
  * Validates JSON and removes its line breaks, which never occur inside a JSON string. The text is not reprinted, so numbers keep their
- * digits.
+ * digits. NaN and the infinities become strings, as they do for Avro.
  */
 function oneLineOf(bytes: Buffer): string {
   const text = isUtf8(bytes) ? bytes.toString().replace(/^\uFEFF/, '') : ''
   try {
-    JSON.parse(text)
+    parseMessage(text)
   } catch {
     throw new Error('the bytes are not JSON')
   }
-  return text.replaceAll(/[\r\n][ \t\r\n]*/g, '')
+  return replaceNonFinite(text, name => `"${name}"`).replaceAll(/[\r\n][ \t\r\n]*/g, '')
 }

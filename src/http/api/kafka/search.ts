@@ -13,14 +13,12 @@ import { readerOf } from './record-reader.ts'
 import { Scan } from './scan.ts'
 import type { Range } from './scan.ts'
 import { SearchPace } from './search-pace.ts'
-import { matcherOf } from './text-matcher.ts'
+import { filterOf, matcherOf } from './text-matcher.ts'
 import type { Matcher } from './text-matcher.ts'
 
 type Key = 'GET /topics/:topic/records/search'
 
 const PROGRESS_MS = 200
-/** The most UTF-8 bytes that one UTF-16 code unit can take. */
-const MATCH_BYTES_PER_UNIT = 3
 
 export async function* searchRecords(input: Checked<Key>, context: Context): AsyncGenerator<Output<Key>> {
   const { clock } = context
@@ -32,11 +30,7 @@ export async function* searchRecords(input: Checked<Key>, context: Context): Asy
   const { decoder } = reader
   const sides = (['key', 'value'] as const).filter(side => input.in === 'all' || input.in === side)
   const isEncoded = decoder === null ? undefined : (cursor: RecordCursor) => sides.some(side => decoder.mayHaveSchema(cursor, side))
-  const filter = {
-    isEncoded,
-    matchBytesMax: MATCH_BYTES_PER_UNIT * text.toUpperCase().length,
-    hasMatch: (bytes: Uint8Array) => contains(asBuffer(bytes), 0, bytes.length),
-  }
+  const filter = { ...filterOf(text, matchCase), isEncoded }
   const scan = new Scan(context, { ...scanOptions(input), filter }, ranges)
   const pace = new SearchPace(context, input.cursor === undefined)
   const left = (): number => ranges.reduce((sum, { from, to }) => sum + to - from, 0)

@@ -1,0 +1,57 @@
+/** The JSON of the usual libraries, including NaN and the infinities: its columns, and the bytes that come back. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import * as fc from 'fast-check'
+import { messageOrUndefined, parseMessage } from '../../../storage/json/message-json.ts'
+import { scalarPrinter } from '../../../storage/values/json-forms/scalar-printers.ts'
+import { skipValue } from '../../../storage/values/json/json-syntax.ts'
+import { foundNumber } from '../../../storage/values/json/json-text.ts'
+import { LeafColumn } from '../../../storage/values/leaf-column.ts'
+import { PrintedBytes } from '../../../storage/values/printed-bytes.ts'
+import { writtenBy, writtenText } from '../../support/json-writers.ts'
+import { JsonTable } from './support.ts'
+
+for (const [types, jsonHints] of Object.entries({ basic: undefined, full: [] })) {
+  const columnsOf = async (documents: readonly string[]) => {
+    const table = Object.assign(new JsonTable(), { jsonHints })
+    await table.flush(documents)
+    await table.merge()
+    assert.deepEqual((await table.consumed()).map(String), documents)
+    return table.columns()
+  }
+
+  test(`${types} types: all libraries get the same columns`, async () => {
+    const documents = Object.values(writtenBy)
+    const all = (value: unknown) => documents.map(() => value)
+    assert.deepEqual(await columnsOf(documents), { text: all(writtenText), large: all(1e25), small: all(1e-7) })
+  })
+
+  test(`${types} types: NaN and the infinities are doubles, and other words are not`, async () => {
+    const words = ['1', '2', '3', '4', 'NaN', 'Infinity', '-Infinity', '0.5', '-NaN', 'None', 'Infinit', 'NaN1']
+    const { id, x } = await columnsOf(words.map(word => `{"id": 7, "x": ${word}}`))
+    assert.deepEqual(x, [1, 2, 3, 4, NaN, Infinity, -Infinity, 0.5, null, null, null, null])
+    assert.deepEqual(
+      id,
+      x.map(value => (value === null ? null : 7n)),
+    )
+  })
+}
+
+test('a stored string that reads NaN keeps its quotes in a column of strings and other JSON', () => {
+  for (const [text, expected] of Object.entries({ NaN: '"NaN"', '[-Infinity]': '"[-Infinity]"', '[1]': '[1]' })) {
+    const [column, out] = [new LeafColumn('string', ['a']), new PrintedBytes(64)]
+    column.setBytes(0, Buffer.from(text), 0, text.length)
+    scalarPrinter('string', 'plain|json')(out, column, 0, 0)
+    assert.equal(Buffer.from(out.bytes.subarray(0, out.used)).toString(), expected)
+  }
+})
+
+test('the parsers of bytes and of strings accept the same messages', () => {
+  assert.deepEqual(parseMessage(String.raw`{"NaN":[NaN,-Infinity,"\"NaN\\",Infinity,2]}`), { NaN: [NaN, -Infinity, '"NaN\\', Infinity, 2] })
+  const unit = fc.constantFrom('NaN', 'Infinity', '-', '1', '.', 'e', ',', ',', '"', '[', ']', '{"a":', '{', ':', '}', ' ')
+  const agree = (inner: string) => {
+    const bytes = Buffer.from(`[${inner}]`)
+    return (skipValue(bytes, 0, bytes.length, foundNumber(), 0) === bytes.length) === (messageOrUndefined(String(bytes)) !== undefined)
+  }
+  fc.assert(fc.property(fc.string({ unit, maxLength: 5 }), agree), { seed: 1, numRuns: 2000 })
+})
