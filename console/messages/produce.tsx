@@ -1,13 +1,17 @@
+import { useQuery } from '@tanstack/react-query'
 import { Plus, X } from 'lucide-react'
 import { useState } from 'react'
 import type { ReactNode } from 'react'
 import type { Bytes, TopicRecord } from '../../src/http/api/contract/records.ts'
+import { isUnencoded, topicSchemasOf } from '../../src/http/api/contract/topic-schemas.ts'
+import type { TopicSchema } from '../../src/http/api/contract/topic-schemas.ts'
 import type { TopicDetail } from '../../src/http/api/contract/topics.ts'
 import { api } from '../lib/api.ts'
 import { base64Of, bytesOf, hexOf, parseHex } from '../lib/bytes.ts'
 import { FormDialog } from '../ui/dialogs.tsx'
 import { Select, SelectField, TextArea, TextField, partitionOptions } from '../ui/fields.tsx'
 import type { Options, Values } from '../ui/fields.tsx'
+import { Notice } from '../ui/states.tsx'
 
 const encodings: Options = [
   ['text', 'Text'],
@@ -26,16 +30,72 @@ function encoded(text: string, encoding: string | undefined): Bytes {
   return encoding === 'null' ? null : encoding === 'hex' ? { base64: base64Of(parseHex(text)) } : text
 }
 
+/** The key or the value in the form. */
+interface Part {
+  readonly side: 'key' | 'value'
+  readonly schema: TopicSchema | null
+  readonly text: string
+  readonly encoding: string
+  readonly options: Options
+  readonly setText: (text: string) => void
+  readonly setEncoding: (encoding: string) => void
+}
+
+/** A new record is encoded with the schema by default. A copy keeps its bytes until the user chooses the schema. */
+function usePart(side: Part['side'], schema: TopicSchema | null, original: TopicRecord | undefined): Part {
+  const draft = side === 'key' ? draftOf(original?.key ?? '') : draftOf(original ? original.value : '', /\r/)
+  const decoded = (side === 'key' ? original?.decodedKey : original?.decodedValue)?.json
+  const [typed, setText] = useState<string>()
+  const [chosen, setEncoding] = useState<string>()
+  const encoding = chosen ?? (schema?.type && !original ? 'schema' : draft.encoding)
+  const plain = side === 'key' ? encodings.slice(0, 2) : encodings
+  const options: Options = schema?.type ? [['schema', 'JSON, to encode'], ...plain] : plain
+  return { side, schema, text: typed ?? (encoding === 'schema' ? decoded : null) ?? draft.text, encoding, options, setText, setEncoding }
+}
+
+async function contentOf({ side, schema, text, encoding }: Part, message = ''): Promise<Bytes> {
+  if (schema === null || encoding !== 'schema') return encoded(text, encoding)
+  const input = { ...schema.encoding, ...(message !== '' && { message }), texts: [text] }
+  const { values, error } = await api.call('POST /schemas/:schema/encodings', input)
+  if (error !== null) throw new Error(`the ${side} does not fit ${schema.title}: ${error}`)
+  return values[0]!
+}
+
+function SchemaNotice({ part, headers }: { part: Part; headers: TopicRecord['headers'] }): ReactNode {
+  const { side, schema, text, encoding, setEncoding } = part
+  if (schema === null || (side === 'key' && text === '')) return null
+  if (encoding === 'schema') return <Notice title={`The ${side} will be encoded with ${schema.title}.`} />
+  if (encoding !== 'text' || !isUnencoded(schema, side, text, headers)) return null
+  const action = schema.type && (
+    <button type="button" className="button" onClick={() => setEncoding('schema')}>
+      Encode the {side}
+    </button>
+  )
+  return (
+    <Notice tone="warning" title={`The ${side}s of this topic have ${schema.title}.`} action={action}>
+      Plain text stops consumers that expect the schema.
+    </Notice>
+  )
+}
+
 export function Produce({ topic, original }: { topic: TopicDetail; original?: TopicRecord }): ReactNode {
-  const [key, value] = [draftOf(original?.key ?? ''), draftOf(original ? original.value : '', /\r/)]
+  const { data: schemas, isPending } = useQuery({
+    queryKey: ['topic-schemas', topic.id],
+    queryFn: () => topicSchemasOf(api, topic.name, topic),
+    staleTime: 'static',
+    gcTime: 0,
+  })
+  const key = usePart('key', schemas?.key ?? null, original)
+  const value = usePart('value', schemas?.value ?? null, original)
+  const hasMessage = value.encoding === 'schema' && value.schema?.type === 'PROTOBUF'
   const [headers, setHeaders] = useState(
     (original?.headers ?? []).map((header, id) => ({ id, name: header.key, ...draftOf(header.value) })),
   )
   const produce = async (values: Values): Promise<string> => {
     const [texts, kinds] = [values.all('header-value'), values.all('header-encoding')]
     const record = {
-      key: values.text('key') === '' ? null : encoded(values.text('key'), values.text('key-encoding')),
-      value: encoded(values.text('value'), values.text('value-encoding')),
+      key: key.text === '' ? null : await contentOf(key),
+      value: await contentOf(value, hasMessage ? values.text('message') : ''),
       headers: values.all('header-name').map((name, index) => ({ key: name, value: encoded(texts[index]!, kinds[index]) })),
       partition: values.number('partition'),
     }
@@ -44,14 +104,38 @@ export function Produce({ topic, original }: { topic: TopicDetail; original?: To
   }
   const addHeader = (): void => setHeaders([...headers, { id: (headers.at(-1)?.id ?? 0) + 1, name: '', ...draftOf('') }])
   return (
-    <FormDialog title={`Produce to ${topic.name}`} action="Send" isWide onSubmit={produce}>
-      <TextArea label="Value" name="value" rows={7} defaultValue={value.text} />
+    <FormDialog title={`Produce to ${topic.name}`} action="Send" isWide isBlocked={isPending} onSubmit={produce}>
+      <TextArea label="Value" name="value" rows={7} value={value.text} onChange={event => value.setText(event.target.value)} />
       <div className="fields">
-        <TextField label="Key" name="key" className="mono" placeholder="No key" defaultValue={key.text} />
+        <TextField
+          label="Key"
+          name="key"
+          className="mono"
+          placeholder="No key"
+          value={key.text}
+          onChange={event => key.setText(event.target.value)}
+        />
         <SelectField label="Partition" name="partition" options={partitionOptions(topic.partitions.length, 'By the key')} />
-        <SelectField label="Key is" name="key-encoding" options={encodings.slice(0, 2)} defaultValue={key.encoding} />
-        <SelectField label="Value is" name="value-encoding" options={encodings} defaultValue={value.encoding} />
+        <SelectField
+          label="Key is"
+          name="key-encoding"
+          options={key.options}
+          value={key.encoding}
+          onChange={event => key.setEncoding(event.target.value)}
+        />
+        <SelectField
+          label="Value is"
+          name="value-encoding"
+          options={value.options}
+          value={value.encoding}
+          onChange={event => value.setEncoding(event.target.value)}
+        />
+        {hasMessage && (
+          <TextField label="Protobuf message" name="message" placeholder={value.schema?.encoding.message ?? 'The first one'} />
+        )}
       </div>
+      <SchemaNotice part={value} headers={original?.headers ?? []} />
+      <SchemaNotice part={key} headers={original?.headers ?? []} />
       {headers.map(({ id, name, text, encoding }) => (
         <div key={id} className="header-row">
           <input aria-label="Header name" name="header-name" placeholder="Name" defaultValue={name} />

@@ -1,6 +1,6 @@
 /** The terms of the schema registry as the console shows them. */
 
-export const typeNames = { AVRO: 'Avro', JSON: 'JSON Schema', PROTOBUF: 'Protobuf' } as const
+export { typeNames } from '../../src/http/api/contract/topic-schemas.ts'
 
 export const extensions = { AVRO: 'avsc', JSON: 'json', PROTOBUF: 'proto' } as const
 

@@ -4,6 +4,7 @@ import { Option } from 'commander'
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Bytes, NewRecord } from '../http/api/contract/records.ts'
+import { topicSchemasOf } from '../http/api/contract/topic-schemas.ts'
 import { pairs, wholeNumber } from './arguments.ts'
 import type { Pair } from './arguments.ts'
 import { BlankLines } from './blank-lines.ts'
@@ -14,6 +15,10 @@ import { usageError } from './failure.ts'
 import type { Cli } from './host.ts'
 import { JsonCheck } from './json-check.ts'
 import { linesOf, wholeOf } from './lines.ts'
+import { looksLikeRecord, recordsOf } from './record-lines.ts'
+import type { Entry } from './record-lines.ts'
+import { SchemaCheck, encoded, requiredSchemas } from './schema-input.ts'
+import type { Entries } from './schema-input.ts'
 import { onBroker } from './session.ts'
 import type { Session } from './session.ts'
 import { bytesText, counted } from './terminal/units.ts'
@@ -24,15 +29,10 @@ interface Options extends CsvOptions {
   readonly keySeparator?: string
   readonly header?: readonly Pair[]
   readonly partition?: number
-}
-
-interface Entry {
-  readonly key: Buffer | string | null
-  readonly value: Buffer
-  /** The size that this entry adds to the reported total of bytes sent. */
-  readonly bytes: number
-  /** The number of its line in the input; for CSV, of its row below the header. */
-  readonly line: number
+  readonly records?: boolean
+  readonly keepPartitions?: boolean
+  readonly encode?: boolean
+  readonly message?: string
 }
 
 /** CSV is read whole before the first row is sent. */
@@ -49,6 +49,15 @@ export function produce(command: Command, cli: Cli): void {
     .option('-K, --key-separator <text>', String.raw`each line has a key before this text; \t is a tab`)
     .option('-H, --header <name=value>', 'a header of all records; may be repeated', pairs)
     .option('-p, --partition <number>', 'Default: by the key; lines without one stay in one partition, in order', wholeNumber)
+    .option('--encode', 'encode JSON with the schemas of the topic: Avro, Protobuf or JSON Schema')
+    .option('--no-encode', 'send the input as it is, without a warning if the topic has a schema')
+    .addOption(new Option('--message <name>', 'encode values as this Protobuf message. Default: the first').implies({ encode: true }))
+    .addOption(new Option('--records', 'each line is a whole record, as consume --json writes it').conflicts(['csv', 'keySeparator']))
+    .addOption(
+      new Option('--keep-partitions', 'with --records: use the partition that a line names')
+        .implies({ records: true })
+        .conflicts('partition'),
+    )
     .addOption(new Option('--csv', 'the input is CSV with a header; each row becomes a JSON object').conflicts('keySeparator'))
     .addOption(ofCsv('--delimiter <text>', 'between the cells. Default: comma, semicolon, tab or bar, as the input shows'))
     .addOption(ofCsv('--decimal <mark>', 'the decimal mark, if the numbers leave a doubt').choices(['.', ',']))
@@ -70,20 +79,31 @@ async function run({ api, terminal, show }: Session, options: Options, topic: st
   if (options.keySeparator === '') throw usageError('--key-separator is empty')
   if (options.delimiter === '') throw usageError('--delimiter is empty')
   // Finds a wrong address before the first line comes. The broker may create the topic with that line.
-  await api.call('GET /topics/:topic', { topic }).catch((error: unknown) => {
+  const detail = await api.call('GET /topics/:topic', { topic }).catch((error: unknown) => {
     if (!(error instanceof ApiError) || error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
+    return null
   })
+  const warn = (text: string): void => terminal.warn(text)
+  const blanks = new BlankLines(warn)
+  const schemas = options.encode === false ? null : await topicSchemasOf(api, topic, detail)
+  let input = inputOf(stdin, options, blanks, warn)
+  if (options.encode === true) input = encoded(input, api, requiredSchemas(topic, schemas!, options.message), unitOf(options))
+  const schemaCheck = options.encode === undefined ? new SchemaCheck(topic, schemas!, warn) : null
   const sender = new Sender(api, topic, options, () => stdin.destroy())
   const sent = (): string => `${counted(sender.records, 'record')} (${bytesText(sender.bytes)})`
   terminal.progress(stdin.isTTY === true ? null : () => `Sent ${sent()}`)
-  if (stdin.isTTY === true) terminal.note('Each line is a record. Ctrl-D ends.')
-  const warn = (text: string): void => terminal.warn(text)
+  if (stdin.isTTY === true) {
+    // Someone who types is warned before the first line.
+    if (options.records !== true) schemaCheck?.add([{ key: options.key ?? null, value: Buffer.from('{}') }], sender.headers)
+    terminal.note('Each line is a record. Ctrl-D ends.')
+  }
   const check = new JsonCheck(api, topic, warn)
-  const blanks = new BlankLines(warn)
+  const sendsLines = ![options.csv, options.records, options.encode].includes(true)
   try {
-    for await (const entries of options.csv === true ? rowsOf(stdin, options, warn) : entriesOf(stdin, options, blanks)) {
+    for await (const entries of input) {
+      schemaCheck?.add(entries, sender.headers)
       await sender.add(entries)
-      if (options.csv !== true) await check.add(entries, () => sender.drained())
+      if (sendsLines) await check.add(entries, () => sender.drained())
     }
   } catch (error) {
     throw error instanceof ApiError ? error : new ApiError(500, 'INPUT_FAILED', `the input cannot be read: ${(error as Error).message}`)
@@ -96,10 +116,27 @@ async function run({ api, terminal, show }: Session, options: Options, topic: st
   show({ topic, records: sender.records, bytes: sender.bytes }, () => terminal.note(`Sent ${sent()} to ${topic}.`))
 }
 
-async function* entriesOf(input: AsyncIterable<Buffer>, { keySeparator }: Options, blanks: BlankLines): AsyncGenerator<readonly Entry[]> {
+function unitOf({ csv }: Options): string {
+  return csv === true ? 'row' : 'line'
+}
+
+/** Reads the input in the format that the options name, and applies `--key`. */
+async function* inputOf(input: AsyncIterable<Buffer>, options: Options, blanks: BlankLines, warn: (text: string) => void): Entries {
+  const { key, csv = false, records = false, keepPartitions = false } = options
+  const all = records ? recordsOf(input, keepPartitions) : csv ? rowsOf(input, options, warn) : entriesOf(input, options, blanks, warn)
+  for await (const entries of all) yield key === undefined ? entries : entries.map(entry => ({ ...entry, key: entry.key ?? key }))
+}
+
+async function* entriesOf(
+  input: AsyncIterable<Buffer>,
+  { keySeparator }: Options,
+  blanks: BlankLines,
+  warn: (text: string) => void,
+): Entries {
   const separator = keySeparator === undefined ? null : Buffer.from(keySeparator.replaceAll(String.raw`\t`, '\t'))
   let line = 0
-  const entryOf = (text: Buffer): Entry => {
+  const entryOf = (text: Buffer): Entry & { value: Buffer } => {
+    if (line === 0 && looksLikeRecord(text)) warn('line 1 looks like a whole record, but is sent as a value; --records reads such lines')
     const at = separator === null ? -1 : text.indexOf(separator)
     const [key, value] = at === -1 ? [null, text] : [text.subarray(0, at), text.subarray(at + separator!.length)]
     return { key, value, bytes: text.length, line: ++line }
@@ -117,11 +154,12 @@ class Sender {
   /** Acknowledged lines, and their bytes. */
   records = 0
   bytes = 0
+  /** The headers of all records. */
+  readonly headers: { key: string; value: string }[]
   readonly #api: Client
   readonly #topic: string
   readonly #options: Options
   readonly #onFailure: () => void
-  readonly #headers: { key: string; value: string }[]
   readonly #overhead: number
   /** Requests that wait; only the last one can grow. */
   readonly #queue: { readonly lines: Entry[]; weight: number }[] = []
@@ -136,7 +174,7 @@ class Sender {
     this.#topic = topic
     this.#options = options
     this.#onFailure = onFailure
-    this.#headers = header.map(([name, value]) => ({ key: name, value }))
+    this.headers = header.map(([name, value]) => ({ key: name, value }))
     this.#overhead = header.reduce(
       (sum, pair) => sum + HEADER_OVERHEAD + Buffer.byteLength(pair.join('')),
       RECORD_OVERHEAD + Buffer.byteLength(key),
@@ -146,7 +184,7 @@ class Sender {
   /** Queues the lines. Resolves when the queue has space for more. */
   async add(lines: readonly Entry[]): Promise<void> {
     for (const line of lines) {
-      const weight = line.bytes + this.#overhead
+      const weight = line.bytes + this.#overhead + HEADER_OVERHEAD * (line.headers?.length ?? 0)
       if ((this.#queue.at(-1)?.weight ?? Infinity) + weight > REQUEST_BYTES) this.#queue.push({ lines: [], weight: 0 })
       const request = this.#queue.at(-1)!
       request.lines.push(line)
@@ -166,10 +204,7 @@ class Sender {
     await this.drained()
     if (!(this.#failure instanceof ApiError)) return this.#failure === null ? undefined : Promise.reject(this.#failure)
     const { status, code, message, hint } = this.#failure
-    const state =
-      this.records === 0
-        ? ''
-        : `; the first ${counted(this.#lastLine, this.#options.csv === true ? 'row' : 'line')} of the input were acknowledged`
+    const state = this.records === 0 ? '' : `; the first ${counted(this.#lastLine, unitOf(this.#options))} of the input were acknowledged`
     throw new ApiError(status, code, message + state, hint)
   }
 
@@ -197,9 +232,14 @@ class Sender {
   }
 
   #recordOf(line: Entry): NewRecord {
-    const key = Buffer.isBuffer(line.key) ? jsonOf(line.key) : (line.key ?? this.#options.key ?? null)
-    const value = jsonOf(line.value)
-    return { key, value, headers: this.#headers, partition: this.#options.partition ?? (key === null ? this.#keylessPartition : undefined) }
+    const key = Buffer.isBuffer(line.key) ? jsonOf(line.key) : line.key
+    return {
+      key,
+      value: line.value && jsonOf(line.value),
+      headers: line.headers === undefined ? this.headers : [...line.headers, ...this.headers],
+      partition: this.#options.partition ?? line.partition ?? (key === null ? this.#keylessPartition : undefined),
+      timestamp: line.timestamp,
+    }
   }
 }
 

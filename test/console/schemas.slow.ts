@@ -90,4 +90,31 @@ describe('schemas in the console', needsBrowser, () => {
     await page.goBack()
     await rowsOf(page, 'Messages').waitFor()
   })
+
+  test('a new message is encoded with the schema, and plain text gets a warning', async t => {
+    const page = await open(t, `${broker.http}/#/topics/orders/messages`)
+    const dialog = page.getByRole('dialog')
+    await button(page, 'Produce').click()
+    await sees(dialog, 'will be encoded with schema 3 (Avro, orders-value)')
+    await field(dialog, 'Value').fill('{"total":{"cents":"many"}}')
+    await field(dialog, 'Value is').selectOption('text')
+    await sees(dialog, 'Plain text stops consumers')
+    await assertAccessible(page)
+    await button(dialog, 'Encode the value').click()
+    await button(dialog, 'Send').click()
+    await sees(page.getByRole('alert'), 'total.cents must be long')
+    await field(dialog, 'Value').fill('{"total":{"cents":42}}')
+    await submit(page, 'Send')
+    await sees(rowsOf(page, 'Messages'), '{"total":{"cents":42},"coupon":""}')
+  })
+
+  test('the JSON of Python is found and shown with its letters and its NaN', async t => {
+    const records = [{ value: String.raw`{"name": "M\u00fcller", "size": NaN}` }]
+    await httpClient({ url: broker.http }).call('POST /topics/:topic/records', { topic: 'people', records })
+    const page = await open(t, `${broker.http}/#/topics/people/messages?q=müller`)
+    await sees(page.locator('mark'), 'Müller')
+    await rowsOf(page, 'Messages').click()
+    await sees(page.locator('.token-string'), 'Müller')
+    await sees(page.locator('.token-number'), 'NaN')
+  })
 })

@@ -154,6 +154,7 @@ const rows: Readonly<Record<string, readonly Row[]>> = {
     ['GET /subjects/:subject/changes', 'schemas', 'denied', 'from=1&to=1'],
     ['GET /schemas/:schema', 'schemas', 'shown'],
     ['GET /schemas/:schema/source', 'schemas', 'shown'],
+    ['POST /schemas/:schema/encodings', 'schemas', 'shown', { texts: ['{}'] }],
     ['GET /topics/:topic/subject', 'schemas', 'denied'],
     ['GET /groups', 'view', 'shown'],
     ['GET /groups/:group', 'view', 'hidden'],

@@ -76,6 +76,7 @@ export function ruleOf(key: RouteKey, { slots }: AdminParts): Rule {
     'GET /subjects/:subject/changes': ofSubject,
     'GET /schemas/:schema': ofSchemas,
     'GET /schemas/:schema/source': ofSchemas,
+    'POST /schemas/:schema/encodings': ofSchemas,
     'GET /topics/:topic/subject': { ...ofSchemas, acl: 'kafka' },
   }
   return {

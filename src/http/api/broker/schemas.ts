@@ -1,5 +1,7 @@
 /** Operations that show the schema registry. */
 import { z } from 'zod'
+import type { ResolvedSchema } from '../../../../storage/schemas/schema-lookup.ts'
+import { isOutOfMemory } from '../../../../storage/threads/job-thread.ts'
 import { inChunks } from '../../../calls/calls.ts'
 import { topicOfSubject } from '../../../security/subject-topics.ts'
 import { onSubject, requireReferences, shownReferences } from '../../gate/subject-access.ts'
@@ -65,20 +67,30 @@ export const schemaOperations: Operations<keyof typeof schemaRoutes, BrokerConte
   },
 
   async 'GET /schemas/:schema/source'({ schema: key }, context) {
-    const { parts, caller } = context
-    if (caller.hasAcls)
-      await requireReferences(caller, (await schemaOf(parts, key)).references, async ({ subject, version }) => {
-        return (await read(parts, `${pathOf(subject)}/versions/${version}?deleted=true`, storedSchema))?.references ?? []
-      })
-    const schema = await resolve(parts, key)
-    if (schema === null) throw noSchema(key)
+    const schema = await sourceOf(context, key)
     return { ...schema, dependencies: [...schema.dependencies] }
+  },
+
+  async 'POST /schemas/:schema/encodings'({ schema: key, ...request }, context) {
+    return await context.decoding.thread.run('encode', await sourceOf(context, key), request).catch((error: unknown) => {
+      throw isOutOfMemory(error) ? new ApiError(413, 'MESSAGE_TOO_LARGE', 'encoding these texts needs too much memory') : error
+    })
   },
 
   async 'GET /topics/:topic/subject'({ topic }, context) {
     await topicOf(context, topic)
     return await context.decoding.sources.subjectOf(topic)
   },
+}
+
+async function sourceOf({ parts, caller }: BrokerContext, key: string): Promise<ResolvedSchema> {
+  if (caller.hasAcls)
+    await requireReferences(caller, (await schemaOf(parts, key)).references, async ({ subject, version }) => {
+      return (await read(parts, `${pathOf(subject)}/versions/${version}?deleted=true`, storedSchema))?.references ?? []
+    })
+  const schema = await resolve(parts, key)
+  if (schema === null) throw noSchema(key)
+  return schema
 }
 
 async function summaryOf(parts: AdminParts, name: string): Promise<SubjectSummary | null> {

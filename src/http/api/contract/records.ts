@@ -39,7 +39,7 @@ const record = z.object({
 })
 export type TopicRecord = z.infer<typeof record>
 
-const newRecord = z.strictObject({
+export const newRecord = z.strictObject({
   key: bytes.default(null),
   value: bytes,
   headers: z

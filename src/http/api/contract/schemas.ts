@@ -37,6 +37,8 @@ const subjectSummary = z.object({
 })
 export type SubjectSummary = z.infer<typeof subjectSummary>
 
+export const ENCODED_TEXTS_MAX = 1000
+
 export const schemaRoutes = {
   'GET /subjects': {
     id: 'listSubjects',
@@ -96,6 +98,21 @@ export const schemaRoutes = {
     exposes: 'view',
     input: z.strictObject({ schema: schemaKey }),
     output: z.object({ ...identity, text: z.string(), dependencies: z.array(z.object({ name: z.string(), text: z.string() })) }),
+  },
+  'POST /schemas/:schema/encodings': {
+    id: 'encodeWithSchema',
+    summary: 'Encode JSON with a schema, for the keys or values of new records; nothing is stored',
+    exposes: 'view',
+    input: z.strictObject({
+      schema: schemaKey,
+      texts: z.array(z.string()).min(1).max(ENCODED_TEXTS_MAX).describe('JSON texts, as `decode` returns them.'),
+      message: z.string().max(1000).nullable().default(null).describe('The Protobuf message. By default the first one of the schema.'),
+      withId: z.boolean().default(true).describe("Whether the bytes begin with the id of the schema, as Confluent's serializers write it."),
+    }),
+    output: z.object({
+      values: z.array(z.object({ base64: z.string() })).describe('Of the first texts. They end at an error, or after about 1 MiB.'),
+      error: z.string().nullable().describe('Why the text after these does not fit the schema.'),
+    }),
   },
   'GET /topics/:topic/subject': {
     id: 'describeTopicSubject',

@@ -1,10 +1,12 @@
-/** The operations of the display thread, which format schemas and record values for people. */
+/** The operations of the display thread, which format schemas and record values for people, and encode what they type. */
 import { hunksOf, linesOf } from './changes.ts'
 import type { SchemaText } from './changes.ts'
 import { decodeValues } from './decode-values.ts'
+import { encodeValues } from './encode-values.ts'
 
 export const displayOperations = {
   decode: decodeValues,
+  encode: encodeValues,
   indent: (schema: SchemaText): string => linesOf(schema).join('\n'),
   compare: hunksOf,
 }
