@@ -16,7 +16,9 @@ import { configuredAcls } from './metadata/acl-store.ts'
 import { startErasures } from './wiring/start-erasures.ts'
 import { startStoreMonitor } from './wiring/start-store-monitor.ts'
 import { discoverTables } from './topics/table-discovery.ts'
-import { declareTopics } from './topics/declared-topics.ts'
+import { OwnCopy } from './declarations/own-copy.ts'
+import { startDeclarations } from './wiring/start-declarations.ts'
+import { createMissing, declareTopics } from './topics/declared-topics.ts'
 import { topicDeclarations } from './topics/topic-declarations.ts'
 import type { TopicDeclaration } from './topics/topic-declarations.ts'
 import { topicRules } from './topics/topic-defaults.ts'
@@ -127,9 +129,11 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   let hashUsers: ReturnType<typeof configuredUsers>
   let acls: readonly Acl[]
   let declarations: readonly TopicDeclaration[]
+  const ownCopy = new OwnCopy(config, env.clock)
   try {
     hashUsers = configuredUsers(config, log)
-    acls = configuredAcls(config)
+    await ownCopy.open()
+    acls = [...configuredAcls(config), ...ownCopy.current.declarations.acls]
     // Validate the topic rules now: an invalid one must abort the start before this broker takes over from another process.
     topicRules(config)
     declarations = topicDeclarations(config)
@@ -235,6 +239,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     history: new History(metrics.registry, env.clock, stopping),
     derivedProblems: () => derived.problems(),
     derivedNotes: () => derived.notes(),
+    declarationsDigest: () => ownCopy.current.digest,
     scheduledBackups,
     startedAt,
     stopping,
@@ -255,8 +260,11 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     publishing?.startPublisher(broker, reader, stopping)
     if (scheduledBackups !== null) engine.duties.add(scheduledBackups, background)
     if (declarations.length > 0) await within(env.clock, DECLARATIONS_WAIT_MS, declareTopics(declarations, broker, background))
+    const { topics } = ownCopy.current.declarations
+    if (topics.length > 0) await within(env.clock, DECLARATIONS_WAIT_MS, createMissing(topics, broker, background))
   }
   await member.listens()
+  startDeclarations(broker, ownCopy, admin, background)
   if (state.notReady === 'recovering')
     state.notReady = parts.refusal === undefined ? null : `only reads are served: ${parts.refusal.message}`
   // If there are topics, tables will be written and read soon.

@@ -49,7 +49,7 @@ const srcStages: readonly (readonly string[])[] = [
   ['internal-topics'],
   ['metadata'],
   ['topics'],
-  ['resource-configs'],
+  ['resource-configs', 'declarations'],
   ['cluster', 'telemetry', 'server', 'http'],
   ['client'],
   ['peers'],

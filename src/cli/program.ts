@@ -38,6 +38,7 @@ const commands: Readonly<Record<string, Entry>> = {
     implied: 'list',
     load: async () => (await import('./derive.ts')).derive,
   },
+  apply: { summary: 'apply a file of topics, schemas, quotas and ACLs', load: async () => (await import('./apply.ts')).apply },
   erase: { summary: 'remove records from a topic and from all objects of the store', load: async () => (await import('./erase.ts')).erase },
   table: { summary: 'show the Delta table of a topic', load: async () => (await import('./table.ts')).table },
   attach: { summary: 'make a topic of a Delta table that another program writes', load: async () => (await import('./attach.ts')).attach },

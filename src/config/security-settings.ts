@@ -116,7 +116,7 @@ export const saslSettings = {
       '',
       anything,
       'a list of name:password, or the path of a file with it',
-      'Users that exist besides those that are created with kafka-configs.sh, for example the first administrator. Each is on a line of its own, or all are on one line, separated by commas.',
+      'Users that exist besides those that are created with kafka-configs.sh, for example the first administrator. Each is on a line of its own, or all are on one line, separated by commas. A file is read again when it changes.',
     ),
   ),
   'connections.max.reauth.ms': kafka(

@@ -153,6 +153,12 @@ const topicSettings = {
     'up to 10,000 topics such as orders partitions=12 retention.ms=-1, separated by semicolons or line ends; a value may be in double quotes',
     'Topics that a broker creates when it starts. Those that exist get the declared configs and further partitions. No topic is deleted, and configs that would delete data need allow.data.loss=true.',
   ),
+  'declarations.file': text(
+    '',
+    /^/,
+    'the path of a YAML or JSON file',
+    'Declares topics, schemas, derived topics, quotas and ACLs. It is read again when it changes. All brokers need the same content.',
+  ),
   'delete.topic.enable': kafka(flag(true, 'Whether clients can delete topics.')),
   'topic.delete.delay.ms': integerOrAuto(
     0,

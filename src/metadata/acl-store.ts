@@ -1,6 +1,6 @@
 /**
- * The ACLs of the cluster, which the journal holds as resources: one for each pattern, whose configs are the entries. The setting `acls` can
- * name further ones, which clients cannot delete.
+ * The ACLs of the cluster, which the journal holds as resources: one for each pattern, whose configs are the entries. The setting `acls` and
+ * `declarations.file` can name further ones, which clients cannot delete.
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Clock } from '../../storage/env.ts'
@@ -37,6 +37,13 @@ export class AclStore {
   constructor(journal: Journal, clock: Clock, configured: readonly Acl[] = []) {
     this.#journal = journal
     this.#clock = clock
+    this.configure(configured)
+  }
+
+  /** Replaces the ACLs that come from the settings. */
+  configure(configured: readonly Acl[]): void {
+    this.#configured.clear()
+    this.#seen = { ...this.#seen, resources: null }
     for (const [name, entries] of Map.groupBy(configured, patternText)) {
       this.#configured.set(name, Object.fromEntries(entries.map(entry => [entryText(entry), ''])))
     }
@@ -45,6 +52,11 @@ export class AclStore {
   /** Whether the ACL comes from the settings. */
   isConfigured(acl: Acl): boolean {
     return this.#configured.get(patternText(acl))?.[entryText(acl)] !== undefined
+  }
+
+  has(acl: Acl): boolean {
+    const stored = this.#journal.state.resources.get(resourceKey('acl', patternText(acl)))
+    return stored?.configs[entryText(acl)] !== undefined || this.isConfigured(acl)
   }
 
   /** Reads the changes of other processes. Returns null if `all` has every ACL that was durable before the call. */

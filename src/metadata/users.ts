@@ -49,12 +49,22 @@ export type ConfiguredUsers = ReadonlyMap<string, ReadonlyMap<ScramMechanism, Sc
 export class Users implements Credentials {
   readonly #journal: Journal
   readonly #clock: Clock
-  readonly #configured: ConfiguredUsers
+  #configured: ConfiguredUsers = new Map()
+  /** A configured user that is removed and added again gets another generation, so its earlier sessions stay revoked. */
+  #generations = new Map<string, string>()
+  #readings = 0
   #seen: { readonly resources: JournalState['resources'] | null; readonly names: readonly string[] } = { resources: null, names: [] }
 
   constructor(journal: Journal, clock: Clock, configured: ConfiguredUsers) {
     this.#journal = journal
     this.#clock = clock
+    this.configure(configured)
+  }
+
+  /** Replaces the users of `sasl.users`. */
+  configure(configured: ConfiguredUsers): void {
+    const generation = `configured ${this.#readings++}`
+    this.#generations = new Map(configured.keys().map(name => [name, this.#generations.get(name) ?? generation]))
     this.#configured = configured
   }
 
@@ -75,7 +85,7 @@ export class Users implements Credentials {
   }
 
   generationOf(user: string, mechanism: ScramMechanism): string | null {
-    if (this.#configured.has(user)) return ''
+    if (this.#configured.has(user)) return this.#generations.get(user)!
     const configs = this.#journal.state.resources.get(resourceKey('user', user))?.configs
     return configs?.[mechanism] === undefined ? null : (configs[generationKey(mechanism)] ?? '')
   }

@@ -38,7 +38,7 @@ export function watchClusterGauges(metrics: Metrics, engine: StorageEngine, jour
   })
   const duties: Gauge<'kind' | 'state'> = new Gauge({
     name: 'bayou_duties',
-    help: 'Duties of the first coordinator, and splits, joins and declared topics that are held up',
+    help: 'Duties of the first coordinator, and splits, joins and declarations that are held up',
     labelNames: ['kind', 'state'],
     registers: [metrics.registry],
     collect() {

@@ -22,7 +22,7 @@ export type QuotaTable = ReadonlyMap<string, QuotaLimits>
 
 const folders = { user: 'users', 'client-id': 'clients', ip: 'ips' } as const satisfies Record<EntityType, string>
 /** Cannot be the name of an entity, because names are encoded. */
-const defaultName = '<default>'
+export const defaultName = '<default>'
 
 /** The entity as Kafka's tools call it in their configs: `users/alice/clients/<default>`. */
 export function entityText(entity: QuotaEntity): string {

@@ -12,7 +12,7 @@ const fileBytesMax = 16 * 1024 * 1024
  * with # are comments. Throws SecuritySettingError, whose message quotes nothing of the list.
  */
 export function usersIn(setting: string, log: Pick<Logger, 'warn'>): readonly Login[] {
-  const isFile = /^[^:,\n]+$/.test(setting)
+  const isFile = isUsersFile(setting)
   const lines = (isFile ? fileOf(setting) : setting)
     .split(/\r\n|\r|\n/)
     .map((text, index) => ({ text: text.trim(), where: `line ${index + 1} of sasl.users` }))
@@ -33,6 +33,10 @@ export function usersIn(setting: string, log: Pick<Logger, 'warn'>): readonly Lo
     if (login === null) throw new SecuritySettingError(`${where} is not name:password`)
     return [login]
   })
+}
+
+export function isUsersFile(setting: string): boolean {
+  return /^[^:,\n]+$/.test(setting)
 }
 
 /** Returns null unless everything between the commas is name:password. */

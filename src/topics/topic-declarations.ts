@@ -52,9 +52,6 @@ function refusal(problem: string): ConfigError {
 
 /** Returns the problem if the words are no valid declaration. */
 function declarationOf([name = '', ...words]: readonly string[], config: Config): TopicDeclaration | string {
-  const badName = topicNameProblem(name) ?? reservedNameProblem(name)
-  if (badName !== null) return badName
-  if (isInternalTopic(name)) return 'an internal topic cannot be declared'
   const pairs = new Map<string, string>()
   for (const word of words) {
     const [, key, written] = /^([\w.-]+)=(.*)$/s.exec(word) ?? []
@@ -66,18 +63,26 @@ function declarationOf([name = '', ...words]: readonly string[], config: Config)
   const [partitions, allowance = 'false'] = [pairs.get('partitions'), pairs.get('allow.data.loss')]
   pairs.delete('partitions')
   pairs.delete('allow.data.loss')
+  if (flag(allowance) !== null) return 'allow.data.loss must be true or false'
+  return checkedDeclaration(name, partitions, pairs, allowance.toLowerCase() === 'true', config)
+}
+
+/** Validates a topic of the setting or of a file of declarations. Returns the problem if it has one. */
+export function checkedDeclaration(
+  name: string,
+  partitions: string | undefined,
+  configs: ReadonlyMap<string, string>,
+  allowsDataLoss: boolean,
+  config: Config,
+): TopicDeclaration | string {
+  const badName = topicNameProblem(name) ?? reservedNameProblem(name)
+  if (badName !== null) return badName
+  if (isInternalTopic(name)) return 'an internal topic cannot be declared'
   const partitionsMax = partitionsPerRequestMax(config)
   if (partitions !== undefined && int(1, partitionsMax)(partitions) !== null)
     return `partitions must be a number from 1 to ${partitionsMax}`
-  if (flag(allowance) !== null) return 'allow.data.loss must be true or false'
-  return (
-    topicConfigProblem(pairs, config) ?? {
-      name,
-      partitions: partitions === undefined ? null : Number(partitions),
-      configs: canonicalConfigs(pairs),
-      allowsDataLoss: allowance.toLowerCase() === 'true',
-    }
-  )
+  const count = partitions === undefined ? null : Number(partitions)
+  return topicConfigProblem(configs, config) ?? { name, partitions: count, configs: canonicalConfigs(configs), allowsDataLoss }
 }
 
 /** Returns null if the value has quotes but is not a JSON string. */

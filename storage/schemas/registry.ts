@@ -166,15 +166,18 @@ export class SchemaRegistry implements SchemaLookup {
     return found
   }
 
-  /** Returns why the schema is incompatible with one version, or with those that a registration would compare it with. */
-  async check(subject: string, submission: Submission, name?: VersionName): Promise<Verdict> {
+  /**
+   * Returns why the schema is incompatible with one version, or with those that a registration would compare it with. `level` overrides
+   * that of the subject.
+   */
+  async check(subject: string, submission: Submission, name?: VersionName, level?: Level): Promise<Verdict> {
     const state = await this.log.current()
     const all = state.versionsOf(subject)
     const versions = name === undefined ? all : name === 'latest' ? all.slice(-1) : [state.existing(subject, name)]
     const parsed = await this.#parse(state, subject, submission)
     if (parsed.flaw !== null && !all.some(({ schema }) => schema.normalHash === parsed.candidate.normalHash))
       throw invalidSchema(parsed.flaw)
-    return await this.#verdict(state, parsed, state.configOf(subject).level, versions)
+    return await this.#verdict(state, parsed, level ?? state.configOf(subject).level, versions)
   }
 
   async close(): Promise<void> {

@@ -3,6 +3,7 @@ import type { Env } from '../../../storage/env.ts'
 import type { Packing } from '../../../storage/cluster/packing.ts'
 import type { StorageEngine } from '../../../storage/engine/engine.ts'
 import type { Journal } from '../../../storage/journal/journal.ts'
+import type { SchemaRegistry } from '../../../storage/schemas/registry.ts'
 import type { SchemaLookup } from '../../../storage/schemas/schema-lookup.ts'
 import type { Slots } from '../../../storage/tasks/slots.ts'
 import type { TurnAllowance } from '../../../storage/tasks/time-slices.ts'
@@ -65,6 +66,8 @@ export interface Broker {
     LinkedRegistries & {
       /** Answers a GET of Confluent's REST API, without checking access. Returns null if the resource does not exist. */
       read(path: string): Promise<unknown>
+      /** Null if `schema.registry.url` names another registry. */
+      builtIn(): Promise<SchemaRegistry | null>
       /** Why the log of the registry could not be read, or null. `check` reads it. */
       damage(): string | null
       check(): Promise<void>

@@ -19,7 +19,7 @@ export class Admin implements Service {
   #routes: Promise<Routes> | null = null
 
   routes(): Promise<Routes> | null {
-    const parts = this.#openParts()
+    const parts = this.parts()
     return parts && (this.#routes ??= parts.then(loadRoutes))
   }
 
@@ -29,7 +29,7 @@ export class Admin implements Service {
       api: AskReport,
       versions: [0, 0],
       handle: async ({ name, argument }) => {
-        const parts = await this.#openParts()
+        const parts = await this.parts()
         if (parts !== null) await loadInSlices(parts.broker.env.clock, import.meta.url, './broker/reports.ts')
         const report = parts === null ? null : await (await import('./broker/reports.ts')).ownReport(parts, name, argument)
         return { json: Buffer.from(JSON.stringify(report)) }
@@ -38,7 +38,8 @@ export class Admin implements Service {
     return { ...handler, isForBrokers: true }
   }
 
-  #openParts(): Promise<AdminParts> | null {
+  /** Null while the broker starts. */
+  parts(): Promise<AdminParts> | null {
     const { started } = this
     return started && (this.#parts ??= loadParts(started))
   }

@@ -19,6 +19,9 @@ interface Opening {
 
 const everything: Opening = { exposures: ['view', 'records', 'change'], hint: null }
 
+/** For work of the broker itself, to which `http.api` does not apply. */
+export const unrestricted: Permission = { ...everything, allows: () => true }
+
 /** `proxied`: the request says that a proxy has passed it on. `oauth`: it has a token that the Kafka port accepts. */
 export type ClientKind = 'direct' | 'proxied' | 'oauth'
 

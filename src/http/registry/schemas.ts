@@ -131,6 +131,10 @@ export class Schemas implements SchemaLookup, LinkedRegistries {
     return await readOwn({ registry, clock: this.#parts.env.clock, clusterId: this.#parts.clusterId }, path)
   }
 
+  async builtIn(): Promise<SchemaRegistry | null> {
+    return this.#isExternal ? null : await this.#registry()
+  }
+
   async linked(settings: RegistrySettings): Promise<RegistryCopy> {
     const { config, env, clusterId } = this.#parts
     if (this.#isExternal) throw new SourceError('the brokers have no registry of their own, because schema.registry.url names another')

@@ -27,6 +27,7 @@ import { schemaOperations } from './schemas.ts'
 import { sqlOperations } from './sql.ts'
 import { tableOperations } from './tables.ts'
 import { summarizeTopics } from './topic-summaries.ts'
+import { declarationOperations } from '../declarations/operations.ts'
 import { derivedOperations } from '../derived/operations.ts'
 
 const PAGE_TURN_MS = 2000
@@ -40,6 +41,7 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
   ...schemaOperations,
   ...sqlOperations,
   ...derivedOperations,
+  ...declarationOperations,
 
   async 'GET /topics/:topic/records'(input, context) {
     const { parts, caller, hold, signal } = context

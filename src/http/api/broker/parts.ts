@@ -40,6 +40,8 @@ export interface BrokerParts {
    * id of the derived topic and then by the id of its source.
    */
   readonly derivedNotes: () => Record<string, Record<string, Notes>>
+  /** The digest of this broker's copy of `declarations.file`. */
+  readonly declarationsDigest: () => string
   /** Null without `backup.target`. */
   readonly scheduledBackups: Pick<ScheduledBackups, 'last'> | null
   /** Unix milliseconds. */
@@ -80,6 +82,8 @@ export interface AdminParts extends BrokerParts {
     readonly display: FairSlots
     /** Limits erasure requests: each may read the keys of a whole table. */
     readonly erasures: FairSlots
+    /** Limits files of declarations: each is parsed in a thread of its own. */
+    readonly declarations: FairSlots
   }
 }
 
@@ -96,6 +100,12 @@ export function openParts(parts: BrokerParts): AdminParts {
     storeCheck: new RecentStoreCheck(tables.store, broker.env),
     latestBackup: new LatestNote(tables.store, broker.env.clock),
     seenFormats: new WeakMap(),
-    slots: { pages: new FairSlots(4), tables: new FairSlots(16, 8), display: new FairSlots(2), erasures: new FairSlots(4) },
+    slots: {
+      pages: new FairSlots(4),
+      tables: new FairSlots(16, 8),
+      display: new FairSlots(2),
+      erasures: new FairSlots(4),
+      declarations: new FairSlots(2, 1),
+    },
   }
 }

@@ -48,6 +48,7 @@ const reports = {
     ),
   /** The flush status of a topic's table, for the shards that this broker serves. */
   flushes: async ({ source }: AdminParts, topic: string): Promise<TableStatus | null> => (await source.topic(topic))?.table ?? null,
+  declarations: async ({ declarationsDigest }: AdminParts) => declarationsDigest(),
   shardBytes: shardBytesReport,
   transactions: transactionsReport,
   derived: async ({ derivedProblems }: AdminParts) => derivedProblems(),

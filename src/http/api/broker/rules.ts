@@ -69,6 +69,7 @@ export function ruleOf(key: RouteKey, { slots }: AdminParts): Rule {
     'POST /derived-topics/:topic/pause': toAlterDerived,
     'POST /derived-topics/:topic/resume': toAlterDerived,
     'DELETE /derived-topics/:topic': toAlterDerived,
+    'POST /declarations': { acl: 'each', auditedAs: 'Apply', slots: slots.declarations },
     'GET /subjects': ofSchemas,
     'POST /subject-summaries': ofSchemas,
     'GET /subjects/:subject': ofSubject,

@@ -10,10 +10,9 @@ import { routes } from '../contract/routes.ts'
 import type { RouteKey } from '../contract/routes.ts'
 import { invalid } from '../kafka/calls.ts'
 import { checkedInput } from '../kafka/input.ts'
-import type { BrokerContext } from './context.ts'
+import { contextOf } from './context.ts'
 import { brokerOperations } from './operations.ts'
 import type { AdminParts } from './parts.ts'
-import { decodingOf } from './registry-reader.ts'
 import { ruleOf } from './rules.ts'
 import { FULL_STORE_ADVICE } from '../../../metadata/change.ts'
 
@@ -46,27 +45,14 @@ export function apiRoutes(parts: AdminParts): Routes {
 }
 
 async function run(key: RouteKey, input: unknown, { caller, hold, signal }: Call, parts: AdminParts): Promise<Answer> {
-  const { broker, stopping } = parts
+  const { stopping } = parts
   if (stopping.aborted) throw stoppingError()
   signal.throwIfAborted()
   const kafka = new LocalConnection(parts, caller)
   const end = (): void => kafka.end()
   signal.addEventListener('abort', end)
   if ('isStream' in routes[key]) stopping.addEventListener('abort', end, { signal: kafka.signal })
-  const { env, engine } = broker
-  const context: BrokerContext = {
-    kafka,
-    clock: env.clock,
-    random: () => env.random(),
-    recordJobs: engine.recordJobs,
-    decoding: decodingOf(parts, caller, kafka.signal),
-    isWriting: () => engine.pendingBytes > 0,
-    hold,
-    signal: kafka.signal,
-    parts,
-    caller,
-  }
-  const result = brokerOperations[key](input as never, context)
+  const result = brokerOperations[key](input as never, contextOf(parts, caller, kafka, hold))
   if (result instanceof Promise)
     return { status: 200, body: await result.catch((error: unknown) => Promise.reject(ofFullStore(key, error, parts))) }
   const events = result[Symbol.asyncIterator]()

@@ -200,7 +200,7 @@ export const clusterRoutes = {
   },
   'GET /duties': {
     id: 'listDuties',
-    summary: 'The work of the first coordinator, and splits, joins and declared topics that are held up; needs DESCRIBE on the cluster',
+    summary: 'The work of the first coordinator, and splits, joins and declarations that are held up; needs DESCRIBE on the cluster',
     exposes: 'records',
     input: nothing,
     output: z.object({

@@ -2,6 +2,7 @@
 import type { z } from 'zod'
 import { backgroundRoutes } from './background.ts'
 import { clusterRoutes } from './cluster.ts'
+import { declarationRoutes } from './declarations.ts'
 import { derivedRoutes } from './derived.ts'
 import { erasureRoutes } from './erasures.ts'
 import { groupRoutes } from './groups.ts'
@@ -15,7 +16,7 @@ import { deletedTopicRoutes, topicRoutes, topicSummaryRoutes } from './topics.ts
 import { transactionRoutes } from './transactions.ts'
 
 export const routesBySubject = {
-  cluster: { ...clusterRoutes, ...backgroundRoutes },
+  cluster: { ...clusterRoutes, ...backgroundRoutes, ...declarationRoutes },
   topics: { ...topicRoutes, ...topicSummaryRoutes, ...deletedTopicRoutes },
   records: { ...recordRoutes, ...erasureRoutes },
   tables: tableRoutes,
@@ -31,6 +32,7 @@ export const routesBySubject = {
 export const routes = {
   ...clusterRoutes,
   ...backgroundRoutes,
+  ...declarationRoutes,
   ...topicRoutes,
   ...topicSummaryRoutes,
   ...deletedTopicRoutes,

@@ -205,7 +205,7 @@ function cycle(name: string): ApiError {
  * Requires the rights to write the derived topic and its errors topic. The caller becomes the derived topic's owner, with whose rights its
  * query runs and its rows are written.
  */
-function requireWrites(name: string, { caller, parts }: BrokerContext): void {
+export function requireWrites(name: string, { caller, parts }: BrokerContext): void {
   const errors = errorsTopicOf(name)
   for (const written of [name, errors]) caller.require(onTopic('WRITE', written), 'a derived topic')
   if (parts.broker.topics.byName(errors) === null && !caller.may(onCluster('CREATE')))

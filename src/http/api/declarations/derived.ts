@@ -1,0 +1,117 @@
+/** Plans a declared derived topic, which the operations of `bayou derive` then create or alter. */
+import type { Derivation } from '../../../../storage/journal/derivations.ts'
+import type { TopicRecord } from '../../../../storage/journal/entries.ts'
+import type { DerivedDeclaration } from '../../../declarations/declarations.ts'
+import { planOf } from '../../../sql/derive/plan.ts'
+import { SqlError } from '../../../sql/errors.ts'
+import { applyDeclaration } from '../../../topics/declared-topics.ts'
+import { onTopic } from '../../gate/caller.ts'
+import type { BrokerContext } from '../broker/context.ts'
+import { ApiError } from '../contract/api-error.ts'
+import type { Input } from '../contract/routes.ts'
+import { inJob } from '../derived/define.ts'
+import { derivedOperations, requireWrites } from '../derived/operations.ts'
+import { HINTS } from '../derived/altered-hints.ts'
+import { checkedInput } from '../kafka/input.ts'
+import { InvalidEntry, changeText } from './plan.ts'
+import type { Plan, PlanContext } from './plan.ts'
+import { planTopic, toCreate } from './topics.ts'
+
+export async function planDerived(declaration: DerivedDeclaration, context: PlanContext): Promise<Plan | null> {
+  const { name } = declaration
+  context.caller.require(onTopic('DESCRIBE_CONFIGS', name), 'a declaration')
+  const topic = context.parts.broker.topics.byName(name)
+  if (topic === null) return await planNew(declaration, context)
+  if (topic.derivation === undefined) throw conflict(`${name} is an ordinary topic. Purge it if it is unused, or declare another name.`)
+  return await planChange(declaration, topic, topic.derivation, context)
+}
+
+async function planNew(declaration: DerivedDeclaration, context: PlanContext): Promise<Plan> {
+  const { name, sql, from, onError, skipFiltered, configs } = declaration
+  const partitions = declaration.partitions ?? undefined
+  const owner = context.asOwner(declaration.owner)
+  owner.caller.require(toCreate(name, owner.caller), 'its owner')
+  requireWrites(name, owner)
+  const problems = await applyDeclaration(declaration, context.parts.broker, { validateOnly: true })
+  if (problems.length > 0) throw conflict(problems.join(' '))
+  const shown = { sql, owner: owner.caller.principal.name, ...(partitions !== undefined && { partitions }), ...configs }
+  return {
+    isNew: true,
+    changes: Object.entries(shown).map(([key, value]) => changeText(key, undefined, value)),
+    warnings: await tryQuery(sql, { skipFiltered, partitions, configs }, owner, context),
+    apply: () => run('POST /derived-topics', { name, sql, from, onError, skipFiltered, partitions, configs }, owner),
+  }
+}
+
+async function planChange(
+  declaration: DerivedDeclaration,
+  topic: TopicRecord,
+  current: Derivation,
+  context: PlanContext,
+): Promise<Plan | null> {
+  const skipped = planOf(current).skipsFiltered
+  const { name, sql, from, onError, skipFiltered = skipped } = declaration
+  // A derived topic appends the hints for its query's types to the given ones. Setting the config would remove those.
+  const { [HINTS]: hints = '', ...configs } = declaration.configs
+  if (hints !== '' && !`${topic.configs[HINTS]},`.startsWith(`${hints},`))
+    throw conflict(`Its ${HINTS} also holds the types of its query. Put the declared hints first in it with bayou topics alter.`)
+  const ofTopic = await planTopic({ ...declaration, configs }, context)
+  const setsQuery = sql !== current.sql.trim() || skipFiltered !== skipped || (declaration.owner ?? current.owner) !== current.owner
+  if (!setsQuery && onError === current.onError) return ofTopic
+
+  context.caller.require(onTopic('ALTER_CONFIGS', name), 'this change')
+  const owner = context.asOwner(declaration.owner)
+  if (setsQuery) requireWrites(name, owner)
+  const fields = [
+    ['sql', current.sql.trim(), sql],
+    ['owner', current.owner, setsQuery ? owner.caller.principal.name : current.owner],
+    ['skipFiltered', String(skipped ?? 'unset'), String(skipFiltered ?? 'unset')],
+    ['onError', current.onError, onError],
+  ] as const
+  return {
+    isNew: false,
+    changes: [
+      ...(ofTopic?.changes ?? []),
+      ...fields.flatMap(([key, before, after]) => (before === after ? [] : changeText(key, before, after))),
+    ],
+    problems: ofTopic?.problems ?? [],
+    warnings: setsQuery ? await tryQuery(sql, { skipFiltered, alters: name }, owner, context) : [],
+    async apply() {
+      await ofTopic?.apply()
+      return await run('PATCH /derived-topics/:topic', { topic: name, from, onError, ...(setsQuery && { sql, skipFiltered }) }, owner)
+    },
+  }
+}
+
+/** Returns the warnings of the query. Only its syntax can be checked while the file has yet to create a source, or to give it new fields. */
+async function tryQuery(
+  sql: string,
+  options: Omit<Input<'POST /derived-topic-trials'>, 'sql'>,
+  owner: BrokerContext,
+  { pending }: PlanContext,
+): Promise<string[]> {
+  const { references } = await inJob(owner, job => job.inspect(sql)).catch((error: unknown) => {
+    throw error instanceof SqlError && error.kind === 'invalid' ? new InvalidEntry(error.message) : error
+  })
+  const awaited = references
+    .map(({ path }) => path.join('.'))
+    .find(source => {
+      const subject = owner.parts.broker.topics.byName(source)?.configs['bayou.value.subject'] || `${source}-value`
+      return pending.topic.has(source) || pending.derived.has(source) || pending.schema.has(subject)
+    })
+  if (awaited !== undefined) return [`The fields of the query are checked only after ${awaited} is applied.`]
+  return await run('POST /derived-topic-trials', { sql, ...options, limit: 1 }, owner)
+}
+
+/** Returns the warnings of the operation. */
+async function run(
+  key: 'POST /derived-topics' | 'PATCH /derived-topics/:topic' | 'POST /derived-topic-trials',
+  input: object,
+  owner: BrokerContext,
+): Promise<string[]> {
+  return (await derivedOperations[key](await checkedInput(key, input, owner.clock), owner)).warnings
+}
+
+function conflict(message: string): ApiError {
+  return new ApiError(409, 'NOT_AS_DECLARED', message)
+}

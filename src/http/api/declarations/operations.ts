@@ -1,0 +1,25 @@
+/** The operation behind `bayou apply`. */
+import { readDeclarations } from '../../../declarations/declarations.ts'
+import type { BrokerContext } from '../broker/context.ts'
+import { ApiError } from '../contract/api-error.ts'
+import type { declarationRoutes } from '../contract/declarations.ts'
+import { invalid } from '../kafka/calls.ts'
+import type { Operations } from '../kafka/calls.ts'
+import { applySteps, entriesOf, planSteps } from './apply.ts'
+
+export const declarationOperations: Operations<keyof typeof declarationRoutes, BrokerContext> = {
+  async 'POST /declarations'({ text, dryRun }, context) {
+    const { caller, parts, clock } = context
+    const read = await readDeclarations({ text, config: parts.broker.config }, clock)
+    if ('problem' in read) throw invalid(read.problem, 'docs/DECLARATIONS.md describes the file.')
+    const asOwner = (owner = caller.principal.name): BrokerContext => {
+      if (owner === caller.principal.name) return context
+      throw new ApiError(403, 'POLICY_VIOLATION', `Its owner is ${owner}, and only that user can apply it.`)
+    }
+    await parts.broker.leaders.refresh('declarations')
+    const entries = entriesOf(read)
+    const steps = await planSteps(entries, { ...context, asOwner })
+    if (!dryRun && steps.every(({ difference }) => difference.problem === null)) await applySteps(steps, context)
+    return { differences: steps.map(({ difference }) => difference), unchanged: entries.length - steps.length }
+  },
+}

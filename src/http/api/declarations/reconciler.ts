@@ -1,0 +1,101 @@
+/** Applies one copy of `declarations.file` with the rights of the broker. */
+import type { DutyStatus } from '../../../../storage/tasks/duties.ts'
+import { LocalConnection } from '../../../calls/local-connection.ts'
+import type { Declarations } from '../../../declarations/declarations.ts'
+import { anonymous, peerBroker } from '../../../security/principal.ts'
+import type { Principal } from '../../../security/principal.ts'
+import { Caller } from '../../gate/caller.ts'
+import { uncounted } from '../../gate/holdings.ts'
+import { unrestricted } from '../../gate/permission.ts'
+import { contextOf } from '../broker/context.ts'
+import type { BrokerContext } from '../broker/context.ts'
+import type { AdminParts } from '../broker/parts.ts'
+import { ApiError } from '../contract/api-error.ts'
+import { applySteps, entriesOf, planSteps } from './apply.ts'
+import type { Entry, Step } from './apply.ts'
+
+export class Reconciler {
+  readonly #parts: AdminParts
+  /** The entries that are not yet in force. Later passes leave the others alone. */
+  #open: readonly Entry[]
+  #failures = new Map<Entry, DutyStatus>()
+
+  constructor(declarations: Declarations, parts: AdminParts) {
+    this.#parts = parts
+    // Each broker enforces the ACLs of its own copy. They are not stored.
+    this.#open = entriesOf({ ...declarations, acls: [] })
+  }
+
+  get isDone(): boolean {
+    return this.#open.length === 0
+  }
+
+  get failures(): DutyStatus[] {
+    return [...this.#failures.values()]
+  }
+
+  /** Tries the open entries. A conflict with the cluster holds up only its own entry, and an invalid entry holds up all. */
+  async pass(signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted()
+    const connections: LocalConnection[] = []
+    const end = (): void => connections.splice(0).forEach(kafka => kafka.end())
+    const contextFor = (principal: Principal): BrokerContext => {
+      const caller = this.#callerOf(principal)
+      const kafka = new LocalConnection(this.#parts, caller)
+      connections.push(kafka)
+      return contextOf(this.#parts, caller, kafka, uncounted)
+    }
+    const asOwner = (name = this.#defaultOwner()): BrokerContext => contextFor({ type: 'User', name })
+    signal.addEventListener('abort', end)
+    try {
+      const context = contextFor(peerBroker)
+      const steps = await planSteps(this.#open, { ...context, asOwner })
+      if (!steps.some(({ isInvalid }) => isInvalid)) await applySteps(steps, context)
+      signal.throwIfAborted()
+      this.#record(steps)
+    } finally {
+      signal.removeEventListener('abort', end)
+      end()
+    }
+  }
+
+  #record(steps: readonly Step[]): void {
+    const { log, env } = this.#parts.broker
+    const earlier = this.#failures
+    this.#failures = new Map()
+    this.#open = steps.flatMap(({ entry, difference }) => (difference.isApplied ? [] : [entry]))
+    for (const { entry, isInvalid, difference } of steps) {
+      const { kind, name: subject, line, problem, isApplied, warnings } = difference
+      // Topics have log messages of their own.
+      if (isApplied && kind !== 'topic') log.info({ kind, subject, warnings }, 'a declaration is applied')
+      if (problem === null) continue
+      const reason = `line ${line}${isInvalid ? ', which holds up the whole file' : ''}: ${problem}`
+      const { since = env.clock.now(), failures = 0, reason: logged } = earlier.get(entry) ?? {}
+      if (reason !== logged) {
+        if (kind === 'topic') log.error({ topic: subject, reason }, 'a topic differs from its declaration')
+        else log.error({ kind, subject, reason }, 'a declaration cannot be applied')
+      }
+      this.#failures.set(entry, { kind: `declared-${kind}`, subject, state: 'failing', reason, since, failures: failures + 1 })
+    }
+  }
+
+  #defaultOwner(): string {
+    const { config } = this.#parts.broker
+    if (!this.#callerOf(anonymous).hasAcls) return anonymous.name
+    const first = /(?:^|;)\s*User:([^;]+)/.exec(config['super.users'])?.[1]
+    if (first === undefined) throw new ApiError(403, 'POLICY_VIOLATION', 'It needs an owner, because there is no super user.')
+    return first.trim()
+  }
+
+  #callerOf(principal: Principal): Caller {
+    const { broker } = this.#parts
+    return new Caller({
+      identity: { principal, isRevoked: () => false },
+      address: '127.0.0.1',
+      permission: unrestricted,
+      audited: { api: 'Apply', route: 'declarations.file' },
+      authority: broker,
+      clock: broker.env.clock,
+    })
+  }
+}

@@ -1,0 +1,67 @@
+/** Plans a declared schema. It is in force if any version of its subject has it, so a rollback of the file registers nothing. */
+import { configChange } from '../../../../storage/schemas/decisions.ts'
+import { Refusal } from '../../../../storage/schemas/refusal.ts'
+import type { SchemaRegistry, Submission } from '../../../../storage/schemas/registry.ts'
+import type { SchemaDeclaration } from '../../../declarations/declarations.ts'
+import { onSubject, requireReferences } from '../../gate/subject-access.ts'
+import { InvalidEntry, changeText } from './plan.ts'
+import type { Plan, PlanContext } from './plan.ts'
+
+export async function planSchema(declaration: SchemaDeclaration, context: PlanContext): Promise<Plan | null> {
+  try {
+    return await plan(declaration, context)
+  } catch (error) {
+    // A schema with references can also be refused because one of them is not registered yet.
+    const isInvalid = error instanceof Refusal && error.kind === 'invalid-schema' && declaration.references.length === 0
+    throw isInvalid ? new InvalidEntry(error.message) : error
+  }
+}
+
+async function plan(declaration: SchemaDeclaration, { caller, parts, pending }: PlanContext): Promise<Plan | null> {
+  const { subject, type, schema: text, references, compatibility } = declaration
+  caller.require(onSubject('read', subject), 'a declaration')
+  const registry = await parts.broker.schemas.builtIn()
+  if (registry === null)
+    throw new Refusal('not-permitted', 'Schemas cannot be declared, because schema.registry.url names another registry.')
+  const state = await registry.log.current()
+  await requireReferences(caller, references, async ({ subject: other, version }) => {
+    return (version === -1 ? state.find(other, 'latest') : state.find(other, version, true))?.schema.references ?? []
+  })
+  const submission: Submission = { type, text, references, maySee: other => caller.may(onSubject('read', other)) }
+  const awaited = references.find(one => pending.schema.has(one.subject) && state.find(one.subject, one.version) === undefined)
+  const registers = awaited !== undefined || !(await isRegistered(registry, subject, submission))
+  const level = state.configs.get(subject)?.level
+  const setsLevel = compatibility !== undefined && compatibility !== level
+  if (!registers && !setsLevel) return null
+
+  const needs = [...(setsLevel ? [onSubject('administer', subject)] : []), ...(registers ? [onSubject('register', subject)] : [])]
+  for (const need of needs) caller.require(need, 'this change')
+  if (state.modeOf(subject) !== 'READWRITE') throw new Refusal('not-permitted', `The subject is in the mode ${state.modeOf(subject)}.`)
+  const verdict = registers && awaited === undefined ? await registry.check(subject, submission, undefined, compatibility) : null
+  if (verdict !== null && verdict.problems.length > 0)
+    throw new Refusal('incompatible', `It is incompatible: ${verdict.problems.join('; ')}`)
+  const latest = state.find(subject, 'latest')?.version
+  return {
+    isNew: latest === undefined,
+    changes: [
+      ...(setsLevel ? [changeText('compatibility', level, compatibility)] : []),
+      ...(registers ? [changeText('version', latest, (state.find(subject, 'latest', true)?.version ?? 0) + 1)] : []),
+    ],
+    warnings: awaited === undefined ? (verdict?.warnings ?? []) : [`The schema is checked only after ${awaited.subject} is applied.`],
+    async apply() {
+      for (const need of needs) caller.noteChange(need)
+      if (setsLevel) await registry.log.write(current => configChange(current, subject, { level: compatibility }))
+      return registers ? ((await registry.register(subject, submission, { owner: caller.holder })).warnings ?? []) : []
+    },
+  }
+}
+
+async function isRegistered(registry: SchemaRegistry, subject: string, submission: Submission): Promise<boolean> {
+  try {
+    await registry.find(subject, submission, false)
+    return true
+  } catch (error) {
+    if (error instanceof Refusal && (error.kind === 'no-subject' || error.kind === 'no-schema')) return false
+    throw error
+  }
+}

@@ -1,0 +1,118 @@
+/** `bayou apply` against a broker with ACLs. The tests build on each other. */
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+import { stringify } from 'yaml'
+import { urlOf } from '../admin/support.ts'
+import { bayou, fails } from '../cli/support.ts'
+import { flags } from '../derive/support.ts'
+import { TestCluster } from '../support/cluster.ts'
+import { avro, secured, shop } from './support.ts'
+
+const cluster = await TestCluster.start(1, { flags: { ...flags, ...secured, '--sasl-users': 'root:secret, ann:secret' } })
+after(() => cluster.stop())
+const broker = cluster.brokers[0]!
+const { topics, schemas, journal } = broker.services
+
+function apply(file: object, more = '', user = 'root') {
+  const environment = { BAYOU_URL: urlOf(broker), BAYOU_USER: user, BAYOU_PASSWORD: 'secret' }
+  return bayou(environment, `apply -f - ${more}`.trim(), { input: stringify(file, { lineWidth: 0 }) })
+}
+
+async function prints(result: ReturnType<typeof apply>, code: number, ...patterns: readonly RegExp[]): Promise<void> {
+  const { code: actual, out, error } = await result
+  assert.equal(actual, code, out + error)
+  for (const pattern of patterns) assert.match(out, pattern)
+}
+
+/** A write replaces these objects, even if it has the same values. */
+async function writesNothing(work: () => Promise<unknown>): Promise<void> {
+  const state = async (): Promise<unknown[]> => [
+    (await cluster.store.list('meta/schemas/log/')).length,
+    ...journal.state.resources.values(),
+    ...[...topics.all()].filter(({ internal }) => !internal),
+  ]
+  const before = await state()
+  await work()
+  assert.deepEqual(
+    (await state()).filter((one, at) => one !== before[at]),
+    [],
+  )
+}
+
+test('a dry run and a second run write nothing, and an empty file deletes nothing', async () => {
+  await writesNothing(() =>
+    prints(apply(shop, '--dry-run'), 0, /^\+ topic orders\n {4}partitions: 2\n/, /^0 applied, 5 to apply, 0 unchanged/m),
+  )
+  await prints(apply(shop), 0, /^5 applied, 0 unchanged/m)
+  assert.partialDeepStrictEqual(topics.byName('masked'), { partitions: 2, derivation: { owner: 'root' } })
+  await prints(apply({}), 0)
+  await writesNothing(() => prints(apply(shop), 0, /^0 applied, 5 unchanged\.\n$/))
+})
+
+test('one problem keeps the whole file from being applied', () =>
+  writesNothing(async () => {
+    const fresh = { name: 'fresh' }
+    await fails(apply({ topics: [fresh, { nme: 'x' }] }), 2, /line 3: topics\[1\]\.nme/)
+    await fails(apply({}, '-f other'), 2, /one file at a time/)
+    const file = {
+      topics: [fresh, { name: 'orders', partitions: 1, configs: { 'retention.ms': 1 } }],
+      schemas: [
+        { subject: 'orders-value', schema: avro('id', 'more') },
+        { subject: 'broken', schema: '{' },
+      ],
+      derived: [
+        { name: 'a', sql: 'SELEC id FROM fresh' },
+        { name: 'b', sql: 'SELECT nope FROM masked' },
+        { name: 'c', sql: 'FROM orders', owner: 'ann' },
+      ],
+    }
+    const problems = [
+      /line 3: orders has 2 partitions.*allowDataLoss/,
+      /line 8: It is incompatible/,
+      /line 10: Invalid schema/,
+      /line 15: .*nope/,
+    ]
+    await prints(apply(file), 1, ...problems, /Its owner is ann/, /^0 applied, 1 to apply, 6 refused/m)
+    await prints(apply({ derived: [{ name: 'orders', sql: 'FROM masked' }] }), 1, /is an ordinary topic/)
+  }))
+
+test('the caller needs the right for each change, and learns nothing without one', async () => {
+  await writesNothing(() => prints(apply(shop, '', 'ann'), 1, /^0 applied, 5 refused, 0 unchanged/m))
+  const rights = ['TOPIC:LITERAL:*', 'CLUSTER:LITERAL:kafka-cluster'].flatMap(on => [
+    `${on} ALLOW DESCRIBE`,
+    `${on} ALLOW DESCRIBE_CONFIGS`,
+  ])
+  await prints(apply({ acls: [...rights, 'TOPIC:PREFIXED:ann- ALLOW ALL'].map(right => `${right} * User:ann`) }), 0)
+  const file = {
+    topics: [{ name: 'fresh' }, { name: 'orders', partitions: 3 }, { name: 'ann-a', configs: { 'bayou.attach.table': 'topics/orders' } }],
+    schemas: [{ subject: 'orders-value', schema: avro('id') }],
+    derived: [
+      { name: 'masked', sql: 'FROM orders' },
+      { name: 'ann-copy', sql: 'FROM orders' },
+    ],
+    quotas: [{ user: 'ann', limits: { consumer_byte_rate: null } }],
+    acls: ['TOPIC:LITERAL:orders ALLOW READ * User:ann'],
+  }
+  await writesNothing(async () => {
+    const needed = Array.from((await apply(file, '', 'ann')).out.matchAll(/needs ([A-Z_]+)/g), ([, operation]) => operation)
+    assert.equal(needed.join(' '), 'CREATE ALTER ALTER WRITE ALTER_CONFIGS READ ALTER_CONFIGS ALTER')
+  })
+  await prints(apply({ topics: [{ name: 'ann-own' }] }, '', 'ann'), 0)
+  assert.equal(topics.byName('ann-own')?.partitionsOwner, 'ann')
+})
+
+test('changes that depend on each other are applied, and the former file undoes what it can', async () => {
+  const file = {
+    schemas: [
+      { subject: 'orders-value', schema: avro('id', 'email', 'city'), compatibility: 'FORWARD' },
+      { subject: 'lists', schema: '{"type":"array","items":"Order"}', references: [{ name: 'Order', subject: 'orders-value' }] },
+    ],
+    derived: [{ name: 'masked', sql: 'SELECT id, city FROM orders', onError: 'stop', skipFiltered: true, configs: { 'retention.ms': -1 } }],
+    quotas: [{ user: 'ann', limits: { consumer_byte_rate: null } }],
+  }
+  await prints(apply(file), 0, /version: 1 -> 2/, /onError: list -> stop/, /consumer_byte_rate: 1000000 -> removed/, /^4 applied/m)
+  await writesNothing(() => prints(apply(file), 0, /^0 applied, 4 unchanged/))
+  await prints(apply(shop), 0, /^2 applied, 3 unchanged/m)
+  assert.partialDeepStrictEqual(topics.byName('masked')?.derivation, { sql: 'SELECT id FROM orders', onError: 'list' })
+  assert.match((await schemas.latest('orders-value'))!.text, /city/)
+})

@@ -1,0 +1,90 @@
+/** The text of a file of declarations. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { stringify } from 'yaml'
+import { loadConfig } from '../../src/config/load.ts'
+import { noDeclarations } from '../../src/declarations/declarations.ts'
+import { parseDeclarations } from '../../src/declarations/parse.ts'
+
+const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
+const { config } = loadConfig({ flags: { '--authorizer-class-name': authorizer }, environment: {} })
+const parse = (text: string) => parseDeclarations(text, config)
+const acls = 'acls: ["TOPIC:LITERAL:a ALLOW READ * User:ann"]'
+const file = `topics:
+  - name: 007
+    configs: &kept { retention.ms: 9223372036854775807, preallocate: False }
+  - { name: b, partitions: 2, allowDataLoss: TRUE, configs: { <<: *kept, segment.ms: 5 } }
+schemas:
+  - { subject: b-value, type: json, schema: '{}', compatibility: full, references: [{ name: r, subject: s }] }
+derived:
+  - { name: c, sql: ' FROM b ', owner: 'User:ann' }
+quotas:
+  - { user: <default>, clientId: app, limits: { producer_byte_rate: 1e6, consumer_byte_rate: null } }
+${acls}
+`
+
+test('values stay as they were written, with any line ending', () => {
+  const configs = { 'retention.ms': '9223372036854775807', preallocate: 'false' }
+  for (const text of [file, `\uFEFF${file.replaceAll('\n', '\r\n')}`])
+    assert.partialDeepStrictEqual(parse(text), {
+      topics: [
+        { name: '007', partitions: null, configs, allowsDataLoss: false, line: 2 },
+        { name: 'b', partitions: 2, configs: { ...configs, 'segment.ms': '5' }, allowsDataLoss: true, line: 4 },
+      ],
+      schemas: [{ type: 'JSON', compatibility: 'FULL', references: [{ version: -1 }], line: 6 }],
+      derived: [{ name: 'c', sql: 'FROM b', owner: 'ann', from: 'earliest', onError: 'list' }],
+      quotas: [
+        {
+          entity: { user: null, 'client-id': 'app' },
+          limits: new Map(Object.entries({ producer_byte_rate: 1e6, consumer_byte_rate: null })),
+        },
+      ],
+      acls: [{ principal: 'User:ann', line: 11 }],
+    })
+  for (const text of ['# nothing', '{}', 'topics:\nacls: []']) assert.deepEqual(parse(text), noDeclarations)
+})
+
+test('a problem names its line', () => {
+  const bomb = Array.from({ length: 12 }, (_, i) => `a${i}: &a${i} [${(i === 0 ? `${'x'.repeat(999)},` : `*a${i - 1},`).repeat(9)}]`)
+  for (const [text, problem] of [
+    ['topics: []\ntopcis: []', /^line 2: topcis: there is no such key/],
+    ['topics:\n- name: a\n  partition: 3', /^line 3: topics\[0\]\.partition: there is no such key/],
+    ['topics:\n- name: a\n- partitions: 3', /^line 3: topics\[1\]\.name: needs a value/],
+    ['topics:\n- { name: a, partitions: 0 }', /^line 2: .*partitions must be a number/],
+    ['topics:\n- { name: a, configs: { cleanup.policy: compcat } }', /^line 2: .*Invalid value compcat/],
+    ['topics: [{ name: a.b }]\nderived: [{ name: a_b, sql: x }]', /^line 2: .*collides with the entry in line 1/],
+    ['schemas:\n- subject: a\n  schema: { type: string }', /^line 3: .*must be a text/],
+    ['quotas:\n- user:\n  limits: {}', /^line 2: .*user: needs a value/],
+    ['quotas:\n- { user: a, limits: { producer_rate: null } }', /^line 2: .*Invalid configuration key/],
+    ['acls:\n- TOPIC:LITERAL:a ALLOW REED * User:a', /^line 2: .*not an ACL/],
+    ['topics: []\ntopics: []', /^line 2: .*unique/],
+    ['topics: []\n---\nacls: []', /^line 2: .*one YAML document/],
+    ['\ntopics: *none', /^line 2: .*without an anchor/],
+    ['topics: &a [*a]', /16 levels/],
+    [bomb.join('\n'), /16 MiB/],
+  ] as const) {
+    const read = parse(text)
+    assert.match('problem' in read ? read.problem : text, problem)
+  }
+})
+
+test('the ACLs of an invalid file are known only if none can be missing', () => {
+  assert.equal(parse(`topics: [{}]\n${acls}`).acls?.length, 1)
+  for (const text of [`acl: []\n${acls}`, 'acls: [x]', `${acls}\n[`]) assert.equal(parse(text).acls, null)
+  assert.equal(parseDeclarations(acls, { ...config, 'authorizer.class.name': '' }).acls, null)
+})
+
+test('any text comes back from YAML and from JSON, and any damage is located', () => {
+  const options = { seed: 153, numRuns: 60 }
+  const roundTrip = fc.property(fc.string({ unit: 'binary', minLength: 1 }), user => {
+    for (const print of [stringify, JSON.stringify] as ((value: unknown) => string)[])
+      assert.partialDeepStrictEqual(parse(print({ quotas: [{ user, limits: {} }] })), { quotas: [{ entity: { user } }] })
+  })
+  fc.assert(roundTrip, options)
+  const damage = fc.property(fc.nat(file.length), fc.nat(5), fc.string({ maxLength: 3 }), (at, cut, text) => {
+    const read = parse(file.slice(0, at) + text + file.slice(at + cut))
+    if ('problem' in read) assert.match(read.problem, /^line \d+: /)
+  })
+  fc.assert(damage, options)
+})
