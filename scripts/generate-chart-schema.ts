@@ -6,6 +6,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { z } from 'zod'
+import { clusterName, operations, resourceTypes } from '../src/security/acls.ts'
 import { topicConfigs } from '../src/topics/topic-configs.ts'
 import type { TopicConfigDefinition } from '../src/topics/topic-configs.ts'
 import { settingNames, settingOf } from '../src/config/settings.ts'
@@ -24,6 +25,7 @@ const ownedByChart: ReadonlySet<SettingName> = new Set<SettingName>([
   'store',
   'config',
   'topic.declarations',
+  'declarations.file',
 ])
 
 /** JSON Schema of one setting as it is written in YAML: a number is a number there, and a flag is true or false. */
@@ -64,7 +66,7 @@ interface Properties {
 
 const current = readFileSync(path, 'utf8')
 const document = JSON.parse(current) as {
-  properties: { config: Properties; topics: { items: { properties: { configs: Properties } } } }
+  properties: { config: Properties; authorization: Properties; topics: { items: { properties: { configs: Properties } } } }
 }
 document.properties.config.properties = Object.fromEntries(
   settingNames.filter(name => !ownedByChart.has(name)).map(name => [name, schemaOf(name)]),
@@ -72,6 +74,11 @@ document.properties.config.properties = Object.fromEntries(
 document.properties.topics.items.properties.configs.properties = Object.fromEntries(
   topicConfigs.map(definition => [definition.name, topicConfigSchemaOf(definition)]),
 )
+// A broker does not start with an invalid ACL, so the pattern is as strict as the parser.
+const namedTypes = Object.keys(resourceTypes).filter(type => type !== 'CLUSTER')
+const resource = `((${namedTypes.join('|')}):(LITERAL|PREFIXED): *[^;\\s][^;\\r\\n]*|CLUSTER:(LITERAL|PREFIXED):${clusterName} *)`
+const pattern = `^${resource} (ALLOW|DENY) (${Object.keys(operations).join('|')}) [^;\\s]+ User:[^;\\r\\n]*[^;\\s]\\s*$`
+document.properties.authorization.properties['acls'] = { type: 'array', items: { type: 'string', pattern } }
 const wanted = `${JSON.stringify(document, null, 2)}\n`
 if (process.argv.includes('--check')) {
   if (wanted !== current) {

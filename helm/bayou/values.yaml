@@ -118,7 +118,7 @@ tls:
 
 # For the protocols SASL_PLAINTEXT and SASL_SSL: users that exist from the start, for example the first administrator.
 users:
-  # A Secret with the key users: a line with name:password for each user. A change needs a restart.
+  # A Secret with the key users: a line with name:password for each user. A change needs no restart.
   existingSecret: ""
 
 # For links to clusters with TLS or SASL (docs/MIGRATION.md).
@@ -143,18 +143,32 @@ authorization:
   enabled: false
   # For example [admin].
   superUsers: []
-  # ACLs that exist from the start: resource, permission, operation, host and principal. Clients cannot delete them.
+  # Resource, permission, operation, host and principal. Clients cannot delete these ACLs. A change needs no restart.
   #   ["TOPIC:PREFIXED:orders- ALLOW WRITE * User:shop"]
   acls: []
 
-# Topics that the brokers create when they start, so a change restarts them. Topics that exist get the configs and further partitions.
-# A topic or a config that leaves this list stays in the cluster (docs/KUBERNETES.md).
+# The next four lists are declarations (docs/DECLARATIONS.md). A change needs no restart. What leaves a list stays in the cluster.
+# Missing topics are created, and existing ones get the configs and further partitions.
 #   - name: orders
 #     partitions: 12
 #     configs: { retention.ms: 604800000, bayou.value.format: auto }
 #     # Only with this is an existing topic changed so that it keeps less, for example by a shorter retention or by compaction.
 #     allowDataLoss: false
 topics: []
+#   - subject: orders-value
+#     type: AVRO
+#     compatibility: BACKWARD
+#     schema: |
+#       {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}, {"name": "email", "type": "string"}]}
+schemas: []
+#   - name: orders-masked
+#     sql: SELECT id FROM orders
+#     # The user with whose rights the query runs. By default the first super user.
+#     owner: admin
+derived: []
+#   - user: shop
+#     limits: { producer_byte_rate: 10485760 }
+quotas: []
 
 # host:port that clients are told to connect to. If empty, the name of the pod, which clients can resolve only inside the cluster.
 # With one broker, it can be the address under which the Service (service.type) is reached from outside. With several, see external.

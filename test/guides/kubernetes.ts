@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { parse, stringify } from 'yaml'
-import { topicDeclarations } from '../../src/topics/topic-declarations.ts'
 import { loadConfig } from '../../src/config/load.ts'
 import { startControlPlane } from '../helm/control-plane.ts'
 import { Rendered } from '../helm/rendered.ts'
@@ -48,7 +47,7 @@ export async function walkKubernetes(reader: Reader): Promise<void> {
     const { config } = loadConfig({ flags: { '--config': 'bayou.yaml' }, environment, readFile: () => release.settingsFile })
     assert.equal(config['http.auth'], 'bearer')
     const configs = { 'retention.ms': '2592000000', 'bayou.value.format': 'auto' }
-    assert.deepEqual(topicDeclarations(config), [{ name: 'orders', partitions: 12, configs, allowsDataLoss: false }])
+    assert.deepEqual(release.declarationsWith(config).topics, [{ name: 'orders', partitions: 12, configs, allowsDataLoss: false, line: 2 }])
     const values = parse(reader.text('# console.yaml')) as { serviceMonitor: object }
     assert.partialDeepStrictEqual(release.one('ServiceMonitor').spec.endpoints[0], values.serviceMonitor)
     reader.write('rules.yaml', stringify(release.one('PrometheusRule').spec))

@@ -52,7 +52,7 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
       directory.one('StatefulSet').spec.volumeClaimTemplates?.map(claim => claim.metadata.name),
       ['data'],
     )
-    assert.equal(directory.container.env, undefined)
+    assert.deepEqual(Object.keys(directory.environmentOf(0)), ['BAYOU_DECLARATIONS_FILE'])
     const existing = await render(join(folder('values'), 'directory.yaml'))
     assert.equal(existing.one('StatefulSet').spec.volumeClaimTemplates, undefined)
     assert.equal(existing.all('Service')[0]?.spec.ports[0]?.nodePort, 30_092)
@@ -60,7 +60,7 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     assert.equal(s3.one('StatefulSet').spec.volumeClaimTemplates, undefined)
     assert.deepEqual(
       s3.container.volumeMounts.map(mount => mount.name),
-      ['settings', 'scratch'],
+      ['settings', 'declarations', 'scratch'],
     )
   })
 
@@ -135,7 +135,10 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
   })
 
   it('declares topics with their numbers and texts as they were written, and keeps fractions of settings', async () => {
-    const { config } = await render(folder('values/topics.yaml'))
+    const { config } = await render(folder('values/topics.yaml'), 'image.tag=0.5.0')
+    const { topics } = (await render(folder('values/topics.yaml'))).declarationsWith()
+    assert.partialDeepStrictEqual(topics, topicDeclarations(config))
+    assert.equal(config['declarations.file'], '', 'an earlier release would refuse it')
     const orders = {
       'retention.ms': '604800000',
       'retention.bytes': '1000000000000',
@@ -157,10 +160,29 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
       'topics[0].allowDataLoss=true',
       'topics[0].configs.retention\\.ms=9223372036854775807',
     )
-    assert.deepEqual(topicDeclarations(set.config), [
-      { name: 'a', partitions: null, configs: { 'retention.ms': '9223372036854775807' }, allowsDataLoss: true },
+    assert.deepEqual(set.declarationsWith().topics, [
+      { name: 'a', partitions: null, configs: { 'retention.ms': '9223372036854775807' }, allowsDataLoss: true, line: 2 },
     ])
-    assert.ok(!(await render(null)).settingsFile.includes('topic.declarations'), 'pods of earlier releases can read the file')
+    assert.ok(!set.settingsFile.includes('declarations'), 'pods of earlier releases can read the file')
+  })
+
+  it('changes no pod for declarations', async () => {
+    const [bare, full, overridden] = await Promise.all([
+      render(null, 'authorization.enabled=true'),
+      render(folder('values/declarations.yaml')),
+      render(folder('values/declarations.yaml'), 'config.acls=GROUP:LITERAL:g ALLOW READ * User:a'),
+    ])
+    assert.deepEqual(full.pod, bare.pod)
+    assert.partialDeepStrictEqual(full.declarationsWith(), {
+      topics: [{ name: 'orders' }],
+      schemas: [{ schema: 'syntax = "proto3";\nmessage Order { int64 id = 1; }' }],
+      derived: [{ sql: "SELECT id, '{{ x }} # y' AS z FROM orders WHERE id > 0", configs: { 'retention.ms': '2592000000' } }],
+      quotas: [{ entity: { user: null }, limits: new Map(Object.entries({ producer_byte_rate: 10_485_760, consumer_byte_rate: null })) }],
+      acls: [{ name: 'masked' }],
+    })
+    assert.deepEqual(configuredAcls(full.config), [], 'an ACL of the settings could not be revoked')
+    assert.match(full.settingsFile, /^acls: .*masked/m, 'a pod of an earlier release restarts with its ACLs')
+    assert.deepEqual([configuredAcls(overridden.config).length, overridden.declarationsWith().acls], [1, []])
   })
 
   it('advertises the name of its pod, or what it is told', async () => {
@@ -290,7 +312,7 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     assert.partialDeepStrictEqual(rendered.one('Certificate').spec, { secretName, dnsNames, issuerRef: { name: 'platform' } })
     assert.partialDeepStrictEqual(rendered.pod.spec.volumes, [{ name: 'tls', secret: { secretName } }])
     assert.deepEqual(
-      configuredAcls(rendered.config).map(({ principal }) => principal),
+      rendered.declarationsWith().acls.map(({ principal }) => principal),
       ['User:CN=shop,O=Acme Inc', 'User:*'],
     )
   })
@@ -440,7 +462,7 @@ function fitsTogether(rendered: Rendered): void {
   assert.deepEqual(container.volumeMounts.map(mount => mount.name).sort(), volumes.sort())
   assert.deepEqual(
     pod.spec.volumes.flatMap(volume => volume.configMap?.name ?? []),
-    rendered.all('ConfigMap').flatMap(({ metadata, data }) => ('bayou.yaml' in data ? metadata.name : [])),
+    rendered.all('ConfigMap').flatMap(({ metadata, data }) => ('bayou.yaml' in data || 'declarations.yaml' in data ? metadata.name : [])),
   )
   for (const secret of rendered.all('Secret'))
     assert.ok(container.env?.some(one => one.valueFrom?.secretKeyRef?.name === secret.metadata.name))
@@ -459,7 +481,7 @@ function fitsTogether(rendered: Rendered): void {
 
   // The broker accepts its settings, listens where the container says, and has the time that it needs to stop.
   const { config } = rendered
-  assert.doesNotThrow(() => topicDeclarations(config))
+  assert.doesNotThrow(() => rendered.declarationsWith(config))
   assert.deepEqual(container.args, ['serve', '--config', '/etc/bayou/bayou.yaml'])
   assert.deepEqual(
     container.ports.map(port => port.containerPort),

@@ -2,10 +2,10 @@
  * Runs the pods of one namespace as a kubelet would, with processes in place of containers: command, variables, volumes, readiness probe,
  * preStop hook and SIGTERM. The tag of an image names a checkout; with an unknown tag the pod stays pending. Each index of a pod has a
  * loopback address of its own, which replaces 0.0.0.0 and its name in the headless Service. Other Services lead to the index 0.
- * The image of MinIO is the MinIO of this machine.
+ * The image of MinIO is the MinIO of this machine. Changes of ConfigMaps and Secrets reach the volumes of running pods.
  */
 import assert from 'node:assert/strict'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { findMinio } from '../../scripts/minio.ts'
@@ -13,6 +13,7 @@ import { startDaemon } from '../support/daemon.ts'
 import type { Daemon } from '../support/daemon.ts'
 import type { ControlPlane } from './control-plane.ts'
 import type { Container } from './rendered.ts'
+import { writeVolume } from './volume.ts'
 
 interface Pod {
   readonly metadata: {
@@ -45,12 +46,15 @@ export interface KubeletOptions {
 }
 
 const POLL_MS = 500
+const POLLS_PER_VOLUME_UPDATE = 4
 
 export class Kubelet {
   /** `start POD TAG` and `stop POD TAG`, in their order. */
   readonly events: string[] = []
   /** Rejects when a container or a hook fails, or a container ends by itself. */
   readonly failed: Promise<never>
+  /** The names of pods whose volumes are not updated for now, as on a slow node. */
+  readonly stalePods = new Set<string>()
   readonly #options: KubeletOptions
   readonly #path: string
   readonly #failure = Promise.withResolvers<never>()
@@ -98,7 +102,8 @@ export class Kubelet {
     const path = `${this.#path}/pods/${name}`
     // A pod without a node would be deleted without its grace period.
     await plane.call('POST', `${path}/binding`, { metadata: { name }, target: { kind: 'Node', name: 'node' } })
-    const localized = await this.#mount(pod)
+    const { localized, updateVolumes } = this.#volumesOf(pod)
+    assert.deepEqual(await updateVolumes(), [], `${name} mounts objects that do not exist`)
     const variables = Object.entries(await this.#variablesOf(pod)).map(([variable, value]) => [variable, localized(value)] as const)
     const execute = ([program, ...words]: readonly string[]): Daemon => {
       assert.ok(!this.#isStopped)
@@ -129,8 +134,10 @@ export class Kubelet {
     })
     const { httpGet } = readinessProbe!
     const probe = localized(`http://0.0.0.0:${ports.find(port => port.name === httpGet.port)!.containerPort}${httpGet.path}`)
+    let polls = 0
     for (let wasReady: boolean | null = null; this.#isDeleted.get(uid) === false; await sleep(POLL_MS)) {
       if (this.#isStopped) return
+      if (++polls % POLLS_PER_VOLUME_UPDATE === 0 && !this.stalePods.has(name)) await updateVolumes()
       const isReady = (await fetch(probe).catch(() => null))?.ok === true
       const conditions = [{ type: 'Ready', status: isReady ? 'True' : 'False', lastTransitionTime: new Date().toISOString() }]
       if (isReady !== wasReady) await plane.call('PATCH', `${path}/status`, { status: { phase: 'Running', conditions } })
@@ -146,8 +153,11 @@ export class Kubelet {
     await plane.call('DELETE', path, { gracePeriodSeconds: 0, preconditions: { uid } })
   }
 
-  /** Makes the volumes. Returns a function that replaces the pod's paths and addresses in a text by those of this machine. */
-  async #mount({ metadata, spec }: Pod): Promise<(text: string) => string> {
+  /**
+   * `localized` replaces the pod's paths and addresses in a text by those of this machine. `updateVolumes` writes the volumes, and returns
+   * the names of missing ConfigMaps and Secrets, whose volumes keep their files.
+   */
+  #volumesOf({ metadata, spec }: Pod): { localized: (text: string) => string; updateVolumes: () => Promise<string[]> } {
     const { plane, work, namespace } = this.#options
     const mounts = (spec.containers[0].volumeMounts ?? []).map(({ name, mountPath }) => {
       const { configMap, secret, persistentVolumeClaim } = spec.volumes!.find(volume => volume.name === name)!
@@ -162,17 +172,21 @@ export class Kubelet {
         .replaceAll('0.0.0.0', this.addressOf(Number(metadata.labels['apps.kubernetes.io/pod-index'])))
         .replaceAll(podName, (_, index: string) => this.addressOf(Number(index)))
         .replaceAll(/[\w.-]+\.svc\.cluster\.local/g, this.addressOf(0))
-    for (const { configMap, secret, folder } of mounts) {
-      mkdirSync(folder, { recursive: true })
-      if (secret !== undefined) {
-        const { data } = await plane.call<{ data: Record<string, string> }>('GET', `${this.#path}/secrets/${secret.secretName}`)
-        for (const [file, content] of Object.entries(data)) writeFileSync(join(folder, file), content, 'base64')
+    const updateVolumes = async (): Promise<string[]> => {
+      const missing: string[] = []
+      for (const { configMap, secret, folder } of mounts) {
+        mkdirSync(folder, { recursive: true })
+        const name = configMap?.name ?? secret?.secretName
+        if (name === undefined) continue
+        const path = `${this.#path}/${secret === undefined ? 'configmaps' : 'secrets'}?fieldSelector=metadata.name=${name}`
+        const [found] = (await plane.call<{ items: { data: Record<string, string> }[] }>('GET', path)).items
+        const decoded = (content: string): string | Buffer => (secret === undefined ? localized(content) : Buffer.from(content, 'base64'))
+        if (found === undefined) missing.push(name)
+        else writeVolume(folder, Object.fromEntries(Object.entries(found.data).map(([file, content]) => [file, decoded(content)])))
       }
-      if (configMap === undefined) continue
-      const { data } = await plane.call<{ data: Record<string, string> }>('GET', `${this.#path}/configmaps/${configMap.name}`)
-      for (const [file, content] of Object.entries(data)) writeFileSync(join(folder, file), localized(content))
+      return missing
     }
-    return localized
+    return { localized, updateVolumes }
   }
 
   async #variablesOf({ metadata, spec }: Pod): Promise<Record<string, string>> {

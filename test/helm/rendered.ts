@@ -1,11 +1,13 @@
 /** Renders the chart, and fills in what Kubernetes would for each pod. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { parseAllDocuments } from 'yaml'
 import { loadConfig } from '../../src/config/load.ts'
 import type { Config } from '../../src/config/settings.ts'
+import type { Declarations } from '../../src/declarations/declarations.ts'
+import { parseDeclarations } from '../../src/declarations/parse.ts'
 import { root } from '../support/source-scan.ts'
 import { unless } from '../support/tools.ts'
 
@@ -127,6 +129,16 @@ export class Rendered {
     const text = this.all('ConfigMap').find(({ metadata }) => metadata.name === this.one('StatefulSet').metadata.name)?.data['bayou.yaml']
     assert.ok(text !== undefined)
     return text
+  }
+
+  /** What a broker with these settings reads from the file that they name. */
+  declarationsWith(config = this.config): Declarations {
+    const path = config['declarations.file']
+    const mount = this.container.volumeMounts.find(({ mountPath }) => mountPath === dirname(path))!
+    const { configMap } = this.pod.spec.volumes.find(({ name }) => name === mount.name)!
+    const { data } = this.all('ConfigMap').find(({ metadata }) => metadata.name === configMap!.name)!
+    const read = parseDeclarations(data[basename(path)]!, config)
+    return 'problem' in read ? assert.fail(read.problem) : read
   }
 
   configOf(index: number): Config {

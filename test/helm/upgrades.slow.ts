@@ -250,22 +250,32 @@ describe('helm upgrade', { skip, concurrency: true }, () => {
 
     const week = '604800000'
     const first = [
-      { name: 'orders', partitions: 3, configs: { 'retention.ms': 864_000_000 } },
+      { name: 'orders', partitions: 3, configs: { 'retention.ms': 864_000_000 }, allowDataLoss: true },
       { name: 'wide', partitions: 4 },
       { name: 'left', partitions: 1 },
     ]
     await rollOut(first)
     await untilTopics({ orders: [3, '864000000'], wide: [4, week], left: [1, week] })
-    await rollOut(first)
-    assert.equal(kubelet.events.length, 2, 'the same values restart no pod')
+    const untilDuty = (kind: string, state: string): Promise<void> =>
+      until(t, async () => {
+        const pages = [0, 1].map(async index => (await fetch(`http://${kubelet.addressOf(index)}:${httpPort}/metrics`)).text())
+        return (await Promise.all(pages)).join('').includes(`\nbayou_duties{kind="${kind}",state="${state}"} 1\n`)
+      })
 
+    kubelet.stalePods.add('events-bayou-1')
     await rollOut([
       { name: 'orders', partitions: 6, configs: { 'retention.ms': -1 } },
       { name: 'wide', partitions: 2 },
     ])
+    await untilDuty('declared-copies', 'waiting')
+    await untilTopics({ orders: [3, '864000000'], wide: [4, week], left: [1, week] })
+    kubelet.stalePods.clear()
     await untilTopics({ orders: [6, '-1'], wide: [4, week], left: [1, week] })
-    const metrics = async (): Promise<string> => (await fetch(`http://${kubelet.addressOf(0)}:${httpPort}/metrics`)).text()
-    await until(t, async () => (await metrics()).includes('\nbayou_duties{kind="declared-topic",state="failing"} 1\n'))
+    await untilDuty('declared-topic', 'failing')
+
+    await plane.helm('rollback', 'events', '--namespace', namespace)
+    await untilTopics({ orders: [6, '864000000'], wide: [4, week], left: [1, week] })
+    assert.equal(kubelet.events.length, 2, 'no pod was restarted')
   }
 
   function storeOf(namespace: string): Values {

@@ -90,7 +90,7 @@ test('each alert fires for its fault, and not for a moment of it or for a health
     BayouCurrentStateFlawed: { bayou_current_flawed_topics: '1x40' },
     BayouDerivedTopicHalted: { bayou_derived_halted_topics: '1x40' },
     BayouColumnsFlawed: { bayou_table_flawed_topics: '1x40' },
-    BayouTopicNotAsDeclared: { 'bayou_duties{kind="declared-topic",state="failing"}': '1x40' },
+    BayouTopicNotAsDeclared: { 'bayou_duties{kind="declared-file",state="failing"}': '1x40' },
     BayouBrokersApart: { bayou_cluster_request_failures_total: '0+2x40' },
     BayouGroupHasNoMember: { 'bayou_group_lag_cause{cause="no-member"}': '1x40' },
     BayouGroupStuck: { 'bayou_group_lag_cause{cause="stuck-partition"}': '1x40' },

@@ -1,12 +1,12 @@
 /** A release of the chart: its pods, volumes, Service and DNS names, as `helm template` renders them. */
 import assert from 'node:assert/strict'
-import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Metadata } from '../../protocol/messages/03-metadata.ts'
 import { CreateTopics } from '../../protocol/messages/19-create-topics.ts'
 import { until } from '../failover/until.ts'
 import { renderChart } from '../helm/rendered.ts'
 import type { Rendered } from '../helm/rendered.ts'
+import { writeVolume } from '../helm/volume.ts'
 import { RawClient } from '../support/raw-client.ts'
 import type { Host, Network } from './network.ts'
 import { Pod } from './pod.ts'
@@ -144,11 +144,7 @@ export class Brokers {
       const source = configMap?.name ?? secret?.secretName
       if (source === undefined) continue
       assert.ok(mountPath.startsWith('/etc/'), `${mountPath} is outside of the sandbox`)
-      mkdirSync(mountPath, { recursive: true })
-      for (const [file, text] of Object.entries(this.#objects.get(source) ?? assert.fail(`no ConfigMap or Secret ${source}`))) {
-        writeFileSync(join(mountPath, '.next'), text)
-        renameSync(join(mountPath, '.next'), join(mountPath, file))
-      }
+      writeVolume(mountPath, this.#objects.get(source) ?? assert.fail(`no ConfigMap or Secret ${source}`))
     }
   }
 }

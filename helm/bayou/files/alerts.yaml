@@ -177,13 +177,13 @@ groups:
           description: '{{ $labels.instance }} leads {{ $value }} such topics. bayou doctor names them, with the cure.'
 
       - alert: BayouTopicNotAsDeclared
-        expr: max by (job, namespace) (bayou_duties{job="bayou", kind="declared-topic", state="failing"}) > 0
+        expr: max by (job, namespace) (sum without (kind) (bayou_duties{job="bayou", kind=~"declared-.+", state="failing"})) > 0
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: A topic differs from its declaration.
-          description: The declarations of {{ $value }} topics cannot be applied. Run bayou doctor for the topics and the reasons.
+          summary: The cluster differs from its declarations.
+          description: A broker cannot apply {{ $value }} declarations or files. Run bayou doctor for their names and the reasons.
 
       - alert: BayouBrokersApart
         expr: sum without (api) (rate(bayou_cluster_request_failures_total{job="bayou"}[5m])) > 0

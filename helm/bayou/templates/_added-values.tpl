@@ -23,6 +23,9 @@ links: { existingSecret: "" }
 networkPolicy: { enabled: false, kafka: [], http: [], meshPorts: [] }
 authorization: { enabled: false, superUsers: [], acls: [] }
 topics: []
+schemas: []
+derived: []
+quotas: []
 external:
   enabled: false
   type: LoadBalancer

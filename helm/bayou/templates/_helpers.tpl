@@ -186,7 +186,9 @@ securityContext:
 {{- $_ := set $own "super.users" (join ";" $supers) -}}
 {{- with .Values.authorization.acls }}{{- $_ := set $own "acls" (join ";" .) -}}{{- end -}}
 {{- end -}}
+{{- if not (include "bayou.readsDeclarations" .) -}}
 {{- with include "bayou.topicDeclarations" . }}{{- $_ := set $own "topic.declarations" . -}}{{- end -}}
+{{- end -}}
 {{- range $name, $value := .Values.config }}
 {{- $_ := set $own $name $value }}
 {{- end }}

@@ -34,7 +34,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
         # Restarts the broker when the settings change.
-        checksum/settings: {{ include "bayou.settings" . | sha256sum }}
+        checksum/settings: {{ include "bayou.fixedSettings" . | sha256sum }}
         {{- if .Values.store.credentials.accessKeyId }}
         checksum/credentials: {{ toJson .Values.store.credentials | sha256sum }}
         {{- end }}
@@ -69,12 +69,15 @@ spec:
                 {{- $limit := lt $drainMs (include "bayou.shutdownMs" . | int) | ternary (printf ", --shutdown-timeout-ms=%d" $drainMs) "" }}
                 command: [node, dist/src/main.js, drain, --config, /etc/bayou/bayou.yaml{{ $limit }}]
           {{- end }}
-          {{- if or (not $directory) .Values.extraEnv }}
+          {{- if or (not $directory) .Values.extraEnv (include "bayou.readsDeclarations" .) }}
           env:
             {{- if not $directory }}
             {{- include "bayou.brokerEnv" . | nindent 12 }}
             {{- end }}
             {{- with include "bayou.storeEnv" . | trim }}
+            {{- . | nindent 12 }}
+            {{- end }}
+            {{- with include "bayou.declarationsEnv" . | trim }}
             {{- . | nindent 12 }}
             {{- end }}
             {{- with .Values.extraEnv }}
@@ -106,6 +109,10 @@ spec:
           volumeMounts:
             - name: settings
               mountPath: /etc/bayou
+              readOnly: true
+            # No subPath, because the kubelet does not update such a mount.
+            - name: declarations
+              mountPath: /etc/bayou-declarations
               readOnly: true
             - name: scratch
               mountPath: /tmp
@@ -145,6 +152,9 @@ spec:
         - name: settings
           configMap:
             name: {{ include "bayou.fullname" . }}
+        - name: declarations
+          configMap:
+            name: {{ include "bayou.fullname" . }}-declarations
         # For SQL. Settings limit what queries put there; a sizeLimit would evict the broker instead.
         - name: scratch
           emptyDir: {}

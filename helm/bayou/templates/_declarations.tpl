@@ -1,0 +1,81 @@
+{{/* Empty if image.tag names a release before 0.6.0, which takes topics and ACLs only from its settings. */}}
+{{- define "bayou.readsDeclarations" -}}
+{{- if or .Values.image.digest (not (regexMatch `^v?0\.[0-5]\.` (toString .Values.image.tag))) }}true{{ end -}}
+{{- end -}}
+
+{{/* Whether the brokers take authorization.acls from the file. The setting acls in config or extraEnv overrides that value. */}}
+{{- define "bayou.declaresAcls" -}}
+{{- $isOverridden := hasKey .Values.config "acls" -}}
+{{- range .Values.extraEnv }}{{ if has .name (list "BAYOU_ACLS" "KAFKA_ACLS") }}{{ $isOverridden = true }}{{ end }}{{ end -}}
+{{- if and (include "bayou.readsDeclarations" .) .Values.authorization.enabled (not $isOverridden) }}true{{ end -}}
+{{- end -}}
+
+{{/*
+These are variables, because pods of an earlier release read the new settings file during a rollout, and would refuse an unknown setting.
+For such a pod, the settings file also keeps the ACLs. BAYOU_ACLS replaces them with an empty list.
+*/}}
+{{- define "bayou.declarationsEnv" -}}
+{{- if include "bayou.readsDeclarations" . }}
+- name: BAYOU_DECLARATIONS_FILE
+  value: /etc/bayou-declarations/declarations.yaml
+{{- end }}
+{{- if include "bayou.declaresAcls" . }}
+- name: BAYOU_ACLS
+  value: ";"
+{{- end }}
+{{- end -}}
+
+{{/* The settings whose change needs a restart. */}}
+{{- define "bayou.fixedSettings" -}}
+{{- $settings := include "bayou.settings" . -}}
+{{- if include "bayou.declaresAcls" . }}{{ regexReplaceAll `(?m)^acls: .*\n` $settings "" }}{{ else }}{{ $settings }}{{ end -}}
+{{- end -}}
+
+{{/* The file of declarations. Each entry is one line of JSON. */}}
+{{- define "bayou.declarations" -}}
+{{- $sections := pick .Values "topics" "schemas" "derived" "quotas" -}}
+{{- if include "bayou.declaresAcls" . }}{{ $_ := set $sections "acls" .Values.authorization.acls }}{{ end -}}
+{{- range $name, $entries := $sections -}}
+{{- if $entries }}
+{{ $name }}:
+{{- range $entries }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* The setting topic.declarations, for releases before 0.6.0. Values are written as JSON, so a text can contain any character. */}}
+{{- define "bayou.topicDeclarations" -}}
+{{- $lines := list -}}
+{{- range .Values.topics -}}
+{{- $words := list .name -}}
+{{- with .partitions }}{{- $words = append $words (printf "partitions=%s" (toJson .)) -}}{{- end -}}
+{{- if .allowDataLoss }}{{- $words = append $words "allow.data.loss=true" -}}{{- end -}}
+{{- range $name, $value := .configs }}{{- $words = append $words (printf "%s=%s" $name (toJson $value)) -}}{{- end -}}
+{{- $lines = append $lines (join " " $words) -}}
+{{- end -}}
+{{- join "\n" $lines -}}
+{{- end -}}
+
+{{- define "bayou.validateDeclarations" -}}
+{{- if and (or .Values.schemas .Values.derived .Values.quotas) (not (include "bayou.readsDeclarations" .)) -}}
+{{- fail (printf "schemas, derived and quotas need Bayou 0.6.0, and image.tag is %s" .Values.image.tag) -}}
+{{- end -}}
+{{- $names := dict -}}
+{{- range $topic := concat .Values.topics .Values.derived -}}
+{{- $key := replace "." "_" .name -}}
+{{- if hasKey $names $key -}}
+{{- fail (printf "topics has %s and %s: each topic, derived or not, needs a name of its own, in which . and _ count as the same" (get $names $key) .name) -}}
+{{- end -}}
+{{- $_ := set $names $key .name -}}
+{{- range $name, $value := .configs -}}
+{{- /* Helm reads the numbers of a file as floats, which lose digits from 2^53 on. */ -}}
+{{- if kindIs "float64" $value -}}
+{{- if ge $value 9007199254740992.0 -}}
+{{- fail (printf "topics: put the value of %s of %s in quotes, because Helm rounds such a large number" $name $topic.name) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

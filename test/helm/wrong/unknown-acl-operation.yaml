@@ -1,0 +1,2 @@
+# expect: acls
+authorization: { enabled: true, acls: ['TOPIC:LITERAL:a ALLOW REED * User:ann'] }

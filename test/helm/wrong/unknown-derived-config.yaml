@@ -1,0 +1,2 @@
+# expect: retension
+derived: [{ name: a, sql: FROM b, configs: { retension.ms: 1 } }]
