@@ -12,6 +12,7 @@ module.exports = {
       'STORES',
       'CLUSTERS',
       'KUBERNETES',
+      'DECLARATIONS',
       'SECURITY',
       'MIGRATION',
       'DISASTER-RECOVERY',

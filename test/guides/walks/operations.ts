@@ -3,6 +3,13 @@ import { produce } from './walk.ts'
 import type { Walks } from './walk.ts'
 
 export const walks: Walks = {
+  async 'docs/DECLARATIONS.md'(reader) {
+    await reader.sh('bayou serve')
+    reader.save('shop.yaml', '# shop.yaml')
+    await reader.block('--dry-run')
+    await reader.sh('bayou apply -f shop.yaml\nbayou apply -f shop.yaml', { prints: /^4 applied, 0 unchanged\.\n0 applied, 4 unchanged/m })
+  },
+
   async 'docs/SECURITY.md'(reader) {
     // With these, `users add` would ask a broker.
     delete reader.env['BAYOU_BROKER']
