@@ -120,7 +120,7 @@ const searches = [
 export const featureTests = matching(
   'test/!(budgets|clients|console|guides|helm|hostile|monitoring|package|releases|simulation)/**/*.slow.ts',
 )
-const longDerived = matching('test/derive/{cluster,commands,erasures,idle,shapes}.slow.ts')
+const longDerived = matching('test/derive/{cluster,commands,erasures,forms,idle,shapes}.slow.ts')
 const administered = matching('test/stores/administered.slow.ts')
 const administeredParts = partsOfTests('at its quota', 'new keys|site replication', 'second pool|is overwritten')
 const slowTests = featureTests.filter(
@@ -174,7 +174,7 @@ export const suites: readonly Suite[] = [
       ),
       stage('query-guards', 10, tests(...priorityTests)),
     ],
-    more: [stage('derived-topics', 160, tests(...longDerived)), stage('derived-java', 40, tests('test/derive/java/main.ts'))],
+    more: [stage('derived-topics', 180, tests(...longDerived)), stage('derived-java', 40, tests('test/derive/java/main.ts'))],
   },
   {
     name: 'debezium',

@@ -5,6 +5,8 @@ import { RecordCursor } from '../../protocol/records/record.ts'
 import { valueFieldsOf } from '../../storage/delta/value-columns.ts'
 import { TrialTyping } from '../../storage/flush/trial-typing.ts'
 import { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
+import { layoutOf } from '../../storage/schemas/formats/layouts.ts'
+import type { SizedSchema } from '../../storage/schemas/schema-layouts.ts'
 import { defaultConfig } from '../../src/config/settings.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { Evaluator } from '../../src/sql/derive/evaluator.ts'
@@ -12,8 +14,22 @@ import { planFormat, planOf, planText } from '../../src/sql/derive/plan.ts'
 import { valuesConfigOf } from '../../src/sql/derive/source-schemas.ts'
 import type { Job } from '../../src/sql/job.ts'
 
-const layouts = { byRef: async () => ({ schema: 'unknown-schema', length: 0 }), latest: async () => ({}), subjectsOf: async () => [] }
+const FIRST_ID = 1000
+const schemas: SizedSchema[] = []
+const layouts = {
+  byRef: async (id: number) => schemas[id - FIRST_ID] ?? { schema: 'unknown-schema', length: 0 },
+  latest: async () => ({ schema: 'unknown-schema', length: 0 }),
+  subjectsOf: async () => [],
+}
 const typing = new TrialTyping({ env: realEnv, parquet: new InlineParquet(), layouts })
+
+/** Registers a schema, and returns the bytes in front of its values. */
+export function register(type: 'AVRO' | 'PROTOBUF' | 'JSON', text: string): Buffer {
+  const [id, prefix] = [FIRST_ID + schemas.length, Buffer.alloc(type === 'PROTOBUF' ? 6 : 5)]
+  schemas.push({ schema: layoutOf({ type, text, dependencies: [] }) ?? 'json', length: text.length, id })
+  prefix.writeInt32BE(id, 1)
+  return prefix
+}
 
 /** A text is the value as it is. */
 export function message(value: unknown, key: string | null = null, more: Partial<RecordToEncode> = {}): RecordToEncode {
@@ -39,7 +55,8 @@ export async function compiled(job: Job, sql: string, samples: Record<string, re
       fields: valueFieldsOf(await typing.columnsOf({ topic, config, table: null }, [batchOf(samples[topic]!)])),
     })
   const shapes = await job.derive('compile', { sql, sources })
-  const plans = shapes.sources.map(shape => ({ ...shape, configs: {}, schemaIds: [] }))
+  const idsOf = (topic: string) => samples[topic]!.flatMap(one => (Buffer.isBuffer(one) && one[0] === 0 ? one.readInt32BE(1) : []))
+  const plans = shapes.sources.map((shape, at) => ({ ...shape, configs: {}, schemaIds: idsOf(names[at]!) }))
   const plan = read({ plan: planText({ v: planFormat, ...shapes, ...shapes.findings, sources: plans }) })
   /** Runs one step over partition 0 of a source. */
   const run = async (values = samples[names[0]!]!, { source = 0, target = {}, ...limits } = {}) => {

@@ -29,7 +29,8 @@ const items = {
 const joins = [
   ['', "''"],
   [', LATERAL unnest(tags) l(tag)', 'tag'],
-  [', json_each(to_json(u)) e', 'e.key'],
+  // A struct of the table also has the members that a message lacks.
+  [" JOIN json_each(to_json(u)) e ON e.type <> 'NULL'", 'e.key'],
   [" JOIN (VALUES ('a', 'first'), ('b', 'second')) v(code, label) ON code = kind", 'label'],
 ]
 const conditions = ['n > 0', "kind <> 'c'", 'u.n IS NOT NULL', "seen < '2026-01-01'", "(kind = 'b' OR price < 3)"]

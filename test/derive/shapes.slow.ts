@@ -65,11 +65,45 @@ test('the shapes of derived topics', async t => {
     assert.deepEqual([cast.warnings, cast.configs['bayou.value.json.hints']], [[], 'total:decimal(18,2)'])
   })
 
+  await t.test('unwrapped objects, list elements and unions of whole messages keep their types, and a conflict is told', async () => {
+    const hints = 'bayou.value.json.hints'
+    const sale = { sale: { 'net sum': 0.1 }, lines: [{ ms: 1e12 }] }
+    await create(api, 'north', [sale, sale], { [hints]: 'sale.net sum:decimal(12,2),sale.tax:decimal(5,2),lines.ms:epoch-millis' })
+    await create(api, 'south', [{ sale: sale.sale }], { [hints]: '**.net sum:decimal(6,3)' })
+    await create(api, 'west', [{ sale: sale.sale }])
+    for (const [sql, wanted] of Object.entries({
+      'SELECT sale AS value FROM north WHERE value IS NOT NULL': 'net sum:decimal(12,2),tax:decimal(5,2)',
+      'SELECT sale AS s FROM south': 's.net sum:decimal(6,3),s.**.net sum:decimal(6,3)',
+      "SELECT {'net': sale.net_sum} AS value FROM north": 'net:decimal(12,2)',
+      'SELECT line.ms FROM north, unnest(lines) u(line)': 'ms:epoch-millis',
+      'SELECT sale.net_sum AS net FROM north UNION ALL SELECT sale.net_sum FROM south': 'net:decimal(13,3)',
+    })) {
+      const { configs, warnings } = await api.call('POST /derived-topic-trials', { sql })
+      assert.deepEqual([configs[hints], warnings], [wanted, []], sql)
+    }
+    assert.equal((await derive('regions', 'FROM north UNION ALL FROM south')).said, '')
+    assert.deepEqual((await query('SELECT sum(sale.net_sum)::VARCHAR FROM regions')).rows, [['0.300']])
+    for (const items of ['*', 'sale', 'sale AS value']) {
+      const sql = `SELECT ${items} FROM north UNION ALL SELECT ${items} FROM west`
+      const { warnings } = await api.call('POST /derived-topic-trials', { sql })
+      assert.match(warnings.join(), /net sum conflict: decimal\(12,2\) in north, no hint in west/, sql)
+    }
+  })
+
   await t.test('a query that would lose the later members of an object says so', async () => {
     await create(api, 'goods', [{ sku: 'a', attrs: { color: 'red' }, parts: [{ n: 1 }] }], auto)
     const said = async (sql: string) => (await api.call('POST /derived-topic-trials', { sql })).warnings.join()
-    assert.match(await said('SELECT sku, e.key AS name FROM goods, json_each(attrs) e'), /only the members that attrs of goods/)
-    assert.match(await said('SELECT sku, unnest(parts) AS part FROM goods'), /only the members that parts of goods/)
+    assert.equal(await said('SELECT sku, e.key AS name FROM goods, json_each(attrs) e'), '')
+    assert.equal(await said('SELECT sku, unnest(parts) AS part FROM goods'), '')
+    const { warnings } = await derive('unproved', 'SELECT hash(sku) AS id, to_json(attrs) AS attrs FROM goods')
+    assert.match(warnings.join(), /SQL outside the proved forms \(hash, to_json\).*converts fields outside the proved forms \(attrs\)/)
+    assert.deepEqual((await caughtUp(api, 'unproved')).warnings, warnings)
+    await broker.journal.append(({ topics }) => {
+      const { id, derivation } = [...topics.values()].find(({ name }) => name === 'unproved')
+      const plan = JSON.stringify({ ...JSON.parse(derivation.plan), unproved: undefined })
+      return [{ type: 'derivation-set', id, derivation: { ...derivation, revision: 1, plan } }]
+    })
+    assert.match((await caughtUp(api, 'unproved')).warnings.join(), /set before release 0.6.0/)
     assert.equal(await said('SELECT attrs, part.n FROM goods, unnest(parts) u(part) WHERE attrs IS NOT NULL'), '')
     const all = "SELECT e.key AS name FROM goods, json_each(decode(goods.value), '$.attrs') e WHERE attrs.color IS NULL"
     assert.equal((await derive('attributes', all)).said, '')

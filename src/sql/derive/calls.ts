@@ -83,9 +83,9 @@ export function joinedNotes(a: Notes, b: Notes): Notes {
 
 /** A value in the JSON of a row, with the type hint that makes the table read it as the query's type. */
 export interface Leaf {
-  /** An index into the fields of a row. */
-  readonly member: number
   readonly path: readonly string[]
+  /** For each source, the path of the field that the value is copied from; null if it is computed. */
+  readonly copied: readonly (readonly string[] | null)[]
   readonly hint: string | null
   /** Whether a fraction in an integer field would give it another type, as it does to `price * 1.1`. */
   readonly mayWiden: boolean
@@ -95,11 +95,8 @@ export interface Leaf {
 export interface Findings {
   /** For each source, the columns that `*` stands for; null if the query has no `*` for it. */
   readonly starred: readonly (readonly string[] | null)[]
-  /**
-   * For each source, the objects whose members reach the rows through an expression. The expression does not see members that are added
-   * later.
-   */
-  readonly typedObjects: readonly (readonly string[])[]
+  /** The constructs of SQL that the query has. */
+  readonly constructs: readonly string[]
   /** If the query names a time that has nanoseconds: its computed timestamp columns, which keep only microseconds. */
   readonly inMicroseconds: readonly string[]
   /** The fields that no source has, and that a cast declares. */
@@ -119,7 +116,6 @@ export interface Findings {
   readonly impliedParts: readonly string[]
   /** Whether the truncates of a database yield rows regardless of the query's conditions. */
   readonly passesTruncates: boolean
-  readonly callsHash: boolean
 }
 
 export interface StepResult {

@@ -12,12 +12,31 @@ export const skippingFormat = 3
 /** The members of an object, or of the objects in a list, each with its nested members. A null name stands for every key of a map. */
 export type Members = readonly (readonly [name: string | null, members?: Members])[]
 
+export interface FieldPath {
+  /** The names as the producer has written them. */
+  readonly path: readonly string[]
+  /** Set if so many names lead to a list that the query unnests. The others are then within the element that a row stems from. */
+  readonly listDepth?: number
+}
+
+/** A field whose text the statement reads (ADR 145). */
+export interface FieldText {
+  readonly path: readonly string[]
+  /** For a list, the text may be its elements joined by `elementSeparator`, or their number. Any other value then fails its record. */
+  readonly form: 'json' | 'elements' | 'count'
+}
+
+/** What a query has beyond the proved forms (`forms.ts`). */
+export interface Unproved {
+  readonly constructs: readonly string[]
+  /** The objects that expressions take whole, and the fields that are typed although the query only passes them on. */
+  readonly converted: readonly string[]
+}
+
 /** A field that the query only passes on. Its text is copied (ADR 102). */
-export interface Copy {
+export interface Copy extends FieldPath {
   /** An index into `Compiled.members`. If the plan has no members, the field is the whole value. */
   readonly member: number
-  /** The path of the field, with the names as the producer has written them. */
-  readonly path: readonly string[]
   /** Set if the field is only selected by a `*`. The copy then keeps only these members. */
   readonly members?: Members
 }
@@ -43,7 +62,9 @@ export interface SourceShape {
   readonly named?: readonly ValueField[]
   readonly copies?: readonly Copy[]
   /** The objects that a `*` stands for, with the fields that they had when the query was set. */
-  readonly stars?: readonly { readonly path: readonly string[]; readonly known: readonly string[] }[]
+  readonly stars?: readonly (FieldPath & { readonly known: readonly string[] })[]
+  /** The fields in the column `textsName`. The lists of all sources have the same length, with null for a text that only others have. */
+  readonly texts?: readonly (FieldText | null)[]
   /**
    * Names of parts of the record, such as `key`, that the query uses without a qualifier. The query would be refused as ambiguous if
    * messages had a field of such a name.
@@ -58,14 +79,14 @@ export interface SourceShape {
 export interface SourcePlan extends SourceShape {
   /** The configs of the source that say how its values are read, as they were when the query was set. */
   readonly configs: Readonly<Record<string, string>>
-  /** The schemas that its records are read as, the newest first. */
+  /** The schemas whose field names the query uses, the newest first. */
   readonly schemaIds: readonly number[]
 }
 
 export interface Compiled {
   /**
    * The SQL that reads the relations named by `sourceName`. For each row it returns the number of the source record, then the value, key,
-   * timestamp and headers. The rows are in the order of the derived topic.
+   * timestamp and headers, and `elementName` if fields are copied from list elements. The rows are in the order of the derived topic.
    */
   readonly statement: string
   /**
@@ -91,6 +112,15 @@ export interface Compiled {
   readonly mapsKeys?: true
   /** Whether a record can yield several rows. */
   readonly multiplies: boolean
+  /** Absent in plans of releases before 0.6.0. */
+  readonly unproved?: Unproved
+  /** Set if the statement reads `texts`: how releases before 0.6.0, which cannot provide them, evaluate the query. */
+  readonly withoutTexts?: Evaluation
+}
+
+/** The parts of a plan that say how its rows are computed. */
+export interface Evaluation extends Pick<Compiled, 'statement' | 'probe' | 'printing' | 'members' | 'computed'> {
+  readonly sources: readonly SourceShape[]
 }
 
 export interface Plan extends Compiled {
@@ -119,6 +149,7 @@ export interface Plan extends Compiled {
 
 /** A plan as it is stored: a plan of format 1, with the parts that differ in a later format under `later`. */
 interface StoredPlan extends Plan {
+  readonly withTexts?: Evaluation
   readonly later?: Pick<Plan, 'v' | 'probe'> & { readonly statement?: string; readonly fields: readonly (readonly ValueField[] | null)[] }
 }
 
@@ -126,9 +157,11 @@ interface StoredPlan extends Plan {
  * Serializes a plan so that release 0.4.0 can run it as one of format 1, which types all named fields and prints them as JSON. That release
  * gets no probe, because it would mistake rejected records for failed ones.
  */
-export function planText({ v, statement, printing, probe, sources, ...same }: Plan): string {
+export function planText({ withoutTexts, ...plan }: Plan): string {
+  const { v, statement, printing, probe, sources, ...same } = withoutTexts === undefined ? plan : evaluatedBy(withoutTexts, plan)
   const stored: StoredPlan = {
     ...same,
+    ...(withoutTexts !== undefined && { withTexts: evaluationOf(plan) }),
     v: 1,
     statement: printing ?? statement,
     probe: null,
@@ -145,17 +178,28 @@ export function planText({ v, statement, printing, probe, sources, ...same }: Pl
 
 /** Parses the plan of a derivation. Its `v` is 1 only if release 0.4.0 has set the query. */
 export function planOf({ plan: text }: { readonly plan: string }): Plan {
-  const { later, ...plan } = JSON.parse(text) as StoredPlan
+  const { later, withTexts, ...plan } = JSON.parse(text) as StoredPlan
   if (later === undefined) return plan
   const { fields, ...parts } = later
   const sources = plan.sources.map((source, at) =>
     fields[at] === null ? source : { ...source, named: source.fields, fields: fields[at]! },
   )
-  return { ...plan, ...parts, sources }
+  const typed = { ...plan, ...parts, ...(parts.statement !== undefined && { printing: plan.statement }), sources }
+  return withTexts === undefined ? typed : { ...evaluatedBy(withTexts, typed), withoutTexts: evaluationOf(typed) }
 }
 
-/** A character that no JSON text contains. */
+export function evaluationOf({ statement, probe, printing, members, computed, sources }: Evaluation): Evaluation {
+  return { statement, probe, sources, ...(printing !== undefined && { printing }), ...(members && computed && { members, computed }) }
+}
+
+function evaluatedBy(evaluation: Evaluation, { printing: _printing, members: _members, computed: _computed, ...plan }: Plan): Plan {
+  const sources = plan.sources.map(({ configs, schemaIds }, at) => ({ ...evaluation.sources[at]!, configs, schemaIds }))
+  return { ...plan, ...evaluation, sources }
+}
+
+/** Characters that no JSON text contains. */
 export const separator = '\u0001'
+export const elementSeparator = '\u0002'
 
 /** The prefix of the names that the compiled statement uses internally. */
 export const hiddenPrefix = '__bayou_'
@@ -165,6 +209,10 @@ export const rowName = `${hiddenPrefix}row`
 export const orderName = `${hiddenPrefix}order`
 /** A struct with the columns of `SourceShape.exact`, whose times have their nanoseconds. */
 export const exactName = `${hiddenPrefix}exact`
+/** A struct with the texts of `SourceShape.texts`, named by their indexes. */
+export const textsName = `${hiddenPrefix}texts`
+/** The text of the list element that a row stems from. */
+export const elementName = `${hiddenPrefix}element`
 
 export function sourceName(index: number): string {
   return `${hiddenPrefix}source_${index}`

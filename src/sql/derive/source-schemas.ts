@@ -1,12 +1,12 @@
 /**
- * Looks up the schemas of the records in one source topic of a derived topic. Records are resolved to the schemas that were the newest when
- * the query was set, so the names in the query stay valid. A *step* is one run of the query over some records.
+ * Looks up the schemas of the records in one source topic of a derived topic. Each record is read with its writer's schema, under
+ * the field names that were the newest when the query was set (ADR 146). A *step* is one run of the query over some records.
  */
 import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
 import type { ValuesConfig } from '../../../storage/partition/types.ts'
 import type { SizedSchema } from '../../../storage/schemas/schema-layouts.ts'
 import { schemaKey } from '../../../storage/values/auto/marks.ts'
-import { versionIn, withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
+import { withDeclaredTypes } from '../../../storage/values/auto/readings.ts'
 import type { Layout } from '../../../storage/values/layout/layout.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import type { ValueOptions } from '../../../storage/values/value-encoder.ts'
@@ -14,6 +14,7 @@ import { formatsOf } from '../../topics/topic-log-config.ts'
 import type { Config } from '../../config/settings.ts'
 import { SCHEMA_COLUMNS_MAX } from './calls.ts'
 import type { SourcePlan } from './plan.ts'
+import { commonRoots, withQueryNames } from './query-names.ts'
 
 /** If more schemas than this are cached, the cache is cleared before the next step. */
 const KEPT_MAX = 256
@@ -23,7 +24,9 @@ export class SourceSchemas {
   readonly #layouts: Layouts
   readonly #config: ValuesConfig
   readonly #found = new Map<SchemaRef, SizedSchema>()
-  #readers: Layout[] | undefined
+  /** The schemas that the source had when the query was set, the newest first. */
+  #known: { readonly id: number; readonly layout: Layout }[] | undefined
+  readonly #readers = new WeakMap<SizedSchema, Layout>()
   #latestId: number | undefined
 
   constructor(plan: SourcePlan, layouts: Layouts, config: Config) {
@@ -41,35 +44,43 @@ export class SourceSchemas {
     const found = [...this.#found]
     const mapOf = <T>(valueOf: (one: SizedSchema) => T | undefined): Map<SchemaRef, T> =>
       new Map(found.flatMap(([ref, one]) => (valueOf(one) === undefined ? [] : [[ref, valueOf(one)!] as const])))
-    const writers = mapOf(({ schema }) => (typeof schema === 'string' ? undefined : schema))
-    const newest = new Map(Array.from(writers, ([ref, writer]) => [schemaKey('value', ref), this.#readerOf(writer)]))
+    const readers = mapOf(one => this.#readers.get(one))
+    const newest = new Map(Array.from(readers, ([ref, reader]) => [schemaKey('value', ref), reader]))
     const schemas = { byRef: mapOf(one => one.schema), ids: mapOf(one => one.id), connect: mapOf(one => one.connect), newest }
     return {
       ...this.#config,
-      ...(found.length > 0 && { columnsMax: writers.size + schemas.connect.size > 0 ? SCHEMA_COLUMNS_MAX : this.#config.columnsMax }),
+      ...(found.length > 0 && { columnsMax: readers.size + schemas.connect.size > 0 ? SCHEMA_COLUMNS_MAX : this.#config.columnsMax }),
       schemas: { ...schemas, ...(this.#latestId !== undefined && { latestId: this.#latestId }) },
     }
   }
 
   /** Call this before each step. Rejects if the registry does not answer. */
   async begin(): Promise<void> {
-    if (this.#plan.fields.length === 0 && this.#plan.copies === undefined) return
+    if (this.#plan.fields.length === 0 && (this.#plan.copies ?? this.#plan.texts) === undefined) return
     for (const ref of this.#found.size > KEPT_MAX ? [...this.#found.keys()] : this.unknown) this.#found.delete(ref)
     const byId = async (id: number): Promise<SizedSchema> => answered(await this.#layouts.byRef(id))
-    this.#readers ??= (await Promise.all(this.#plan.schemaIds.map(byId))).flatMap(({ schema }) =>
-      typeof schema === 'string' ? [] : [schema],
+    this.#known ??= (await Promise.all(this.#plan.schemaIds.map(byId))).flatMap(({ schema }, at) =>
+      typeof schema === 'string' ? [] : [{ id: this.#plan.schemaIds[at]!, layout: withDeclaredTypes(schema) }],
     )
     if (this.#config.subject !== undefined) this.#latestId = answered(await this.#layouts.latest(this.#config.subject)).id
   }
 
   /** Rejects if the registry does not answer. */
   async find(refs: readonly SchemaRef[]): Promise<void> {
-    await Promise.all(refs.map(async ref => this.#found.set(ref, answered(await this.#layouts.byRef(ref)))))
+    const findOne = async (ref: SchemaRef): Promise<void> => {
+      const found = answered(await this.#layouts.byRef(ref))
+      if (typeof found.schema !== 'string') this.#readers.set(found, this.#readerOf(withDeclaredTypes(found.schema), found.id))
+      this.#found.set(ref, found)
+    }
+    await Promise.all(refs.map(findOne))
   }
 
-  #readerOf(writer: Layout): Layout {
-    const reader = this.#readers?.find(one => versionIn(one, writer) !== null)
-    return reader === undefined ? writer : withAliasesOf(withDeclaredTypes(writer), withDeclaredTypes(reader))
+  /** A writer that is older than the query's schema also gets the defaults of the fields that were added since, as it does in a table. */
+  #readerOf(writer: Layout, id = Infinity): Layout {
+    const known = this.#known?.find(({ layout }) => commonRoots(writer, layout).length > 0)
+    if (known === undefined) return writer
+    const isOlder = id <= known.id || this.#plan.schemaIds.includes(id)
+    return isOlder ? forOlderWriter(writer, known.layout) : withQueryNames(writer, known.layout)
   }
 }
 
@@ -85,10 +96,10 @@ function answered(found: SizedSchema): SizedSchema {
 }
 
 /**
- * Returns the reader's layout with aliases for the fields that the writer has renamed. Avro applies only the aliases of the reader, but
- * here the writer's schema may be the newer one, and then its aliases are the names that the query knows.
+ * Returns the reader's layout without the default symbols of its enums, which would replace those of the writer. It also gets the writer's
+ * aliases, because a later version has a lower id if another subject has registered it first.
  */
-function withAliasesOf(writer: Layout, reader: Layout): Layout {
+function forOlderWriter(writer: Layout, reader: Layout): Layout {
   const renames = Object.entries(writer.aliases ?? {}).map(([key, earlier]) => [key.slice(key.indexOf(' ') + 1), earlier] as const)
   const aliases = { ...reader.aliases }
   for (const [index, type] of reader.types.entries()) {
@@ -97,5 +108,5 @@ function withAliasesOf(writer: Layout, reader: Layout): Layout {
       if (later.length > 0) aliases[`${index} ${name}`] = [...(aliases[`${index} ${name}`] ?? []), ...later]
     }
   }
-  return { ...reader, aliases }
+  return { ...reader, aliases, ...(reader.named && { named: reader.named.map(({ fallback: _fallback, ...type }) => type) }) }
 }

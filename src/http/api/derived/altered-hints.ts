@@ -25,7 +25,7 @@ const STATED: readonly (readonly [hint: RegExp, type: RegExp])[] = [
 export function alteredHints(text: string, before: Plan, after: Plan, wanted: readonly HintPair[]): { kept: string; added: HintPair[] } {
   const [oldTypes, newTypes, inherited] = [typesOf(before), typesOf(after), new Map(inheritedBy(before))]
   const isChanged = (path: string): boolean => !oldTypes.has(path) || oldTypes.get(path) !== newTypes.get(path)
-  const added = new Map([...wanted.filter(([path]) => isChanged(path)), ...inheritedBy(after)])
+  const added = new Map(wanted.filter(([path]) => isChanged(path)))
   const kept = hintItems(text).flatMap(item => {
     const [path, hint] = pairOf(item)
     const isOfQuery = inherited.get(path) === hint || states(hint, oldTypes.get(path) ?? '')
@@ -43,7 +43,7 @@ export function holdsDecimal(hint = '', other = ''): boolean {
 }
 
 /** Returns the smallest decimal that holds the values of both types, or null if there is none. */
-function widerDecimal(first: string, second: string): string | null {
+export function widerDecimal(first: string, second: string): string | null {
   const [a, b] = [parsedDigits(first), parsedDigits(second)]
   if (a === null || b === null) return null
   const scale = Math.max(a.scale, b.scale)
@@ -63,12 +63,12 @@ function typesOf(plan: Plan): Map<string, string> {
   return new Map(rowFieldsOf(plan)?.map(({ path, type }) => [path.join('.'), type]))
 }
 
-/** The hints of a source whose messages the query passes on whole. */
+/** The hints of the sources whose messages the query passes on whole. */
 function inheritedBy(plan: Plan): HintPair[] {
-  return passesMessages(plan) && plan.sources.length === 1 ? hintItems(plan.sources[0]!.configs[HINTS] ?? '').map(pairOf) : []
+  return passesMessages(plan) ? plan.sources.flatMap(({ configs }) => hintItems(configs[HINTS] ?? '').map(pairOf)) : []
 }
 
-function pairOf(item: string): HintPair {
+export function pairOf(item: string): HintPair {
   const colon = item.lastIndexOf(':')
   return [
     item.slice(0, colon).trim(),

@@ -16,6 +16,7 @@ import type { KnownSchema } from '../../../../storage/values/schema/schema-reade
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import type { Findings } from '../../../sql/derive/calls.ts'
+import { formWarnings } from '../../../sql/derive/forms.ts'
 import { hasHadOtherKeys, planFormat, planText } from '../../../sql/derive/plan.ts'
 import type { Plan, SourcePlan } from '../../../sql/derive/plan.ts'
 import { valuesConfigOf } from '../../../sql/derive/source-schemas.ts'
@@ -78,7 +79,7 @@ export async function define(job: Job, sql: string, context: BrokerContext): Pro
     sql,
     sources: named.map((one, at) => ({ paths: one.paths, fields: typed[at]!.fields })),
   })
-  const { starred, typedObjects, inMicroseconds, declared, callsHash, outlines } = findings
+  const { starred, inMicroseconds, declared, outlines } = findings
   const sources = compiled.sources.map((shape, at) => ({ ...shape, configs: typed[at]!.configs, schemaIds: typed[at]!.schemaIds }))
   const needed: Plan = { v: planFormat, ...compiled, sources }
   const left = PLAN_LENGTH_MAX - planText(needed).length
@@ -96,10 +97,6 @@ export async function define(job: Job, sql: string, context: BrokerContext): Pro
       warnings.push(
         `Some fields of ${topic.name} have no column, for example beyond bayou.value.columns.max, so stars, and structs in expressions, leave them out. Take them from value, or pass whole messages on with a bare SELECT *.`,
       )
-    if (typedObjects[at]!.length > 0)
-      warnings.push(
-        `Expressions see only the members that ${typedObjects[at]!.slice(0, LISTED_MAX).join(', ')} of ${topic.name} had so far. New ones are left out until the query is set again. In JSON messages, json_each(decode(value), '$.field') finds all.`,
-      )
     const times = typed[at]!.isTextInSql ? timesIn(sources[at]!.fields) : []
     if (times.length > 0)
       warnings.push(
@@ -111,7 +108,7 @@ export async function define(job: Job, sql: string, context: BrokerContext): Pro
       `A nested field named ${part} sets the ${part} of the record, and is no field of the rows. To keep it as a field, select it AS value_${part}, and EXCLUDE it from a star. If it is meant for the record, select it AS "record.${part}".`,
     )
   if (declared.length > 0) warnings.push(`No record has had ${declared.join(', ')} yet. The cast gets the text of such a field.`)
-  if (callsHash) warnings.push('The results of hash() may change with an upgrade. Those of md5_number() do not.')
+  warnings.push(...formWarnings(plan.unproved!, true))
   if (inMicroseconds.length > 0)
     warnings.push(
       `The times in ${inMicroseconds.join(', ')} have microseconds, although the query reads times with nanoseconds. A field keeps these only if the query passes it on unchanged.`,

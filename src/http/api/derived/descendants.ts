@@ -93,8 +93,9 @@ function kindsOf(plan: Plan): Map<string, string> | null {
   return entries === undefined ? null : new Map(entries)
 }
 
-function namedIn({ named, fields }: SourceShape): string[] {
-  return pathsIn(named ?? fields)
+function namedIn({ named, fields, texts = [] }: SourceShape): string[] {
+  const asText = texts.flatMap(text => text?.path.map((name, depth) => columnName(name, depth === 0)).join('.') ?? [])
+  return [...new Set([...pathsIn(named ?? fields), ...asText])]
 }
 
 function pathsIn(type: ValueField['type'], parent = ''): string[] {

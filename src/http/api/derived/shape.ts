@@ -3,19 +3,18 @@
  * and the dry run show the shape (ADR 103).
  */
 import { hasEnvelopes } from '../../../../storage/current/envelopes.ts'
-import { hintFor, parseHints } from '../../../../storage/values/json-forms/hints.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { withDefaults, topicRules } from '../../../topics/topic-defaults.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'
 import type { Config } from '../../../config/settings.ts'
-import type { Leaf } from '../../../sql/derive/calls.ts'
 import { keepsPartitions, passesBytes, planOf, skippingFormat } from '../../../sql/derive/plan.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
 import { SqlError } from '../../../sql/errors.ts'
-import { HINTS, alteredHints, holdsDecimal } from './altered-hints.ts'
+import { HINTS, alteredHints } from './altered-hints.ts'
 import type { Definition } from './define.ts'
 import { dropsDeletes, filterWarnings, hasDeleteMark, losesKeys, writesDeleteMark, writesEnvelopes } from './deletes.ts'
+import { commonConfigs, hintsOf, hintsText, typeWarnings } from './query-types.ts'
 import { inheritedRetention } from './retention.ts'
 import { compactionWarnings, isCompacted } from './rules.ts'
 
@@ -37,8 +36,6 @@ export interface Given {
   readonly configs: Readonly<Record<string, string>>
 }
 
-const HINTS_MAX = 100
-const LISTED_MAX = 20
 /**
  * Space for the header `bayou.origin`, which names the source record, and which a derived row carries in addition to that record's bytes.
  */
@@ -72,7 +69,7 @@ export function shapeOf(name: string, definition: Definition, given: Given, conf
       'max.message.bytes': String(Math.min(INT_MAX, Math.max(largest, config['message.max.bytes']) + ORIGIN_BYTES)),
     }),
     // If the source's bytes are passed on unchanged, the topic needs the source's configs to decode them.
-    ...(passesBytes(plan) && sources.length === 1 && plan.sources[0]!.configs),
+    ...(passesBytes(plan) && commonConfigs(plan)),
   }
   const configs = { ...usual, ...chosen, ...(hints !== '' && { [HINTS]: hints }) }
   const isChosen = chosen['cleanup.policy'] !== undefined
@@ -155,71 +152,4 @@ function completed(
   else if (droppedDeletes) warnings.push(`The deletes of ${(stateful ?? deleting[0]!).name} do not reach ${name} ${when}.`)
   warnings.push(...lost, ...filterWarnings(shaped, topic, sources, config, deleting))
   return { ...topic, plan: { ...shaped, ...(droppedDeletes && { droppedDeletes }) }, warnings }
-}
-
-/** Returns the hints that give the table the types of the query, decimals first. A field copied from plain JSON keeps its source's hint. */
-function hintsOf({ plan, findings }: Definition): (readonly [path: string, type: string])[] {
-  const inherited = plan.sources.map(({ configs, schemaIds }) => (schemaIds.length > 0 ? null : typesByPath(configs[HINTS])))
-  const hints = findings.leaves.flatMap(leaf => {
-    const { member, path, hint } = leaf
-    if (!keepsType(leaf, plan)) return []
-    const types = plan.sources.map(({ copies }, source) => {
-      const copy = copies?.find(one => one.member === member)
-      if (copy === undefined || inherited[source] === null) return hint
-      return inherited[source]!([...copy.path, ...path.slice(1)].join('.')) ?? (hint === 'text' ? null : hint)
-    })
-    return types.every(type => type !== null && type === types[0]) ? [[path.join('.'), types[0]!] as const] : []
-  })
-  return hints.toSorted(([, a], [, b]) => Number(b.includes('decimal')) - Number(a.includes('decimal')))
-}
-
-/**
- * Whether a result keeps its type for all messages. Without a schema, the next message may have a fraction in an integer field, and a
- * DECIMAL column would not hold the result.
- */
-function keepsType({ mayWiden }: Leaf, { sources }: Plan): boolean {
-  return !mayWiden || sources.every(({ schemaIds }) => schemaIds.length > 0)
-}
-
-/** Parses a hints config into a function that looks up the hinted type of a field. */
-function typesByPath(text = ''): (path: string) => string | undefined {
-  const hints = parseHints(text)
-  const types = Array.from(text.matchAll(/:\s*([\w-]+(?:\s*\([\d\s,]+\))?)\s*(?:,|$)/g), ([, type]) =>
-    type!.replaceAll(/\s/g, '').toLowerCase(),
-  )
-  return path => (typeof hints === 'string' ? undefined : types[hints.indexOf(hintFor(hints, path)!)])
-}
-
-/** Appends `hints` to the hints config `text`. The existing hints come first, and so take precedence. */
-function hintsText(hints: readonly (readonly [string, string])[], text = ''): string {
-  const [typeOf, own] = [typesByPath(text), parseHints(text)]
-  const added = hints.filter(([path]) => typeOf(path) === undefined && /^[^,:\s][^,]{0,298}(?<!\s)$/.test(path)).map(hint => hint.join(':'))
-  return [...(text.trim() === '' ? [] : [text]), ...added.slice(0, HINTS_MAX - (typeof own === 'string' ? HINTS_MAX : own.length))].join(
-    ',',
-  )
-}
-
-function typeWarnings({ name, configs }: Pick<Shape, 'name' | 'configs'>, definition: Definition): string[] {
-  const [typeOf, wanted] = [typesByPath(configs[HINTS]), new Map(hintsOf(definition))]
-  const others = definition.findings.leaves.flatMap(({ path: names }) => {
-    const [path, hint] = [names.join('.'), wanted.get(names.join('.'))]
-    // Most texts stay texts without a hint.
-    const isSame = typeOf(path) === hint || holdsDecimal(typeOf(path), hint) || (hint === 'text' && typeOf(path) === undefined)
-    return isSame ? [] : [hint === undefined ? `no hint for ${path}` : `${path}:${hint}`]
-  })
-  if (configs['bayou.value.format'] !== 'auto') return []
-  const inexact = definition.findings.leaves.filter(
-    leaf => leaf.hint?.startsWith('decimal') === true && !keepsType(leaf, definition.plan) && typeOf(leaf.path.join('.')) === undefined,
-  )
-  const warnings = inexact
-    .slice(0, LISTED_MAX)
-    .map(
-      ({ path, hint }) =>
-        `${path.join('.')} is no DECIMAL in the table, because a fraction in an integer field would make it a DOUBLE. To keep it exact, cast the result: (…)::${hint!.toUpperCase()}.`,
-    )
-  if (others.length > 0)
-    warnings.push(
-      `The table of ${name} may have other types than the query. For those of the query, ${HINTS} needs ${others.slice(0, LISTED_MAX).join(', ')}.`,
-    )
-  return warnings
 }

@@ -7,6 +7,7 @@ import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import type { TopicId } from '../../../../storage/types.ts'
 import { noNotes } from '../../../sql/derive/calls.ts'
 import type { Notes } from '../../../sql/derive/calls.ts'
+import { formWarnings } from '../../../sql/derive/forms.ts'
 import { passesBytes, planOf } from '../../../sql/derive/plan.ts'
 import { onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from '../broker/context.ts'
@@ -67,10 +68,19 @@ export async function statusesOf(topics: readonly TopicRecord[], context: Broker
     const seesQuery = caller.permission.allows('records') && caller.may(onTopic('DESCRIBE_CONFIGS', topic.name))
     const shown = { problem: problems.get(topic.id) ?? null, sql: seesQuery ? sql : null, owner: `User:${owner}` }
     const lacks = lacksIn(topic)
-    const warnings = [...lacks, ...fieldWarnings(topic, notes.get(topic.id) ?? {}, context)]
+    const warnings = [...lacks, ...unprovedWarnings(topic, seesQuery), ...fieldWarnings(topic, notes.get(topic.id) ?? {}, context)]
     statuses.push({ name: topic.name, state, ...shown, onError, sources, lag: sum('lag'), failed: sum('failed'), warnings })
   })
   return statuses.sort((a, b) => (a.name < b.name ? -1 : 1))
+}
+
+function unprovedWarnings({ name, derivation }: TopicRecord, seesQuery: boolean): string[] {
+  const { unproved, sources } = planOf(derivation!)
+  if (unproved !== undefined) return formWarnings(unproved, seesQuery)
+  if (sources.every(({ fields }) => fields.length === 0)) return []
+  return [
+    `Its query was set before release 0.6.0, and is not checked against the proved forms. If it has JSON paths or unnest, they miss the members that producers have added since. Set the query again with bayou derive alter ${name}`,
+  ]
 }
 
 /**

@@ -1,30 +1,32 @@
 /** Compiles the query of a derived topic into the SQL statement that is run in each step, that is, on each portion of source records. */
+import { isDeepStrictEqual } from 'node:util'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { columnName, withDoubles } from '../../../../storage/values/value-fields.ts'
-import type { DeriveCalls, Leaf, QuerySource } from '../../derive/calls.ts'
-import { orderName, rowName, separator } from '../../derive/plan.ts'
+import type { DeriveCalls, QuerySource } from '../../derive/calls.ts'
+import { unprovedOf } from '../../derive/forms.ts'
+import { elementName, evaluationOf, hiddenPrefix, rowName, orderName, separator } from '../../derive/plan.ts'
 import type { SourceShape } from '../../derive/plan.ts'
 import { SqlError } from '../../errors.ts'
 import { folded, literal } from '../../sql-text.ts'
+import { constructsIn } from './constructs.ts'
 import { functionsOf, readsTodaysOffset } from './functions.ts'
+import { leavesIn } from './leaves.ts'
 import { outlineOf } from './outlines.ts'
-import { leavesOf, partsOf } from './outputs.ts'
-import type { Output, RecordParts } from './outputs.ts'
+import { partsOf } from './outputs.ts'
+import type { Output } from './outputs.ts'
 import { probesOf } from './probes.ts'
 import { relationWith } from './readings.ts'
 import { impliedParts } from './record-names.ts'
 import { over } from './relations.ts'
 import { Rewriter, fillsAfter } from './rewrite.ts'
 import { isFurther } from './source-use.ts'
-import { aliasOf, namesIn, nodesOf, refusal } from './tree.ts'
+import { aliasOf, namesIn, nodesOf, refusal, selectOf } from './tree.ts'
 import type { Node } from './tree.ts'
 
 type Result = ReturnType<DeriveCalls['compile']>
 
 const UNKNOWN_NAME = /(?:Referenced column|does not have a column named|^Binder Error: Column) "([^"]+)"/
 const DECLARED_MAX = 200
-/** Functions whose result has all members of an object. */
-const LISTS_MEMBERS = /^(json_(each|tree|keys)|to_json)$/
 
 export async function compile(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
   const serialized = await textOf(connection, 'json_serialize_sql($1::VARCHAR, skip_null := true, skip_empty := true)', sql)
@@ -36,7 +38,7 @@ export async function compile(connection: DuckDBConnection, sql: string, given: 
   // A cast declares a field that no record has yet. It is added as a string, which accepts any value.
   for (const declared: string[] = []; ;) {
     try {
-      return await compileTree(connection, structuredClone(query), given, declared)
+      return await compileBoth(connection, query, given, declared)
     } catch (error) {
       const unknown = error instanceof SqlError ? folded(UNKNOWN_NAME.exec(error.message)?.[1] ?? '') : ''
       const name = cast.find(one => folded(one) === unknown && columnName(one, true) === one)
@@ -46,25 +48,53 @@ export async function compile(connection: DuckDBConnection, sql: string, given: 
   }
 }
 
-async function compileTree(connection: DuckDBConnection, query: Node, given: readonly QuerySource[], declared: string[]): Promise<Result> {
+/** Compiles the query over typed fields, as earlier releases run it, and then over the text of fields if it reads any (ADR 145). */
+async function compileBoth(connection: DuckDBConnection, query: Node, given: readonly QuerySource[], declared: string[]): Promise<Result> {
   const sources = given.map(({ paths, fields }) => {
     const lacked = declared.filter(name => !fields.some(field => folded(field.name) === folded(name)))
     return { paths, fields: [...fields, ...lacked.map(name => ({ name, type: 'string', field: name }) as const)] }
   })
-  const callsHash = nodesOf(query).some(node => folded(node.function_name ?? '') === 'hash')
-  const listsMembers = nodesOf(query).some(node => LISTS_MEMBERS.test(folded(node.function_name ?? '')))
-  const isOfOneTable = query.from_table?.type === 'BASE_TABLE' && query.cte_map?.map === undefined
-  const written = structuredClone(query)
-  const rewriter = new Rewriter(query, sources, await functionsOf(connection))
+  const functions = await functionsOf(connection)
+  const rewriterOf = (readsTexts: boolean): Rewriter => new Rewriter(structuredClone(query), sources, functions, readsTexts)
+  const typed = await compileTree(connection, query, rewriterOf(false), given, declared)
+  const rewriter = rewriterOf(true)
+  if (!rewriter.passed.hasTexts) return typed
+  // If the query does not bind in the same way over texts, it keeps its typed fields, which `unproved` then names.
+  try {
+    const { printing: _, ...result } = await compileTree(connection, query, rewriter, given, declared)
+    return isDeepStrictEqual(result.columns, typed.columns) ? { ...result, withoutTexts: evaluationOf(typed) } : typed
+  } catch (error) {
+    if (error instanceof SqlError) return typed
+    throw error
+  }
+}
+
+async function compileTree(
+  connection: DuckDBConnection,
+  written: Node,
+  rewriter: Rewriter,
+  given: readonly QuerySource[],
+  declared: string[],
+): Promise<Result> {
+  const constructs = constructsIn(written)
+  const isOfOneTable = written.from_table?.type === 'BASE_TABLE' && written.cte_map?.map === undefined
   const sqlOf = (node: Node): Promise<string> =>
     textOf(connection, 'json_deserialize_sql($1::JSON)', JSON.stringify({ error: false, statements: [{ node }] }))
   const tree = rewriter.rewrite()
   const { uses, passed, bare, mayDrop, readsChanges, choosesDeletes, passesTruncates } = rewriter
+  for (const [item, former] of passed.unnamed) item.alias = (await sqlOf(selectOf([former]))).replace('SELECT ', '')
   const rewritten = await sqlOf(tree)
   const typed = uses.map((use, at): SourceShape => {
     const [{ fields: named, ...shape }, fields, stars] = [use.shape, passed.usedOf(at), passed.starsOf(at)]
     const isAll = JSON.stringify(named) === JSON.stringify(fields)
-    return { ...shape, fields, ...(!isAll && { named }), ...(stars.length > 0 && { stars }), ...(bare.length > 0 && { bare }) }
+    return {
+      ...shape,
+      fields,
+      ...(!isAll && { named }),
+      ...(stars.length > 0 && { stars }),
+      ...(bare.length > 0 && { bare }),
+      ...(passed.hasTexts && { texts: passed.texts[at]! }),
+    }
   })
   const outputsWith = (relationOf: (shape: SourceShape, source: number) => string): Promise<Output[]> =>
     outputsOf(connection, over(typed.map(relationOf), `SELECT * FROM (${rewritten})`))
@@ -79,7 +109,8 @@ async function compileTree(connection: DuckDBConnection, query: Node, given: rea
   )
   const copies = passed.copies.map(all =>
     all.map(({ name, member, ...copy }) => {
-      if (folded(outputs[member]?.name ?? '') !== folded(name)) throw refusal(`the column ${name} at this place`, 'Name all columns.')
+      if (name !== '' && folded(outputs[member]?.name ?? '') !== folded(name))
+        throw refusal(`the column ${name} at this place`, 'Name all columns.')
       return {
         ...copy,
         member: Math.max(
@@ -96,7 +127,7 @@ async function compileTree(connection: DuckDBConnection, query: Node, given: rea
   const value = !hasMembers ? parts.value : texts.length === 0 ? null : `concat_ws(${literal(separator)}, ${texts.join(', ')})`
   const key = rewriter.keepsKey ? null : parts.key
   const keyPlace = outputs.findIndex(({ name }) => folded(name) === 'key')
-  const others = [key, parts.timestamp, parts.headers]
+  const others = [key, parts.timestamp, parts.headers, ...(copies.flat().some(copy => 'listDepth' in copy) ? [elementName] : [])]
   const statementWith = (message: string | null): string =>
     `SELECT ${[rowName, message, ...others].map(part => part ?? 'NULL').join(', ')} FROM (${rewritten}) ORDER BY ${rowName}, ${orderName}`
   const statement = statementWith(value)
@@ -118,7 +149,6 @@ async function compileTree(connection: DuckDBConnection, query: Node, given: rea
     ? (await outputsWith((shape, at) => relationWith(shape, null, new Map(), uses[at]!.all))).filter(isCut).filter(isComputed)
     : []
   const widened = await outputsWith(shape => relationWith({ ...shape, fields: withDoubles(shape.fields) }, null)).catch(() => outputs)
-  const showsMembers = listsMembers || outputs.filter(isComputed).some(({ type }) => /STRUCT\(|^JSON/.test(type.alias ?? type.toString()))
   const onlyCopies = isOfOneTable && !mayDrop && !rewriter.multiplies && [value, ...others].every(part => part === null)
   return {
     statement,
@@ -129,12 +159,18 @@ async function compileTree(connection: DuckDBConnection, query: Node, given: rea
     sets: { key: key !== null, timestamp: parts.timestamp !== null, headers: parts.headers !== null },
     ...(key !== null && mapsKeys(written, keyPlace) && { mapsKeys: true }),
     multiplies: rewriter.multiplies,
+    unproved: unprovedOf(constructs, [...passed.converted]),
     sources: shapes,
     findings: {
       starred: uses.map(use => use.inStars),
-      typedObjects: uses.map((_, at) => (showsMembers ? passed.objectsOf(at) : [])),
+      constructs,
       inMicroseconds: inMicroseconds.map(({ name }) => name),
-      leaves: leavesIn(parts, widened),
+      leaves: leavesIn(
+        parts,
+        outputs,
+        widened,
+        given.map(({ fields }, at) => ({ fields, copies: copies[at]! })),
+      ),
       outlines: given.map(({ fields }, at) => outlineOf(parts, copies[at]!, fields)),
       declared,
       mayDrop,
@@ -143,7 +179,6 @@ async function compileTree(connection: DuckDBConnection, query: Node, given: rea
       fillsAfter: fillsAfter(written),
       impliedParts: impliedParts(written, outputs, shapes),
       passesTruncates,
-      callsHash,
     },
   }
 }
@@ -162,14 +197,6 @@ function mapsKeys(query: Node, place: number): boolean {
 
 async function textOf(connection: DuckDBConnection, expression: string, argument: string): Promise<string> {
   return (await connection.runAndReadAll(`SELECT ${expression}`, [argument])).value(0, 0) as string
-}
-
-/** Lists the leaf values of the members with their type hints. `widened` is what the query returns if its integer fields have fractions. */
-function leavesIn({ members }: RecordParts, widened: readonly Output[]): Leaf[] {
-  return members.flatMap(({ name, field, type }, member) => {
-    const others = leavesOf(widened.find(other => other.name === name)?.type ?? type, [field])
-    return leavesOf(type, [field]).map(({ path, hint }, at) => ({ member, path, hint, mayWiden: hint !== others[at]?.hint }))
-  })
 }
 
 function isCut({ name, type }: Output): boolean {
@@ -198,7 +225,7 @@ async function outputsOf(connection: DuckDBConnection, sql: string): Promise<Out
   try {
     const result = await connection.run(sql)
     const types = result.columnTypes()
-    return result.columnNames().flatMap((name, at) => (name === rowName || name === orderName ? [] : [{ name, type: types[at]! }]))
+    return result.columnNames().flatMap((name, at) => (name.startsWith(hiddenPrefix) ? [] : [{ name, type: types[at]! }]))
   } catch (error) {
     const { message } = error as Error
     if (message.startsWith('Out of Memory')) throw error

@@ -17,7 +17,7 @@ import type { SchemaRef, Span } from '../../../../storage/values/schema/schema-i
 import { schemaOwner } from '../../../../storage/values/value-fields.ts'
 import type { AsBytesReason } from '../../../../storage/values/as-bytes-reasons.ts'
 import { rowName } from '../../derive/plan.ts'
-import type { Copy } from '../../derive/plan.ts'
+import type { FieldPath } from '../../derive/plan.ts'
 import { messageColumns } from '../../fields/columns.ts'
 import type { Column } from '../../fields/columns.ts'
 import { identifier, literal } from '../../sql-text.ts'
@@ -27,6 +27,9 @@ import type { StepRecords } from './step-records.ts'
 import { nextFile, typeWhole } from './typed-records.ts'
 import type { Typing } from './typed-records.ts'
 
+/** Why a record has no document, or the field that cannot be taken from it. */
+export type DocumentFailure = AsBytesReason | { readonly field: string }
+
 /** The documents of a step. Arrays and maps are indexed by the row number of the record. */
 export interface Documents {
   readonly wanted: readonly SchemaRef[]
@@ -34,8 +37,7 @@ export interface Documents {
   readonly starts: Int32Array
   readonly ends: Int32Array
   readonly printed: ReadonlyMap<number, Uint8Array>
-  /** Why a record has no document, or which copied field its document would lack. */
-  readonly failed: ReadonlyMap<number, AsBytesReason | { readonly field: string }>
+  readonly failed: ReadonlyMap<number, DocumentFailure>
 }
 
 const number = foundNumber()
@@ -46,11 +48,11 @@ export async function documentsOf(
   connection: DuckDBConnection,
   records: StepRecords,
   rowCounts: Int32Array,
-  copies: readonly Copy[],
+  copies: readonly FieldPath[],
   options: Typing['options'],
 ): Promise<Documents> {
   const [starts, ends] = [new Int32Array(records.count).fill(-1), new Int32Array(records.count)]
-  const [printed, failed] = [new Map<number, Uint8Array>(), new Map<number, AsBytesReason | { readonly field: string }>()]
+  const [printed, failed] = [new Map<number, Uint8Array>(), new Map<number, DocumentFailure>()]
   const bySchema = new Map<string, number[]>()
   const envelopes = new Map<string, boolean>()
   records.forEach((record, row) => {
@@ -80,6 +82,23 @@ export async function documentsOf(
       printed.set(alike[at]!, Buffer.from(json as string))
   }
   return { wanted: [...wanted], starts, ends, printed, failed }
+}
+
+/** Passes the document of a record to a reader. `bytes` are those that the record lies in. */
+export function readDocument(
+  { failed, printed, starts, ends }: Documents,
+  bytes: Uint8Array,
+  row: number,
+  reader: { read(bytes: Uint8Array, start: number, end: number, hasRows: boolean): boolean },
+  hasRows: boolean,
+): DocumentFailure | undefined {
+  if (failed.has(row)) return failed.get(row)
+  const json = printed.get(row)
+  const isRead =
+    json === undefined
+      ? starts[row]! >= 0 && reader.read(bytes, starts[row]!, ends[row]!, hasRows)
+      : reader.read(json, 0, json.length, hasRows)
+  return isRead ? undefined : 'malformed'
 }
 
 function areNested(path: string, missed: string): boolean {

@@ -2,15 +2,15 @@
 import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { deserialize } from 'node:v8'
 import type { DuckDBConnection } from '@duckdb/node-api'
-import type { RecordCursor } from '../../../../protocol/records/record.ts'
 import type { SchemaRef } from '../../../../storage/values/schema/schema-ids.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
-import type { AsBytesReason } from '../../../../storage/values/as-bytes-reasons.ts'
 import { noNotes } from '../../derive/calls.ts'
 import type { Failure, DerivationStep, StepResult } from '../../derive/calls.ts'
 import { literal } from '../../sql-text.ts'
-import { documentsOf } from './documents.ts'
+import { documentsOf, readDocument } from './documents.ts'
+import type { DocumentFailure } from './documents.ts'
 import { FieldCopier } from './field-copier.ts'
+import { FieldTexts } from './field-texts.ts'
 import { groupsOf, relationWith } from './readings.ts'
 import type { Readings } from './readings.ts'
 import { over, relationOf } from './relations.ts'
@@ -79,18 +79,6 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
   if (documents !== null && documents.wanted.length > 0) return { ...nothing, wanted: documents.wanted }
   const copier = new FieldCopier(step.plan, shape)
   const batches = new RowBatches(step, copier, memory, batch => writeFileSync(output, batch))
-  /** Passes the document of a record to the copier. */
-  const read = ({ bytes }: RecordCursor, row: number, hasRows: boolean): Fault | undefined => {
-    const failed = documents!.failed.get(row)
-    if (failed !== undefined) return typeof failed === 'string' ? unreadFault(failed, step.explains) : { kind: 'type', ...failed }
-    const printed = documents!.printed.get(row)
-    const start = documents!.starts[row]!
-    const isRead =
-      printed === undefined
-        ? start >= 0 && copier.read(bytes, start, documents!.ends[row]!, hasRows)
-        : copier.read(printed, 0, printed.length, hasRows)
-    return isRead ? undefined : unreadFault('malformed', step.explains)
-  }
   const failures: Failure[] = []
   let result: StepResult = { ...nothing, failures }
   let [done, inARow] = [0, step.failuresBefore]
@@ -105,8 +93,8 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
       !isBeyond &&
       record.valueStart >= 0 &&
       ((hasRows && shape.stars !== undefined) || isCopied || row === records.count - 1)
-    const unread = isRead ? read(record, row, hasRows) : undefined
-    if (unread !== undefined && isCopied) outcome.faults.set(row, unread)
+    const unread = isRead ? readDocument(documents, record.bytes, row, copier, hasRows) : undefined
+    if (unread !== undefined && isCopied) outcome.faults.set(row, unreadFault(unread, step.explains))
     const kind = isBeyond || outcome.faults.has(row) ? null : batches.add(record, partition, outcome.rows, row)
     const fault = isBeyond ? undefined : kind === null ? outcome.faults.get(row) : { kind }
     const failure = fault && { partition, offset: record.offset, ...fault }
@@ -136,8 +124,19 @@ async function outcomeOf(
   const empty = plan.sources.map((shape, index) => (index === source ? '' : relationWith(shape, null)))
   const overSource = (relation: string, statement: string): string => over(empty.with(source, relation), statement)
   const query = { shape: plan.sources[source]!, over: (relation: string): string => overSource(relation, plan.statement) }
+  let texts: FieldTexts | undefined
+  if (query.shape.texts !== undefined) {
+    const paths = query.shape.texts.filter(text => text !== null)
+    const documents = await documentsOf(connection, records, new Int32Array(records.count).fill(1), paths, options)
+    if (documents.wanted.length > 0) return { wanted: documents.wanted }
+    texts = new FieldTexts(query.shape.texts, records, documents)
+    for (const [row, failure] of texts.failed) outcome.faults.set(row, unreadFault(failure, explains))
+  }
   const untilMs = performance.now() + (explains ? TRIAL_MS : SEARCH_MS)
-  const variants: Variant[] = [{ fields: plan.sources[source]!.fields, rows: Array.from({ length: records.count }, (_, row) => row) }]
+  const all = Array.from({ length: records.count }, (_, row) => row)
+  const variants: Variant[] = [
+    { fields: query.shape.fields, rows: outcome.faults.size === 0 ? all : all.filter(row => !outcome.faults.has(row)) },
+  ]
   for (const { fields, rows, readings: known } of variants) {
     if (!(rows[0]! < outcome.end)) continue
     if (rows[0]! > 0 && performance.now() > untilMs) {
@@ -150,7 +149,7 @@ async function outcomeOf(
     for (const [at, reason] of unread) outcome.faults.set(rows[at]!, unreadFault(reason, explains))
     for (const alike of Map.groupBy(
       [...misfits].sort(([a], [b]) => a - b),
-      ([, all]) => Array.from(all, ({ names }) => names.join('\0')).join('\n'),
+      ([, columns]) => Array.from(columns, ({ names }) => names.join('\0')).join('\n'),
     ).values()) {
       const columns = [...alike[0]![1]]
       const wider = widened(fields, columns)
@@ -170,6 +169,7 @@ async function outcomeOf(
       else for (const at of others) outcome.faults.set(rows[at]!, { kind: 'type', field: misfit.names.join('.') })
     }
     if (skipped.size === rows.length) continue
+    texts?.writeBeside(file, rows)
     const run = await runRows(connection, {
       plan,
       over: overSource,
@@ -191,7 +191,8 @@ async function outcomeOf(
   return outcome
 }
 
-function unreadFault(reason: AsBytesReason, explains: boolean): Fault {
+function unreadFault(reason: DocumentFailure, explains: boolean): Fault {
+  if (typeof reason !== 'string') return { kind: 'type', ...reason }
   const kind = reason === 'unknown-schema' || reason === 'registry' ? 'schema' : 'unreadable'
   return { kind, ...(explains && { detail: unreadTexts[reason] ?? 'It is no JSON object, and no value of its schema.' }) }
 }

@@ -2,6 +2,7 @@
  * Keeps the order of the rows that a derived topic's query makes of one record. A join loses the order of a list. So that it can be
  * restored, each joined table that reads no source topic gets a column with its row positions.
  */
+import { hiddenPrefix } from '../../derive/plan.ts'
 import { folded } from '../../sql-text.ts'
 import { argumentsOf, call, column, integer, nodesOf, refusal } from './tree.ts'
 import type { Node } from './tree.ts'
@@ -34,6 +35,8 @@ export function addPositions(table: Node, { positions, added }: Positioned, cont
   if (table.type !== 'TABLE_FUNCTION') {
     if (!nodesOf(table).some(context.unnests)) return
     const inner = positionsIn(table.subquery?.node, context)
+    // The column that `unnestWithTexts` has added.
+    for (const { alias = '' } of table.subquery!.node.select_list!) if (alias.startsWith(hiddenPrefix)) added.push(alias)
     return void table.subquery!.node.select_list!.push(...inner.map(position => ({ ...position, alias: hidden() })))
   }
   const name = folded(table.function!.function_name!)

@@ -31,7 +31,7 @@ export function outlineOf({ members }: RecordParts, copies: readonly Copy[], fie
   return objectOf(
     members.map(({ field, type }, member) => {
       const copy = copies.find(one => one.member === member)
-      return [field, copy === undefined ? computed(type) : copied(fields, copy.path, true)]
+      return [field, copy === undefined ? computed(type) : outlineOfCopy(fields, copy)]
     }),
   )
 }
@@ -44,6 +44,12 @@ function computed(type: DuckDBType): Outline | null {
   if (type.typeId === ids.STRUCT) return objectOf(type.entryNames.map((name, at) => [name, computed(type.entryTypes[at]!)]))
   if (type.typeId === ids.DECIMAL) return type.scale === 0 ? 'long' : 'double'
   return SCALARS.get(type.typeId) ?? null
+}
+
+function outlineOfCopy(fields: readonly ValueField[], { path, listDepth }: Copy): Outline | null {
+  const outline = copied(fields, path, true)
+  // A path through a list yields a list of its values, of which a row has one.
+  return listDepth !== undefined && typeof outline === 'object' && outline?.kind === 'list' ? outline.of : outline
 }
 
 /** Returns the outline of the field at `path` below a column of this type. */

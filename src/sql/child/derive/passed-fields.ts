@@ -1,34 +1,32 @@
 /**
  * Finds the columns of a derived topic's query that are unchanged fields of a source, through subqueries and unions, so that their text can
  * be copied from the message. It also finds the fields that expressions use. In doubt, a field counts as used. It accepts any syntax tree,
- * because another step, the `Rewriter`, refuses the SQL that a derived topic cannot have.
+ * because another step, the `Rewriter`, refuses the SQL that a derived topic cannot have. JSON functions and `unnest` over such
+ * columns are changed in place, so that they read the producer's text.
  */
-import { groupKind } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
-import type { Copy, SourceShape } from '../../derive/plan.ts'
+import { elementName } from '../../derive/plan.ts'
+import type { Copy, FieldPath, FieldText, SourceShape } from '../../derive/plan.ts'
 import { folded } from '../../sql-text.ts'
+import { bySource, computed, elementOf, fieldPathOf, fieldsOf, isOneField, kindOf, memberOf } from './origins.ts'
+import type { Origin, Passed } from './origins.ts'
 import { isPart } from './outputs.ts'
 import { ownColumns } from './relations.ts'
-import { isFurther, writtenName } from './source-use.ts'
 import type { SourceUse } from './source-use.ts'
-import { aliasOf, argumentsOf, changedIn, namesIn, nodesOf } from './tree.ts'
+import {
+  countAt,
+  elementsAt,
+  isLength,
+  jsonAt,
+  jsonOperandsIn,
+  replace,
+  textAt,
+  unnestColumnsOf,
+  unnestWithTexts,
+  unnestedBy,
+} from './text-syntax.ts'
+import { aliasOf, argumentsOf, call, changedIn, column as columnNode, namesIn, nodesOf } from './tree.ts'
 import type { Node } from './tree.ts'
-
-/** Where a column comes from, for the records of one source. */
-interface Origin {
-  readonly source: number
-  /** From the top-level column down. Empty if the query computes it. */
-  readonly path: readonly ValueField[]
-  /** False if the column was selected only through `*`. */
-  readonly isNamed: boolean
-  /** The last item of a SELECT that has passed it on. */
-  readonly item?: Node
-}
-
-interface Passed {
-  readonly name: string
-  readonly origins: readonly Origin[]
-}
 
 /** A relation whose rows come from sources. */
 interface Relation {
@@ -40,6 +38,9 @@ interface Relation {
   readonly use?: SourceUse
 }
 
+/** The tables of a FROM, by their aliases in lower case. A table whose columns are all computed has no relation. */
+type Scope = readonly { readonly alias: string; relation: Relation | null }[]
+
 /** Null for a common table expression that reads no source. */
 type Ctes = ReadonlyMap<string, Relation | null>
 
@@ -49,6 +50,8 @@ const LISTS =
 
 export interface PassedParts {
   readonly uses: readonly SourceUse[]
+  /** False for the plan that releases before 0.6.0 run, in which JSON functions and `unnest` read typed fields. */
+  readonly readsTexts: boolean
   /** Returns -1 for a table that is no source. */
   readonly sourceOf: (table: Node) => number
   readonly unnests: (node: Node) => boolean
@@ -61,9 +64,19 @@ export class PassedFields {
   readonly copies: (Copy & { readonly name: string })[][]
   /** The items of the outermost selects that are copied. */
   readonly items = new Set<Node | undefined>()
+  /** By source: `SourceShape.texts`. */
+  readonly texts: (FieldText | null)[][]
+  /** For each select that unnests a field, the expression for the text of the element. */
+  readonly elements = new Map<Node, Node>()
+  /** The changed select items that have no alias, each with its former syntax, from which DuckDB has made the name of its column. */
+  readonly unnamed = new Map<Node, Node>()
+  /** As in `Unproved`. */
+  readonly converted = new Set<string>()
+  /** The indexes in `texts`, by the JSON of their entries. */
+  readonly #textIndexes = new Map<string, number>()
   readonly #parts: PassedParts
   readonly #used: string[][][]
-  /** By source: the paths of the objects that a star stands for, as JSON. */
+  /** By source: the `FieldPath` of each object that a star stands for, as JSON. */
   readonly #stars: Set<string>[]
 
   constructor(query: Node, parts: PassedParts) {
@@ -71,21 +84,24 @@ export class PassedFields {
     this.copies = parts.uses.map(() => [])
     this.#used = parts.uses.map(() => [])
     this.#stars = parts.uses.map(() => new Set())
-    for (const [member, { name, origins }] of (this.#query(query, new Map())?.columns ?? []).entries())
-      for (const [source, all] of Map.groupBy(origins, origin => origin.source)) {
-        const { path } = all[0]!
-        const isField = path.length > 0 && !path.some(isFurther) && all.every(other => other.path.at(-1) === path.at(-1))
+    this.texts = parts.uses.map(() => [])
+    for (const [member, column] of (this.#query(query, new Map())?.columns ?? []).entries())
+      for (const [source, origins] of bySource(column)) {
+        const { name } = column
         // A string or a number in the column `value` is written raw, not as JSON, so only a nested field can be copied there.
-        const isValue = folded(name) === 'value' && typeof path.at(-1)?.type === 'object'
-        if (!isField || (isPart(name) && !isValue)) {
-          this.#use({ name, origins: all })
-          continue
+        if (isPart(name) && (folded(name) !== 'value' || kindOf(origins[0]!) === undefined)) this.#read({ name, origins }, [], true)
+        else if (!isOneField(origins)) this.#use({ name, origins })
+        else {
+          const field = fieldPathOf(origins[0]!)
+          const members = origins.every(({ isNamed }) => isNamed) ? undefined : parts.uses[source]!.membersAt(field.path)
+          this.copies[source]!.push({ name, member, ...field, ...(members !== undefined && { members }) })
+          for (const { item } of origins) this.items.add(item)
         }
-        const written = writtenPath(path)
-        const members = all.every(({ isNamed }) => isNamed) ? undefined : parts.uses[source]!.membersAt(written)
-        this.copies[source]!.push({ name, member, path: written, ...(members !== undefined && { members }) })
-        for (const { item } of all) this.items.add(item)
       }
+  }
+
+  get hasTexts(): boolean {
+    return this.#textIndexes.size > 0
   }
 
   /** The columns of a source that expressions use. */
@@ -93,32 +109,34 @@ export class PassedFields {
     return this.#parts.uses[source]!.along(this.#used[source]!)
   }
 
-  /** The paths of the objects, and lists of objects, that expressions use whole. */
-  objectsOf(source: number): string[] {
-    const use = this.#parts.uses[source]!
-    const root = { source, path: [{ name: '', type: use.fields }], isNamed: true }
-    const objects = this.#used[source]!.flatMap(names => {
-      const found = names.reduce<Passed | undefined>((struct, name) => struct && memberOf(struct, name), { name: '', origins: [root] })
-      const path = found?.origins[0]!.path.slice(1)
-      const hasMembers = path !== undefined && use.membersAt(writtenPath(path)).some(([name]) => name !== null)
-      return hasMembers ? path.map(({ name }) => name).join('.') : []
-    })
-    return [...new Set(objects)]
-  }
-
   starsOf(source: number): NonNullable<SourceShape['stars']> {
     return Array.from(this.#stars[source]!, text => {
-      const path = JSON.parse(text) as string[]
-      return { path, known: this.#parts.uses[source]!.membersAt(path).flatMap(([name]) => name ?? []) }
+      const field = JSON.parse(text) as FieldPath
+      return { ...field, known: this.#parts.uses[source]!.membersAt(field.path).flatMap(([name]) => name ?? []) }
     })
   }
 
   /**
-   * Marks the fields behind a column as used, and returns the column as a computed one. `below` is the path of the nested field that is
-   * used.
+   * Marks the fields behind a column as used by an expression. `below` is the path of the nested field that is used. `seesMembers` says
+   * whether the result may depend on all members of an object there.
    */
-  #use({ name, origins }: Passed, below: readonly string[] = []): Passed {
-    for (const { source, path } of origins) if (path.length > 0) this.#used[source]!.push([...path.map(one => one.name), ...below])
+  #read({ name, origins }: Passed, below: readonly string[], seesMembers: boolean): void {
+    for (const origin of origins.filter(({ path }) => path.length > 0)) {
+      this.#used[origin.source]!.push([...origin.path.map(one => one.name), ...below])
+      const inner = seesMembers ? memberAt({ name, origins: [origin] }, below)?.origins[0] : undefined
+      const members = inner === undefined ? [] : this.#parts.uses[origin.source]!.membersAt(fieldPathOf(inner).path)
+      if (members.some(([member, nested]) => member !== null || nested !== undefined)) this.#convert([inner!])
+    }
+  }
+
+  #convert(origins: readonly Origin[]): void {
+    for (const { path } of origins) if (path.length > 0) this.converted.add(path.map(({ name }) => name).join('.'))
+  }
+
+  /** Gives up copying a column: marks the fields behind it as used, and returns it as a computed one. */
+  #use({ name, origins }: Passed): Passed {
+    this.#read({ name, origins }, [], false)
+    this.#convert(origins)
     return computed(
       name,
       origins.map(({ source }) => source),
@@ -181,22 +199,28 @@ export class PassedFields {
 
   #select(select: Node, ctes: Ctes): Relation | null {
     const tables = tablesIn(select.from_table!)
-    const relations = tables.map(table => this.#table(table, ctes))
-    const at = relations.findIndex(relation => relation !== null)
+    const scope: Scope = tables.map(table => ({ alias: folded(aliasOf(table)), relation: this.#table(table, ctes) }))
+    const at = scope.findIndex(({ relation }) => relation !== null)
     if (at < 0) return null
-    const [from, aliases] = [relations[at]!, tables.map(table => folded(aliasOf(table)))]
-    const named = (path: readonly string[]): Passed | undefined => {
-      const isOfTable = path.length > 1 && aliases[at] === folded(path[0]!) && columnOf(from, path[1]!) !== undefined
-      if (!isOfTable && path.length > 1 && aliases.some((alias, other) => other !== at && alias === folded(path[0]!))) return undefined
-      const [name, ...below] = isOfTable ? path.slice(1) : path
-      return below.reduce<Passed | undefined>((struct, inner) => struct && memberOf(struct, inner), columnOf(from, name!))
+    const [from, joins] = [scope[at]!.relation!, joinsIn(select.from_table!)]
+    const named = (path: readonly string[] | undefined): Passed | undefined => path && resolve(path, scope)
+    for (const [index, table] of tables.entries()) {
+      const [name, ordinality] = unnestColumnsOf(table) ?? []
+      const list = name === undefined ? undefined : named(unnestedBy(table.function))
+      const elements = list && this.#elementsOf(list, select, from)
+      if (elements === undefined) continue
+      this.elements.set(select, unnestWithTexts(table, elements))
+      const element = { name: name!, origins: list!.origins.map(origin => elementOf(origin, false)) }
+      const columns = [element, ...(ordinality === undefined ? [] : [computed(ordinality, from.sources)])]
+      scope[index]!.relation = { sources: from.sources, columns, hasMore: false }
     }
+    const others: unknown[] = [select['where_clause'], joins, tables.filter((_, index) => scope[index]!.relation === null)]
+    if (this.#parts.readsTexts) this.#redirectJson(select, others, scope)
     // UNNEST makes several columns of a struct.
     const mayBeStruct = ({ column_names: path, function_name: called = '' }: Node): boolean =>
       path === undefined
         ? !LISTS.test(folded(called))
         : named(path)?.origins.every(origin => origin.path.length > 0 && fieldsOf(origin) === null) !== true
-    const others: unknown[] = [select['where_clause'], joinsIn(select.from_table!), tables.toSpliced(at, 1)]
     const [columns, all]: [Passed[], Passed[]] = [[], []]
     let hasMore = false
     const add = (column: Passed): void => {
@@ -205,29 +229,100 @@ export class PassedFields {
       else columns.push(column)
     }
     for (const item of select.select_list ?? []) {
-      const passed = item.class === 'COLUMN_REF' ? named(item.column_names!) : undefined
+      const passed = named(item.column_names)
       const name = item.alias ?? item.column_names?.at(-1) ?? ''
+      const list = named(unnestedBy(item))
+      const elements = list && this.#elementsOf(list, select, from)
       if (passed !== undefined) add({ name, origins: passed.origins.map(origin => ({ ...origin, isNamed: true, item })) })
-      else if (item.class === 'STAR') {
+      else if (elements !== undefined) {
+        this.elements.set(select, call('unnest', elements))
+        add({ name, origins: list!.origins.map(origin => elementOf(origin, true)) })
+      } else if (item.class === 'STAR') {
         others.push(item.replace_list)
-        const table = folded(item.relation_name ?? aliases[at]!)
-        const struct = aliases.includes(table) ? undefined : columnOf(from, table)
-        const starred = struct === undefined ? (table === aliases[at] ? from : null) : this.#membersOf(struct, from.sources)
-        const isJoined = item.relation_name === undefined && tables.length > 1
-        hasMore ||= isJoined && at > 0
-        for (const column of starred === null ? [] : this.#starred(item, starred, aliases[at]!)) add(column)
-        hasMore ||= starred === null || starred.hasMore || isJoined
+        for (const [index, { alias, relation }] of this.#behind(item, scope, from.sources).entries()) {
+          // USING merges columns, which moves those of the later tables.
+          hasMore ||= index > 0 && joins.some(join => join.using_columns !== undefined)
+          for (const column of relation === null ? [] : this.#starred(item, relation, alias)) add(column)
+          hasMore ||= relation?.hasMore ?? true
+        }
       } else {
         others.push(item)
         hasMore ||= this.#parts.unnests(item) && (argumentsOf(item).length > 1 || argumentsOf(item).some(mayBeStruct))
         add(computed(name, from.sources))
       }
     }
-    // A name may also be the alias of a select item, and its first part may be the alias of the table.
-    for (const path of namesIn([...nodesOf(others)]))
-      for (const [name, ...below] of path.length > 1 && folded(path[0]!) === aliases[at] ? [path, path.slice(1)] : [path])
-        for (const column of [...from.columns, ...all].filter(one => folded(one.name) === folded(name!))) this.#use(column, below)
+    this.#readNames([...nodesOf(others)], scope, all)
     return { sources: from.sources, columns: this.#distinct(columns), hasMore }
+  }
+
+  /** Marks the fields that expressions name. A name may also be that of a select item, and may begin with the alias of a table. */
+  #readNames(nodes: readonly Node[], scope: Scope, items: readonly Passed[]): void {
+    const columns = [...scope.flatMap(({ relation }) => relation?.columns ?? []), ...items]
+    const counted = new Set(nodes.flatMap(countedBy))
+    for (const node of nodes) {
+      const list = this.#parts.unnests(node) ? argumentsOf(node)[0]?.column_names : undefined
+      if (list !== undefined) this.#convert(resolve(list, scope)?.origins ?? [])
+      // A star in a subquery may stand for the members of a struct, or for the columns of a table.
+      const starred = folded(node.relation_name ?? '')
+      for (const column of scope.find(({ alias }) => alias === starred)?.relation?.columns ?? []) this.#use(column)
+      for (const path of starred === '' ? namesIn([node]) : [[starred]]) {
+        const table = scope.find(({ alias }) => alias === folded(path[0]!))?.relation ?? undefined
+        // The name of a table alone is its whole row.
+        if (path.length === 1 && resolve(path, scope) === undefined) for (const column of table?.columns ?? []) this.#use(column)
+        for (const [name, ...below] of table !== undefined && path.length > 1 ? [path, path.slice(1)] : [path])
+          for (const column of columns.filter(one => folded(one.name) === folded(name!))) this.#read(column, below, !counted.has(node))
+      }
+    }
+  }
+
+  /** Returns the index in `texts` for a column, or undefined unless it is one field in the messages of each source. */
+  #textOf(column: Passed, form: FieldText['form']): number | undefined {
+    const sources = bySource(column)
+    if (column.origins.some(isInElement) || !sources.values().every(isOneField)) return undefined
+    const texts = this.texts.map((_, source) => (sources.has(source) ? { ...fieldPathOf(sources.get(source)![0]!), form } : null))
+    const key = JSON.stringify(texts)
+    if (!this.#textIndexes.has(key)) {
+      this.#textIndexes.set(key, this.#textIndexes.size)
+      for (const [source, text] of texts.entries()) this.texts[source]!.push(text)
+    }
+    return this.#textIndexes.get(key)
+  }
+
+  /** Returns the expression for the texts of a list's elements. A row carries the text of one element, so a second list gets none. */
+  #elementsOf(list: Passed, select: Node, from: Relation): Node | undefined {
+    const hasElement = this.elements.has(select) || from.columns.some(({ origins }) => origins.some(isInElement))
+    if (!this.#parts.readsTexts || hasElement || list.origins.some(origin => kindOf(origin) !== 'list')) return undefined
+    const index = this.#textOf(list, 'elements')
+    return index === undefined ? undefined : elementsAt(index)
+  }
+
+  /** Makes the JSON functions in the items and the other `clauses` of a select read the text of objects and lists. */
+  #redirectJson(select: Node, clauses: object, scope: Scope): void {
+    const textOf = (column: Passed, isCounted: boolean): Node | undefined => {
+      const { path, listDepth } = fieldPathOf(column.origins[0]!)
+      if (!isCounted && listDepth !== undefined && isOneField(column.origins))
+        return jsonAt(this.elements.get(select) ?? columnNode(elementName), path.slice(listDepth))
+      const index = this.#textOf(column, isCounted ? 'count' : 'json')
+      return index === undefined ? undefined : (isCounted ? countAt : textAt)(index)
+    }
+    for (const part of [...(select.select_list ?? []), { clauses }] as Node[])
+      for (const { node, names, isCounted } of jsonOperandsIn(part)) {
+        const column = resolve(names, scope)
+        if (column?.origins.every(isCounted ? isListOfObjects : kindOf) !== true) continue
+        const text = textOf(column, isCounted)
+        if (text === undefined) continue
+        const isUnnamed = part.class !== undefined && part.class !== 'STAR' && part.alias === undefined
+        if (isUnnamed && !this.unnamed.has(part)) this.unnamed.set(part, structuredClone(part))
+        replace(node, text)
+      }
+  }
+
+  /** Returns the tables, or the struct, that a star stands for. */
+  #behind({ relation_name: name }: Node, scope: Scope, sources: readonly number[]): Scope {
+    if (name === undefined) return scope
+    const table = scope.find(({ alias }) => alias === folded(name))
+    const struct = table === undefined ? resolve([name], scope) : undefined
+    return [table ?? { alias: folded(name), relation: struct === undefined ? null : this.#membersOf(struct, sources) }]
   }
 
   /** The relation that `struct.*` stands for. */
@@ -238,7 +333,7 @@ export class PassedFields {
       this.#use(struct)
       return { sources, columns: [], hasMore: true }
     }
-    this.#stars[origin!.source]!.add(JSON.stringify(writtenPath(origin!.path)))
+    this.#stars[origin!.source]!.add(JSON.stringify(fieldPathOf(origin!)))
     const columns = fields.map(field => ({ name: field.name, origins: [{ ...origin!, path: [...origin!.path, field], isNamed: false }] }))
     return { sources, columns, hasMore: false }
   }
@@ -247,7 +342,7 @@ export class PassedFields {
     const qualified = (star.qualified_exclude_list ?? []).filter(({ table = alias }) => folded(table) === alias)
     const excluded = [...(star.exclude_list ?? []), ...qualified.map(({ column }) => column)].map(folded)
     const shown = use && new Set([...use.starred(excluded), ...changedIn(star)].map(folded))
-    if (use !== undefined) this.#stars[sources[0]!]!.add('[]')
+    if (use !== undefined) this.#stars[sources[0]!]!.add(JSON.stringify({ path: [] }))
     return columns.flatMap(column => {
       const name = folded(column.name)
       if (excluded.includes(name) || shown?.has(name) === false) return []
@@ -257,29 +352,35 @@ export class PassedFields {
   }
 }
 
-function computed(name: string, sources: readonly number[]): Passed {
-  return { name, origins: sources.map(source => ({ source, path: [], isNamed: true })) }
-}
-
 function columnOf({ columns }: Relation, name: string): Passed | undefined {
   return columns.find(column => folded(column.name) === folded(name))
 }
 
-/** Returns the fields of the origin, or null if it is not a struct. */
-function fieldsOf({ path }: Origin): readonly ValueField[] | null {
-  const type = path.at(-1)?.type
-  return typeof type === 'object' && groupKind(type) === 'struct' ? type : null
+/** Returns the column, or the member of one, that a name means in a FROM. */
+function resolve(path: readonly string[], scope: Scope): Passed | undefined {
+  const table = path.length > 1 ? scope.find(({ alias }) => alias === folded(path[0]!)) : undefined
+  if (table?.relation === null) return undefined
+  const qualified = table && columnOf(table.relation, path[1]!)
+  if (qualified !== undefined) return memberAt(qualified, path.slice(2))
+  return memberAt(scope.flatMap(({ relation }) => (relation && columnOf(relation, path[0]!)) ?? [])[0], path.slice(1))
 }
 
-/** Returns the field `name` of a struct column, or undefined unless each origin is a struct with that field. */
-function memberOf({ origins }: Passed, name: string): Passed | undefined {
-  const fields = origins.map(origin => fieldsOf(origin)?.find(field => folded(field.name) === folded(name)))
-  if (fields.includes(undefined)) return undefined
-  return { name, origins: origins.map((origin, at) => ({ ...origin, path: [...origin.path, fields[at]!] })) }
+function memberAt(column: Passed | undefined, names: readonly string[]): Passed | undefined {
+  return names.reduce<Passed | undefined>((struct, name) => struct && memberOf(struct, name), column)
 }
 
-function writtenPath(path: readonly ValueField[]): string[] {
-  return path.map((field, depth) => writtenName(field, depth === 0))
+function isListOfObjects(origin: Origin): boolean {
+  return kindOf(origin) === 'list' && kindOf(elementOf(origin, true)) === 'struct'
+}
+
+function isInElement({ listDepth }: Origin): boolean {
+  return listDepth !== undefined
+}
+
+/** Returns the operands of which a node only tells whether they exist, or how long they are. */
+function countedBy(node: Node): Node[] {
+  if (node.type === 'OPERATOR_IS_NULL' || node.type === 'OPERATOR_IS_NOT_NULL') return node.children!
+  return isLength(node) ? argumentsOf(node) : []
 }
 
 function tablesIn(from: Node): Node[] {

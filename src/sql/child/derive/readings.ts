@@ -11,6 +11,7 @@ import type { SourceShape } from '../../derive/plan.ts'
 import { messageColumns } from '../../fields/columns.ts'
 import type { Column } from '../../fields/columns.ts'
 import { identifier, literal, typeText } from '../../sql-text.ts'
+import { withTexts } from './field-texts.ts'
 import { isNanos, nanosOf, timeText } from './nanoseconds.ts'
 import { columnsOf, relationOf, tableFields } from './relations.ts'
 
@@ -72,12 +73,20 @@ export function relationWith(
   readings: Readings = new Map(),
   stored: readonly ValueField[] = [],
 ): string {
-  const rows = typedRelation(shape, file, readings, stored)
+  const rows = withCopiedFields(shape, typedRelation(shape, file, readings, stored))
+  return shape.texts === undefined ? rows : withTexts(rows, file, shape.texts.length)
+}
+
+function withCopiedFields(shape: SourceShape, rows: string): string {
   if (shape.named === undefined) return rows
   const [named, typed] = [shape.named, shape.fields].map(fields => messageColumns(tableFields(fields))) as [Column[], Column[]]
   const types = new Map(tableFields(shape.named).map(({ name, type }) => [name, type]))
   const padded = (type: DeltaType, column: Column | undefined, value: string): string => {
     if (column === undefined) return `NULL::${typeText(type)}`
+    if (type.kind === 'array' && type.element.kind === 'struct' && typeText(type.element) !== typeText(column.type)) {
+      const item = `"item ${column.steps.length}"`
+      return `list_transform(${value}, lambda ${item}: ${padded(type.element, column, item)})`
+    }
     if (type.kind !== 'struct') return value
     const members = type.fields.map(({ name, type: inner }) => {
       const child = column.children.find(one => nameOf(one) === name)

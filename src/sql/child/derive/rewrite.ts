@@ -1,11 +1,12 @@
 /**
  * Checks that each row of a derived topic's query follows from one record, and rewrites the syntax tree so that each row identifies its
  * record. A relation *flows* if its rows come from a source topic. Each flowing relation gets two columns after its own: `rowName`, the
- * number of the record, and `orderName`, a list that orders the rows of one record.
+ * number of the record, and `orderName`, a list that orders the rows of one record. If the query reads the text of fields,
+ * `textsName` and `elementName` follow.
  */
 import { hasEnvelopes } from '../../../../storage/current/envelopes.ts'
 import type { QuerySource } from '../../derive/calls.ts'
-import { exactName, hiddenPrefix, orderName, rowName, sourceName } from '../../derive/plan.ts'
+import { elementName, exactName, hiddenPrefix, orderName, rowName, sourceName, textsName } from '../../derive/plan.ts'
 import { folded } from '../../sql-text.ts'
 import { addPositions } from './joined-lists.ts'
 import type { Positioned } from './joined-lists.ts'
@@ -62,8 +63,8 @@ export class Rewriter {
   #names = 0
   readonly #root: Node
 
-  /** Throws SqlError. */
-  constructor(query: Node, sources: readonly QuerySource[], functions: Functions) {
+  /** `readsTexts` is as in `PassedParts`. Throws SqlError. */
+  constructor(query: Node, sources: readonly QuerySource[], functions: Functions, readsTexts: boolean) {
     this.#root = query
     const masked = maskedIn(query)
     const spelled = new Set([...masked, ...namesIn([...nodesOf(query)]).flatMap(path => path.map(folded))])
@@ -81,6 +82,7 @@ export class Rewriter {
     for (const select of this.#bareSelects(query) ?? []) select.select_list = [column('value')]
     this.passed = new PassedFields(query, {
       uses: this.uses,
+      readsTexts,
       sourceOf: table => this.#sourceOf(table),
       unnests: node => this.#unnests(node),
     })
@@ -196,6 +198,8 @@ export class Rewriter {
     this.mayDrop ||= where !== undefined || from!.type === 'JOIN'
     const order = [...branches.map(integer), ...tables.positions].reduce((list, next) => call('list_append', list, next), column(orderName))
     select.select_list = [...items, { ...column(rowName), alias: rowName }, { ...order, alias: orderName }]
+    if (this.passed.hasTexts)
+      select.select_list.push(column(textsName), { ...(this.passed.elements.get(select) ?? column(elementName)), alias: elementName })
     if (!expressions.some(node => this.#unnests(node))) return select
     this.multiplies = this.mayDrop = true
     // The rows of one list leave a SELECT in their order, but a later join may shuffle them.
@@ -250,7 +254,7 @@ export class Rewriter {
       star.exclude_list = [...(star.exclude_list ?? []), ...added.filter(name => name.endsWith(` ${folded(relation)}`))]
       return
     }
-    star.exclude_list = [...(star.exclude_list ?? []), rowName, orderName]
+    star.exclude_list = [...(star.exclude_list ?? []), rowName, orderName, ...(this.passed.hasTexts ? [textsName, elementName] : [])]
     if (use === undefined) return
     const isOfSource = ({ table = alias }: { table?: string }): boolean => folded(table) === folded(alias)
     const qualified = star.qualified_exclude_list ?? []

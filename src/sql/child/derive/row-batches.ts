@@ -146,6 +146,7 @@ export class RowBatches {
     else {
       value.setFrom(rows.values, row)
       if (rows.values.isText && isBadJson(value)) return 'json'
+      this.#copier.readElement(rows.elements, row)
       if (this.#copier.copies) this.#copy(value)
     }
     if (plan.sets.key) key.setFrom(rows.keys, row)

@@ -13,6 +13,8 @@ export class Rows {
   readonly records: number[] = []
   readonly values = new StringColumn()
   readonly keys = new StringColumn()
+  /** The text of the list element that each row stems from, if fields are copied from it. */
+  readonly elements = new StringColumn()
   readonly timestamps: DuckDBValue[] = []
   readonly headers: DuckDBValue[] = []
   readonly #sets: Compiled['sets']
@@ -33,15 +35,18 @@ export class Rows {
     const records = chunk.getColumnValues(0) as number[]
     const values = new ChunkStrings(chunk, 1)
     const keys = this.#sets.key ? new ChunkStrings(chunk, 2) : null
-    let bytes = this.length * ROW_BYTES + this.values.size + this.keys.size
+    const elements = chunk.columnCount > 5 ? new ChunkStrings(chunk, 5) : null
+    let bytes = this.length * ROW_BYTES + this.values.size + this.keys.size + this.elements.size
     let count = 0
     for (; count < records.length; count++) {
       bytes += ROW_BYTES + Math.max(0, values.lengthAt(count)) + Math.max(0, keys?.lengthAt(count) ?? 0)
+      bytes += Math.max(0, elements?.lengthAt(count) ?? 0)
       if (bytes > BYTES_MAX) break
       this.records.push(records[count]!)
     }
     this.values.add(values, count)
     if (keys !== null) this.keys.add(keys, count)
+    if (elements !== null) this.elements.add(elements, count)
     if (this.#sets.timestamp) this.timestamps.push(...chunk.getColumnValues(3).slice(0, count))
     if (this.#sets.headers) this.headers.push(...chunk.getColumnValues(4).slice(0, count))
     if (count === records.length) return null
@@ -53,6 +58,7 @@ export class Rows {
     for (const column of [this.records, this.timestamps, this.headers]) column.length = Math.min(column.length, length)
     this.values.truncate(length)
     this.keys.truncate(length)
+    this.elements.truncate(length)
   }
 }
 

@@ -1,5 +1,4 @@
 /** Tracks which columns a query uses of one source. Only these are ever shown to DuckDB. */
-import { isRepeatedStep } from '../../../../storage/values/repeats.ts'
 import { columnName, fieldName, groupKind, keyColumn, ownerOf, schemaColumn } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import type { Members, SourceShape } from '../../derive/plan.ts'
@@ -169,10 +168,17 @@ function along(paths: readonly Path[], fields: readonly ValueField[]): ValueFiel
   )
   return fields.flatMap(field => {
     const rests = paths.filter(([first]) => first === folded(field.name)).map(path => path.slice(1))
-    const { type } = field
     if (rests.length === 0) return firsts.has(ownerOf(field) ?? field.name) ? [field] : []
-    if (typeof type === 'string' || isRepeatedStep(type[0]?.name ?? '')) return [field]
-    const isWhole = rests.some(([next]) => !type.some(({ name }) => folded(name) === next))
-    return [isWhole ? field : { ...field, type: along(rests, type) }]
+    return [narrowed(field, rests)]
   })
+}
+
+/** The paths into a list go on with the members of its elements. */
+function narrowed(field: ValueField, paths: readonly Path[]): ValueField {
+  const { type } = field
+  if (typeof type === 'string' || groupKind(type) === 'map') return field
+  if (groupKind(type) === 'list')
+    return { ...field, type: [{ ...type[0]!, type: (type[0]!.type as readonly ValueField[]).map(element => narrowed(element, paths)) }] }
+  const isWhole = paths.some(([next]) => !type.some(({ name }) => folded(name) === next))
+  return isWhole ? field : { ...field, type: along(paths, type) }
 }

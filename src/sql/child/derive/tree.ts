@@ -118,13 +118,26 @@ export const rowNumber: Node = {
 
 /** `SELECT * REPLACE (value AS name) FROM (query)`. */
 export function replacing(query: Node, name: string, value: Node): Node {
-  return {
-    type: 'SELECT_NODE',
-    cte_map: {},
-    select_list: [{ class: 'STAR', type: 'STAR', replace_list: [{ key: name, value }] }],
-    from_table: { type: 'SUBQUERY', subquery: { node: query } },
-    aggregate_handling: 'STANDARD_HANDLING',
-  }
+  return selectOf([{ class: 'STAR', type: 'STAR', replace_list: [{ key: name, value }] }], { type: 'SUBQUERY', subquery: { node: query } })
+}
+
+export function selectOf(items: Node[], from: Node = { type: 'EMPTY' }): Node {
+  return { type: 'SELECT_NODE', cte_map: {}, select_list: items, from_table: from, aggregate_handling: 'STANDARD_HANDLING' }
+}
+
+const TYPE_SYNONYMS: Readonly<Record<string, string>> = {
+  TEXT: 'VARCHAR',
+  STRING: 'VARCHAR',
+  BOOL: 'BOOLEAN',
+  INT: 'INTEGER',
+  NUMERIC: 'DECIMAL',
+  'TIMESTAMP WITH TIME ZONE': 'TIMESTAMPTZ',
+}
+
+/** The type of a cast in upper case, without its parameters. */
+export function castTypeOf(cast: Node): string {
+  const name = String((cast['type_expr'] as Node | undefined)?.['type_name']).toUpperCase()
+  return TYPE_SYNONYMS[name] ?? name
 }
 
 export function refusal(what: string, hint: string): SqlError {

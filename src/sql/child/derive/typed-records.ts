@@ -106,6 +106,20 @@ function encode(
   return { unread, write }
 }
 
+/** Writes a file whose rows have only values. That of the record `row` lies in `bytes` from `bounds[row]` to the next bound. */
+export function writeValues(file: string, bytes: Uint8Array, bounds: Int32Array, rows: readonly number[]): void {
+  const writer = new TopicFileWriter(memory, { compression: 'none', packed: true })
+  memory.startPartition(0)
+  for (const row of rows) {
+    memory.start(row, 0, 0)
+    memory.key(bytes, 0, -1)
+    memory.value(bytes, bounds[row]!, bounds[row + 1]! - bounds[row]!)
+    memory.end()
+  }
+  writeFileSync(file, Buffer.concat(writer.finish().parquet!))
+  memory.retire()
+}
+
 /** Returns a function that returns what the encoder has missed since its last call. */
 function newMisses(): (encoder: ValueEncoder) => MissedField[] {
   const counts = new Map<string, number>()

@@ -1,0 +1,78 @@
+/**
+ * Passes the producer's text of some fields to the statement of a derived topic, for JSON paths and for `unnest` (ADR 145). The texts of a
+ * record are the value of one row in a Parquet file, which lies beside the file with its typed fields.
+ */
+import { isText, wellFormed } from '../../../../storage/values/json/json-syntax.ts'
+import { PrintedBytes } from '../../../../storage/values/printed-bytes.ts'
+import { elementName, elementSeparator, separator, textsName } from '../../derive/plan.ts'
+import type { FieldText } from '../../derive/plan.ts'
+import { literal } from '../../sql-text.ts'
+import { DocumentReader, NoteTaker } from './document-reader.ts'
+import { readDocument } from './documents.ts'
+import type { Documents, DocumentFailure } from './documents.ts'
+import { relationOf } from './relations.ts'
+import type { StepRecords } from './step-records.ts'
+import { writeValues } from './typed-records.ts'
+
+const SUFFIX = ' texts'
+
+export class FieldTexts {
+  /** The records whose texts are not known, by row number. */
+  readonly failed = new Map<number, DocumentFailure>()
+  readonly #out = new PrintedBytes()
+  /** The texts of a record lie between the bound with its row number and the next one. */
+  readonly #bounds: Int32Array
+
+  constructor(texts: readonly (FieldText | null)[], records: StepRecords, documents: Documents) {
+    const [out, reader] = [this.#out, new DocumentReader('', new NoteTaker())]
+    const fields = texts.map(text => text && reader.fieldAt(text.path))
+    const isRead = texts.some(text => text !== null)
+    const print = (): DocumentFailure | undefined => {
+      for (let at = 0; at < fields.length; at++) {
+        const field = fields[at]!
+        if (at > 0) out.ascii(separator)
+        if (field === null || !reader.has(field)) continue
+        if (reader.hasControl(field)) return 'malformed'
+        out.reserve(field.end - field.start)
+        const { form } = texts[at]!
+        const start = out.used
+        if (form === 'json') reader.copy(out, field, null)
+        const count = form === 'json' ? 0 : reader.copyElements(out, field, elementSeparator)
+        if (count < 0) return { field: field.path }
+        if (form !== 'count') continue
+        out.used = start
+        out.ascii(String(count))
+      }
+      return undefined
+    }
+    this.#bounds = new Int32Array(records.count + 1)
+    records.forEach(({ bytes, valueStart }, row) => {
+      if (row >= records.count) return false
+      const start = out.used
+      const failure = isRead && valueStart >= 0 ? (readDocument(documents, bytes, row, reader, false) ?? print()) : undefined
+      if (failure !== undefined) this.failed.set(row, failure)
+      if (!isText(out.bytes, start, out.used)) {
+        const repaired = wellFormed(out.bytes.subarray(start, out.used))
+        out.used = start
+        out.append(repaired, 0, repaired.length)
+      }
+      this.#bounds[row + 1] = out.used
+      return true
+    })
+  }
+
+  /** Writes the texts of the records whose typed fields are in `file`. */
+  writeBeside(file: string, rows: readonly number[]): void {
+    writeValues(file + SUFFIX, this.#out.bytes, this.#bounds, rows)
+  }
+}
+
+/** Adds the columns `textsName` and `elementName` to a SELECT of all rows of a file. `file` is SQL for its path, or null for no rows. */
+export function withTexts(rows: string, file: string | null, count: number): string {
+  const texts = Array.from(
+    { length: count },
+    (_, at) => `'${at}': nullif(split_part(decode("value"), ${literal(separator)}, ${at + 1}), '')`,
+  )
+  const values = relationOf({ fields: [], own: ['value'] }, file && `${file} || ${literal(SUFFIX)}`)
+  return `SELECT *, NULL::VARCHAR AS ${elementName} FROM (${rows}) POSITIONAL JOIN (SELECT {${texts.join(', ')}} AS ${textsName} FROM (${values}))`
+}
