@@ -3,6 +3,9 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { withRuntimes } from './materials.ts'
+import type { Materials } from './materials.ts'
+import { withRepository } from './repository.ts'
 
 export interface BuildOptions {
   readonly repository: string
@@ -53,12 +56,16 @@ export function build({ repository, version, work, base, imageName }: BuildOptio
   run('buildah', 'build', '--format', 'oci', '--label', `org.opencontainers.image.revision=${commit}`, ...baseFlags, '--tag', image, '.')
   run('buildah', 'push', image, `oci-archive:${join(out, files.image)}:${image}`)
 
+  const manifest = join(source, 'package.json')
+  writeFileSync(manifest, withRepository(readFileSync(manifest, 'utf8'), process.env))
   run('npm', 'ci', '--ignore-scripts', '--include', 'dev')
   run('npm', 'pack', '--ignore-scripts=false', '--pack-destination', out)
 
   // With the development dependencies, which npm marks as such, because the console's bundle contains some of them.
   const sbom = ['sbom', '--sbom-format', 'cyclonedx', '--sbom-type', 'application', '--package-lock-only', '--include', 'dev']
-  writeFileSync(join(out, files.materials), execFileSync('npm', sbom, { cwd: source, maxBuffer: 2 ** 26 }))
+  const packages = JSON.parse(execFileSync('npm', sbom, { cwd: source, encoding: 'utf8', maxBuffer: 2 ** 26 })) as Materials
+  const materials = withRuntimes(packages, readFileSync(join(source, 'Dockerfile'), 'utf8'))
+  writeFileSync(join(out, files.materials), JSON.stringify(materials, null, 2))
 
   const sums = Object.values(files).map(name => `${sha256(readFileSync(join(out, name)))}  ${name}\n`)
   writeFileSync(join(out, checksums), sums.join(''))

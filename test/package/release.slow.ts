@@ -4,7 +4,11 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
+import duckdb from '@duckdb/node-api'
+import { nodePackages } from '../../lib/own-node.js'
 import { problemsOf } from '../../scripts/release/checks.ts'
+import { withRuntimes } from '../../scripts/release/materials.ts'
+import { withRepository } from '../../scripts/release/repository.ts'
 import { manual } from '../guides/pages.ts'
 import { root } from '../support/source-scan.ts'
 import { unless } from '../support/tools.ts'
@@ -89,6 +93,25 @@ test('the command names all problems at once, and a step that fails leaves the l
   writeFileSync(join(cwd, 'release', 'earlier'), '')
   await assert.rejects(release(), { code: 1, stderr: /^No release was built\.\nhelm failed \(exit code 1\)/ })
   assert.deepEqual(readdirSync(join(cwd, 'release')), ['earlier'])
+})
+
+test('the bill of materials names Node.js and DuckDB as scanners know them', async () => {
+  const { stdout } = await run('npm', ['sbom', '--sbom-format', 'cyclonedx', '--package-lock-only'], { cwd: root, maxBuffer: 2 ** 26 })
+  const { components, dependencies } = withRuntimes(JSON.parse(stdout), readFileSync(join(root, 'Dockerfile'), 'utf8'))
+  const { dependsOn } = dependencies.find(({ ref }) => ref === `bayou@${version}`)!
+  assert.deepEqual(
+    components.filter(component => dependsOn.includes(component['bom-ref'])).flatMap(({ cpe }) => cpe ?? []),
+    [`nodejs:node.js:${nodePackages['linux-x64'][1]}`, `duckdb:duckdb:${duckdb.version().slice(1)}`].map(
+      id => `cpe:2.3:a:${id}:*:*:*:*:*:*:*`,
+    ),
+  )
+})
+
+test('a package that GitHub builds names its repository', () => {
+  const manifest = '{"name":"bayou"}'
+  assert.equal(withRepository(manifest, {}), manifest)
+  const built = withRepository(manifest, { GITHUB_SERVER_URL: 'https://example.com', GITHUB_REPOSITORY: 'team/bayou' })
+  assert.deepEqual(JSON.parse(built), { name: 'bayou', repository: { type: 'git', url: 'git+https://example.com/team/bayou.git' } })
 })
 
 test('no page installs Bayou by its name in a public registry', () => {
