@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Table } from '../http/api/contract/tables.ts'
-import { sparkLocation, sparkStream } from '../http/api/contract/table-places.ts'
+import { duckdbSecret, duckdbSelect, polarsScan, sparkRead, sparkStream } from '../http/api/contract/table-places.ts'
 import { wholeNumber } from './arguments.ts'
 import type { Cli } from './host.ts'
 import { onBroker } from './session.ts'
@@ -88,9 +88,10 @@ async function describe({ api, terminal, json, show }: Session, _: object, topic
         'Current as of': timeText(current.committedAt),
       }),
       ...flaws('Current state differs', found.currentFlaws),
-      DuckDB: `SELECT * FROM delta_scan('${location.replaceAll("'", "''")}');`,
-      Polars: `pl.scan_delta(${JSON.stringify(location)})`,
-      Spark: `spark.read.format("delta").load(${JSON.stringify(sparkLocation(found))})`,
+      ...(location.startsWith('s3://') && { 'Readers need': 'credentials, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY' }),
+      DuckDB: `${duckdbSecret(found) ?? ''} ${duckdbSelect(found)};`.trimStart(),
+      Polars: polarsScan(found),
+      Spark: sparkRead(found),
       'Spark stream': sparkStream(found),
       ...(pause !== null && { 'Stream may pause': `for ${secondsText(pause.ms / 1000)}${pauseLimits[pause.limit]}` }),
     })
