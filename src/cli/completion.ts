@@ -94,7 +94,7 @@ async function namesOf(kind: string, options: Readonly<Record<string, string>>, 
   const { clientOf } = await import('./client/client.ts')
   const signal = AbortSignal.timeout(BROKER_MS)
   try {
-    using api = clientOf(await targetOf(options, host.environment))
+    using api = clientOf(await targetOf({ broker: options['bootstrapServer'], ...options }, host.environment))
     signal.addEventListener('abort', () => api[Symbol.dispose]())
     if (kind === 'group') return (await api.call('GET /groups', {}, signal)).groups.map(({ id }) => id)
     return (await api.call('GET /topics', {}, signal)).topics.flatMap(({ name, isInternal }) => (isInternal ? [] : [name]))

@@ -33,6 +33,8 @@ export function addCommonOptions(command: Command): Command {
     .option('--json', 'print JSON')
     .optionsGroup('Connection (also as BAYOU_BROKER, BAYOU_URL, BAYOU_TLS_CA and so on):')
     .option('--broker <host:port>', 'the Kafka port. Default: 127.0.0.1:9092')
+    .option('--bootstrap-server <host:port>', "the same, as Kafka's tools name it")
+    .on('option:bootstrap-server', (address: string) => command.setOptionValueWithSource('broker', address, 'cli'))
     .option('--url <url>', 'the HTTP port. Default: http://127.0.0.1:9644')
     .option('--user <name>', 'for SASL and HTTP')
     .option('--password <password>', 'without it, a terminal asks')

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
+import { hintFor } from '../../src/sql/child/hints.ts'
 import { inspect } from '../../src/sql/child/inspect.ts'
 import { blobText } from '../../src/sql/blob-text.ts'
 import { jsonValue } from '../../src/sql/child/json-values.ts'
@@ -146,4 +147,23 @@ test('the text of a blob has its bytes, and no control characters but line break
     assert.doesNotMatch(text, /[^\P{Cc}\t\n\r]/u)
   })
   fc.assert(property, { seed: 1, numRuns: 500 })
+})
+
+test('the column offset without quotes gets its remedy, wherever the parser fails', async () => {
+  const hintOf = (sql: string) =>
+    inspect(connection, sql).then(
+      () => assert.fail(sql),
+      (error: Error) => hintFor(error.message.replace(/^Failed to [\w ]+: /, ''), sql),
+    )
+  for (const sql of [
+    'SELECT partition, offset, key FROM t',
+    'select OFFSET from t',
+    "SELECT key, -- it's next\r\n  offset\r\nFROM t",
+    'SELECT DISTINCT offset + 1 AS next FROM t',
+    'SELECT max(offset) FROM t',
+    'FROM t ORDER BY partition, offset DESC',
+  ])
+    assert.match((await hintOf(sql)) ?? '', /double quotes/, sql)
+  for (const sql of ['SELEC key, "offset" FROM t', "SELEC 'a, offset' /* , offset */", 'SELEC 1 FROM t ORDER BY "a", "b" OFFSET 1'])
+    assert.equal(await hintOf(sql), undefined, sql)
 })

@@ -206,3 +206,8 @@ test('in a bucket with versions, a listing begins after the dead keys, and lists
   mock.rule = ({ query }) => (query.has('versions') ? s3Error(403, 'AccessDenied') : tries++ === 0 ? [408] : undefined)
   assert.equal(await listed(), 'bc')
 })
+
+test('an endpoint without a scheme is refused with the right form', async () => {
+  for (const endpoint of ['127.0.0.1:1', 'localhost:1', 'localhost', '[::1]:1', 's3://localhost:1'])
+    await assert.rejects(findEndpoint('bucket', { endpoint, region: 'us-east-1' }), /has the form https:\/\/host:port/, endpoint)
+})

@@ -5,6 +5,7 @@ import type { Call, ChildLimits, Selected } from '../calls.ts'
 import { SqlError, pastLimit, pastMemory } from '../errors.ts'
 import { literal } from '../sql-text.ts'
 import { duckdb } from './duckdb.ts'
+import { hintFor } from './hints.ts'
 import { inspect } from './inspect.ts'
 import { jsonValue } from './json-values.ts'
 import { disabledOptimizers } from './mount.ts'
@@ -21,10 +22,6 @@ const MESSAGE_BYTES = 128 * 1024
 const IDLE_BYTES = 128 * 1024 * 1024
 const ERROR_LENGTH_MAX = 4000
 const DAY_MS = 86_400_000
-const hints: readonly (readonly [RegExp, string])[] = [
-  [/^Parser Error: .* near "(-|offset)"/i, 'The column "offset" and names with a dash need double quotes.'],
-  [/\bBLOB\b/, 'decode(key) and decode(value) turn bytes into text.'],
-]
 
 export class Database {
   readonly #instance: DuckDBInstance
@@ -107,7 +104,7 @@ export class Database {
       else await (name === 'mount' ? this.#tables.mount(input) : this.#connection.run(input.sql))
       return null
     } catch (error) {
-      throw error instanceof SqlError ? error : this.#explained(error as Error)
+      throw error instanceof SqlError ? error : this.#explained(error as Error, name === 'inspect' ? input.sql : '')
     }
   }
 
@@ -140,7 +137,7 @@ export class Database {
     return ended(null)
   }
 
-  #explained(error: Error): SqlError {
+  #explained(error: Error, sql: string): SqlError {
     const { memoryBytes, spillBytes } = this.#limits
     if (/Max expression depth limit|^Maximum call stack size/.test(error.message))
       return new SqlError('invalid', 'the statement is nested too deeply, or joins too many tables')
@@ -156,7 +153,7 @@ export class Database {
         ? pastLimit('spill', 'spills more than', 'sql.spill.bytes.max', spillBytes)
         : pastMemory(memoryBytes)
     if (/^(IO|INTERNAL|FATAL) Error/.test(message)) return new SqlError('failed', message)
-    return new SqlError('invalid', message, hints.find(([pattern]) => pattern.test(message))?.[1])
+    return new SqlError('invalid', message, hintFor(message, sql))
   }
 }
 

@@ -29,6 +29,9 @@ export interface S3Endpoint {
 const awsHost = /(^|\.)amazonaws\.com(\.cn)?$/
 const tigrisHost = /(^|\.)(storage\.dev|tigris\.dev)$/
 
+/** Does not quote the endpoint, which may contain a password. */
+const NO_URL = 'the endpoint of the store is not a URL: AWS_ENDPOINT_URL has the form https://host:port, or http://host:port without TLS'
+
 /** Sends nothing. Throws StoreError. */
 export async function findEndpoint(
   bucket: string,
@@ -44,8 +47,9 @@ export async function findEndpoint(
       return await addressOf({ ...config, forcePathStyle: true }, bucket)
     return isAws || usual.basePath !== '' ? usual : { ...usual, shown: usual.shown.replace(`//${bucket}.`, '//') }
   } catch (error) {
-    if (error instanceof TypeError)
-      throw new StoreError('invalid', `the endpoint of the store is not a URL: ${error.message}`, { cause: error })
+    // `localhost:9000` parses as a URL with the scheme `localhost`, which only the SDK's rules refuse.
+    if (error instanceof TypeError || String(error).includes('was not a valid URI'))
+      throw new StoreError('invalid', NO_URL, { cause: error })
     throw connectionError(error, `open s3://${bucket}`)
   }
 }
