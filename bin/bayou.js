@@ -34,6 +34,8 @@ const allocatorIsSet =
   Object.keys(allocator).some(function (name) {
     return process.env[name] !== undefined
   })
+/** How often the child of `runOn` checks that its launcher still runs. */
+const launcherCheckMs = 200
 
 if (nodeMajor >= majorMin) {
   if (!allocatorIsSet && typeof process.execve === 'function') {
@@ -44,6 +46,7 @@ if (nodeMajor >= majorMin) {
       Object.assign({}, process.env, allocator),
     )
   }
+  endWithLauncher()
   keepCompiledCode()
   void import(moduleUrl('main'))
 } else {
@@ -65,6 +68,18 @@ function keepCompiledCode() {
   if (cache.directory !== undefined) process.env.NODE_COMPILE_CACHE = cache.directory
 }
 
+/**
+ * SIGKILL cannot be forwarded, so the child of `runOn` watches its parent. A pipe would not survive the execve of a broker in a small
+ * container. The brokers of `--processes` inherit the variable, but watch their supervisor. Windows ends the child by itself.
+ */
+function endWithLauncher() {
+  const launcher = process.env.LAUNCHER_OF_BAYOU
+  if (launcher === undefined || process.send !== undefined) return
+  setInterval(function () {
+    if (process.ppid !== Number(launcher)) process.kill(process.pid, 'SIGKILL')
+  }, launcherCheckMs).unref()
+}
+
 function refuse(error) {
   console.error('bayou needs Node ' + majorMin + ' or later; this is ' + process.version + '. ' + error.message)
   console.error('Install Node ' + majorMin + ' (https://nodejs.org), and run the command again.')
@@ -72,7 +87,7 @@ function refuse(error) {
 }
 
 function runOn(node) {
-  const env = allocatorIsSet ? process.env : Object.assign({}, process.env, allocator)
+  const env = Object.assign({}, process.env, allocatorIsSet ? {} : allocator, { LAUNCHER_OF_BAYOU: String(process.pid) })
   const child = spawn(node, nodeFlags.concat(fileURLToPath(import.meta.url), process.argv.slice(2)), { stdio: 'inherit', env })
   const forward = function (signal) {
     // On Windows this would end the child at once, and the console signals it anyway.

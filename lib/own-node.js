@@ -26,6 +26,8 @@ export const nodePackages = {
 
 const isWindows = process.platform === 'win32'
 const program = isWindows ? 'node.exe' : 'node'
+/** By default, npm retries a refused connection for 70 seconds, and waits five minutes for each answer. */
+const npmPatience = { npm_config_fetch_retries: '1', npm_config_fetch_retry_mintimeout: '1000', npm_config_fetch_timeout: '30000' }
 
 /** Returns the path of the binary: that of a clone, or one in the user's cache, which the first call downloads. Throws the reason if there is none. */
 export function ownNode() {
@@ -43,9 +45,20 @@ export function ownNode() {
     download(name + '@' + version, sha512, path)
   } catch (error) {
     // Another process may have finished the same download.
-    if (!existsSync(path)) throw new Error('The download failed: ' + error.message.trim(), { cause: error })
+    if (!existsSync(path)) throw new Error('The download failed: ' + reasonOf(error), { cause: error })
   }
   return path
+}
+
+/** Returns one line with the cause and the remedy, without npm's stack trace. */
+function reasonOf(error) {
+  if (/^(mkdir|mkdtemp|rename)$/.test(error.syscall)) return error.message + '. Set XDG_CACHE_HOME to a folder that you can write to.'
+  if (!error.message.startsWith('Command failed: npm')) return error.message.trim()
+  const lines = String(error.stderr)
+    .split('\n')
+    .map(line => line.replace(/^npm (error|ERR!)/, '').trim())
+  const cause = lines.find(line => line !== '' && !/^(code|syscall|errno|path) /.test(line)) || 'npm has failed'
+  return cause.replace(/\.$/, '') + ". Check npm's registry and proxy with: npm ping"
 }
 
 /** npm runs in the working directory, so that it has the registry and the proxy of the user's project. The file appears whole or not at all. */
@@ -53,10 +66,12 @@ function download(spec, sha512, path) {
   mkdirSync(dirname(path), { recursive: true })
   const work = mkdtempSync(path + '-download-')
   try {
+    // npm's own cache is in the home folder, which may be read-only.
+    const env = Object.assign({}, npmPatience, process.env, { npm_config_pack_destination: work, npm_config_cache: join(work, 'cache') })
     // A project's devEngines may refuse npm, which --force overrides. On Windows, npm is a script for the shell.
-    const env = Object.assign({}, process.env, { npm_config_pack_destination: work })
-    execFileSync('npm', ['pack', spec, '--force', '--loglevel=error'], { env, shell: isWindows, stdio: ['ignore', 'ignore', 'pipe'] })
-    const [tarball] = readdirSync(work)
+    const args = ['pack', spec, '--force', '--loglevel=error', '--no-update-notifier']
+    execFileSync('npm', args, { env, shell: isWindows, stdio: ['ignore', 'ignore', 'pipe'] })
+    const tarball = readdirSync(work).find(name => name.endsWith('.tgz'))
     const found = createHash('sha512')
       .update(readFileSync(join(work, tarball)))
       .digest('base64')

@@ -17,7 +17,7 @@ import { delimiter, join } from 'node:path'
 import { parseArgs, promisify } from 'node:util'
 import { bucket, createBucket, credentials, variablesFor } from './s3-bucket.ts'
 import type { S3Variables } from './s3-bucket.ts'
-import { commonOptions, runUntilStopped } from './s3-command.ts'
+import { commonOptions, programFile, runUntilStopped } from './s3-command.ts'
 
 /** The last commit of MinIO. */
 const goModule = 'github.com/minio/minio@v0.0.0-20260212201848-7aac2a2c5b7c'
@@ -53,20 +53,20 @@ export function findMinio(): string | null {
     join(process.env['GOPATH'] ?? join(homedir(), 'go'), 'bin'),
     ...(process.env['PATH']?.split(delimiter) ?? []),
   ]
-  return folders.map(folder => join(folder, 'minio')).find(isExecutable) ?? null
+  return folders.map(folder => join(folder, programFile('minio'))).find(isExecutable) ?? null
 }
 
 /** Returns the path of MinIO, and builds it first if it is missing. */
 export async function buildMinio(log: (line: string) => void = () => undefined): Promise<string> {
   const installed = findMinio()
   if (installed !== null) return installed
-  const target = join(cacheFolder(), 'minio')
+  const target = join(cacheFolder(), programFile('minio'))
   await mkdir(cacheFolder(), { recursive: true })
   log(`building MinIO with \`go install ${goModule}\`; this takes some minutes, once`)
   const bin = join(cacheFolder(), `build-${process.pid}`)
   try {
     await run('go', ['install', goModule], { env: { ...process.env, GOBIN: bin }, maxBuffer: 64 * 1024 * 1024 })
-    await rename(join(bin, 'minio'), target)
+    await rename(join(bin, programFile('minio')), target)
   } catch (error) {
     throw new Error(
       `put minio on the PATH, or install Go (https://go.dev/dl) to build it: ${error instanceof Error ? error.message : String(error)}`,

@@ -16,6 +16,10 @@ export interface S3Server {
   stop(): Promise<void>
 }
 
+export function programFile(name: string): string {
+  return process.platform === 'win32' ? `${name}.exe` : name
+}
+
 const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 /**
@@ -37,7 +41,11 @@ async function runBroker(variables: S3Variables, flags: readonly string[]): Prom
   const env = { ...Object.fromEntries(inherited), ...variables, BAYOU_STORE: `s3://${bucket}/data` }
   const command = [join(import.meta.dirname, '..', 'bin', 'bayou.js'), 'serve', ...flags]
   const broker = spawn(process.execPath, command, { env, stdio: 'inherit' })
-  for (const signal of signals) process.on(signal, () => broker.kill(signal === 'SIGINT' ? signal : 'SIGTERM'))
+  const forward = (signal: NodeJS.Signals): void => {
+    // On Windows this would end the broker at once, and the console signals it anyway.
+    if (process.platform !== 'win32') broker.kill(signal === 'SIGINT' ? signal : 'SIGTERM')
+  }
+  for (const signal of signals) process.on(signal, forward)
   const [code] = (await once(broker, 'exit')) as [number | null]
   return code ?? 1
 }

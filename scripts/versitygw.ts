@@ -12,7 +12,7 @@ import { delimiter, join, resolve } from 'node:path'
 import { parseArgs, promisify } from 'node:util'
 import { freePort } from './minio.ts'
 import { createBucket, credentials, variablesFor } from './s3-bucket.ts'
-import { commonOptions, runUntilStopped } from './s3-command.ts'
+import { commonOptions, programFile, runUntilStopped } from './s3-command.ts'
 import type { S3Server } from './s3-command.ts'
 
 const goModule = 'github.com/versity/versitygw/cmd/versitygw@v1.8.0'
@@ -20,7 +20,9 @@ const cache = join(process.env['BAYOU_CACHE'] ?? join(homedir(), '.cache', 'bayo
 
 /** The path of a binary that is there already. */
 export function findVersitygw(): string | undefined {
-  return [...(process.env['PATH'] ?? '').split(delimiter), cache].map(folder => join(folder, 'versitygw')).find(path => existsSync(path))
+  return [...(process.env['PATH'] ?? '').split(delimiter), cache]
+    .map(folder => join(folder, programFile('versitygw')))
+    .find(path => existsSync(path))
 }
 
 async function build(): Promise<string> {
@@ -30,7 +32,7 @@ async function build(): Promise<string> {
   } catch (cause) {
     throw new Error(`install versitygw (https://github.com/versity/versitygw), or Go to build it: ${(cause as Error).message}`, { cause })
   }
-  return join(cache, 'versitygw')
+  return join(cache, programFile('versitygw'))
 }
 
 /** Waits until the bucket is there. With port 0 it takes a free one. */

@@ -1,4 +1,4 @@
-# Installs the tarball on each supported system, and runs the quick start of the README.
+# Runs the quick start of the README on each supported system, from the tarball and in a clone.
 name: Quick start
 
 on:
@@ -55,3 +55,30 @@ jobs:
           curl --fail --silent --retry 60 --retry-delay 1 --retry-all-errors http://127.0.0.1:9644/health/ready
           printf '{"country":"fr","amount":3.5}\n{"country":"de","amount":2}\n{"country":"fr","amount":4}\n' | bayou produce orders
           bayou sql 'SELECT country, sum(amount) AS total FROM orders GROUP BY country ORDER BY country' | grep 'fr,7.5'
+
+  clone:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-24.04, ubuntu-24.04-arm, macos-latest, macos-15-intel, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 15
+    defaults:
+      run:
+        # On Windows, npm still runs its scripts with cmd.exe.
+        shell: bash
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          # Too old for the broker, which must run on the Node that npm ci installs.
+          node-version: 22
+          package-manager-cache: false
+      - run: npm ci
+      - run: |
+          npm start -- --table-value-format auto &
+          curl --fail --silent --retry 60 --retry-delay 1 --retry-all-errors http://127.0.0.1:9644/health/ready
+          echo '{"country":"fr","amount":3.5}' | node bin/bayou.js produce orders
+          node bin/bayou.js sql 'SELECT country, amount FROM orders' | grep 'fr,3.5'

@@ -89,11 +89,12 @@ test('require returns the same function', async () => {
   assert.equal(broker.url, null)
 })
 
-test('every stage of the image has the Node that the package pins', () => {
+test('every stage of the image has the Node that Linux downloads, and a clone has none newer than any platform', () => {
   const { devDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
   const bases = readFileSync(join(root, 'Dockerfile'), 'utf8').match(/(?<=^FROM |^ARG BASE=)\S+/gm)
-  assert.deepEqual(new Set(bases), new Set([`node:${devDependencies.node}-slim`, '$BASE']))
-  assert.equal(nodePackages['linux-x64'][1], devDependencies.node)
+  assert.deepEqual(new Set(bases), new Set([`node:${nodePackages['linux-x64'][1]}-slim`, '$BASE']))
+  const versions = Object.values(nodePackages).map(([, pinned]) => pinned!)
+  assert.equal(devDependencies.node, versions.toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }))[0])
 })
 
 test('package, chart, image and tables name one version', () => {
