@@ -85,11 +85,14 @@ test('SQL reads the JSON of all libraries, and NaN does not decide the type of a
   assert.deepEqual(await rowsOf('DISTINCT text, large, small', 'n IS NULL'), [[writtenText, 1e25, 1e-7]])
 })
 
-test('validation takes NaN for a number', async () => {
+test('validation and --encode refuse NaN and the infinities, which strict consumers cannot parse', async () => {
   const topic = await newTopic(api, 1, { 'bayou.value.validate': 'full' })
   const schema = JSON.stringify({ properties: { x: { type: 'number' }, name: { type: 'string' } } })
   const { id } = await registry.register(`${topic}-value`, schema, { schemaType: 'JSON' })
-  await output(both, `produce ${topic} --encode`, { input: '{"x": NaN}' })
-  const records = [{ value: { base64: withId(id, Buffer.from('{"name": NaN}')).toString('base64') } }]
-  await assert.rejects(api.call('POST /topics/:topic/records', { topic, records }), /name must be string/)
+  await output(both, `produce ${topic} --encode`, { input: '{"x": 0.5, "name": "NaN"}' })
+  for (const input of ['{"x": NaN}', '{"x": Infinity}', '{"other": [-Infinity]}']) {
+    const records = [{ value: { base64: withId(id, Buffer.from(input)).toString('base64') } }]
+    await assert.rejects(api.call('POST /topics/:topic/records', { topic, records }), /it is not JSON/)
+    await fails(bayou(both, `produce ${topic} --encode`, { input }), 1, /line 1 does not fit .*not JSON/)
+  }
 })

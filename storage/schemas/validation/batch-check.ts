@@ -1,5 +1,4 @@
 /** Checks the values of a batch against their schemas. It runs in a thread, which caches the compiled form of each schema. */
-import { parseMessage } from '../../json/message-json.ts'
 import { CODEC_NONE, attributes, codecOf } from '../../../protocol/records/batch.ts'
 import { DECOMPRESSED_BYTES_MAX_DEFAULT, freeDecompressed } from '../../../protocol/records/compression.ts'
 import { RecordCursor } from '../../../protocol/records/record.ts'
@@ -76,7 +75,8 @@ function compiledFor(ref: SchemaRef, source: SchemaSource | undefined): Compiled
 function problemOfJson(validate: JsonValidator, bytes: Uint8Array): string | null {
   let value: unknown
   try {
-    value = parseMessage(utf8.decode(bytes))
+    // NaN and Infinity are refused, because they stop consumers with a strict parser.
+    value = JSON.parse(utf8.decode(bytes))
   } catch {
     return 'it is not JSON'
   }

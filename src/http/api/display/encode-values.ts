@@ -1,5 +1,5 @@
 /** Turns JSON into keys and values of a schema, as Confluent's serializers write them. This code runs in the display thread. */
-import { messageOrUndefined, parseMessage } from '../../../../storage/json/message-json.ts'
+import { messageOrUndefined } from '../../../../storage/json/message-json.ts'
 import { parseAvro } from '../../../../storage/schemas/formats/avro/avro-types.ts'
 import { jsonValidator } from '../../../../storage/schemas/formats/json-schema/json-validator.ts'
 import { loadProto } from '../../../../storage/schemas/formats/protobuf/proto-files.ts'
@@ -51,7 +51,7 @@ function encoderOf(source: SchemaSource, { message, withId }: EncodeRequest): (t
   if (source.type === 'JSON') {
     const validate = jsonValidator(source)
     return text => {
-      const problem = validate(parseMessage(text))
+      const problem = validate(JSON.parse(text))
       if (problem !== null) throw new Error(problem)
       return [Buffer.from(text)]
     }
