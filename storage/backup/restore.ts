@@ -245,8 +245,8 @@ export async function restoreTopic(
   }
 }
 
-function begunOf({ id, topicId, records, searches }: ErasureOrder): Pick<RunningErasure, 'id' | 'topicId' | 'withholds'> {
-  return { id, topicId, ...((records > 0 || searches !== undefined) && { withholds: true }) }
+function begunOf({ id, topicId, records, searches = [] }: ErasureOrder): Pick<RunningErasure, 'id' | 'topicId' | 'withholds'> {
+  return { id, topicId, ...((records > 0 || searches.length > 0) && { withholds: true }) }
 }
 
 async function readBackup({ target, backup, env, keepsRecords }: Restore): Promise<SavedBackup> {

@@ -14,7 +14,7 @@ import { FILES_AT_ONCE, filesAt } from './search.ts'
 import type { SearchDependencies } from './search.ts'
 
 /** The table's keys are read once for this many erased records. */
-const LISTED_MAX = 100_000
+export const LISTED_MAX = 100_000
 
 /** Returns the records of `selected` that may be erased, and the number of deletes that must stay. Throws as `searchFiles`. */
 export async function sparingDeletes(
@@ -22,11 +22,17 @@ export async function sparingDeletes(
   selected: Positions,
   deps: SearchDependencies,
 ): Promise<{ readonly positions: Positions; readonly spared: number }> {
-  const found = await search(state, selected, false, deps)
-  const all = (part: keyof HiddenInFile): Positions => union(found.map(file => file[part]))
-  // A delete event has the values of its row, so it is erased if a later record, usually its tombstone, hides the older rows.
-  const needed = union([all('tombstones'), difference(all('events'), all('followed'))])
-  return { positions: difference(selected, needed), spared: countOf(needed) }
+  let positions = selected
+  for (;;) {
+    const { tombstones, events, followed } = await search(state, positions, { withWrites: false, withOlder: false }, deps)
+    // A delete event has the values of its row, so it is erased if a later record, usually its tombstone, hides the older rows.
+    const needed = difference(events, followed)
+    positions = difference(positions, tombstones)
+    // A tombstone that was just spared may be that record.
+    if (tombstones.size > 0 && needed.size > 0) continue
+    positions = difference(positions, needed)
+    return { positions, spared: countOf(selected) - countOf(positions) }
+  }
 }
 
 /** Returns the rows outside `selected` that precede its deletes, or any of its records, with the same key and partition. Throws as `searchFiles`. */
@@ -36,7 +42,7 @@ export async function rowsBefore(
   selected: Positions,
   deps: SearchDependencies,
 ): Promise<Positions> {
-  return union((await search(state, selected, which === 'records', deps)).map(({ older }) => older))
+  return (await search(state, selected, { withWrites: which === 'records', withOlder: true }, deps)).older
 }
 
 /** The sentence of a receipt about deletes that stay, if there are any. */
@@ -46,16 +52,23 @@ export function sparedGaps(spared: number): string[] {
     : [`Tombstones that match, or delete events, but hide older records of their keys which do not: ${spared}. Erase these keys.`]
 }
 
-async function search(state: TableState, positions: Positions, withWrites: boolean, deps: SearchDependencies): Promise<HiddenInFile[]> {
+/** Many files can name the same deletes, so the result of each is merged as it arrives. */
+async function search(
+  state: TableState,
+  positions: Positions,
+  { withWrites, withOlder }: { readonly withWrites: boolean; readonly withOlder: boolean },
+  deps: SearchDependencies,
+): Promise<HiddenInFile> {
   const { store, parquet, signal } = deps
-  const found: HiddenInFile[] = []
+  const found: Record<keyof HiddenInFile, Positions> = { older: new Map(), tombstones: new Map(), events: new Map(), followed: new Map() }
   // Rows that another program has appended will get later offsets than all erased records.
   const files = state.files.filter(({ range }) => range.kind !== 'none')
   for await (const lists of listsOf(state, positions, withWrites, deps))
     await atOnce(FILES_AT_ONCE, files, async file => {
       signal.throwIfAborted()
       const rows = await visibleRows(store, state.location, file)
-      found.push(await parquet.findHidden({ file: rows, partition: file.partition, positions, lists }))
+      const inFile = await parquet.findHidden({ file: rows, partition: file.partition, positions, lists, withOlder })
+      for (const part of ['older', 'tombstones', 'events', 'followed'] as const) found[part] = union([found[part], inFile[part]])
     })
   return found
 }

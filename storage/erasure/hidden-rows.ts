@@ -33,6 +33,8 @@ export interface ListOptions extends Search {
 
 export interface HiddenOptions extends Search {
   readonly lists: readonly string[]
+  /** Whether `older` is collected. It can have many rows for each listed record. */
+  readonly withOlder: boolean
 }
 
 export interface HiddenInFile {
@@ -82,7 +84,10 @@ export async function listErased(reader: RangeReader, options: ListOptions): Pro
 }
 
 /** As in the current state, offsets order a partition, and timestamps order the records of different ones. Throws as `listErased`. */
-export async function findHidden(reader: RangeReader, { lists, positions, partition: ofFile }: HiddenOptions): Promise<HiddenInFile> {
+export async function findHidden(
+  reader: RangeReader,
+  { lists, positions, withOlder, partition: ofFile }: HiddenOptions,
+): Promise<HiddenInFile> {
   const listed = lists.flatMap(list => JSON.parse(list) as Listed[])
   const rules = new Set(listed.map(([rule]) => rule))
   const keys = new Map(listed.map(([rule, identity]) => [`${rule} ${identity}`, new Map<number, History>()]))
@@ -107,7 +112,7 @@ export async function findHidden(reader: RangeReader, { lists, positions, partit
       history.first = Math.min(history.first, offset)
       history.last = Math.max(history.last, offset)
       history.oldestMs = Math.min(history.oldestMs, timestampMsAt(view, row))
-      if (offset < history.lastListed) older.push({ partition, first: offset, last: offset })
+      if (withOlder && offset < history.lastListed) older.push({ partition, first: offset, last: offset })
     }
   })
   const hides = ([rule, identity, partition, offset, timeMs]: Listed): boolean =>

@@ -50,7 +50,24 @@ export function positionsBetween(starts: readonly number[], ends: readonly numbe
 }
 
 export function union(sets: readonly Positions[]): Positions {
-  return sets.length === 1 ? sets[0]! : positionsOf(sets.values().flatMap(runsOf))
+  if (sets.length <= 1) return sets[0] ?? new Map()
+  const [a, b] = [union(sets.slice(0, sets.length >> 1)), union(sets.slice(sets.length >> 1))]
+  const partitions = [...new Set([...a.keys(), ...b.keys()])].sort((x, y) => x - y)
+  const all = partitions.map(partition => [partition, mergedBounds(a.get(partition) ?? [], b.get(partition) ?? [])] as const)
+  return new Map(all.filter(([, bounds]) => bounds.length > 0))
+}
+
+function mergedBounds(left: readonly number[], right: readonly number[]): readonly number[] {
+  if (left.length === 0 || right.length === 0) return left.length === 0 ? right : left
+  const bounds: number[] = []
+  for (let i = 0, j = 0; i < left.length || j < right.length;) {
+    const isLeft = j === right.length || (i < left.length && left[i]! <= right[j]!)
+    const start = isLeft ? left[i++]! : right[j++]!
+    const end = isLeft ? left[i++]! : right[j++]!
+    if (bounds.length === 0 || start > bounds.at(-1)!) bounds.push(start, end)
+    else bounds[bounds.length - 1] = Math.max(bounds.at(-1)!, end)
+  }
+  return bounds
 }
 
 export function intersection(a: Positions, b: Positions): Positions {

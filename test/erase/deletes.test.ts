@@ -22,7 +22,7 @@ const histories = [
   ["tombstone! write'", 0, 0],
   ['insert delete!', 1, 1],
   ['insert delete! tombstone', 0, 1],
-  ['insert delete! tombstone!', 2, 1],
+  ['insert delete! tombstone!', 1, 1],
 ] as const
 
 simulated('tombstones and delete events stay for older rows in any partition', async env => {
