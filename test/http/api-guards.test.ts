@@ -43,10 +43,10 @@ test('an upgrade opens nothing: records and changes need a local client, authent
 
 test('a client that may only view is refused every route for records and changes, with the setting to change', async () => {
   const proxied = apiAt(url, { 'x-forwarded-for': '192.0.2.1' })
+  const onlyView = ['POST /topic-sizes', 'POST /topic-summaries', 'POST /subject-summaries', 'POST /schemas/:schema/encodings']
   for (const [key, { exposes }] of Object.entries(routes)) {
     if (['POST /sql', 'POST /derived-topic-trials'].includes(key) || key.endsWith('/erasures/preview')) assert.equal(exposes, 'records')
-    else if (!key.startsWith('GET') && !['POST /topic-sizes', 'POST /topic-summaries', 'POST /subject-summaries'].includes(key))
-      assert.equal(exposes, 'change', key)
+    else if (!key.startsWith('GET') && !onlyView.includes(key)) assert.equal(exposes, 'change', key)
     if (exposes !== 'view') await refused(proxied.call(key as 'GET /topics/:topic', { topic }), 403, 'API_NOT_ALLOWED', /http\.api/)
     else assert.ok(!key.includes('/records'), key)
   }
