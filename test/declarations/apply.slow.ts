@@ -77,7 +77,9 @@ test('one problem keeps the whole file from being applied', () =>
   }))
 
 test('the caller needs the right for each change, and learns nothing without one', async () => {
-  await writesNothing(() => prints(apply(shop, '', 'ann'), 1, /^0 applied, 5 refused, 0 unchanged/m))
+  await fails(apply(shop, '', 'ann'), 1, /needs DESCRIBE on the cluster/)
+  await prints(apply({ acls: ['CLUSTER:LITERAL:kafka-cluster ALLOW DESCRIBE * User:ann'] }), 0)
+  await writesNothing(() => prints(apply(shop, '', 'ann'), 1, /^0 applied, 4 refused, 1 unchanged/m))
   const rights = ['TOPIC:LITERAL:*', 'CLUSTER:LITERAL:kafka-cluster'].flatMap(on => [
     `${on} ALLOW DESCRIBE`,
     `${on} ALLOW DESCRIBE_CONFIGS`,

@@ -138,7 +138,7 @@ const rows: Readonly<Record<string, readonly Row[]>> = {
     ['POST /links/:link/promote', 'change', 'denied', { topics: ['NAME'] }],
     ['POST /sql', 'records', 'shown', { sql: 'SELECT * FROM NAME' }],
     ['GET /sql/tables/:name', 'view', 'hidden'],
-    ['POST /declarations', 'change', 'shown', { text: '' }],
+    ['POST /declarations', 'change', 'denied', { text: '{}' }],
     ['GET /derived-topics', 'view', 'shown'],
     ['POST /derived-topics', 'change', 'denied', { name: 'NAME', sql: 'no query' }],
     ['POST /derived-topic-trials', 'records', 'shown', { sql: 'no query' }],

@@ -69,7 +69,8 @@ export function ruleOf(key: RouteKey, { slots }: AdminParts): Rule {
     'POST /derived-topics/:topic/pause': toAlterDerived,
     'POST /derived-topics/:topic/resume': toAlterDerived,
     'DELETE /derived-topics/:topic': toAlterDerived,
-    'POST /declarations': { acl: 'each', auditedAs: 'Apply', slots: slots.declarations },
+    // Each entry needs its own rights too.
+    'POST /declarations': { acl: () => onCluster('DESCRIBE'), auditedAs: 'Apply', slots: slots.declarations },
     'GET /subjects': ofSchemas,
     'POST /subject-summaries': ofSchemas,
     'GET /subjects/:subject': ofSubject,

@@ -34,7 +34,6 @@ export async function planQuota({ entity, limits }: QuotaAlteration, context: Br
 
 export async function planAcls(acls: readonly Acl[], context: BrokerContext): Promise<Plan | null> {
   const { caller, parts, clock } = context
-  caller.require(onCluster('DESCRIBE'), 'a declared ACL')
   const missing = new Map<string, Acl>()
   const timeSlice = new TimeSlice(clock)
   for (const acl of acls) {
