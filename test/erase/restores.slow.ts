@@ -179,3 +179,16 @@ for (const [by, left] of [
     assert.equal(await live.records('copy'), left)
     assert.equal(/Tombstones that match.*: 1/.test(notReached.join()), by !== 'alice')
   })
+
+simulated('a restored topic is served at once if its backup has nothing to erase or to search for', async env => {
+  const [live, restored] = [await new Site(env).start(), new Site(env)]
+  await live.send('people', 'bob:1')
+  const backup = await live.backUp()
+  await live.send('people', 'alice:secret')
+  await live.erase('people', 'alice', true)
+  const [order] = await restored.restore(backup, live)
+  await restored.start({}, false)
+  assert.equal(restored.broker.engine.withholds(order!.topicId), false)
+  restored.drive()
+  assert.equal((await restored.receipt(order!)).records, 0)
+})

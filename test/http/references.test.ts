@@ -46,6 +46,7 @@ test('a stored schema shows neither its name nor its types', async () => {
   assert.doesNotMatch(JSON.stringify(await alice.ok('GET /schemas')), /payroll|salary/)
   assert.deepEqual((await api.call('GET /schemas/:schema', { schema: `${id}` })).references, references)
   await refused(api.call('GET /schemas/:schema/source', { schema: `${id}` }), 403, 'SCHEMAS_NOT_ALLOWED')
+  await refused(api.call('POST /schemas/:schema/encodings', { schema: `${id}`, texts: ['{}'] }), 403, 'SCHEMAS_NOT_ALLOWED')
 })
 
 test('its schemas are not among those that refer to a visible subject', async () => {
