@@ -6,7 +6,7 @@ module.exports = {
     { type: 'doc', id: 'README', label: 'Overview' },
     'docs/README',
     group('First steps', ['GETTING-STARTED', 'MINIO', 'BUCKET', 'CONCEPTS', 'GROUPS', 'CONSOLE']),
-    group('Working with data', ['SQL', 'COLUMNS', 'SCHEMAS', 'CDC', 'DERIVED', 'CATALOGS', 'OTHER-PROGRAMS', 'ERASE']),
+    group('Working with data', ['SQL', 'COLUMNS', 'SCHEMAS', 'CDC', 'DERIVED', 'CATALOGS', 'TABLE-ACCESS', 'OTHER-PROGRAMS', 'ERASE']),
     group('Running Bayou', [
       'PRODUCTION',
       'STORES',

@@ -38,6 +38,7 @@ import type { TableAccess } from './http/broker-source.ts'
 import { catalogDialect, registryDialect } from './http/gate/dialects.ts'
 import type { Service } from './http/gate/route.ts'
 import { Catalog } from './http/catalog/catalog.ts'
+import { CredentialVendor } from './http/credentials/credential-vendor.ts'
 import { Loggers } from './logging/loggers.ts'
 import { watchClusterGauges } from './metrics/cluster-gauges.ts'
 import { engineObserver } from './metrics/engine-observer.ts'
@@ -181,7 +182,8 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   started.broker = broker
   const keyBytesMax = config['log.cleaner.dedupe.buffer.size']
   const currentRows = new CurrentRows({ store: storage.store, clock: env.clock, parquet: workers, layouts: engine.layouts, keyBytesMax })
-  started.catalog = new Catalog({ broker, store: storage.store, reader, parquet: workers, currentRows })
+  const vendor = new CredentialVendor(broker)
+  started.catalog = new Catalog({ broker, store: storage.store, reader, parquet: workers, currentRows, vendor })
   const currentTables = new CurrentTables({
     config,
     env: broker.env,
@@ -234,6 +236,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     dispatcher,
     source,
     tables: started.tables,
+    vendor,
     currentRows,
     parquet: workers,
     history: new History(metrics.registry, env.clock, stopping),

@@ -84,6 +84,11 @@ const jobsOfLaterStages: ReadonlySet<string> = new Set([
 const homes: readonly { readonly package: RegExp; readonly home: RegExp; readonly reason: string }[] = [
   { package: /^@aws-sdk\/client-glue$/, home: /^src\/publishing\/glue\.ts$/, reason: 'it is loaded only for Glue' },
   {
+    package: /^@aws-sdk\/client-sts$/,
+    home: /^storage\/objects\/s3\/token-service\.ts$/,
+    reason: 'it is loaded only for credentials of tables',
+  },
+  {
     package: /^(@aws-sdk\/|@smithy\/)/,
     home: /^storage\/objects\/s3\//,
     reason: 'the S3 client belongs to storage/objects/s3/',

@@ -75,6 +75,16 @@ store:
     # The key with the certificates in PEM format.
     key: ca.crt
 
+# Lets users who may read a topic get temporary, read-only credentials for the files of its table (docs/TABLE-ACCESS.md). Only for s3://.
+tableCredentials:
+  enabled: false
+  # The role that the brokers assume for them. AWS needs one, and MinIO does not.
+  roleArn: ""
+  # The address under which readers reach the S3 server. If empty, store.endpoint.
+  endpoint: ""
+  # If empty, store.endpoint, or the STS of the region on AWS.
+  stsEndpoint: ""
+
 # For trials only: one MinIO server with the bucket bayou, as the store (docs/MINIO.md). MinIO is no longer maintained.
 # Its keys are those of store.credentials, or else the public ones bayou and bayou-secret. persistence describes its volume.
 minio:

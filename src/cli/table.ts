@@ -1,4 +1,5 @@
 /** `bayou table`: the Delta table of a topic, its commits and its files. */
+import { Option } from 'commander'
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Table } from '../http/api/contract/tables.ts'
@@ -7,6 +8,7 @@ import { wholeNumber } from './arguments.ts'
 import type { Cli } from './host.ts'
 import { onBroker } from './session.ts'
 import type { Session } from './session.ts'
+import { printCredentials } from './table-credentials.ts'
 import { bytesText, counted, secondsText, timeText } from './terminal/units.ts'
 
 const pauseLimits: Readonly<Record<NonNullable<Table['streamPause']>['limit'], string>> = {
@@ -20,9 +22,14 @@ const pauseLimits: Readonly<Record<NonNullable<Table['streamPause']>['limit'], s
 export function table(command: Command, cli: Cli): void {
   const limit = ['-n, --limit <number>', 'at most so many', wholeNumber] as const
   onBroker(
-    command.command('describe <topic>', { isDefault: true }).description('location, columns, freshness and size; the word may be left out'),
+    command
+      .command('describe <topic>', { isDefault: true })
+      .description('location, columns, freshness and size; the word may be left out')
+      .option('--credentials', 'print temporary credentials that can only read this table, as variables for a shell')
+      .addOption(new Option('--current', 'print those of the current-state table').implies({ credentials: true })),
     cli,
-    describe,
+    (session, options: { credentials?: boolean; current?: boolean }, topic: string) =>
+      options.credentials === true ? printCredentials(session, topic, options.current === true) : describe(session, options, topic),
   )
   onBroker(
     command

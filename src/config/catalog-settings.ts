@@ -1,6 +1,6 @@
-/** Settings for the catalog in which tables are published (docs/CATALOGS.md). */
+/** Settings for the catalog in which tables are published (docs/CATALOGS.md), and for the credentials of tables (docs/TABLE-ACCESS.md). */
 import { namePatterns } from './name-patterns.ts'
-import { secret, text } from './setting.ts'
+import { flag, integer, secret, text } from './setting.ts'
 
 export const catalogSettings = {
   'catalog.url': text(
@@ -22,5 +22,27 @@ export const catalogSettings = {
     namePatterns,
     'patterns of names such as shop.*,!shop.tmp.*',
     'The topics whose tables are registered in that catalog. The last pattern that fits decides, and ! excludes.',
+  ),
+  'table.credentials.enable': flag(
+    false,
+    'Whether users who may read a topic can get temporary, read-only credentials for the files of its table. It needs an S3 store with STS.',
+  ),
+  'table.credentials.role': text(
+    '',
+    /^(arn:[a-z-]+:[!-~]{1,1000})?$/,
+    'the ARN of a role',
+    'The role that brokers assume for those credentials. AWS needs one, and MinIO does not.',
+  ),
+  'table.credentials.endpoint': text(
+    '',
+    /^(https?:\/\/[^\s@?#]{1,1000})?$/,
+    'a URL with http or https, without a password',
+    'The address of the S3 server that clients get with those credentials. Empty: the one that the brokers use, and none on AWS.',
+  ),
+  'table.credentials.lifetime.ms': integer(
+    3_600_000,
+    900_000,
+    43_200_000,
+    'Milliseconds for which those credentials are valid, even if the ACL or the user is removed.',
   ),
 }

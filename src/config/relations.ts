@@ -48,6 +48,12 @@ export function brokenRelations(config: Config): readonly RelationProblem[] {
   }
   if (config['catalog.credential'] !== '' && !config['catalog.url'].startsWith('http'))
     problems.push({ name: 'catalog.url', advice: 'catalog.credential has no effect without the URL of a Unity Catalog' })
+  // In a policy, * is a wildcard and $ begins a variable. Directory buckets have no permissions by prefix.
+  if (config['table.credentials.enable'] && !/^s3:\/\/(?![^/]*--xa?-s3(\/|$))[^*$]+$/.test(config.store))
+    problems.push({
+      name: 'table.credentials.enable',
+      advice: 'it needs a store with s3:// that is no directory bucket, and has no * or $',
+    })
   if (config.processes > 1 && config.store.startsWith('memory:')) {
     problems.push({ name: 'processes', other: 'store', allowed: '1, because processes cannot share a store in memory' })
   }

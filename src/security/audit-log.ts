@@ -1,4 +1,4 @@
-/** The audit log: which client was denied what, and which client changed what. */
+/** The audit log: which client was denied what, changed what, or got credentials for a table. */
 import type { Clock } from '../../storage/env.ts'
 import { RateLimiter } from '../logging/logging.ts'
 import type { Logger } from '../logging/logging.ts'
@@ -29,6 +29,13 @@ export type Denial = { readonly api: string; readonly route?: string } & (
  * `allowed` lists changes such as `CREATE TOPIC orders`. Other fields are logged as they are, such as `count` if the list is incomplete.
  */
 export type Changes = { readonly api: string; readonly allowed: readonly string[] } & Readonly<Record<string, unknown>>
+
+/** What identifies credentials for a table. It has nothing secret. */
+export interface VendedCredentials {
+  readonly location: string
+  readonly accessKeyId: string
+  readonly expiresAt: string
+}
 
 /** Longest client id and name of a resource in a line. Clients choose both. */
 const textLengthMax = 300
@@ -62,6 +69,11 @@ export class AuditLog {
   /** Writes a line about changes that were allowed. */
   changed(changes: Changes, client: AuditedClient): void {
     this.#log.info({ ...auditedClient(client), ...changes }, 'administration')
+  }
+
+  /** Writes a line about credentials that a client has got. */
+  vended(fields: VendedCredentials & { readonly api: string; readonly resource: string }, client: AuditedClient): void {
+    this.#log.info({ ...auditedClient(client), ...fields }, 'credentials')
   }
 
   /**

@@ -88,8 +88,13 @@ export class FreshTables {
     }
     if (flush) await this.#released(topic, signal)
     const place = flush && flushesOnRead ? await this.#flush(topic, signal) : null
-    const location = place?.location ?? this.#loadedTables(topic)[0]?.location ?? topic.location
+    const location = place?.location ?? this.locationOf(topic)
     return tableAt({ store, location }, place !== null, () => this.#read(topic, location, place))
+  }
+
+  /** The folder of the topic in the store. Its leader may have moved the table since `topic` was read. */
+  locationOf(topic: TopicRecord): string {
+    return this.#loadedTables(topic)[0]?.location ?? topic.location
   }
 
   /**

@@ -56,6 +56,7 @@ const waits = (reason: Reason): Rule => ({ kind: 'waits', reason })
 export const NOT_SOFT_DELETED = 'No deleted topic with this id is kept.'
 
 const gone: Row = { softDeleted: refused('it does not exist'), purged: refused('it does not exist') }
+const withheld = waits(({ name }) => `${name} is restored, and not served until its erased records have left it again`)
 const notSoftDeleted = refused(NOT_SOFT_DELETED)
 const noMirror = refused(({ name }) => `${name} is no mirror any more.`)
 const followsSource = refused(
@@ -74,7 +75,7 @@ const unsplit: Row = {
 
 const rules = {
   /** Reads by consumers, by queries, and for the upserts into a current-state table. */
-  read: { restoring: waits(({ name }) => `${name} is restored, and not served until its erased records have left it again`), ...gone },
+  read: { restoring: withheld, ...gone },
   /** Mirrors are not listed: a mirror's link forwards the batch to its source, or refuses it. */
   produce: { ...gone, attached: showsTable, derived: followsQuery },
   transact: {
@@ -125,6 +126,13 @@ const rules = {
     ...gone,
     internal: refused('it is an internal topic'),
     attached: refused('it is attached, and Bayou writes nothing into tables of other programs; read it as Delta'),
+  },
+  /** Handing out credentials for the files of the table. */
+  vendCredentials: {
+    ...gone,
+    internal: refused('it is an internal topic'),
+    attached: refused('it is attached to the table of another program', 'Ask the owner of that table for credentials.'),
+    restoring: withheld,
   },
   /** Registering the table in Glue or Unity Catalog. */
   publish: {

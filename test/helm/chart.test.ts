@@ -193,6 +193,16 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     assert.equal(outside.listen.port, 9094)
   })
 
+  it('passes on the values for credentials of tables only if they are enabled', async () => {
+    const role = 'arn:aws:iam::123456789012:role/readers'
+    const values = [`roleArn=${role}`, 'endpoint=https://s3.test', 'stsEndpoint=https://sts.test'].map(one => `tableCredentials.${one}`)
+    const rendered = await render(null, 'store.url=s3://lake,tableCredentials.enabled=true', ...values)
+    const expected = { 'table.credentials.enable': true, 'table.credentials.role': role, 'table.credentials.endpoint': 'https://s3.test' }
+    assert.partialDeepStrictEqual(rendered.config, expected)
+    assert.equal(rendered.environmentOf(0)['AWS_ENDPOINT_URL_STS'], 'https://sts.test')
+    assert.doesNotMatch(JSON.stringify((await render(null, 'store.url=s3://lake', ...values)).pod), /TABLE_CREDENTIALS|_STS/)
+  })
+
   it('pulls no image by its default name', async () => {
     const policies = [
       [],

@@ -87,6 +87,7 @@ const rows: Readonly<Record<string, readonly Row[]>> = {
     ['GET /namespaces/{namespace}/tables', 'schemas', 'shown'],
     ['GET /namespaces/{namespace}/tables/{table}', 'schemas', 'hidden'],
     ['HEAD /namespaces/{namespace}/tables/{table}', 'schemas', 'hidden'],
+    ['GET /namespaces/{namespace}/tables/{table}/credentials', 'records', 'hidden'],
   ],
   '/api/v1': [
     ['GET /openapi.json', 'always', 'shown'],
@@ -122,6 +123,7 @@ const rows: Readonly<Record<string, readonly Row[]>> = {
     ['POST /topics/:topic/records', 'change', 'denied', { records: [{ value: 'a' }] }],
     ['GET /topics/:topic/table', 'view', 'denied'],
     ['GET /topics/:topic/table/preview', 'records', 'denied'],
+    ['GET /topics/:topic/table/credentials', 'records', 'denied'],
     ['GET /topics/:topic/table/files', 'view', 'denied'],
     ['GET /topics/:topic/table/history', 'view', 'denied'],
     ['GET /topics/:topic/table/offsets', 'view', 'denied'],

@@ -56,6 +56,14 @@ test('every broker serves all acknowledged records of a topic, also after a move
   }
 })
 
+test('by default, a client that asks for credentials gets the table alone', async () => {
+  const headers = { authorization: basic('admin'), 'x-iceberg-access-delegation': 'vended-credentials' }
+  const loaded = await ask(0, `${tables}/moved`, '', { headers })
+  assert.deepEqual([loaded.status, loaded['config'], loaded['storage-credentials']], [200, {}, undefined])
+  assert.doesNotMatch(JSON.stringify(await ask(0, '/iceberg/v1/config')), /credentials/)
+  assert.match((await ask(0, `${tables}/moved/credentials`)).error.message, /table\.credentials\.enable/)
+})
+
 test('a name in lower case finds the topic that alone has it', async () => {
   const statusOf = async (name: string, user = 'admin'): Promise<number> => (await ask(1, `${tables}/${name}`, basic(user))).status
   await produceOk(clients[0]!, { name: 'WebShop', id: await cluster.createTopic('WebShop', brokers[0]!) }, batchOf(['a']))

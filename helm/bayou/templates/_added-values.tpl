@@ -12,6 +12,7 @@ store:
   account: ""
   identity: { aws: { roleArn: "" }, gcp: { serviceAccount: "" }, azure: { clientId: "", tenantId: "" } }
   ca: { existingSecret: "", existingConfigMap: "", key: ca.crt }
+tableCredentials: { enabled: false, roleArn: "", endpoint: "", stsEndpoint: "" }
 minio:
   enabled: false
   image: bayou-minio:20260212

@@ -40,6 +40,17 @@ configMap: {{ dict "name" $ca.existingConfigMap "items" $items | toJson }}
 - name: {{ hasPrefix "s3://" .Values.store.url | ternary "AWS_CA_BUNDLE" "NODE_EXTRA_CA_CERTS" }}
   value: /etc/bayou-store-ca/ca.crt
 {{- end }}
+{{- /* Not in the settings file, which pods of an earlier release read during a rollout. */}}
+{{- with .Values.tableCredentials }}
+{{- if .enabled }}
+{{- range $name, $value := dict "BAYOU_TABLE_CREDENTIALS_ENABLE" "true" "BAYOU_TABLE_CREDENTIALS_ROLE" .roleArn "BAYOU_TABLE_CREDENTIALS_ENDPOINT" .endpoint "AWS_ENDPOINT_URL_STS" .stsEndpoint }}
+{{- if $value }}
+- name: {{ $name }}
+  value: {{ $value | quote }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- if and $secret $isAzure }}
 - name: AZURE_STORAGE_ACCOUNT_KEY
   valueFrom:
@@ -113,6 +124,13 @@ azure.workload.identity/use: "true"
 {{- end -}}
 {{- if and (hasPrefix "gs://" $store.url) (or $store.endpoint $store.region $secret) -}}
 {{- fail "store: gs:// takes no endpoint, region or credentials, but a workload identity" -}}
+{{- end -}}
+{{- if .Values.tableCredentials.enabled -}}
+{{- if not (hasPrefix "s3://" $store.url) -}}
+{{- fail "tableCredentials is for s3:// in store.url" -}}
+{{- else if not (or $store.endpoint .Values.tableCredentials.roleArn) -}}
+{{- fail "tableCredentials needs roleArn on AWS, or store.endpoint for another server" -}}
+{{- end -}}
 {{- end -}}
 {{- range $cloud, $scheme := dict "aws" "s3://" "gcp" "gs://" "azure" "az://" -}}
 {{- if compact (values (get $store.identity $cloud)) -}}

@@ -1,6 +1,6 @@
 /**
  * The routes of the Iceberg catalog. The namespace `topics` has a table with the records of each topic, and `current` one with the last
- * record of each key. Listing a table needs DESCRIBE on its topic, and loading it READ.
+ * record of each key. Listing a table needs DESCRIBE on its topic, and loading it or its credentials READ.
  *
  * Source: Iceberg's `rest-catalog-open-api.yaml`.
  */
@@ -25,8 +25,11 @@ import { whyNoCurrentState } from '../../topics/current-topics.ts'
 import { RateLimiter } from '../../logging/logging.ts'
 import { FairSlots } from '../../quotas/fair-slots.ts'
 import { ApiError } from '../api/contract/api-error.ts'
+import type { CredentialVendor } from '../credentials/credential-vendor.ts'
 import { onTopic } from '../gate/caller.ts'
 import type { Call, Reply, Route, Routes, Rule } from '../gate/route.ts'
+import { asksForCredentials, storageCredentialOf } from './storage-credentials.ts'
+import type { StorageCredential } from './storage-credentials.ts'
 import { storeUrlOf } from './store-url.ts'
 
 export interface CatalogParts {
@@ -35,6 +38,7 @@ export interface CatalogParts {
   readonly reader: FreshTables
   readonly parquet: Pick<ParquetCodec, 'countRows'>
   readonly currentRows: CurrentRows
+  readonly vendor: CredentialVendor
 }
 
 export interface CatalogObserver {
@@ -61,7 +65,7 @@ const NOT_FOR_PYICEBERG =
   'set bayou.current.table=true on the topic, or read the view with DuckDB or SQL'
 const exists: Reply = { status: 204, body: '' }
 
-/** The catalog shows no records, only where they are. */
+/** The catalog shows only where records are. Credentials for their files count as the records themselves. */
 const ofNamespaces: Rule = { admits: 'users', exposes: 'schemas', acl: 'none' }
 const ofTables: Rule = { ...ofNamespaces, acl: 'each' }
 
@@ -82,20 +86,27 @@ export class CatalogRoutes implements Routes {
       answer: call => this.#load(call),
     },
     { key: 'HEAD /namespaces/{namespace}/tables/{table}', rule: ofTables, answer: call => topicOf(call).then(() => exists) },
+    {
+      key: 'GET /namespaces/{namespace}/tables/{table}/credentials',
+      rule: { ...ofTables, exposes: 'records', auditedAs: 'Iceberg loadCredentials' },
+      answer: call => this.#loadCredentials(call),
+    },
   ]
   readonly #broker: Broker
   readonly #observer: CatalogObserver
   readonly #reader: FreshTables
   readonly #currentRows: CurrentRows
+  readonly #vendor: CredentialVendor
   readonly #tables: Readonly<Record<Namespace, IcebergTables>>
   readonly #logLimiter: RateLimiter
 
-  constructor({ broker, store, reader, parquet, currentRows }: CatalogParts, observer: CatalogObserver) {
+  constructor({ broker, store, reader, parquet, currentRows, vendor }: CatalogParts, observer: CatalogObserver) {
     const { env, config, storeLocation } = broker
     this.#broker = broker
     this.#observer = observer
     this.#logLimiter = new RateLimiter(env.clock)
     this.#reader = reader
+    this.#vendor = vendor
     this.#currentRows = currentRows
     const parts: IcebergTablesParts = {
       store,
@@ -136,7 +147,7 @@ export class CatalogRoutes implements Routes {
   #endpoints(): string[] {
     return this.all
       .map(({ key }) => key)
-      .filter(route => route.includes('/namespaces'))
+      .filter(route => route.includes('/namespaces') && (this.#vendor.isEnabled || !route.endsWith('/credentials')))
       .map(route => route.replace(' ', ' /v1/{prefix}'))
   }
 
@@ -155,7 +166,7 @@ export class CatalogRoutes implements Routes {
     return ok({ identifiers: names.sort().map(name => ({ namespace, name })) })
   }
 
-  async #metadataOf(topic: TopicRecord, namespace: Namespace, { signal, headers }: Call): Promise<LoadedMetadata> {
+  async #metadataOf(topic: TopicRecord, namespace: Namespace, { signal, headers }: Call): Promise<LoadedMetadata & { folder: string }> {
     const maintained = namespace === 'current' ? this.#reader.openCurrent(topic) : null
     const reason = namespace === 'current' && maintained === null ? whyNoCurrentState(topic, this.#broker.config) : null
     if (reason !== null) throw new NoCurrentStateError(reason)
@@ -166,13 +177,25 @@ export class CatalogRoutes implements Routes {
       const source = { topicId: topic.id, ...(await this.#reader.open(topic, { flush: true, signal })) }
       const mayFail = namespace === 'current' && String(headers['user-agent']).startsWith('PyIceberg/')
       if (mayFail && (await this.#currentRows.skipsRowsOfViews(await source.read()))) throw new NoCurrentStateError(NOT_FOR_PYICEBERG)
-      return await this.#tables[namespace].load(source, signal)
+      return { ...(await this.#tables[namespace].load(source, signal)), folder: source.location }
     }
     await this.#reader.awaitUpsert(topic, signal)
     // Refuse until the table exists. Serving the topic's files with position deletes meanwhile would give the same name other columns.
     if ((await maintained.readIfExists()) === null)
       throw new ApiError(503, 'TABLE_NOT_READABLE', `the current-state table of ${topic.name} is made with its first records`)
-    return await this.#tables.topics.load({ topicId: hashOf(topic.id, 'current table'), ...maintained }, signal)
+    const loaded = await this.#tables.topics.load({ topicId: hashOf(topic.id, 'current table'), ...maintained }, signal)
+    return { ...loaded, folder: maintained.location }
+  }
+
+  async #credentialOf(topic: TopicRecord, folder: string, call: Call): Promise<StorageCredential> {
+    return storageCredentialOf(await this.#vendor.vend(topic, folder, call), namespaceOf(call)[0]!, topic.name)
+  }
+
+  /** Running queries renew their credentials here, so nothing is flushed. */
+  async #loadCredentials(call: Call): Promise<Reply> {
+    const topic = await topicOf(call)
+    const maintained = namespaceOf(call)[0] === 'current' ? this.#reader.openCurrent(topic) : null
+    return ok({ 'storage-credentials': [await this.#credentialOf(topic, maintained?.location ?? this.#reader.locationOf(topic), call)] })
   }
 
   async #load(call: Call): Promise<Reply> {
@@ -183,7 +206,10 @@ export class CatalogRoutes implements Routes {
     if (!caller.isGranted(onTopic('READ', name)))
       throw new ApiError(403, 'TOPIC_AUTHORIZATION_FAILED', `loading the table needs READ on the topic ${name}`)
     try {
-      const { url, metadata } = await this.#metadataOf(topic, namespace, call)
+      const { url, metadata, folder } = await this.#metadataOf(topic, namespace, call)
+      // PyIceberg and DuckDB always ask. A caller who may not have credentials still gets the table, and can read it with its own.
+      const isVended = this.#vendor.isEnabled && asksForCredentials(call.headers) && caller.isAllowed('records')
+      const credential = isVended ? await this.#credentialOf(topic, folder, call) : null
       // Iceberg's own Java and Python libraries identify themselves in this header, and read the current snapshot whatever its
       // timestamp. Other clients get backdated metadata: DuckDB reads a table as of the start of its query, and would miss the snapshot
       // that this load has just flushed.
@@ -191,7 +217,9 @@ export class CatalogRoutes implements Routes {
       return ok({
         'metadata-location': url,
         metadata: takesTrueTimes ? metadata : datedBack(metadata, this.#broker.env.clock.now()),
-        config: {},
+        // Older clients read only `config`.
+        config: credential?.config ?? {},
+        ...(credential !== null && { 'storage-credentials': [credential] }),
       })
     } catch (error) {
       if (error instanceof NoCurrentStateError)

@@ -7,7 +7,7 @@ import { topicByName } from '../../../storage/journal/state.ts'
 import { ownerOf } from '../../quotas/shares.ts'
 import type { Operation } from '../../security/acls.ts'
 import { auditedResource } from '../../security/audit-log.ts'
-import type { AuditLog, AuditedClient } from '../../security/audit-log.ts'
+import type { AuditLog, AuditedClient, VendedCredentials } from '../../security/audit-log.ts'
 import type { Authorizer } from '../../security/authorizer.ts'
 import type { Principal } from '../../security/principal.ts'
 import { ApiError } from '../api/contract/api-error.ts'
@@ -131,6 +131,11 @@ export class Caller implements AuditedClient {
     if (!this.hasAcls) return
     const allowed = [`${operation} ${auditedResource(type, name)}`]
     this.#parts.authority?.audit.changed({ ...this.#parts.audited, allowed, ...auditedSubject(subject) }, this)
+  }
+
+  /** Writes to the audit log that the caller has got credentials, also without ACLs: only this line ties the store's log to the user. */
+  noteCredentials({ type, name }: Need, credentials: VendedCredentials): void {
+    this.#parts.authority?.audit.vended({ ...this.#parts.audited, resource: auditedResource(type, name), ...credentials }, this)
   }
 
   /**

@@ -72,7 +72,7 @@ async function keysInFiles(variables: Variables): Promise<S3Credentials> {
 
 /** The options with which an SDK client reaches a service: its timeout, the proxy and the certificate authorities. */
 export function awsRequestHandler(
-  service: 'STS' | 'GLUE',
+  service: 'S3' | 'STS' | 'GLUE',
   timeoutMs: number,
   variables: Variables = {},
   authorities?: Authorities,

@@ -26,7 +26,6 @@ export interface S3Endpoint {
   readonly shown: string
 }
 
-const awsHost = /(^|\.)amazonaws\.com(\.cn)?$/
 const tigrisHost = /(^|\.)(storage\.dev|tigris\.dev)$/
 
 /** Does not quote the endpoint, which may contain a password. */
@@ -42,7 +41,7 @@ export async function findEndpoint(
   try {
     const usual = await addressOf(config, bucket)
     const { hostname } = usual.server
-    const isAws = awsHost.test(hostname)
+    const isAws = isAwsServer(usual.server)
     if (addressing === 'path' || (addressing === 'auto' && !isAws && !tigrisHost.test(hostname)))
       return await addressOf({ ...config, forcePathStyle: true }, bucket)
     return isAws || usual.basePath !== '' ? usual : { ...usual, shown: usual.shown.replace(`//${bucket}.`, '//') }
@@ -52,6 +51,15 @@ export async function findEndpoint(
       throw new StoreError('invalid', NO_URL, { cause: error })
     throw connectionError(error, `open s3://${bucket}`)
   }
+}
+
+export function isAwsServer({ hostname }: URL): boolean {
+  return /(^|\.)amazonaws\.com(\.cn)?$/.test(hostname)
+}
+
+/** Returns the server's URL with the path that precedes the bucket, if it has one. */
+export function serviceUrlOf({ shown, basePath }: S3Endpoint, bucket: string): string {
+  return shown + (basePath.endsWith(`/${bucket}`) ? basePath.slice(0, -bucket.length - 1) : basePath)
 }
 
 async function regionOf(): Promise<string> {

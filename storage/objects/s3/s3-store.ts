@@ -25,7 +25,7 @@ import type { Checksum } from './checksums.ts'
 import { defaultChain, trustedAuthorities } from './credentials.ts'
 import type { S3Credentials } from './credentials.ts'
 import { expiringPrefixesOf, lifeCycleActionsOf, lockOf, pageOf, sessionOf, versionExpiriesOf, versionPageOf } from './documents.ts'
-import { findEndpoint } from './endpoint.ts'
+import { findEndpoint, serviceUrlOf } from './endpoint.ts'
 import type { EndpointOptions, S3Endpoint } from './endpoint.ts'
 import { codeOf, describeError, kindOf, refusesCredentials } from './errors.ts'
 import { S3Signer } from './signer.ts'
@@ -46,9 +46,7 @@ const DELETES_AT_ONCE = 4
 export async function openS3Store(bucket: string, prefix: string, env: BucketEnv, options: S3Options = {}): Promise<BucketStore> {
   const endpoint = await findEndpoint(bucket, options, env.variables)
   const root = `s3://${bucket}/${prefix}`
-  const { basePath } = endpoint
-  const ownPath = basePath.endsWith(`/${bucket}`) ? basePath.slice(0, -bucket.length - 1) : basePath
-  const description = `${root} at ${endpoint.shown}${ownPath} (${endpoint.region})`
+  const description = `${root} at ${serviceUrlOf(endpoint, bucket)} (${endpoint.region})`
   return await openBucketStore(
     new S3Service(bucket, description, endpoint, env, options),
     prefix,

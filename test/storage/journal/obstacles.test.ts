@@ -20,37 +20,38 @@ import { canReshard } from '../../../storage/recovery/transfers.ts'
  * refused (R) or waits (W). The first operation is made on a new ordinary topic, unless the line names those before it.
  */
 const outcomes = `
-  read                       . . . . . . . R . . . . . . R . R . R R
-  produce                    . . . . . . . R . . . . . . R . R . R R
-  transact                   . . . . . . . R . . . . . . R . R . R R
-  takeDeadLetters            . . . . . . . R . . . . . . R . R . R R
-  deleteRecords              . . . . . . . R . . . . . . R . R . R R
-  addPartitions              . . . . . . . R . . . . . . R . R . R R
-  alterKafkaConfigs          . . . . . . . R . . . . . . R . R . R R
-  mirror,followSource        . . R R R R R . . . . . . . . . R . R R
-  pinShards                  . . . . . . . R . . . . . . R . R . R R
-  reshard                    . . . . . . . R . . . . . . R . R . R R
-  erase                      . . . . . . . R . W . . . . R . R . R R
-  showCurrentState           . . . . . . . R . . . . . . R . R . R R
-  showAsIceberg              . . . . . . . R . . . . . . R . R . R R
-  publish                    . . . . . . . R . . . . . . R . R . R R
-  mirror,promote             . . R R R R R . . W . . . . R . R . R R
-  deriveFrom                 . . . . . . . R . . . . . . R . R . R R
-  derived,alterDerivation    . R . R . . . R . . . . . . R . . . R R
-  delete                     R R R R R R R R R R R R R R R R R R . .
-  delete,undelete            . . . . . . . R . . . . . . R . R . R R
-  delete,purge               R R R R R R R R R R R R R R R R R R R R
-  create                     . . . . . . . R . . . . . . R . R . R R
-  internal                   . . . . R . . R R R R . R R R R R . R R
-  attach                     . R R R R R . R R R R R R R R . R . R R
-  mirror                     . . R R R R R . . . . . . . . . R . R R
-  promoted                   . . . . . . . R . . . . . . R . R . R R
-  restore                    W . . . . . . R . W . . . . R . R . R R
-  derived                    . R . R . . . R . . . . . . R . . . R R
-  mirror,erase               . . R R R R R . . W . . . . . . R . R R
-  erase,delete,undelete      . . . . . . . R . W . . . . R . R . R R
-  mirror,delete,undelete     . . R R R R R . . . . . . . . . R . R R
-  derived,delete,undelete    . R . R . . . R . . . . . . R . . . R R`
+  read                       . . . . . . . R . . . . . . . R . R . R R
+  produce                    . . . . . . . R . . . . . . . R . R . R R
+  transact                   . . . . . . . R . . . . . . . R . R . R R
+  takeDeadLetters            . . . . . . . R . . . . . . . R . R . R R
+  deleteRecords              . . . . . . . R . . . . . . . R . R . R R
+  addPartitions              . . . . . . . R . . . . . . . R . R . R R
+  alterKafkaConfigs          . . . . . . . R . . . . . . . R . R . R R
+  mirror,followSource        . . R R R R R . . . . . . . . . . R . R R
+  pinShards                  . . . . . . . R . . . . . . . R . R . R R
+  reshard                    . . . . . . . R . . . . . . . R . R . R R
+  erase                      . . . . . . . R . W . . . . . R . R . R R
+  showCurrentState           . . . . . . . R . . . . . . . R . R . R R
+  showAsIceberg              . . . . . . . R . . . . . . . R . R . R R
+  vendCredentials            . . . . . . . R . . . . . . . R . R . R R
+  publish                    . . . . . . . R . . . . . . . R . R . R R
+  mirror,promote             . . R R R R R . . W . . . . . R . R . R R
+  deriveFrom                 . . . . . . . R . . . . . . . R . R . R R
+  derived,alterDerivation    . R . R . . . R . . . . . . . R . . . R R
+  delete                     R R R R R R R R R R R R R R R R R R R . .
+  delete,undelete            . . . . . . . R . . . . . . . R . R . R R
+  delete,purge               R R R R R R R R R R R R R R R R R R R R R
+  create                     . . . . . . . R . . . . . . . R . R . R R
+  internal                   . . . . R . . R R R R . R R R R R R . R R
+  attach                     . R R R R R . R R R R R R R R R . R . R R
+  mirror                     . . R R R R R . . . . . . . . . . R . R R
+  promoted                   . . . . . . . R . . . . . . . R . R . R R
+  restore                    W . . . . . . R . W . . . W . R . R . R R
+  derived                    . R . R . . . R . . . . . . . R . . . R R
+  mirror,erase               . . R R R R R . . W . . . . . . . R . R R
+  erase,delete,undelete      . . . . . . . R . W . . . . . R . R . R R
+  mirror,delete,undelete     . . R R R R R . . . . . . . . . . R . R R
+  derived,delete,undelete    . R . R . . . R . . . . . . . R . . . R R`
 
 const id = 'q1Sh-9_ISia_zwGINzRvyQ'
 const LEADER = 2
@@ -107,6 +108,7 @@ const changesOf: Record<TopicOperation, (topic: TopicRecord, state: JournalState
   erase: (_, { version }) => [{ type: 'erasure-begun', id: `erasure ${version}`, topicId: id }],
   showCurrentState: none,
   showAsIceberg: none,
+  vendCredentials: none,
   publish: none,
   promote: () => [{ type: 'mirror-set', id, mirror: { ...mirror, state: 'promoting', attempt: 'first' } }],
   deriveFrom: none,

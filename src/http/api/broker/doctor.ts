@@ -4,6 +4,7 @@ import { checkClients } from '../../../doctor/clients.ts'
 import { ok, orFine, ordered, sentence } from '../../../doctor/finding.ts'
 import type { Finding } from '../../../doctor/finding.ts'
 import { checkLinks } from '../../../doctor/links.ts'
+import { checkTableCredentials } from '../../../doctor/table-credentials.ts'
 import { onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from './context.ts'
 import { formatFindings } from './format-advice.ts'
@@ -17,12 +18,13 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
   const { parts } = context
   // The reports have the errors of the store as findings, with their advice.
   const overview = overviewOf(parts, { withStoreErrors: false })
-  const [{ health }, store, answers, formats, transactions] = await Promise.all([
+  const [{ health }, store, answers, formats, transactions, credentials] = await Promise.all([
     overview,
     overview.then(known => parts.storeCheck.findings(known.health.status === 'ok')),
     askAll(parts, 'doctor'),
     formatFindings(context),
     transactionFindings(context),
+    checkTableCredentials(parts.vendor, parts.broker.config),
   ])
   const reports = answers.flatMap(({ report }) => report ?? [])
   const ofBrokers = reports.flatMap(({ findings }) => findings)
@@ -49,6 +51,7 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
     ...about('duty'),
     ...about('group'),
     ...formats,
+    ...credentials,
     ...(await catalogFindings(context)),
     ...(await derivedFindings(context)),
     ...checkLinks(parts.broker.journal.state.links.size === 0 ? [] : await linkStatuses(context)),

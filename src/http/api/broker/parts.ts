@@ -17,6 +17,7 @@ import type { Dispatcher } from '../../../server/dispatch.ts'
 import type { Notes } from '../../../sql/derive/calls.ts'
 import { SqlRunner } from '../../../sql/runner.ts'
 import type { TableAccess } from '../../broker-source.ts'
+import type { CredentialVendor } from '../../credentials/credential-vendor.ts'
 import type { HttpSource } from '../../http-source.ts'
 import { DisplayThread } from '../display/display-thread.ts'
 import type { History } from './history.ts'
@@ -27,6 +28,7 @@ export interface BrokerParts {
   readonly dispatcher: Pick<Dispatcher, 'dispatch'>
   readonly source: HttpSource
   readonly tables: TableAccess
+  readonly vendor: CredentialVendor
   readonly currentRows: CurrentRows
   readonly parquet: Pick<ParquetCodec, 'findRows' | 'listErased' | 'findHidden'>
   readonly groupLags: GroupLags

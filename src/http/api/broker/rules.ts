@@ -54,6 +54,7 @@ export function ruleOf(key: RouteKey, { slots }: AdminParts): Rule {
     'DELETE /links/:link': ofLinks,
     'GET /topics/:topic/table': ofTable,
     'GET /topics/:topic/table/preview': { acl: 'kafka', slots: slots.pages },
+    'GET /topics/:topic/table/credentials': { acl: ({ topic }) => onTopic('READ', topic), auditedAs: 'Table credentials' },
     'GET /topics/:topic/table/files': ofTable,
     'GET /topics/:topic/table/history': ofTable,
     'GET /topics/:topic/table/offsets': ofTable,

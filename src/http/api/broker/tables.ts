@@ -77,6 +77,13 @@ export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST
 
   'GET /topics/:topic/table/preview': withTopic((_, record, context) => previewOf(record, context)),
 
+  'GET /topics/:topic/table/credentials': withTopic(async ({ current }, record, context) => {
+    const { tables, vendor } = context.parts
+    const folder = current ? tables.reader.openCurrent(record)?.location : tables.reader.locationOf(record)
+    if (folder === undefined) throw invalid(`${record.name} has no current-state table: set bayou.current.table=true on it`)
+    return await vendor.vend(record, folder, context)
+  }),
+
   'GET /topics/:topic/table/files': withTopic(async ({ skip, limit }, record, { parts }) => {
     const { state } = await openTable(record, parts)
     const all = (state?.files ?? []).toSorted((a, b) => b.modifiedMs - a.modifiedMs)

@@ -92,6 +92,18 @@ const commit = z.object({
 })
 export type TableCommit = z.infer<typeof commit>
 
+const credentials = z.object({
+  location: z.string().describe('The folder that they can read.'),
+  accessKeyId: z.string(),
+  secretAccessKey: z.string(),
+  sessionToken: z.string(),
+  expiresAt: z.number().describe('Unix milliseconds.'),
+  region: z.string(),
+  endpoint: z.string().nullable().describe('Null for AWS.'),
+  isPathStyle: z.boolean().describe('Whether requests name the bucket in the path.'),
+})
+export type TableCredentials = z.infer<typeof credentials>
+
 const topic = z.strictObject({ topic: topicName })
 
 export const tableRoutes = {
@@ -108,6 +120,13 @@ export const tableRoutes = {
     exposes: 'records',
     input: topic,
     output: preview,
+  },
+  'GET /topics/:topic/table/credentials': {
+    id: 'getTableCredentials',
+    summary: 'Temporary S3 credentials that can only read the files of this table',
+    exposes: 'records',
+    input: topic.extend({ current: z.boolean().default(false).describe('For the current-state table of the topic.') }),
+    output: credentials,
   },
   'GET /topics/:topic/table/files': {
     id: 'listTableFiles',

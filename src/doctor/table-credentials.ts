@@ -1,0 +1,50 @@
+/** Checks that the store issues credentials for single tables, and that ACLs decide who gets them. */
+import { StoreError } from '../../storage/objects/object-store.ts'
+import type { Config } from '../config/settings.ts'
+import type { CredentialVendor } from '../http/credentials/credential-vendor.ts'
+import { ok, sentence } from './finding.ts'
+import type { Finding } from './finding.ts'
+
+const subject = 'table credentials'
+/** Allows for the difference between the clocks of the broker and the store. */
+const TOLERANCE_MS = 300_000
+
+const withoutAcls: Finding = {
+  id: 'credentials.acls',
+  severity: 'warning',
+  subject,
+  message: 'There is no authorizer, so each client that may read records on the HTTP port gets credentials for any table.',
+  advice: 'Set authorizer.class.name, or authorization.enabled in the Helm chart.',
+}
+
+export async function checkTableCredentials(vendor: Pick<CredentialVendor, 'isEnabled' | 'verify'>, config: Config): Promise<Finding[]> {
+  if (!vendor.isEnabled) return []
+  const trial = await vendor.verify().then(lifetimeMs => findingOfLifetime(lifetimeMs, config), findingOfFailure)
+  return config['authorizer.class.name'] === '' ? [trial, withoutAcls] : [trial]
+}
+
+function findingOfLifetime(lifetimeMs: number, config: Config): Finding {
+  const minutes = Math.round(lifetimeMs / 60_000)
+  const fine = ok('credentials.store', subject, `The store issues credentials that are limited to one table, and last ${minutes} minutes.`)
+  if (Math.abs(lifetimeMs - config['table.credentials.lifetime.ms']) <= TOLERANCE_MS) return fine
+  const advice = 'That differs from table.credentials.lifetime.ms. On MinIO, MINIO_STS_DURATION overrides it.'
+  return { ...fine, severity: 'warning', advice }
+}
+
+function findingOfFailure(error: unknown): Finding {
+  if (!(error instanceof StoreError)) throw error
+  const message = sentence(`Clients get no credentials for tables: ${error.message}`)
+  return { id: 'credentials.store', severity: 'error', subject, message, advice: adviceOn(error) }
+}
+
+function adviceOn({ kind, retriable, message }: StoreError): string {
+  if (retriable) return 'Check that the brokers reach STS. AWS_ENDPOINT_URL_STS sets its address.'
+  if (message.includes('DurationSeconds'))
+    return 'Lower table.credentials.lifetime.ms. AWS allows one hour if the brokers have a role themselves, as with a pod identity.'
+  if (kind === 'denied')
+    return (
+      'On MinIO, give the brokers the name and password of a user (mc admin user add): access keys of service accounts and temporary keys ' +
+      'cannot call AssumeRole. On AWS, table.credentials.role must trust the identity of the brokers, and be allowed to read the tables.'
+    )
+  return 'The store needs AssumeRole with session policies. Check table.credentials.role and AWS_ENDPOINT_URL_STS, or turn table.credentials.enable off.'
+}

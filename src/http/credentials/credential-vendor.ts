@@ -1,0 +1,142 @@
+/** Hands out read-only credentials for the files of one table, to callers who may read its topic (ADR 155). */
+import { Counter } from 'prom-client'
+import type { Registry } from 'prom-client'
+import type { Env } from '../../../storage/env.ts'
+import type { TopicRecord } from '../../../storage/journal/entries.ts'
+import type { Journal } from '../../../storage/journal/journal.ts'
+import { obstacleTo } from '../../../storage/journal/obstacles.ts'
+import { StoreError } from '../../../storage/objects/object-store.ts'
+import type { FolderSession, TokenService } from '../../../storage/objects/s3/token-service.ts'
+import type { Config } from '../../config/settings.ts'
+import { storeOptions } from '../../config/store-settings.ts'
+import { RateLimiter } from '../../logging/logging.ts'
+import type { Logger } from '../../logging/logging.ts'
+import { FairSlots } from '../../quotas/fair-slots.ts'
+import { principalText } from '../../security/principal.ts'
+import type { Principal } from '../../security/principal.ts'
+import { ApiError } from '../api/contract/api-error.ts'
+import type { TableCredentials } from '../api/contract/tables.ts'
+import { onTopic } from '../gate/caller.ts'
+import type { Call } from '../gate/route.ts'
+import { SessionCache } from './session-cache.ts'
+
+export interface VendorParts {
+  readonly config: Config
+  readonly env: Env
+  readonly log: Logger
+  readonly journal: Pick<Journal, 'state'>
+  readonly metrics: { readonly registry: Registry }
+  readonly storeLocation: string
+}
+
+interface AuditedSession extends FolderSession {
+  /** The client addresses for which the audit log has a line. */
+  readonly audited: Set<string>
+}
+
+/** Further addresses get a line for each request. */
+const AUDITED_ADDRESSES_MAX = 100
+
+export class CredentialVendor {
+  readonly isEnabled: boolean
+  readonly #parts: VendorParts
+  readonly #sessions: SessionCache<AuditedSession>
+  readonly #slots = new FairSlots(32, 8)
+  readonly #requests: Counter
+  readonly #logLimiter: RateLimiter
+  #service: TokenService | null = null
+  #trial: Promise<number> | null = null
+  #hasPassedTrial = false
+
+  constructor(parts: VendorParts) {
+    this.isEnabled = parts.config['table.credentials.enable']
+    this.#parts = parts
+    this.#sessions = new SessionCache(parts.env.clock)
+    this.#logLimiter = new RateLimiter(parts.env.clock)
+    this.#requests = new Counter({
+      name: 'bayou_table_credentials_total',
+      help: 'Attempts to get credentials for a table from STS',
+      labelNames: ['result'],
+      registers: [parts.metrics.registry],
+    })
+    if (this.isEnabled) for (const result of ['issued', 'failed']) this.#requests.inc({ result }, 0)
+  }
+
+  /** `folder` is the location of one of the topic's tables in the store. `http.api` must allow the caller records. Throws ApiError. */
+  async vend(topic: TopicRecord, folder: string, { caller, signal }: Pick<Call, 'caller' | 'signal'>): Promise<TableCredentials> {
+    const { config, journal, storeLocation } = this.#parts
+    const { principal, address } = caller
+    const need = onTopic('READ', topic.name)
+    caller.require(need, 'getting credentials')
+    if (!this.isEnabled)
+      throw new ApiError(400, 'NO_TABLE_CREDENTIALS', 'this broker hands out no credentials', 'Set table.credentials.enable to true.')
+    const obstacle = obstacleTo('vendCredentials', topic, journal.state)
+    if (obstacle !== null)
+      throw new ApiError(
+        obstacle.kind === 'waits' ? 503 : 400,
+        'NO_TABLE_CREDENTIALS',
+        `topic ${topic.name}: ${obstacle.reason}`,
+        obstacle.hint,
+      )
+
+    const { audited, ...session } = await this.#slots.run(caller.holder, () => this.#sessionOf(folder, principal), signal)
+    const location = `${storeLocation}/${folder}`
+    if (!audited.has(address))
+      caller.noteCredentials(need, { location, accessKeyId: session.accessKeyId, expiresAt: new Date(session.expiresAt).toISOString() })
+    if (audited.size < AUDITED_ADDRESSES_MAX) audited.add(address)
+    return { location, ...session, endpoint: config['table.credentials.endpoint'].replace(/\/+$/, '') || session.endpoint }
+  }
+
+  /** Runs `TokenService.verify`. Credentials are issued only while the last trial has passed. Throws StoreError. */
+  verify(): Promise<number> {
+    return (this.#trial ??= this.#runTrial().finally(() => (this.#trial = null)))
+  }
+
+  async #runTrial(): Promise<number> {
+    this.#hasPassedTrial = false
+    const service = await this.#openService()
+    const lifetimeMs = await service.verify().catch((error: unknown) => {
+      // The cached sessions may reach too far as well.
+      if (error instanceof StoreError && error.kind === 'unsupported') this.#sessions.clear()
+      throw error
+    })
+    this.#hasPassedTrial = true
+    return lifetimeMs
+  }
+
+  async #openService(): Promise<TokenService> {
+    if (this.#service !== null) return this.#service
+    const { config, env, storeLocation } = this.#parts
+    const { TokenService: Loaded } = await import('../../../storage/objects/s3/token-service.ts')
+    const opened = await Loaded.open(storeLocation, env, {
+      ...storeOptions(config).s3,
+      deadlineMs: config['store.request.timeout.ms'],
+      roleArn: config['table.credentials.role'],
+      lifetimeMs: config['table.credentials.lifetime.ms'],
+    })
+    return (this.#service ??= opened)
+  }
+
+  async #sessionOf(folder: string, principal: Principal): Promise<AuditedSession> {
+    const fail = (error: unknown): never => this.#fail(error, folder)
+    const service = await this.#openService().catch(fail)
+    const key = `${await service.issuer().catch(fail)} ${folder} ${principalText(principal)}`
+    return await this.#sessions.get(key, async () => {
+      if (!this.#hasPassedTrial) await this.verify().catch(fail)
+      const session = await service.issue(folder, principal.name).catch(fail)
+      this.#requests.inc({ result: 'issued' })
+      return { ...session, audited: new Set() }
+    })
+  }
+
+  /** The reason may name the broker's identity, so only the log gets it. */
+  #fail(error: unknown, location: string): never {
+    if (!(error instanceof StoreError)) throw error
+    this.#requests.inc({ result: 'failed' })
+    const admitted = this.#logLimiter.admit(error.kind)
+    if (admitted !== null)
+      this.#parts.log.warn({ location, reason: error.message, ...admitted }, 'the store has issued no credentials for a table')
+    const hint = 'An administrator finds the cause with bayou doctor, and in the log of the broker.'
+    throw new ApiError(503, 'NO_TABLE_CREDENTIALS', 'the object store has issued no credentials for the table', hint)
+  }
+}

@@ -1,0 +1,3 @@
+# expect: tableCredentials needs roleArn
+store: { url: 's3://lake' }
+tableCredentials: { enabled: true }

@@ -1,0 +1,2 @@
+# expect: tableCredentials is for s3
+tableCredentials: { enabled: true }
