@@ -380,7 +380,10 @@ export const suites: readonly Suite[] = [
     name: 'reference',
     mode: 'foreground',
     covers: ['src/peers', 'storage/objects', 'test/reference'],
-    always: [inParts('reference-short', 80, ['gateway-forgets', 'store-outage'].map(reference))],
+    always: [
+      inParts('reference-short', 80, ['gateway-forgets', 'store-outage'].map(reference)),
+      stage('table-access', 50, 'node test/reference/table-access.ts'),
+    ],
     more: [
       stage('reference-kills', 570, reference('^kill-')),
       stage('reference-machines', 400, reference('machine-vanishes|^standby-')),

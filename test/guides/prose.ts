@@ -60,7 +60,7 @@ export const settings: readonly SettingQuote[] = [
 
 export function commandsIn({ page, text }: Quote): CommandQuote[] {
   const owner = Object.entries(flagOwners[page] ?? {}).find(([, flags]) => flags.test(text))?.[0] ?? 'bayou'
-  const whole = /^--[a-z]/.test(text) ? `${owner} ${text}` : text.replace(/^source <\((.*)\)$/, '$1')
+  const whole = /^--[a-z]/.test(text) ? `${owner} ${text}` : text.replace(/^(?:source <|eval "\$)\((.*)\)"?$/, '$1')
   return whole.split(/ (?:\||&&) /).flatMap(part => {
     const command = part
       .replace(/^(?:[A-Z_]+=\S+ )+/, '')

@@ -168,7 +168,10 @@ export function render(values: string | null, ...settings: readonly string[]): P
 }
 
 export async function renderChart(chart: string, values: string | null, ...settings: readonly string[]): Promise<Rendered> {
-  const files = [...(values === null ? [] : ['--values', values]), ...settings.flatMap(setting => ['--set', setting])]
+  const files = [
+    ...(values === null ? [] : ['--values', values]),
+    ...settings.flatMap(setting => (setting.startsWith('--') ? [setting] : ['--set', setting])),
+  ]
   // A helm that was built with `go install` thinks of an old Kubernetes.
   const { stdout } = await run(helm, ['template', 'demo', chart, '--namespace', 'events', '--kube-version', '1.31', ...files])
   return new Rendered(stdout)

@@ -19,6 +19,13 @@ const PARTITIONS = 3
 
 type Files = Readonly<Record<string, string>>
 
+export interface InstallOptions {
+  /** ConfigMaps and Secrets that the values name. */
+  readonly objects?: Readonly<Record<string, Files>>
+  /** For reading the metrics, if the HTTP port needs authentication. */
+  readonly headers?: Readonly<Record<string, string>>
+}
+
 /** The names that the search path of a pod resolves. */
 const namesOf = (name: string): string[] => [
   `${name}.${NAMESPACE}.svc.cluster.local`,
@@ -42,9 +49,16 @@ export class Brokers {
     this.#objects.set('minio-ca', { 'ca.crt': store.authority.cert }).set('minio-keys', store.keys)
   }
 
-  /** Resolves when the brokers know each other. `values` are arguments of helm's `--set`. */
-  static async install(network: Network, store: Store, checkout: string, values: readonly string[]): Promise<Brokers> {
+  /** Resolves when the brokers know each other. `values` are arguments of helm's `--set`, or whole flags. */
+  static async install(
+    network: Network,
+    store: Store,
+    checkout: string,
+    values: readonly string[],
+    { objects = {}, headers = {} }: InstallOptions = {},
+  ): Promise<Brokers> {
     const brokers = new Brokers(store)
+    for (const [name, files] of Object.entries(objects)) brokers.#objects.set(name, files)
     await brokers.upgrade(checkout, values)
     const { rendered, pods } = brokers
     const service = rendered.all('Service').find(({ spec }) => spec.clusterIP !== 'None')!
@@ -56,7 +70,7 @@ export class Brokers {
     for (let index = 0; index < spec.replicas; index++) {
       const name = `${metadata.name}-${index}`
       const host = await network.addHost(name, ...namesOf(`${name}.${spec.serviceName}`), ...namesOf(spec.serviceName))
-      pods.push(new Pod(host, () => brokers.#specOf(index), followReadiness))
+      pods.push(new Pod(host, () => brokers.#specOf(index), followReadiness, headers))
     }
     await Promise.all(pods.map(pod => pod.start()))
     await brokers.whole()

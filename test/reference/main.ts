@@ -1,7 +1,7 @@
 /** Plays scenes in the reference deployment (docs/internals/TESTING.md). It needs Linux and root. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { folderOf, lastRelease } from '../releases/releases.ts'
 import { root } from '../support/source-scan.ts'
@@ -10,7 +10,7 @@ import { judge, reportOf } from './report.ts'
 import { runInSandbox } from './sandbox.ts'
 import { scenes } from './scenes.ts'
 import type { Scene } from './scenes.ts'
-import { prepareTools } from './tools.ts'
+import { prepareTools, sandboxVariables } from './tools.ts'
 
 const USAGE = `node test/reference/main.ts
   --only PATTERN       the scenes whose names match
@@ -57,13 +57,7 @@ const current = versionOf('current', root)
 const versions = options.compare ? [current, versionOf(lastRelease.commit, folderOf(lastRelease))] : [current]
 
 async function play(order: Order): Promise<Result> {
-  const env = {
-    PATH: `${dirname(process.execPath)}:${process.env['PATH']}`,
-    NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] ?? join(root, 'node_modules/.cache/test'),
-    BAYOU_TEST_HELM: tools.helm,
-    FAULT_SECONDS: String(options.faultSeconds),
-    AWS_EC2_METADATA_DISABLED: 'true',
-  }
+  const env = { ...sandboxVariables(tools), FAULT_SECONDS: String(options.faultSeconds) }
   mkdirSync(order.logs)
   const logFile = join(order.logs, 'scene.log')
   const code = await runInSandbox([join(import.meta.dirname, 'play.ts'), JSON.stringify(order)], env, logFile)

@@ -26,11 +26,13 @@ export class Pod {
   readonly failures: string[] = []
   readonly #spec: () => PodSpec
   readonly #onReadiness: () => void
+  readonly #headers: Readonly<Record<string, string>>
   /** Null from the moment at which the broker is expected to end. */
   #broker: ChildProcess | null = null
   #isReady = false
 
-  constructor(host: Host, spec: () => PodSpec, onReadiness: () => void) {
+  constructor(host: Host, spec: () => PodSpec, onReadiness: () => void, headers: Readonly<Record<string, string>>) {
+    this.#headers = headers
     this.host = host
     this.#spec = spec
     this.#onReadiness = onReadiness
@@ -108,7 +110,7 @@ export class Pod {
 
   /** The sum of the series of a metric, from the broker itself. */
   async metric(name: string): Promise<number> {
-    const text = await (await fetch(`http://${this.addressOf('http')}/metrics`)).text()
+    const text = await (await fetch(`http://${this.addressOf('http')}/metrics`, { headers: this.#headers })).text()
     return text.matchAll(new RegExp(`^${name}(?:\\{.*\\})? (\\S+)$`, 'gm')).reduce((sum, [, value]) => sum + Number(value), 0)
   }
 

@@ -14,6 +14,12 @@ import { kill } from './processes.ts'
 
 const NAME = 'minio.test'
 
+interface S3Keys {
+  readonly accessKeyId: string
+  readonly secretAccessKey: string
+  readonly sessionToken?: string
+}
+
 export class Store {
   readonly bucket = 'lake'
   readonly url = `s3://${this.bucket}/prod`
@@ -48,6 +54,11 @@ export class Store {
   get variables(): Record<string, string> {
     const ca = join(this.hosts[0]!.folder, 'certs/CAs/ca.crt')
     return { ...this.keys, AWS_ENDPOINT_URL: this.endpoint, AWS_REGION: this.region, SSL_CERT_FILE: ca }
+  }
+
+  /** Like `s3`, with other keys. */
+  clientWith(keys: S3Keys): S3 {
+    return this.#clientAt(this.hosts.at(-1)!, keys)
   }
 
   /** Writes a certificate of the authority for each server. */
@@ -136,12 +147,15 @@ export class Store {
     await this.s3.putBucketLifecycleConfiguration({ Bucket, LifecycleConfiguration: { Rules } })
   }
 
-  #clientAt({ name }: Host): S3 {
+  #clientAt(
+    { name }: Host,
+    credentials: S3Keys = { accessKeyId: this.keys.AWS_ACCESS_KEY_ID, secretAccessKey: this.keys.AWS_SECRET_ACCESS_KEY },
+  ): S3 {
     const requestHandler = { httpsAgent: new Agent({ ca: this.authority.cert, keepAlive: true }) }
     return new S3({
       endpoint: `https://${name}:9000`,
       region: this.region,
-      credentials: { accessKeyId: this.keys.AWS_ACCESS_KEY_ID, secretAccessKey: this.keys.AWS_SECRET_ACCESS_KEY },
+      credentials,
       forcePathStyle: true,
       maxAttempts: 1,
       requestHandler,
