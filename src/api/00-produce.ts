@@ -32,6 +32,7 @@ import type { AppendOptions, AppendOutcome, DurableOutcome, PartitionLog } from 
 import type { ValidationRules } from '../../storage/schemas/validation/value-validation.ts'
 import { TimeSlice } from '../../storage/tasks/time-slices.ts'
 import { assertNever } from '../../storage/types.ts'
+import { quirks } from '../server/client-quirks.ts'
 import { isInternalTopic } from '../topics/topic-names.ts'
 import { codeOf } from '../topics/topic-outcome.ts'
 import type { Forwarded } from '../link/copy/forwarder.ts'
@@ -42,7 +43,7 @@ import type { Admissions, FirstBatches } from '../transactions/remote-admission.
 import type { Producer } from '../transactions/transaction.ts'
 import { missingLogError } from './routing/partition-leaders.ts'
 import { followsRefusal, mayOvertake, noteRefusal, refuseLaterRequests } from './common/produce-order.ts'
-import { compareWithStored, mayBeKafkajs, withoutProducer } from './common/reused-sequence.ts'
+import { compareWithStored, withoutProducer } from './common/reused-sequence.ts'
 import type { ApiHandler, Broker } from './common/services.ts'
 
 type TopicResult = ProduceResponse['responses'][number]
@@ -75,7 +76,7 @@ export const produce: ApiHandler<ProduceRequest, ProduceResponse> = {
     if (request.acks !== 0 && request.acks !== 1 && request.acks !== -1) {
       return allFailed(request, KafkaError.INVALID_REQUIRED_ACKS, context, 'acks must be 0, 1 or -1')
     }
-    if (request.topicData.length === 0 && mayBeKafkajs(context)) return refuseEmpty(request, context)
+    if (request.topicData.length === 0 && quirks.sendsEmptyProduce(context)) return refuseEmpty(request, context)
     // Transactional batches need a transactional id.
     if (request.transactionalId === null && hasTransactionalBatch(request)) {
       return allFailed(request, KafkaError.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, context, null)
@@ -411,7 +412,7 @@ function settle(part: Part, batch: Uint8Array, outcome: AppendOutcome, call: Cal
         codecOf(attributesOf(batch)) !== CODEC_NONE,
         broker.env.clock.monotonic(),
       )
-    } else if (mayBeKafkajs(context)) part.doubtful = batch
+    } else if (quirks.reusesSequences(context)) part.doubtful = batch
     result.baseOffset = outcome.baseOffset
     result.logAppendTimeMs = outcome.logAppendTimeMs
     result.logStartOffset = log!.logStartOffset

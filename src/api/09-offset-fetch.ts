@@ -9,6 +9,7 @@ import { OffsetFetch } from '../../protocol/messages/09-offset-fetch.ts'
 import type { OffsetFetchRequest, OffsetFetchResponse } from '../../protocol/messages/09-offset-fetch.ts'
 import { ZERO_UUID } from '../../protocol/schema/field.ts'
 import type { TopicId } from '../../storage/types.ts'
+import { quirks } from '../server/client-quirks.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { answerInSlices } from './common/in-slices.ts'
 import type { ApiHandler } from './common/services.ts'
@@ -17,8 +18,6 @@ const MANY_GROUPS_SINCE = 8
 /** Older versions have no field for an error of the group, so every partition gets it. */
 const GROUP_ERROR_SINCE = 2
 const UNSTABLE_SINCE = 7
-/** The software names of librdkafka and of the clients that are built on it. */
-export const LIBRDKAFKA = /rdkafka|^confluent-kafka/
 
 export const offsetFetch: ApiHandler<OffsetFetchRequest, OffsetFetchResponse> = {
   api: OffsetFetch,
@@ -78,8 +77,9 @@ function failed(
  * librdkafka looks up the coordinator again, but repeats the request only if a partition has UNSTABLE_OFFSET_COMMIT. Otherwise it reads
  * nothing until the next rebalance.
  */
-function partitionError(errorCode: number, { apiVersion, clientSoftware }: RequestContext): number | null {
+function partitionError(errorCode: number, context: RequestContext): number | null {
+  const { apiVersion } = context
   if (apiVersion < GROUP_ERROR_SINCE) return errorCode
   const isElsewhere = errorCode === KafkaError.NOT_COORDINATOR || errorCode === KafkaError.COORDINATOR_NOT_AVAILABLE
-  return isElsewhere && apiVersion >= UNSTABLE_SINCE && LIBRDKAFKA.test(clientSoftware.name) ? KafkaError.UNSTABLE_OFFSET_COMMIT : null
+  return isElsewhere && apiVersion >= UNSTABLE_SINCE && quirks.abandonsOffsetFetch(context) ? KafkaError.UNSTABLE_OFFSET_COMMIT : null
 }

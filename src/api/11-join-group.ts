@@ -7,6 +7,7 @@ import type { JoinGroupRequest, JoinGroupResponse } from '../../protocol/message
 import { failedJoin } from '../groups/classic/replies.ts'
 import type { JoinReply } from '../groups/classic/types.ts'
 import { ownerOf } from '../quotas/shares.ts'
+import { quirks } from '../server/client-quirks.ts'
 import type { RequestContext } from '../server/handler.ts'
 import type { ApiHandler } from './common/services.ts'
 
@@ -47,8 +48,8 @@ export const joinGroup: ApiHandler<JoinGroupRequest, JoinGroupResponse> = {
 }
 
 /** Whether the member may be kafkajs behind a front, which joins again whenever it changes its front (ADR 95). */
-export function mayHaveMoved({ connection, clientSoftware }: RequestContext): boolean {
-  return connection === null && clientSoftware.name === ''
+export function mayHaveMoved(context: RequestContext): boolean {
+  return context.connection === null && quirks.rejoinsToMove(context)
 }
 
 function responseOf(reply: JoinReply): JoinGroupResponse {

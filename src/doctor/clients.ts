@@ -1,6 +1,7 @@
 /** Finds clients that waste time or money, and names the setting to change in their library. */
 import type { HeldBack } from '../cost/held-back.ts'
 import type { ClientCounts, ClientUse } from '../metrics/client-usage.ts'
+import { LIBRDKAFKA } from '../server/client-quirks.ts'
 import type { Finding } from './finding.ts'
 
 type Library = 'java' | 'librdkafka' | 'kafkajs' | 'kafka-python' | 'other'
@@ -174,7 +175,7 @@ function adviceFor(advice: Check['advice'], software: string, clientId: string):
 function libraryOf(software: string, clientId: string): Library {
   const name = software || clientId
   if (name === 'apache-kafka-java') return 'java'
-  if (/rdkafka|^confluent-kafka/.test(name)) return 'librdkafka'
+  if (LIBRDKAFKA.test(name)) return 'librdkafka'
   if (name.startsWith('kafka-python')) return 'kafka-python'
   return name.startsWith('kafkajs') ? 'kafkajs' : 'other'
 }

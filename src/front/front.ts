@@ -6,13 +6,13 @@
 import type { FetchRequest } from '../../protocol/messages/01-fetch.ts'
 import type { AddOffsetsToTxnRequest } from '../../protocol/messages/25-add-offsets-to-txn.ts'
 import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
-import { LIBRDKAFKA } from '../api/09-offset-fetch.ts'
 import { coordinatedApis, needsCoordinator } from '../api/routing/coordinated.ts'
 import { inOwnTransaction } from '../api/common/repeated-request.ts'
 import { routed } from '../api/routing/routing.ts'
 import type { Forwarding } from '../api/routing/routing.ts'
 import { routedApis } from '../api/routing/routing-rules.ts'
 import type { Broker } from '../api/common/services.ts'
+import { quirks } from '../server/client-quirks.ts'
 import type { RegisteredHandler } from '../server/dispatch.ts'
 import type { RequestContext } from '../server/handler.ts'
 import { forwardingBytes } from '../server/server.ts'
@@ -21,11 +21,11 @@ import { Client } from './client.ts'
 import type { Shared } from './client.ts'
 import { isNeverRepeatedByKafkajs, toCoordinator } from './coordinator.ts'
 import { forwardFetch } from './fetch.ts'
-import { KafkajsDetector } from './kafkajs.ts'
+import { KafkajsDetector } from './workarounds/kafkajs.ts'
 import { takesForwardedRequests } from './leader-lookup.ts'
-import { Leading } from './leading.ts'
-import { Members } from './members.ts'
-import type { Forwarder } from './members.ts'
+import { Leading } from './workarounds/leading.ts'
+import { Members } from './workarounds/members.ts'
+import type { Forwarder } from './workarounds/members.ts'
 import { noteForwarded } from './one-node.ts'
 import { ownSoftware } from './own-software.ts'
 import { ParcelSender } from './parcels/sender.ts'
@@ -36,7 +36,7 @@ import { PlaceReads } from './place-reads.ts'
 import { forwardProduce } from './produce.ts'
 import { forwardMarkers, forwardQuery } from './queries.ts'
 import { forwardShareAcknowledge, forwardShareFetch } from './share-fetch.ts'
-import { StaleCoordinators } from './stale-coordinator.ts'
+import { StaleCoordinators } from './workarounds/stale-coordinator.ts'
 import { configViews, views } from './view.ts'
 import { withStandIns } from './zone-view.ts'
 
@@ -120,10 +120,10 @@ export class Front {
     return {
       ...handler,
       handle: (request, services, context) => {
-        const { connection, signal, clientSoftware } = context
+        const { connection, signal } = context
         const { transactionalId, groupId } = request as AddOffsetsToTxnRequest
         if (name !== 'AddOffsetsToTxn') this.#staleCoordinators.goesOn(transactionalId)
-        else if (connection !== null && LIBRDKAFKA.test(clientSoftware.name))
+        else if (connection !== null && quirks.waitsForStaleCoordinator(context))
           this.#staleCoordinators.addsOffsets(connection, signal, transactionalId, groupId)
         return handler.handle(request, services, context)
       },
@@ -170,8 +170,8 @@ export class Front {
     const isFronted = (context: RequestContext): boolean =>
       this.#isForwarding && (context.endpoint.oneAddress !== undefined || isOwn(context) || this.#kafkajs.sends(name, context))
     // kafkajs never retries these requests. They need the front even at a single broker, whose coordinator refuses them while it loads.
-    const mustSucceed = ({ apiVersion, clientSoftware }: RequestContext): boolean =>
-      clientSoftware.name === '' && isNeverRepeatedByKafkajs(handler, apiVersion)
+    const mustSucceed = (context: RequestContext): boolean =>
+      quirks.skipsCoordinatorRetries(context) && isNeverRepeatedByKafkajs(handler, context.apiVersion)
     return {
       takes: (request, context) =>
         ((name in toLeaders && this.#standsInFor(name, request, context)) || isFronted(context) || mustSucceed(context)) &&

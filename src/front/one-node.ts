@@ -16,10 +16,11 @@ import type { Broker } from '../api/common/services.ts'
 import { nodeOf } from '../cluster/leaders.ts'
 import type { BrokerNode } from '../cluster/leaders.ts'
 import { PeerError } from '../peers/peer-connection.ts'
+import { quirks } from '../server/client-quirks.ts'
 import type { Endpoint, RequestContext } from '../server/handler.ts'
 import type { Client } from './client.ts'
 import { EndStream } from './envelope.ts'
-import type { Leading } from './leading.ts'
+import type { Leading } from './workarounds/leading.ts'
 import type { Call } from './stream.ts'
 
 /** The id of the one node. Automatic broker ids are above it, and fixed ones usually below. */
@@ -152,7 +153,7 @@ function cutOffMs({ journal }: Broker, to: Incarnation): number {
 export function noteForwarded(request: unknown, call: Call, client: Client): void {
   client.role ??= 'one'
   const { transactionalId } = request as { transactionalId?: unknown }
-  client.isTransactional ||= typeof transactionalId === 'string' && call.context.clientSoftware.name === ''
+  client.isTransactional ||= typeof transactionalId === 'string' && quirks.failsTransactionOnClose(call.context)
   if (client.isTransactional) client.isInTransaction = OPENS_TRANSACTION[call.handler.api.name] ?? client.isInTransaction
   if (client.use !== 'forwarding') noteUse('forwarding', call, client)
 }
@@ -164,7 +165,7 @@ export function noteForwarded(request: unknown, call: Call, client: Client): voi
  */
 function noteUse(use: 'beside' | 'forwarding', call: Call, client: Client): void {
   client.use = use
-  if (client.hasOneAddress || call.context.clientSoftware.name !== '') return
+  if (client.hasOneAddress || !quirks.confusesSockets(call.context)) return
   const [{ broker }, asker] = [call, askerOf(call, client)]
   const here = broker.engine.incarnation
   const chosen = (): Incarnation | undefined => candidatesOf(broker, asker, null)[0]?.incarnation

@@ -8,15 +8,15 @@ import type { FetchRequest } from '../../protocol/messages/01-fetch.ts'
 import { hasSuccessor } from '../../storage/cluster/drain.ts'
 import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import type { IncarnationRecord } from '../../storage/journal/cluster-state.ts'
-import { mayBeKafkajs } from '../api/common/reused-sequence.ts'
 import { hasProducerIds } from '../api/common/produce-order.ts'
 import type { Broker } from '../api/common/services.ts'
+import { quirks } from '../server/client-quirks.ts'
 import type { RequestContext } from '../server/handler.ts'
-import { BackOff } from './back-off.ts'
+import { BackOff } from './workarounds/back-off.ts'
 import type { Client } from './client.ts'
 import { notCoordinator } from './coordinator.ts'
 import { refusedFetch } from './fetch.ts'
-import { mustMove } from './moving.ts'
+import { mustMove } from './workarounds/moving.ts'
 import type { Call } from './stream.ts'
 
 /** A client without a request for this time is probably not about to send one. */
@@ -85,7 +85,7 @@ export class Parting {
     if (client.hasOneAddress) {
       const isNew = client.sinceMs > this.#beganMs && broker.env.clock.monotonic() - client.sinceMs < NEW_CLIENT_MS
       if (isNew || !isRepeated(name, context)) return undefined
-      if (name === 'Produce' && mayBeKafkajs(context) && client.backOff?.isGivenUp !== true) {
+      if (name === 'Produce' && quirks.forgetsNodeOnClose(context) && client.backOff?.isGivenUp !== true) {
         client.backOff ??= new BackOff(broker.env.clock, () => client.sendAway())
         return client.backOff.refuse(refusedProduce(request, call), hasProducerIds((request as ProduceRequest).topicData))
       }
@@ -116,7 +116,7 @@ export class Parting {
    */
   #remind(request: unknown, call: Call, client: Client): unknown {
     if (client.hasOneAddress || client.remindedMs >= this.#departureMs || call.handler.api.name !== 'Produce') return undefined
-    if ((request as ProduceRequest).transactionalId === null || call.context.clientSoftware.name !== '') return undefined
+    if ((request as ProduceRequest).transactionalId === null || !quirks.keepsStaleMetadata(call.context)) return undefined
     client.remindedMs = this.#departureMs
     return refusedProduce(request, call)
   }
@@ -149,8 +149,8 @@ export class Parting {
  * Whether a client repeats this request if its connection closes. Steps of transactions are included because a connection that carries only
  * those may never be idle.
  */
-function isRepeated(api: string, { clientSoftware }: RequestContext): boolean {
-  return api === 'Produce' || api === 'Fetch' || (clientSoftware.name !== '' && STEPS_OF_TRANSACTIONS.has(api))
+function isRepeated(api: string, context: RequestContext): boolean {
+  return api === 'Produce' || api === 'Fetch' || (!quirks.failsTransactionOnClose(context) && STEPS_OF_TRANSACTIONS.has(api))
 }
 
 /** After these errors kafkajs asks for metadata, which names another broker, and for its coordinator. Undefined for other requests. */

@@ -9,8 +9,8 @@ import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import type { BatchMemory } from '../../storage/partition/batch-memory.ts'
 import { hasProducerIds, refuseLaterRequests } from '../api/common/produce-order.ts'
-import { mayBeKafkajs } from '../api/common/reused-sequence.ts'
 import { PeerError } from '../peers/peer-connection.ts'
+import { quirks } from '../server/client-quirks.ts'
 import type { Lease } from './budget.ts'
 import type { Client } from './client.ts'
 import { HOLD_MS, bundleOfPartition, isWorthRepeating, leaderOf } from './leader-lookup.ts'
@@ -69,7 +69,7 @@ export function forwardProduce(request: ProduceRequest, call: Call, client: Clie
 
 /** Whether the client can bypass this front: after a refusal kafkajs asks for metadata, which sends it to the leader that is cut off. */
 function canLeave({ acks }: ProduceRequest, { context }: Call, client: Client): boolean {
-  return acks !== 0 && !client.hasOneAddress && mayBeKafkajs(context)
+  return acks !== 0 && !client.hasOneAddress && quirks.repeatsFailedProduce(context)
 }
 
 /** One request on its way to its leaders. */
@@ -146,7 +146,7 @@ class Production {
     }
     // Without producer ids a repetition may double records. kafkajs would repeat them anyway; other clients decide for themselves.
     const mayGoOn = (): boolean =>
-      (!isInDoubt || mayBeKafkajs(context) || hasProducerIds(topics)) &&
+      (!isInDoubt || quirks.repeatsFailedProduce(context) || hasProducerIds(topics)) &&
       !(this.#hasAcks && signal.aborted) &&
       broker.env.clock.monotonic() < this.#untilMs &&
       !(this.#canLeave && isCutOff(broker, leaderOf(broker, bundle))) &&

@@ -12,6 +12,7 @@ import type { ListConfigResourcesResponse } from '../../protocol/messages/74-lis
 import type { DescribeTopicPartitionsResponse } from '../../protocol/messages/75-describe-topic-partitions.ts'
 import { TRANSACTION } from '../api/10-find-coordinator.ts'
 import { BROKER, BROKER_LOGGER } from '../api/common/config-resource.ts'
+import { quirks } from '../server/client-quirks.ts'
 import type { Client } from './client.ts'
 import { HOLD_MS, takesForwardedRequests } from './leader-lookup.ts'
 import { ONE_NODE_ID, coordinatorFor, nodesFor } from './one-node.ts'
@@ -37,7 +38,7 @@ export const views: Readonly<Record<string, View>> = {
   },
   DescribeTopicPartitions: changing((real: DescribeTopicPartitionsResponse) => ({ ...real, topics: ledBy(ONE_NODE_ID, real.topics) })),
   async FindCoordinator(request: FindCoordinatorRequest, call, client) {
-    client.isTransactional ||= request.keyType === TRANSACTION && call.context.clientSoftware.name === ''
+    client.isTransactional ||= request.keyType === TRANSACTION && quirks.failsTransactionOnClose(call.context)
     const real = await handle<FindCoordinatorResponse>(request, call)
     const { nodeId, host, port } = coordinatorFor(call, client)
     const shown = <Found extends { errorCode?: number | undefined }>(found: Found): Found => {

@@ -8,6 +8,7 @@ import { BATCH_HEADER_SIZE, producerId } from '../../../protocol/records/batch.t
 import { isMessageSet } from '../../../protocol/records/message-set.ts'
 import type { Clock } from '../../../storage/env.ts'
 import type { TopicRecord } from '../../../storage/journal/entries.ts'
+import { quirks } from '../../server/client-quirks.ts'
 import type { RequestContext } from '../../server/handler.ts'
 
 /** By then, librdkafka has given up the requests that it had in flight at a refusal. */
@@ -20,7 +21,7 @@ const refusedAtMs = new WeakMap<AbortSignal, Map<string, number>>()
 
 /** To be called for a request that gets REQUEST_TIMED_OUT, by its leader and by its front, and for one that may overtake another. */
 export function refuseLaterRequests({ topicData }: ProduceRequest, context: RequestContext): void {
-  if (!repeatsInOrder(context) || hasProducerIds(topicData)) return
+  if (quirks.retriesOutOfOrder(context) || hasProducerIds(topicData)) return
   ended.add(context.signal)
   context.connection?.end('a producer without idempotence must send its records again')
 }
@@ -36,7 +37,13 @@ export function noteRefusal(
   context: RequestContext,
   clock: Clock,
 ): void {
-  if (context.connection === null || !repeatsInOrder(context) || hasProducerId(batch) || partition < 0 || partition >= topic.partitions)
+  if (
+    context.connection === null ||
+    quirks.retriesOutOfOrder(context) ||
+    hasProducerId(batch) ||
+    partition < 0 ||
+    partition >= topic.partitions
+  )
     return
   const own = refusedAtMs.get(context.signal) ?? new Map<string, number>()
   refusedAtMs.set(context.signal, own.set(`${topic.id}/${partition}`, clock.monotonic()))
@@ -64,9 +71,4 @@ export function hasProducerIds(topics: ProduceRequest['topicData']): boolean {
 
 function hasProducerId(batch: Uint8Array | undefined): boolean {
   return batch !== undefined && batch.length >= BATCH_HEADER_SIZE && !isMessageSet(batch) && producerId(batch, 0) >= 0
-}
-
-/** kafkajs, which does not name itself, repeats each call on its own timer. It has no order to keep, and only five retries. */
-function repeatsInOrder({ clientSoftware }: RequestContext): boolean {
-  return clientSoftware.name !== ''
 }

@@ -8,16 +8,8 @@ import { releaseAll } from '../../../storage/partition/batch-memory.ts'
 import type { RecordJobs } from '../../../storage/partition/record-jobs.ts'
 import type { PartitionLog } from '../../../storage/partition/types.ts'
 import type { Offset } from '../../../storage/types.ts'
-import type { RequestContext } from '../../server/handler.ts'
 
-/** The newest version of Produce that kafkajs has. */
-const KAFKAJS_VERSION_MAX = 7
 const READ_BYTES = 1024 * 1024
-
-/** Whether the client may be kafkajs. Old Java clients and sarama look the same, so workarounds for kafkajs must not harm them. */
-export function mayBeKafkajs({ apiVersion, clientSoftware }: RequestContext): boolean {
-  return apiVersion <= KAFKAJS_VERSION_MAX && clientSoftware.name === ''
-}
 
 /**
  * Compares a batch with the durable records from `baseOffset` on. Also returns `other` if some of these are gone, or belong to a

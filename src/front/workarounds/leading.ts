@@ -2,12 +2,12 @@
  * Which brokers lead something. kafkajs cannot leave a node that has gone silent, so its front should be a broker that it needs anyway,
  * and not a standby (ADR 113).
  */
-import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
-import { isInternalBundle } from '../../storage/journal/internal-bundles.ts'
-import { topicOfShard } from '../../storage/journal/shards.ts'
-import type { JournalState } from '../../storage/journal/state.ts'
-import type { Incarnation } from '../../storage/types.ts'
-import type { Broker } from '../api/common/services.ts'
+import { liveIncarnations } from '../../../storage/journal/cluster-state.ts'
+import { isInternalBundle } from '../../../storage/journal/internal-bundles.ts'
+import { topicOfShard } from '../../../storage/journal/shards.ts'
+import type { JournalState } from '../../../storage/journal/state.ts'
+import type { Incarnation } from '../../../storage/types.ts'
+import type { Broker } from '../../api/common/services.ts'
 
 /** Marks a broker that prefers leaders as fronts, as an entry in the `host` of its incarnation. Releases up to 0.5.0 lack it. */
 export const frontsMark = { fronts: 'leaders' } as const

@@ -5,9 +5,9 @@
  * front closes a connection that falls silent after AddOffsetsToTxn, if the connection is new or the brokers have changed since its last
  * transaction (ADR 98).
  */
-import type { Timer } from '../../storage/env.ts'
-import type { Broker } from '../api/common/services.ts'
-import type { ClientConnection } from '../server/handler.ts'
+import type { Timer } from '../../../storage/env.ts'
+import type { Broker } from '../../api/common/services.ts'
+import type { ClientConnection } from '../../server/handler.ts'
 
 /** librdkafka looks for the coordinator at most once a second. */
 const SILENCE_MS = 1500

@@ -3,17 +3,18 @@
  * Its heartbeats go to the address at which it has joined, until a refused Fetch makes it join again.
  */
 import { hash } from 'node:crypto'
-import { KafkaError } from '../../protocol/errors.ts'
-import type { FetchRequest } from '../../protocol/messages/01-fetch.ts'
-import type { HeartbeatResponse } from '../../protocol/messages/12-heartbeat.ts'
-import type { SyncGroupResponse } from '../../protocol/messages/14-sync-group.ts'
-import { ProtocolError } from '../../protocol/wire/protocol-error.ts'
-import { decodeAssignment } from '../groups/classic/consumer-protocol.ts'
-import type { NamedPartitions } from '../groups/classic/consumer-protocol.ts'
-import type { Client } from './client.ts'
-import { refusedFetch } from './fetch.ts'
-import { nameOf } from './one-node.ts'
-import type { Call } from './stream.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import type { FetchRequest } from '../../../protocol/messages/01-fetch.ts'
+import type { HeartbeatResponse } from '../../../protocol/messages/12-heartbeat.ts'
+import type { SyncGroupResponse } from '../../../protocol/messages/14-sync-group.ts'
+import { ProtocolError } from '../../../protocol/wire/protocol-error.ts'
+import { decodeAssignment } from '../../groups/classic/consumer-protocol.ts'
+import type { NamedPartitions } from '../../groups/classic/consumer-protocol.ts'
+import { quirks } from '../../server/client-quirks.ts'
+import type { Client } from '../client.ts'
+import { refusedFetch } from '../fetch.ts'
+import { nameOf } from '../one-node.ts'
+import type { Call } from '../stream.ts'
 
 export type Forwarder = (request: never, call: Call, client: Client) => Promise<unknown>
 
@@ -114,7 +115,7 @@ export class Members {
  * by themselves.
  */
 function isMeant({ context }: Call, client: Client): boolean {
-  return !client.hasOneAddress && context.clientSoftware.name === ''
+  return !client.hasOneAddress && quirks.rejoinsToMove(context)
 }
 
 function partitionsOf(assignment: Uint8Array): NamedPartitions | null {

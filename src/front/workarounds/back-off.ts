@@ -3,7 +3,7 @@
  * other calls fail with "Broker not connected" until it has a new connection. After a refusal it asks for metadata and then sleeps, for 300 ms
  * by default. A connection that closes during that sleep is simply made again.
  */
-import type { Clock } from '../../storage/env.ts'
+import type { Clock } from '../../../storage/env.ts'
 
 /** An idempotent producer queues its calls, and sends the next one together with the request for metadata. Both arrive within this time. */
 const BURST_MS = 20

@@ -2,12 +2,13 @@
  * Sends kafkajs to another front when the leaders have been packed or spread (ADR 113). By itself it would ask for metadata only after five
  * minutes. Only requests for other leaders are refused, as Kafka refuses them, so clients that are mistaken for kafkajs take no harm.
  */
-import type { ProduceRequest } from '../../protocol/messages/00-produce.ts'
-import type { FetchRequest } from '../../protocol/messages/01-fetch.ts'
-import type { Client } from './client.ts'
-import { bundleOfPartition, leaderOf } from './leader-lookup.ts'
-import { belongsElsewhere } from './one-node.ts'
-import type { Call } from './stream.ts'
+import type { ProduceRequest } from '../../../protocol/messages/00-produce.ts'
+import type { FetchRequest } from '../../../protocol/messages/01-fetch.ts'
+import { quirks } from '../../server/client-quirks.ts'
+import type { Client } from '../client.ts'
+import { bundleOfPartition, leaderOf } from '../leader-lookup.ts'
+import { belongsElsewhere } from '../one-node.ts'
+import type { Call } from '../stream.ts'
 
 /** A client that has not left after this time cannot, and is served again. kafkajs has used at most three of its five retries by then. */
 const REFUSAL_MS = 1000
@@ -15,7 +16,7 @@ const REFUSAL_MS = 1000
 /** Whether to refuse this request, so that the client asks for metadata. A connection gets one try for each change of the leading brokers. */
 export function mustMove(request: unknown, call: Call, client: Client): boolean {
   const { broker, context } = call
-  if (client.hasOneAddress || context.clientSoftware.name !== '') return false
+  if (client.hasOneAddress || !quirks.keepsStaleMetadata(context)) return false
   const reason = client.leading.reasonToMove(client.sinceMs)
   if (reason === null) return false
   const [{ brokers }, nowMs] = [client.leading, broker.env.clock.monotonic()]

@@ -3,7 +3,8 @@
  * by the versions of its requests. A few other old clients look the same. If they are shown one node, all their requests must be forwarded,
  * so the front forwards more versions than kafkajs itself uses.
  */
-import type { ClientConnection, RequestContext } from '../server/handler.ts'
+import { quirks } from '../../server/client-quirks.ts'
+import type { ClientConnection, RequestContext } from '../../server/handler.ts'
 
 /** The versions in which kafkajs asks about the cluster. */
 const ASKS_IN: Readonly<Record<string, number>> = { ApiVersions: 2, Metadata: 6, FindCoordinator: 2 }
@@ -55,7 +56,7 @@ export class KafkajsDetector {
     return connection !== null && this.#producers.has(connection)
   }
 
-  #isPossible({ clientSoftware, connection }: RequestContext): boolean {
-    return clientSoftware.name === '' && connection !== null && !this.#others.has(connection)
+  #isPossible(context: RequestContext): boolean {
+    return quirks.needsOneNode(context) && context.connection !== null && !this.#others.has(context.connection)
   }
 }
