@@ -10,6 +10,7 @@ const otherNames: Readonly<Record<string, string>> = {
   metadata: 'cluster',
   'resource-configs': 'api',
   telemetry: 'api',
+  produce: 'api',
   erasure: 'erase',
   http: 'admin',
   objects: 'stores',

@@ -158,7 +158,7 @@ export const suites: readonly Suite[] = [
   {
     name: 'hostile',
     mode: 'alone',
-    covers: ['protocol', 'src/api', 'test/hostile'],
+    covers: ['protocol', 'src/api', 'src/produce', 'test/hostile'],
     always: [stage('hostile-clients', 10, tests(...matching('test/hostile/*.slow.ts', '**/large-fields.*')))],
     more: [stage('large-fields', 200, tests('test/hostile/large-fields.slow.ts'))],
   },
@@ -308,7 +308,7 @@ export const suites: readonly Suite[] = [
   {
     name: 'conformance',
     mode: 'shared',
-    covers: ['src/api', 'src/security', 'test/conformance'],
+    covers: ['src/api', 'src/produce', 'src/security', 'test/conformance'],
     always: [
       stage(
         'every-version',

@@ -58,6 +58,7 @@ const srcStages: readonly (readonly string[])[] = [
   ['lag'],
   ['metrics'],
   ['link'],
+  ['produce'],
   ['api'],
   ['front', 'doctor', 'backup', 'sql'],
   ['calls'],

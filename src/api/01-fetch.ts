@@ -24,7 +24,7 @@ import { placeChoiceOf } from '../fetch/places.ts'
 import type { Access } from '../security/authorizer.ts'
 import { derivedClientAt } from '../security/derived-clients.ts'
 import type { RequestContext } from '../server/handler.ts'
-import { missingLogError } from './routing/partition-leaders.ts'
+import { missingLogError } from '../topics/missing-log.ts'
 import { preferReplicas } from './routing/read-replicas.ts'
 import type { ApiHandler, Broker } from './common/services.ts'
 

@@ -18,8 +18,8 @@ import { epochProblem } from '../fetch/partition-fetch.ts'
 import { OWN_REPLICA, isMirrorLog, toldEnds } from '../fetch/told-ends.ts'
 import type { Ends } from '../fetch/told-ends.ts'
 import type { RequestContext } from '../server/handler.ts'
+import { missingLogError } from '../topics/missing-log.ts'
 import { answerGroupsInSlices } from './common/in-slices.ts'
-import { missingLogError } from './routing/partition-leaders.ts'
 import type { ApiHandler, Broker } from './common/services.ts'
 
 type AskedPartition = ListOffsetsRequest['topics'][number]['partitions'][number]

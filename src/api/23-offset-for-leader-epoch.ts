@@ -7,8 +7,8 @@ import type { OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from '
 import { isAttached } from '../../storage/journal/locations.ts'
 import { epochProblem } from '../fetch/partition-fetch.ts'
 import { toldEnds } from '../fetch/told-ends.ts'
+import { missingLogError } from '../topics/missing-log.ts'
 import { answerGroupsInSlices } from './common/in-slices.ts'
-import { missingLogError } from './routing/partition-leaders.ts'
 import type { ApiHandler } from './common/services.ts'
 
 type PartitionResult = OffsetForLeaderEpochResponse['topics'][number]['partitions'][number]

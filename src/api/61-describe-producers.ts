@@ -4,10 +4,10 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { DescribeProducers } from '../../protocol/messages/61-describe-producers.ts'
 import type { DescribeProducersRequest, DescribeProducersResponse } from '../../protocol/messages/61-describe-producers.ts'
+import { missingLogError } from '../topics/missing-log.ts'
 import { topicNameProblem } from '../topics/topic-names.ts'
 import { errorText } from '../../protocol/error-text.ts'
 import { answerPartitions, namedPartitions } from './common/named-partitions.ts'
-import { missingLogError } from './routing/partition-leaders.ts'
 import type { ApiHandler, Broker } from './common/services.ts'
 
 type PartitionResult = DescribeProducersResponse['topics'][number]['partitions'][number]

@@ -8,7 +8,7 @@ import type { ProduceRequest, ProduceResponse } from '../../protocol/messages/00
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import type { BatchMemory } from '../../storage/partition/batch-memory.ts'
-import { hasProducerIds, refuseLaterRequests } from '../api/common/produce-order.ts'
+import { hasProducerIds, refuseLaterRequests } from '../produce/order.ts'
 import { PeerError } from '../peers/peer-connection.ts'
 import { quirks } from '../server/client-quirks.ts'
 import type { Lease } from './budget.ts'

@@ -26,9 +26,3 @@ function shown(topic: TopicRecord, leader: Leader | null, leaders: Leaders, list
   if (nodeOf(broker, listener) === null) return { errorCode: KafkaError.LEADER_NOT_AVAILABLE, leaderId: -1, leaderEpoch, replicas }
   return { errorCode: KafkaError.NONE, leaderId: broker.brokerId, leaderEpoch, replicas }
 }
-
-/** The error code for a partition of which this broker has no log. */
-export function missingLogError(topic: TopicRecord | null, partition: number): number {
-  const exists = topic !== null && partition >= 0 && partition < topic.partitions
-  return exists ? KafkaError.NOT_LEADER_OR_FOLLOWER : KafkaError.UNKNOWN_TOPIC_OR_PARTITION
-}

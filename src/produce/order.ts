@@ -3,13 +3,15 @@
  * repetition of that batch from later ones that are already on their way. So it takes no more batches from the connection, and ends it. The
  * producer then sends all unacknowledged records again, in order.
  */
-import type { ProduceRequest } from '../../../protocol/messages/00-produce.ts'
-import { BATCH_HEADER_SIZE, producerId } from '../../../protocol/records/batch.ts'
-import { isMessageSet } from '../../../protocol/records/message-set.ts'
-import type { Clock } from '../../../storage/env.ts'
-import type { TopicRecord } from '../../../storage/journal/entries.ts'
-import { quirks } from '../../server/client-quirks.ts'
-import type { RequestContext } from '../../server/handler.ts'
+import type { ProduceRequest } from '../../protocol/messages/00-produce.ts'
+import { BATCH_HEADER_SIZE, producerId } from '../../protocol/records/batch.ts'
+import { isMessageSet } from '../../protocol/records/message-set.ts'
+import type { Clock } from '../../storage/env.ts'
+import { bundleOf } from '../../storage/journal/cluster-state.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
+import { quirks } from '../server/client-quirks.ts'
+import type { RequestContext } from '../server/handler.ts'
+import type { Call, Part } from './call.ts'
 
 /** By then, librdkafka has given up the requests that it had in flight at a refusal. */
 const IN_FLIGHT_MS = 60_000
@@ -30,13 +32,7 @@ export function refuseLaterRequests({ topicData }: ProduceRequest, context: Requ
  * To be called if one partition refuses a batch for the moment. The connection goes on, since the partition has usually moved away. A front
  * repeats such batches itself.
  */
-export function noteRefusal(
-  topic: TopicRecord,
-  partition: number,
-  batch: Uint8Array | undefined,
-  context: RequestContext,
-  clock: Clock,
-): void {
+function noteRefusal(topic: TopicRecord, partition: number, batch: Uint8Array | undefined, context: RequestContext, clock: Clock): void {
   if (
     context.connection === null ||
     quirks.retriesOutOfOrder(context) ||
@@ -71,4 +67,16 @@ export function hasProducerIds(topics: ProduceRequest['topicData']): boolean {
 
 function hasProducerId(batch: Uint8Array | undefined): boolean {
   return batch !== undefined && batch.length >= BATCH_HEADER_SIZE && !isMessageSet(batch) && producerId(batch, 0) >= 0
+}
+
+/** To be called for a batch that gets a retriable error from its partition, so that no later batch of its producer overtakes it. */
+export function keepOrder({ topic, result }: Part, batch: Uint8Array | undefined, { request, broker, context }: Call): void {
+  const { engine, leaders } = broker
+  engine.refusedBatches.refused(batch)
+  if (topic === null) return
+  noteRefusal(topic, result.index, batch, context, broker.env.clock)
+  // Responses are sent in order. Behind slow writes, later batches would be refused when the new leader has long taken newer records.
+  const isSlow = context.connection !== null && (!engine.appends.isOpen || broker.wasSaturated())
+  const bundle = bundleOf(topic, result.index)
+  if (isSlow && (leaders.isElsewhere(bundle) || engine.bundles.statusOf(bundle) === 'leaving')) refuseLaterRequests(request, context)
 }
