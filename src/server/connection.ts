@@ -9,9 +9,9 @@ import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../storage/env.ts'
 import type { Logger, RateLimiter } from '../logging/logging.ts'
 import type { Principal } from '../security/principal.ts'
-import { SaslSession } from '../security/sasl-session.ts'
-import type { SaslOptions } from '../security/sasl-session.ts'
-import type { Attempt } from './authentication-queue.ts'
+import type { SaslSession } from '../security/sasl-session.ts'
+import { ConnectionLogin } from './connection-login.ts'
+import { ConnectionMemory } from './connection-memory.ts'
 import type { Client, ConnectionLimits } from './connection-options.ts'
 import { withDirectReads } from './direct-reads.ts'
 import type { Dispatcher } from './dispatch.ts'
@@ -20,7 +20,7 @@ import type { ExchangeOwner } from './exchange.ts'
 import { FrameAssembler, FrameLengthError } from './frame-assembler.ts'
 import type { ClientConnection, Endpoint } from './handler.ts'
 import { Holds } from './holds.ts'
-import type { BudgetMember, MemoryBudget } from './memory-budget.ts'
+import type { MemoryBudget } from './memory-budget.ts'
 import { explainPrefix } from './not-kafka.ts'
 import { Pipeline } from './pipeline.ts'
 import { SendQueue } from './send-queue.ts'
@@ -39,8 +39,6 @@ export interface ConnectionDeps {
 
 /** Unsent answers beyond which no more requests are read. */
 const unsentBytesMax = 1024 * 1024
-/** Bytes that a large response may have in any case, even if memory is short. */
-const answerBytesMin = 64 * 1024
 /** How long a connection that ends waits for its client to take the last answer and to close. */
 const lingerMs = 2000
 /** Shared read buffer, except for the remainder of a large frame. Each connection copies out what it read before the next one reads. */
@@ -48,7 +46,7 @@ const scratch = Buffer.allocUnsafeSlow(64 * 1024)
 /** The abort reason of every `signal`. All connections share one error, because a stack trace for each would be costly and useless. */
 const connectionOver = new Error('the connection is closed or closing')
 
-export class Connection implements ExchangeOwner, BudgetMember, ClientConnection {
+export class Connection implements ExchangeOwner, ClientConnection {
   readonly ip: string
   readonly endpoint: Endpoint
   readonly authentication: SaslSession | null
@@ -76,8 +74,8 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     run: task => this.#guard(task),
     released: () => this.#guard(() => this.#proceed()),
   })
-  /** Null once the client is authenticated. */
-  #attempt: Attempt | null
+  readonly #memory: ConnectionMemory
+  readonly #login: ConnectionLogin
   #divert: Client['divert']
   #parsing = false
   #paused = false
@@ -94,11 +92,6 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
   #hasClientClosed = false
   /** False once the direction to the client is closed. */
   #isSending = true
-  #overdraftSpent = false
-  #waitingForBudget = false
-  #heldBytes = 0
-  #receivedBytes = 0
-  #overdraftAnswered = false
   #activeMs: number
   /** Bytes of responses that the client had taken at the last check for idleness. */
   #takenBytes = 0
@@ -108,17 +101,26 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
   #pauseTimer: Timer | null = null
   #pausedUntilMs = 0
 
-  constructor(socket: Socket, { ip, endpoint, principal, sasl, attempt, divert }: Client, id: number, deps: ConnectionDeps) {
+  constructor(socket: Socket, client: Client, id: number, deps: ConnectionDeps) {
+    const { ip, endpoint, principal, divert } = client
     this.ip = ip
     this.endpoint = endpoint
     this.#certified = principal
-    this.#attempt = attempt
     this.#divert = divert
     this.#deps = deps
     this.#frames = new FrameAssembler(deps.limits.frameBytesMax, principal.type === 'Broker')
     this.#frames.advance = deps.budget.advance
     this.clientHost = `/${ip.replace(/^::ffff:/, '')}`
-    this.authentication = sasl === null ? null : this.#beginAuthentication(sasl)
+    this.#login = new ConnectionLogin(client, this.#frames, {
+      clientHost: this.clientHost,
+      log: deps.log,
+      holdLater: () => this.holdLater(),
+      refused: reason => {
+        this.#complain('authentication', { reason }, 'a request that needs an authenticated client: closed')
+        this.#over = true
+      },
+    })
+    this.authentication = this.#login.session
     const direct = withDirectReads(socket, {
       space: () => this.#readSpace(),
       received: (bytes, space) => this.#guard(() => this.#receivedInto(bytes, space)),
@@ -131,7 +133,11 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     )
     this.connectionId = `${this.#socket.localAddress}:${this.#socket.localPort}-${ip}:${this.#socket.remotePort}-${id}`
     this.#activeMs = deps.clock.monotonic()
-    deps.budget.join(this)
+    this.#memory = new ConnectionMemory(deps.budget, this.#frames, this.#unsent, {
+      waitsForClient: () => this.#waitsForClient(),
+      resume: () => this.#guard(() => this.#proceed()),
+      evict: () => this.#evict(),
+    })
     this.#socket.setNoDelay(true)
     this.#socket.setKeepAlive(true, 60_000)
     if (direct === null) socket.on('data', chunk => this.#guard(() => this.#received(chunk)))
@@ -182,7 +188,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
   }
 
   get answerBytesMax(): number {
-    return Math.max(answerBytesMin, Math.floor(this.#deps.budget.freeBytes / 2))
+    return this.#memory.answerBytesMax
   }
 
   holdLater(): () => void {
@@ -200,7 +206,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     // Only parked requests beyond `inflightMax` are charged more than their frames, so that a small budget still admits that many.
     if (++this.#parked >= inflightMax) {
       exchange.heldBytes += bytes
-      this.#acquire(bytes)
+      this.#memory.acquire(bytes)
     }
     // Resume in a microtask, so that earlier requests that waited together with this one go first.
     if (this.#paused && !this.#parsing) queueMicrotask(() => this.#guard(() => this.#proceed()))
@@ -216,28 +222,6 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
       this.#pauseTimer = null
       this.#guard(() => this.#proceed())
     })
-  }
-
-  get unfinishedBytes(): number {
-    return this.#frames.pendingBytes
-  }
-
-  get missingBytes(): number {
-    return this.#frames.missingBytes
-  }
-
-  get heldBytes(): number {
-    return this.#heldBytes
-  }
-
-  get movedBytes(): number {
-    return this.#receivedBytes + this.#unsent.takenBytes
-  }
-
-  get waitsForClient(): boolean {
-    // A pause because of a quota also counts as the client's fault.
-    if (this.#pauseTimer !== null && (this.#frames.pendingBytes > 0 || this.#pipeline.length > 0)) return true
-    return this.#unsent.bytes > 0 || (!this.#paused && this.#frames.pendingBytes > 0)
   }
 
   /**
@@ -260,9 +244,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     if (this.#state !== 'open') return
     this.#state = 'ending'
     this.#closeReason ||= reason
-    this.#forgetFrames()
-    this.#waitingForBudget = false
-    this.#deps.budget.withdraw(this, this.#overdraftSpent)
+    this.#memory.withdraw()
     this.#aborter?.abort(connectionOver)
     // Dispatch the held requests now. The aborted signal tells their handlers not to wait.
     for (const { exchange, frame, startedMs } of this.#held.splice(0)) this.#deps.dispatcher.dispatch(frame, exchange, startedMs)
@@ -277,40 +259,26 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     this.#state = 'closed'
     this.#lingerTimer?.cancel()
     this.#pauseTimer?.cancel()
-    this.#deps.budget.leave(this)
-    this.#forgetFrames()
+    this.#memory.leave()
+    this.#memory.forgetFrames()
     this.#dropHeld()
     this.#dropAnswered()
-    this.#release(this.#unsent.close())
+    this.#memory.release(this.#unsent.close())
     this.#aborter?.abort(connectionOver)
     this.#socket.destroy()
     this.#deps.closed(this, this.#closeReason || reason)
-  }
-
-  evict(): void {
-    this.#complain(
-      'evicted',
-      { held: this.#heldBytes },
-      'memory for requests is short and this client hardly moves what is held for it: closed',
-    )
-    this.destroy('too slow while memory is short')
-  }
-
-  budgetAvailable(): void {
-    this.#waitingForBudget = false
-    this.#guard(() => this.#proceed())
   }
 
   answered(exchange: Exchange): void {
     if (exchange === this.#oneAtATime) this.#oneAtATime = null
     if (exchange.closing) this.#over = true
     if (this.#state === 'closed' || exchange.dropped) {
-      this.#release(exchange.heldBytes)
+      this.#memory.release(exchange.heldBytes)
       return
     }
     // The response takes memory from now on, also while it waits for earlier ones.
     for (const chunk of exchange.answer ?? []) exchange.answerBytes += chunk.length
-    this.#acquire(exchange.answerBytes)
+    this.#memory.acquire(exchange.answerBytes)
     if (this.#deps.limits.isUnordered === true) this.#pipeline.moveToFront(exchange)
     for (let next = this.#pipeline.first; next?.answer !== undefined; next = this.#pipeline.first) {
       this.#pipeline.removeFirst()
@@ -329,6 +297,21 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     else if (!this.#parsing) this.#proceed()
   }
 
+  #waitsForClient(): boolean {
+    // A pause because of a quota also counts as the client's fault.
+    if (this.#pauseTimer !== null && (this.#frames.pendingBytes > 0 || this.#pipeline.length > 0)) return true
+    return this.#unsent.bytes > 0 || (!this.#paused && this.#frames.pendingBytes > 0)
+  }
+
+  #evict(): void {
+    this.#complain(
+      'evicted',
+      { held: this.#memory.heldBytes },
+      'memory for requests is short and this client hardly moves what is held for it: closed',
+    )
+    this.destroy('too slow while memory is short')
+  }
+
   /** Runs a callback of the socket or the budget. An exception in it is a bug that ends this connection, and nothing else. */
   #guard(callback: () => void): void {
     try {
@@ -343,17 +326,14 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
   #readSpace(): Uint8Array {
     const space = this.#frames.space()
     if (space === null) return scratch
-    const { budget } = this.#deps
-    const allowed = budget.hasOverdraft(this) ? Infinity : budget.freeBytes - this.#heldBytes
+    const allowed = this.#memory.readBytesMax
     return allowed < space.length ? space.subarray(0, Math.max(scratch.length, allowed)) : space
   }
 
   /** Also counts bytes that are dropped because the connection ends: a client without authentication must not keep the broker reading. */
   #count(bytes: number): void {
-    this.#receivedBytes += bytes
-    if (this.#attempt === null) return
-    if (this.#receivedBytes > this.#frames.bytesMax + 2 * scratch.length) this.destroy('too many bytes before authentication')
-    else this.#attempt.received(this.#receivedBytes)
+    this.#memory.receivedBytes += bytes
+    if (!this.#login.received(this.#memory.receivedBytes, 2 * scratch.length)) this.destroy('too many bytes before authentication')
   }
 
   #isDiverted(first: Buffer): boolean {
@@ -361,7 +341,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     this.#divert = undefined
     if (this.#state !== 'open' || !divert(this.#socket, first)) return false
     this.#state = 'closed'
-    this.#deps.budget.leave(this)
+    this.#memory.leave()
     this.#deps.closed(this, 'it comes from a broker')
     return true
   }
@@ -370,7 +350,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     if (this.#divert !== undefined && this.#isDiverted(chunk)) return
     this.#count(chunk.length)
     if (this.#state !== 'open' || this.#over) return
-    this.#acquire(chunk.length)
+    this.#memory.acquire(chunk.length)
     this.#frames.push(chunk)
     this.#proceed()
   }
@@ -380,7 +360,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     if (this.#divert !== undefined && this.#isDiverted(scratch.subarray(0, bytes))) return
     this.#count(bytes)
     if (this.#state !== 'open') return
-    this.#acquire(bytes)
+    this.#memory.acquire(bytes)
     if (space === scratch) this.#frames.push(scratch.subarray(0, bytes), true)
     else this.#frames.written(bytes)
     this.#proceed()
@@ -389,7 +369,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
 
   /** Starts the requests that have arrived, as far as the limits allow, and resumes or pauses the socket. */
   #proceed(): void {
-    if (this.#state !== 'open' || this.#parsing || this.#waitingForBudget) return
+    if (this.#state !== 'open' || this.#parsing || this.#memory.isWaiting) return
     this.#parsing = true
     this.#startHeld()
     try {
@@ -403,8 +383,8 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     }
     this.#parsing = false
     if (this.#unsent.bytes > 0) this.#unsent.send()
-    else this.#returnOverdraft()
-    if (this.#over) this.#forgetFrames()
+    else this.#memory.returnOverdraft()
+    if (this.#over) this.#memory.forgetFrames()
     this.#endAfterLastRequest()
     if (this.#state !== 'open') return
     if (this.#over || this.#mayStart()) {
@@ -415,10 +395,7 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
       this.#paused = true
       this.#socket.pause()
     }
-    if (!this.#budgetAllows()) {
-      this.#waitingForBudget = true
-      this.#deps.budget.wait(this)
-    }
+    if (!this.#memory.allowsMore) this.#memory.wait()
   }
 
   /**
@@ -435,26 +412,18 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
       this.#pauseTimer === null &&
       this.#pipeline.length - this.#parked < this.#deps.limits.inflightMax &&
       this.#unsent.bytes < unsentBytesMax &&
-      this.#budgetAllows()
+      this.#memory.allowsMore
     )
   }
 
-  #budgetAllows(): boolean {
-    const { budget } = this.#deps
-    return budget.allows(this) || (budget.hasOverdraft(this) && !this.#overdraftSpent)
-  }
-
   #start(frame: Buffer): void {
-    const { dispatcher, budget, clock } = this.#deps
+    const { dispatcher, clock } = this.#deps
     this.#activeMs = clock.monotonic()
     if (this.#certified.type !== 'Broker') this.#deps.requested?.(this.#activeMs)
     const exchange = new Exchange(this, frame.length + 4)
-    if (budget.hasOverdraft(this)) {
-      exchange.overdraft = true
-      this.#overdraftSpent = true
-    }
+    this.#memory.started(exchange)
     this.#pipeline.push(exchange)
-    if (this.authentication !== null && !this.#admitted(this.authentication, frame, exchange)) return
+    if (!this.#login.admits(frame, exchange, this.#activeMs)) return
     if (dispatcher.isOneAtATime(frame)) {
       exchange.oneAtATime = true
       if (this.#oneAtATime !== null || this.#held.length > 0) {
@@ -467,52 +436,9 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     if (exchange.closing) this.#over = true
   }
 
-  #beginAuthentication(sasl: SaslOptions): SaslSession {
-    const { frameBytesMax } = this.#deps.limits
-    this.#frames.bytesMax = Math.min(frameBytesMax, sasl.frameBytesMax)
-    // Tokens without a header can be short.
-    this.#frames.bytesMin = 1
-    return new SaslSession(sasl, this.clientHost, () => {
-      this.#frames.bytesMax = frameBytesMax
-      this.#attempt?.succeeded()
-      this.#attempt = null
-    })
-  }
-
-  /** Returns whether the frame is a request that the client may send in this state of its authentication. */
-  #admitted(session: SaslSession, frame: Buffer, exchange: Exchange): boolean {
-    const admission = session.admit((frame[0]! << 8) | frame[1]!, this.#activeMs)
-    if (admission === 'request') return true
-    if (admission === 'token') {
-      void this.#authenticate(session, frame, exchange)
-      return false
-    }
-    this.#complain('authentication', { reason: admission.refused }, 'a request that needs an authenticated client: closed')
-    this.#over = true
-    exchange.abandon(admission.refused)
-    return false
-  }
-
-  /** Answers a SASL token that came without a request header (SaslHandshake v0). The response has no header either. */
-  async #authenticate(session: SaslSession, token: Buffer, exchange: Exchange): Promise<void> {
-    const release = this.holdLater()
-    try {
-      const answer = await session.authenticate(token)
-      if (answer === null || answer.failure !== null) return exchange.abandon('authentication failed')
-      const length = Buffer.alloc(4)
-      length.writeInt32BE(answer.token.length)
-      exchange.finish([length, answer.token])
-    } catch (error) {
-      this.#deps.log.error({ err: error, client: this.clientHost }, 'an authentication failed unexpectedly')
-      exchange.abandon('internal error')
-    } finally {
-      release()
-    }
-  }
-
   /** Starts the next request that waited for its turn, once the answer before it is nearly sent. */
   #startHeld(): void {
-    while (this.#held.length > 0 && this.#oneAtATime === null && this.#unsent.bytes < unsentBytesMax && this.#budgetAllows()) {
+    while (this.#held.length > 0 && this.#oneAtATime === null && this.#unsent.bytes < unsentBytesMax && this.#memory.allowsMore) {
       if (this.#pauseTimer !== null) return
       const { exchange, frame, startedMs } = this.#held.shift()!
       this.#oneAtATime = exchange
@@ -549,52 +475,38 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
   /** Queues the answer to be sent, and releases the memory of the request. */
   #queue(exchange: Exchange): void {
     if (this.#isSending) this.#unsent.push(exchange.answer ?? [], exchange.answerBytes, exchange.sent)
-    else this.#release(exchange.answerBytes)
+    else this.#memory.release(exchange.answerBytes)
     // A front may keep the exchange for longer, so drop its reference to the response.
     exchange.answer = null
     if (exchange.isParked) this.#parked--
-    if (exchange.overdraft) this.#overdraftAnswered = true
-    this.#release(exchange.heldBytes)
+    this.#memory.answered(exchange)
   }
 
   /** Drops the requests that waited for their turn. */
   #dropHeld(): void {
-    for (const { exchange } of this.#held.splice(0)) this.#release(exchange.heldBytes)
+    for (const { exchange } of this.#held.splice(0)) this.#memory.release(exchange.heldBytes)
   }
 
   /** Drops requests whose answers will not be sent. Those that are still being handled release their memory when they are answered. */
   #dropAnswered(): void {
     const answered = this.#pipeline.remove(exchange => exchange.answer !== undefined)
-    for (const exchange of answered) this.#release(exchange.heldBytes + exchange.answerBytes)
-  }
-
-  #forgetFrames(): void {
-    const bytes = this.#frames.pendingBytes
-    this.#frames.clear()
-    this.#release(bytes)
+    for (const exchange of answered) this.#memory.release(exchange.heldBytes + exchange.answerBytes)
   }
 
   #scheduleSend(): void {
     if (this.#parsing) return
-    if (this.#unsent.bytes === 0) this.#returnOverdraft()
+    if (this.#unsent.bytes === 0) this.#memory.returnOverdraft()
     else this.#unsent.schedule()
   }
 
   /** Called when a write is complete. */
   #sent(bytes: number): void {
     this.#activeMs = this.#deps.clock.monotonic()
-    this.#release(bytes)
-    if (this.#unsent.bytes === 0) this.#returnOverdraft()
+    this.#memory.release(bytes)
+    if (this.#unsent.bytes === 0) this.#memory.returnOverdraft()
     else this.#unsent.send()
     if (this.#state === 'ending') this.#endWhenSent()
     else if (this.#paused) this.#proceed()
-  }
-
-  #returnOverdraft(): void {
-    if (!this.#overdraftAnswered) return
-    this.#overdraftAnswered = false
-    this.#overdraftSpent = false
-    this.#deps.budget.returnOverdraft(this)
   }
 
   #endWhenSent(): void {
@@ -618,16 +530,5 @@ export class Connection implements ExchangeOwner, BudgetMember, ClientConnection
     if (!this.#paused) return
     this.#paused = false
     this.#socket.resume()
-  }
-
-  #acquire(bytes: number): void {
-    this.#heldBytes += bytes
-    this.#deps.budget.acquire(bytes)
-  }
-
-  #release(bytes: number): void {
-    if (bytes === 0) return
-    this.#heldBytes -= bytes
-    this.#deps.budget.release(this, bytes)
   }
 }
