@@ -124,7 +124,7 @@ async function inChild({ config, env, metrics }: Broker, signal: AbortSignal): P
   let stderr = ''
   child.stderr?.on('data', (text: Buffer) => (stderr = (stderr + text.toString()).slice(-2000)))
   child.on('message', (message: BackupMessage) => {
-    for (const request of message.requests) metrics.storeOperation(request)
+    for (const request of message.requests) metrics.store.operation(request)
     reply = message.reply ?? reply
   })
   keepWithinContainer(child, reason => (reply ??= { error: `the backup ${reason}` }))

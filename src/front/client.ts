@@ -128,7 +128,7 @@ export class Client {
     if (lease !== null) return start(lease)
     const release = context.holdLater()
     return this.budget.wait(accounts, bytes).then(granted => {
-      if (granted === null) this.#shared.broker.metrics.forwardRefused()
+      if (granted === null) this.#shared.broker.metrics.cluster.forwardRefused()
       try {
         return start(granted)
       } finally {

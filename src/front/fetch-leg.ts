@@ -275,7 +275,7 @@ export class FetchLeg {
     if (!isAway || this.#isClosed) return
     this.#state = 'pausing'
     this.#owner.settled()
-    call.broker.metrics.forwardRepeated()
+    call.broker.metrics.cluster.forwardRepeated()
     await beforeRepeat(call.broker, this.#failures)
   }
 

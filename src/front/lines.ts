@@ -218,7 +218,7 @@ class Line {
     this.#served.delete(this.bundle)
     if (!this.#owner.isHeld(this.bundle) && !this.#queued[0]!.job.mayGoOn()) return this.#giveUp()
     this.#isPausing = true
-    this.#broker.metrics.forwardRepeated()
+    this.#broker.metrics.cluster.forwardRepeated()
     await beforeRepeat(this.#broker, ++this.#failures)
     this.#isPausing = false
   }

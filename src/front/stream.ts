@@ -114,7 +114,7 @@ export class Stream {
     // A frame of this size has a buffer of its own.
     if (response.length >= SPARE_BYTES_MIN) options.onHeld?.(() => returnBuffer(response.buffer as ArrayBuffer))
     charged.leadersBusyMs += reply.busyMs
-    metrics.forwarded(api.name, requestBytes, response.length)
+    metrics.cluster.forwarded(api.name, requestBytes, response.length)
     // The leader has already held this response in memory, so its decoded size needs no limit.
     const headerBytes = LENGTH_BYTES + CORRELATION_ID_BYTES + api.responseHeaderVersion(apiVersion)
     return api.decodeResponse(apiVersion, response.subarray(headerBytes), { budgetBytes: Infinity })

@@ -17,12 +17,12 @@ export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles
   }
   return {
     lane: {
-      segmentWritten: (bytes, batches, millis) => metrics.segmentWritten(bytes, batches, millis),
-      segmentRetried: () => metrics.segmentRetried(),
+      segmentWritten: (bytes, batches, millis) => metrics.store.segmentWritten(bytes, batches, millis),
+      segmentRetried: () => metrics.store.segmentRetried(),
     },
     flush: {
       flushed: ({ id, name: topic }, { rows, bytes, millis, version, asBytes = {}, missed = [] }) => {
-        metrics.flushed(rows, bytes, millis, asBytes)
+        metrics.tables.flushed(rows, bytes, millis, asBytes)
         troubles.flushed(id)
         const fields = troubles.missed(id, missed)
         if (fields.length > 0) log.warn({ topic, fields }, 'fields of messages have no column; queries find them only in `value`')
@@ -33,24 +33,24 @@ export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles
         log.debug({ topic, rows, bytes, millis: Math.round(millis), version }, 'flushed')
       },
       trouble: ({ id, name: topic }, message, cause) => {
-        metrics.flushFailed()
+        metrics.tables.flushFailed()
         troubles.failed(id, message, cause)
         const admitted = limiter.admit(`flush ${topic} ${message}`)
         if (admitted !== null) log.warn({ topic, err: cause, suppressed: admitted.suppressed }, message)
       },
       quarantined: (topic, partition, baseOffset, reason, key) => {
-        metrics.batchQuarantined()
+        metrics.tables.batchQuarantined()
         const where = key === null ? 'nothing is left of its bytes' : 'its bytes are kept under `key`'
         log.error({ topic, partition, baseOffset, reason, key }, `a record batch is damaged and was left out of its table; ${where}`)
       },
     },
     maintenance: {
       done: (topic, job, fields) => {
-        metrics.maintained(job, 'done')
+        metrics.tables.maintained(job, 'done')
         log.debug({ topic, ...fields }, `maintenance: ${job}`)
       },
       failed: (topic, job, cause) => {
-        metrics.maintained(job, 'failed')
+        metrics.tables.maintained(job, 'failed')
         const admitted = limiter.admit(`${job} ${topic}`)
         if (admitted !== null)
           log.warn({ topic, err: cause, suppressed: admitted.suppressed }, `maintenance: ${job} failed and will be tried again`)
@@ -59,15 +59,15 @@ export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles
     },
     appended: {
       numbered: (topic, rows, heldMs) => {
-        metrics.rowsAppended(rows, heldMs)
+        metrics.tables.rowsAppended(rows, heldMs)
         log.debug({ topic, rows, heldMs: Math.round(heldMs) }, 'appended rows have become records')
       },
       refused: (topic, path, cause) => {
-        metrics.appendedFileRefused()
+        metrics.tables.appendedFileRefused()
         warn('rows that another program wrote cannot become records and stay in the table as they are', { topic, path, err: cause })
       },
     },
-    batchesLost: () => metrics.batchQuarantined(),
+    batchesLost: () => metrics.tables.batchQuarantined(),
     info: (message, fields) => log.info(fields, message),
     warn,
   }

@@ -14,7 +14,7 @@ export interface RunnerParts {
   readonly config: Config
   readonly env: { readonly clock: Clock }
   readonly log: Logger
-  readonly metrics: Pick<Metrics, 'sqlEnded' | 'sqlRan'>
+  readonly metrics: Pick<Metrics, 'sql'>
 }
 
 /** All jobs of a broker share one runner, and so its limits. */
@@ -38,11 +38,11 @@ export class SqlRunner {
     const { metrics } = this.#parts
     try {
       const result = await this.#scheduler.run(holder, (ending, use) => this.#runWithScratch(work, holder, ending, use), signal)
-      metrics.sqlEnded('ok')
+      metrics.sql.ended('ok')
       return result
     } catch (error) {
       const outcome = error instanceof SqlError ? error.kind : signal.aborted ? 'cancelled' : 'table'
-      metrics.sqlEnded(outcome === 'crashed' ? 'failed' : outcome)
+      metrics.sql.ended(outcome === 'crashed' ? 'failed' : outcome)
       throw error
     }
   }
@@ -89,7 +89,7 @@ export class SqlRunner {
       ending.abort()
       await Promise.all([wasCutOff && child.end(), job.whenIdle()])
       await this.#pool.give(process, holder, wasCutOff)
-      metrics.sqlRan(clock.monotonic() - startMs, job.scanBytes)
+      metrics.sql.ran(clock.monotonic() - startMs, job.scanBytes)
     }
   }
 }

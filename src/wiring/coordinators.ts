@@ -106,7 +106,7 @@ function newCoordinators(
     offsetsPartitions: partitionsOf(deps, OFFSETS_TOPIC),
     ...(savesWrites(config) && !deps.engine.isReadOnly && { leadership: leadershipCheck(deps) }),
     snapshots: snapshotsIn(store, journal),
-    metrics: metrics.groups,
+    metrics: metrics.coordinators.groups,
     topics: {
       resolve: name => topics.byName(name) ?? undefined,
       byId: id => topics.byId(id) ?? undefined,
@@ -140,7 +140,7 @@ function newCoordinators(
     stalledMs: () => sessionClock.stalledMs,
     log: loggers.of('transactions'),
     config,
-    metrics: metrics.transactions,
+    metrics: metrics.coordinators.transactions,
     snapshots: snapshotsIn(store, journal),
     statePartitions: partitionsOf(deps, TRANSACTIONS_TOPIC),
     targets: clusterTargets({ ...deps, groups }),
@@ -181,7 +181,7 @@ function deliveryOptions(deps: CoordinatorsConfig): DeliveryOptions {
     groupConfig: (groupId, name) => resourceConfigs.ofGroup(groupId, name),
     openDeadLetterTopic: name => openDeadLetterTopic(name, { topics, leaders, config, write: leaderWrite(deps, engine) }),
     recordJobs: engine.recordJobs,
-    observe: (event, records) => metrics.shareRecords(event, records),
+    observe: (event, records) => metrics.coordinators.shareRecords(event, records),
   }
 }
 

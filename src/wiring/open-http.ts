@@ -39,7 +39,7 @@ export async function openHttp(parts: HttpParts): Promise<HttpServer | null> {
   if (address === null) return null
   const logLimiter = new RateLimiter(clock)
   const certificates = config['http.tls']
-    ? new LiveCertificates({ listener: 'http', settings: config, clock, log, logLimiter, onExpiry: metrics.certificateExpiry })
+    ? new LiveCertificates({ listener: 'http', settings: config, clock, log, logLimiter, onExpiry: metrics.server.certificateExpiry })
     : null
   try {
     const verify = portTokenVerifier(config, clock, log)

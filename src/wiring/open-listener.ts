@@ -50,14 +50,14 @@ export async function openListener(
   const log = loggers.of('server')
   const logLimiter = new RateLimiter(clock)
   const ended: SaslOptions['ended'] = ({ client, user, mechanism, reason }) => {
-    metrics.authentication(mechanism, reason === null)
+    metrics.server.authentication(mechanism, reason === null)
     const admitted = reason === null ? null : logLimiter.admit(client)
     if (admitted !== null) log.warn({ listener: name, client, user, mechanism, reason, ...admitted }, 'a client could not be authenticated')
   }
   const saslFor = protocol === 'SASL_PLAINTEXT' || protocol === 'SASL_SSL' ? await saslOptions(settings, clock, log, ended) : null
   const tls =
     protocol === 'SSL' || protocol === 'SASL_SSL'
-      ? new TlsAcceptor({ listener: name, settings, clock, log, logLimiter, onExpiry: metrics.certificateExpiry })
+      ? new TlsAcceptor({ listener: name, settings, clock, log, logLimiter, onExpiry: metrics.server.certificateExpiry })
       : null
   try {
     const opened = await Listener.bind(address)

@@ -77,12 +77,12 @@ export function openMember(
     areThreadsBusy,
     observer: {
       ...observer,
-      moved: (reason, bundles) => metrics.bundlesMoved(reason, bundles),
+      moved: (reason, bundles) => metrics.cluster.bundlesMoved(reason, bundles),
       fencedSilent: broker => {
-        metrics.brokerFenced()
+        metrics.cluster.brokerFenced()
         void notifyFenced(peers, env.clock, broker, journal.newestEntries)
       },
-      fencedCrashed: () => metrics.brokerFenced(),
+      fencedCrashed: () => metrics.cluster.brokerFenced(),
     },
     network: {
       connect: (to, signal) => peers.openLifeline(to, signal),

@@ -59,7 +59,7 @@ export function startServer(
     clock,
     log,
     logLimiter,
-    observer: metrics,
+    observer: metrics.server,
     trafficOf: client => (zones.own !== null && zones.isFarClient(client) ? metrics.zones.withClient : undefined),
   })
   const rateWindows = quotaWindows(config)
@@ -85,7 +85,7 @@ export function startServer(
     clock,
     log,
     logLimiter,
-    observer: metrics,
+    observer: metrics.server,
     rateWindows,
     addressQuotas,
   })

@@ -131,7 +131,7 @@ export function startCoordinators(
     }),
     authorizer: config['authorizer.class.name'] === '' ? null : authorizerOf(config, acls),
     audit: new AuditLog(loggers.of('audit'), env.clock),
-    telemetry: new ClientTelemetry({ env, resourceConfigs, pushed: (clientId, points) => metrics.clientMetrics(clientId, points) }),
+    telemetry: new ClientTelemetry({ env, resourceConfigs, pushed: (clientId, points) => metrics.pushed.set(clientId, points) }),
     leaders,
     zones: new Zones({ config, journal, leaders }),
     announcer: new Announcer({ peers, journal, leaders, clock: env.clock, incarnation: engine.incarnation, pollMs: JOURNAL_POLL_MS }),

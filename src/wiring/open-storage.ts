@@ -111,7 +111,7 @@ export async function openStorage(
   const budget = writeBudget(config, providers)
   watchCostGauges(metrics, config, providers, budget)
   const store = new MeteredStore(watched, env.clock, observation => {
-    metrics.storeOperation(observation)
+    metrics.store.operation(observation)
     budget?.count(observation)
   })
   const isReadOnly = refusal !== undefined
@@ -138,7 +138,7 @@ export async function openStorage(
     listenerName: config['inter.broker.listener.name'],
     clock: containedEnv(env, log).clock,
     log,
-    metrics,
+    metrics: metrics.cluster,
     trafficOf: ({ rack }) => (rack === undefined || [rack, ''].includes(config['broker.rack']) ? undefined : metrics.zones.withBroker),
   })
   let attached: Attachments | null = null

@@ -52,7 +52,7 @@ export function startStoreMonitor(
   const ofJournal = journalCheck({ audit, schemas, clock, own: engine.incarnation, brokers, isStopping: () => isStopping })
   const guaranteesOf = (one: ObjectStore, subject: string): StoreCheck =>
     guaranteesCheck({
-      store: new MeteredStore(one, clock, metrics.storeOperation, 'metadata'),
+      store: new MeteredStore(one, clock, metrics.store.operation, 'metadata'),
       subject,
       isCloud: Boolean(one === main ? providers?.main : providers?.lane),
       env,

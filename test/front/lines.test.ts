@@ -22,7 +22,7 @@ class Scene {
   readonly #broker = {
     journal: this.#journal,
     leaders: { of: () => this.#journal.state, refresh: async () => this.learn() },
-    metrics: { forwardRepeated: () => {} },
+    metrics: { cluster: { forwardRepeated: () => {} } },
     env: { clock: { sleep: async () => {} }, random: () => 0 },
   } as unknown as Broker
   readonly #lines = new Lines(this.#broker, new Map())

@@ -33,7 +33,7 @@ test('a gauge has the end of a certificate, and the log warns once on each of it
     clock,
     log,
     logLimiter: new RateLimiter(clock),
-    onExpiry: metrics.certificateExpiry,
+    onExpiry: metrics.server.certificateExpiry,
   })
   for (; nowMs < endMs; nowMs += HOUR_MS) tasks.pop()!()
   certificates.close()

@@ -26,7 +26,7 @@ test('both formats of the log escape control characters and hide passwords in UR
 
 test('labels that clients choose are escaped', async () => {
   const metrics = new Metrics()
-  metrics.clientMetrics(hostile, [{ name: hostile, attributes: new Map([[hostile, hostile]]), value: 1 }])
+  metrics.pushed.set(hostile, [{ name: hostile, attributes: new Map([[hostile, hostile]]), value: 1 }])
   const text = await metrics.registry.getSingleMetricAsString('bayou_client_metric')
   assert.match(text, /client="a\\\\u001b/)
   assert.doesNotMatch(text, control)

@@ -103,7 +103,7 @@ describe('a process that is kept ready', { skip: noProc }, () => {
       const { SqlRunner } = await import(${from('src/sql/runner')})
       const { Scope } = await import(${from('storage/tasks/scope')})
       const config = defaultConfig({ 'sql.timeout.ms': 150000, 'sql.scratch.dir': ${JSON.stringify(scratch)} })
-      const runner = new SqlRunner({ config, env, log: console, metrics: { sqlEnded() {}, sqlRan() {} } }, new Scope(env.clock))
+      const runner = new SqlRunner({ config, env, log: console, metrics: { sql: { ended() {}, ran() {} } } }, new Scope(env.clock))
       for (const n of [1, 2]) console.log((await runner.run(job => job.select('SELECT ' + n, 1), new AbortController().signal)).rows.join())`
     const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { timeout: 200_000 })
     assert.equal(stdout, '1\n2\n')

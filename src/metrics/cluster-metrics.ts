@@ -1,0 +1,59 @@
+/** The metrics of what happens between brokers: moves, failovers and forwarded requests. */
+import type { Counter } from 'prom-client'
+import type { Instruments } from './instruments.ts'
+import type { TalliedCounter, Tally } from './tallied-counter.ts'
+
+export class ClusterMetrics {
+  readonly #moves: Counter
+  readonly #takeOvers: Counter
+  readonly #peerFailures: Counter
+  readonly #forwarded: TalliedCounter
+  readonly #forwardedBytes: TalliedCounter
+  readonly #forwardedByApi = new Map<string, readonly [requests: Tally, sent: Tally, received: Tally]>()
+  readonly #forwardRepeats: Counter
+  readonly #forwardRefusals: Counter
+
+  constructor(make: Instruments) {
+    this.#moves = make.counter('bayou_cluster_moves_total', 'Topics that this broker has given to others', ['reason'])
+    this.#takeOvers = make.counter(
+      'bayou_cluster_takeovers_total',
+      'Brokers that this one has fenced because they had crashed or had no heartbeat',
+    )
+    this.#peerFailures = make.counter('bayou_cluster_request_failures_total', 'Requests to other brokers without a response', ['api'])
+    this.#forwarded = make.tallied('bayou_front_requests_total', 'Requests that were passed on to another broker and answered', ['api'])
+    this.#forwardedBytes = make.tallied('bayou_front_bytes_total', 'Bytes of these requests and of their answers', ['api', 'direction'])
+    this.#forwardRepeats = make.counter('bayou_front_repeats_total', 'Times that requests were held because their leader was away')
+    this.#forwardRefusals = make.counter('bayou_front_refusals_total', 'Requests that were refused because their leader is too slow')
+  }
+
+  bundlesMoved(reason: string, bundles: number): void {
+    this.#moves.labels(reason).inc(bundles)
+  }
+
+  brokerFenced(): void {
+    this.#takeOvers.inc()
+  }
+
+  peerRequestFailed(api: string): void {
+    this.#peerFailures.labels(api).inc()
+  }
+
+  forwarded(api: string, requestBytes: number, responseBytes: number): void {
+    let tallies = this.#forwardedByApi.get(api)
+    if (tallies === undefined) {
+      tallies = [this.#forwarded.labels(api), this.#forwardedBytes.labels(api, 'sent'), this.#forwardedBytes.labels(api, 'received')]
+      this.#forwardedByApi.set(api, tallies)
+    }
+    tallies[0].add(1)
+    tallies[1].add(requestBytes)
+    tallies[2].add(responseBytes)
+  }
+
+  forwardRepeated(): void {
+    this.#forwardRepeats.inc()
+  }
+
+  forwardRefused(): void {
+    this.#forwardRefusals.inc()
+  }
+}

@@ -1,0 +1,24 @@
+/** The metrics of SQL queries. */
+import type { Counter } from 'prom-client'
+import type { Instruments } from './instruments.ts'
+
+export class SqlMetrics {
+  readonly #sqlJobs: Counter
+  readonly #sqlSeconds: Counter
+  readonly #sqlScanBytes: Counter
+
+  constructor(make: Instruments) {
+    this.#sqlJobs = make.counter('bayou_sql_queries_total', 'SQL queries by how they ended', ['outcome'])
+    this.#sqlSeconds = make.counter('bayou_sql_seconds_total', 'Time for which SQL queries ran')
+    this.#sqlScanBytes = make.counter('bayou_sql_scan_bytes_total', 'Bytes of data files that were copied for SQL queries')
+  }
+
+  ended(outcome: string): void {
+    this.#sqlJobs.labels(outcome).inc()
+  }
+
+  ran(ms: number, scanBytes: number): void {
+    this.#sqlSeconds.inc(ms / 1000)
+    this.#sqlScanBytes.inc(scanBytes)
+  }
+}
