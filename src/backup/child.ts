@@ -21,6 +21,8 @@ export type BackupReply =
       readonly bytes: number
       readonly copiedBytes: number
       readonly warnings: readonly string[]
+      /** The one of `warnings` that names lost files, or null. */
+      readonly lossWarning: string | null
       /** The attached tables, which a backup does not copy. */
       readonly tablesLeftOut: readonly string[] | undefined
     }
@@ -51,11 +53,12 @@ const reply = await backUp({ ...places, metered }, store, {
   onProgress: () => {},
   warn: text => void warnings.push(text),
 }).then(
-  ({ backup: { id, bytes, copiedBytes, warnings: ofCut, attachedTables } }): BackupReply => ({
+  ({ backup: { id, bytes, copiedBytes, warnings: ofCut, lossWarning = null, attachedTables } }): BackupReply => ({
     id,
     bytes,
     copiedBytes,
     warnings: [...ofCut, ...warnings],
+    lossWarning,
     tablesLeftOut: attachedTables?.map(({ table }) => table),
   }),
   (error: unknown): BackupReply => ({ error: messageOf(error) }),

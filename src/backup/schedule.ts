@@ -3,7 +3,6 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { extname } from 'node:path'
 import { Gauge } from 'prom-client'
-import { isLostFileWarning } from '../../storage/backup/lost-files.ts'
 import { listBackupNotes } from '../../storage/backup/notes.ts'
 import type { LaneStoreAddress } from '../../storage/journal/cluster-changes.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
@@ -81,10 +80,9 @@ export function scheduledBackups(broker: Broker, store: ObjectStore, stopping: A
         const reply = await inChild(broker, stopping)
         if ('error' in reply) throw new Error(reply.error)
         for (const warning of reply.warnings) log.warn({ backup: reply.id, warning }, 'a backup has a warning')
-        const { id: backup, bytes, copiedBytes, tablesLeftOut } = reply
-        const warning = reply.warnings.find(isLostFileWarning)
-        if (warning === undefined) log.info({ backup, bytes, copiedBytes, tablesLeftOut }, 'a backup is complete')
-        last = warning === undefined ? { atMs, isBackup: true, term } : { ...last, partial: { atMs, warning } }
+        const { id: backup, bytes, copiedBytes, tablesLeftOut, lossWarning: warning } = reply
+        if (warning === null) log.info({ backup, bytes, copiedBytes, tablesLeftOut }, 'a backup is complete')
+        last = warning === null ? { atMs, isBackup: true, term } : { ...last, partial: { atMs, warning } }
       }
       return { restMs: Math.min(CHECK_MS, dueMs(last) - clock.now()) }
     },

@@ -2,7 +2,7 @@
 import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
 import { BackupError } from '../../storage/backup/errors.ts'
-import { isLostFileWarning, lacksFiles } from '../../storage/backup/lost-files.ts'
+import { lacksFiles, lossWarningOf } from '../../storage/backup/lost-files.ts'
 import type { OnProgress, Progress } from '../../storage/backup/objects.ts'
 import type { Manifest } from '../../storage/backup/target.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
@@ -187,10 +187,10 @@ async function restoreBackup({ places, options, terminal, onProgress, warn, show
 }
 
 function warnOfLostFiles(backups: readonly Manifest[], warn: Run['warn']): void {
-  for (const { id, warnings } of backups) for (const warning of warnings.filter(isLostFileWarning)) warn(`${id}: ${warning}`)
+  for (const one of backups.filter(lacksFiles)) warn(`${one.id}: ${lossWarningOf(one)}`)
 }
 
-function described({ contents: _contents, ...summary }: Manifest): object {
+function described({ contents: _contents, lossWarning: _lossWarning, ...summary }: Manifest): object {
   return summary
 }
 

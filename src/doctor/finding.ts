@@ -1,4 +1,5 @@
 /** The result of a check. */
+import { decodeFlaw } from '../../storage/old-formats/sentences.ts'
 import { capitalized } from '../config/capitalized.ts'
 import { withoutPasswords } from '../config/printable.ts'
 
@@ -27,9 +28,9 @@ export function ok(id: string, subject: string, message: string): Finding {
  */
 export function findingOfFlaws(id: string, topic: string, summary: string, flaws: readonly string[]): Finding[] {
   if (flaws.length === 0) return []
-  const parts = flaws.map(flaw => [flaw.slice(0, flaw.lastIndexOf(';')), flaw.slice(flaw.lastIndexOf(';') + 2)] as const)
-  const message = `${summary}: ${parts.map(([what]) => what).join('; ')}.`
-  const advice = `What helps: ${[...new Set(parts.map(([, cure]) => cure))].join('; ')}.`
+  const parts = flaws.map(decodeFlaw)
+  const message = `${summary}: ${parts.map(({ problem }) => problem).join('; ')}.`
+  const advice = `What helps: ${[...new Set(parts.map(({ remedy }) => remedy))].join('; ')}.`
   return [{ id, severity: 'warning', subject: `topic ${topic}`, message, advice }]
 }
 

@@ -2,7 +2,7 @@
 import { flushAppId } from '../../storage/delta/app-ids.ts'
 import type { TableState } from '../../storage/delta/table-state.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
-import { isMirror } from '../../storage/journal/links.ts'
+import { causeOf, isMirror } from '../../storage/journal/links.ts'
 import type { LinkRecord, Mirror } from '../../storage/journal/links.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
 import type { LinkedTopic } from './mirror-changes.ts'
@@ -14,8 +14,6 @@ export function haltOf(topic: string, mirror: Mirror, { paused }: Pick<LinkRecor
   return paused && state !== 'promoted' ? `the link is paused, and copies nothing. To go on: bayou link resume ${link}` : null
 }
 
-export const UNCOMPARED = 'the mirror could not be compared with it'
-
 /**
  * Returns why a mirror that is still copying may differ from its source, or null. The causes: the source has compacted records before they
  * were copied, the mirror could not be compared with the source after an interruption, or the source's tables have older rows.
@@ -23,12 +21,12 @@ export const UNCOMPARED = 'the mirror could not be compared with it'
 export function doubtOf(topic: string, mirror: Mirror): string | null {
   const { link, state, reason } = mirror
   if (state !== 'copying' || reason === undefined) return null
-  const isMendable = isOvertaken(mirror) || reason.includes(UNCOMPARED)
+  const isMendable = isOvertaken(mirror) || causeOf(mirror) === 'uncompared'
   return `${reason}. ${isMendable ? `To copy it anew: bayou topics delete ${topic}. ` : ''}To accept that: bayou link restart ${link} ${topic}`
 }
 
-export function isOvertaken({ reason = '' }: Mirror): boolean {
-  return reason.includes('the source has compacted')
+export function isOvertaken(mirror: Mirror): boolean {
+  return causeOf(mirror) === 'overtaken'
 }
 
 /**
@@ -67,19 +65,17 @@ function lackOf({ id, name, mirror }: LinkedTopic, txns: ReadonlyMap<string, num
   return `The mirror ${name} lacks records of its source, because its first copy has not ended. See bayou link status ${mirror.link}`
 }
 
-/**
- * Whether the source has other records at the offsets of a mirror. It matches on text, because the journal stores the reason only as text,
- * which earlier releases may have written.
- */
-export function hasDiverged({ state, reason = '' }: Mirror): boolean {
-  return state === 'stopped' && /lost records|other records|made again/.test(reason)
+/** Whether the source has other records at the offsets of a mirror. */
+export function hasDiverged(mirror: Mirror): boolean {
+  return causeOf(mirror) === 'diverged'
 }
 
 function remedyFor(topic: string, mirror: Mirror): string {
-  const { link, reason = '' } = mirror
+  const { link } = mirror
   const restart = `bayou link restart ${link} ${topic}`
   if (hasDiverged(mirror))
     return `To copy it anew: bayou topics delete ${topic}. To keep it as it is: bayou link promote ${link} ${topic} --force`
-  if (/another schema/.test(reason)) return `To go on without schemas: bayou link alter ${link} --schema-registry '', then ${restart}`
+  if (causeOf(mirror) === 'schema-conflict')
+    return `To go on without schemas: bayou link alter ${link} --schema-registry '', then ${restart}`
   return `To go on without these records: ${restart} --skip-lost`
 }

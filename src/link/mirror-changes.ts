@@ -24,7 +24,7 @@ export function topicOfLog({ topics }: JournalState, log: { readonly shardId: Sh
 
 /** Returns the journal change that sets the state of a mirror, without the fields of its previous state. */
 export function mirrorSet({ id, mirror }: LinkedTopic, next: Pick<Mirror, 'state'> & Partial<Mirror>): JournalChange {
-  const { reason: _reason, attempt: _attempt, ...kept } = mirror
+  const { reason: _reason, cause: _cause, attempt: _attempt, ...kept } = mirror
   return { type: 'mirror-set', id, mirror: { ...kept, ...next } }
 }
 

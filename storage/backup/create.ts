@@ -20,7 +20,7 @@ import type { CopyOptions } from './copier.ts'
 import { takeCut } from './cut.ts'
 import type { CutSource } from './cut.ts'
 import { BackupError, MovedError, StaleCutError } from './errors.ts'
-import { lacksFiles, lostFileWarnings } from './lost-files.ts'
+import { lacksFiles, lossWarningFor } from './lost-files.ts'
 import { deleteBackupNotes, listBackupNotes, writeBackupNote } from './notes.ts'
 import { listAll } from './objects.ts'
 import { backupId, copiesOf, whileRenewed } from './target.ts'
@@ -67,11 +67,12 @@ export async function createBackup(source: CutSource, target: BackupTarget, opti
       const cut = await takeCut(source)
       const contents = await copier.copy(id, cut)
       const { atMs, state } = cut
-      const warnings = [...cut.warnings, ...lostFileWarnings(copier.lost)]
+      const lossWarning = lossWarningFor(copier.lost)
+      const warnings = lossWarning === null ? cut.warnings : [...cut.warnings, lossWarning]
       const topics = [...state.topics.values()].filter(topic => !topic.internal).length
       const bytes = copiesOf(contents).reduce((sum, one) => sum + one.bytes, 0)
       const { copiedBytes } = copier
-      const summary = { id, clusterId: state.clusterId!, startedMs, atMs, expiresMs, topics, bytes, copiedBytes, warnings }
+      const summary = { id, clusterId: state.clusterId!, startedMs, atMs, expiresMs, topics, bytes, copiedBytes, warnings, lossWarning }
       const attachedTables = attachedTablesOf([...state.topics.values()])
       return await target.complete({ ...summary, ...(attachedTables.length > 0 && { attachedTables }) }, contents, copier.follows(contents))
     }

@@ -23,7 +23,6 @@ const LABEL_KEY = 'bayou-backups.json'
 const MANIFESTS = 'manifests/'
 const LEASES = 'running/'
 const SWEEP = 'sweep-'
-const NEWER = 'was written by a newer release'
 const LEASE_MS = 120_000
 const RENEW_MS = 10_000
 
@@ -64,6 +63,8 @@ export interface Manifest {
   /** The bytes that earlier backups did not have. */
   readonly copiedBytes: number
   readonly warnings: readonly string[]
+  /** The one of `warnings` that names lost files, or null. Absent before 0.6.0, so read it with `lossWarningOf`. */
+  readonly lossWarning?: string | null
   /** The attached tables, for which the backup has only the offsets of the rows. Absent if there are none, and in backups of 0.3.0. */
   readonly attachedTables?: readonly AttachedTable[]
   readonly contents: Copy
@@ -434,6 +435,8 @@ function encode(fields: object): Uint8Array {
   return Buffer.from(`${JSON.stringify({ v: FORMAT, ...fields, crc: checksumOf([Buffer.from(JSON.stringify(fields))]) })}\n`)
 }
 
+class NewerBackupError extends BackupError {}
+
 function decode(bytes: Uint8Array, key: string): object {
   let parsed: { readonly v?: unknown; readonly crc?: unknown }
   try {
@@ -442,7 +445,7 @@ function decode(bytes: Uint8Array, key: string): object {
     throw new BackupError(`${key} is damaged`)
   }
   const { v, crc, ...fields } = parsed
-  if (typeof v === 'number' && v > FORMAT) throw new BackupError(`${key} ${NEWER}`)
+  if (typeof v === 'number' && v > FORMAT) throw new NewerBackupError(`${key} was written by a newer release`)
   if (crc !== checksumOf([Buffer.from(JSON.stringify(fields))])) throw new BackupError(`${key} is damaged`)
   return fields
 }
@@ -452,7 +455,7 @@ function labelOf(bytes: Uint8Array): Omit<Owner, 'wasAt'> | null {
   try {
     return decode(bytes, LABEL_KEY) as Omit<Owner, 'wasAt'>
   } catch (error) {
-    if ((error as BackupError).message.endsWith(NEWER)) throw error
+    if (error instanceof NewerBackupError) throw error
     return null
   }
 }

@@ -3,6 +3,7 @@
  * were typed, and from `Typing`, the table property that says how they should be typed. The property `bayou.column.flaws` has them as of the
  * last change of the metadata (`metadata-changes.ts`), without malformed messages.
  */
+import { decodeFlaw } from '../old-formats/sentences.ts'
 import { isOwnDataFile } from '../paths.ts'
 import { subjectKey, unmarkedMark, untypedMark } from '../values/auto/marks.ts'
 import { parsedLack } from '../values/lack-marks.ts'
@@ -22,10 +23,10 @@ import { valueFieldsOf } from './value-columns.ts'
 const NAMED_MAX = 20
 
 const FROM_VALUE = 'read them from the column value'
-const IN_OTHER_COLUMN = 'which are in a column with that type in its name; read both columns'
 const MALFORMED =
   `messages have NULL in all columns, because they are malformed or of another format; ${FROM_VALUE}, ` +
   'and erase them or set bayou.value.format=bytes to end this warning'
+/** These lines are stored, and `decodeFlaw` must recognise them. */
 const lackTexts: Readonly<Record<Exclude<LackReason, 'malformed'>, (field: string) => string>> = {
   limit: () =>
     `fields have no column, because the table has reached bayou.value.columns.max, or the ${declaredColumnsMax} columns that the format auto ` +
@@ -34,7 +35,7 @@ const lackTexts: Readonly<Record<Exclude<LackReason, 'malformed'>, (field: strin
   name: () => `fields have no column, because their name is empty or too long; ${FROM_VALUE}`,
   type: field => `${field} lacks values of another type; ${FROM_VALUE}, or name a type in bayou.value.json.hints`,
   number: field => `${field} lacks or has rounded numbers that its type cannot hold; ${FROM_VALUE}`,
-  moved: field => `${field} lacks values of another type, ${IN_OTHER_COLUMN}`,
+  moved: field => `${field} lacks values of another type, which are in a column with that type in its name; read both columns`,
   repeated: () => `objects have a field twice, and its column has the first value; ${FROM_VALUE}`,
   message: () => `messages have NULL in all columns, because they are malformed, of another format, or of an unknown schema; ${FROM_VALUE}`,
   keys: () => 'keys have no columns, because a field of the values has the column keyFields; read them from the column key',
@@ -56,17 +57,17 @@ export function columnFlawsIn(table: FlawedTable): string[] {
   const hasColumns = valueFieldsOf(metadata).some(({ name }) => name !== keyColumn && name !== schemaColumn)
   if (hasColumns) return files.some(hasMalformed) ? [...flaws, MALFORMED] : flaws
   // Release 0.4.0 has stated this flaw for topics of plain text too.
-  const unread = lackTexts.message('')
-  if (!flaws.includes(unread) || typingOf(metadata) === null) return flaws
+  const others = flaws.filter(flaw => decodeFlaw(flaw).code !== 'message')
+  if (others.length === flaws.length || typingOf(metadata) === null) return flaws
   const lacksSchema = marksIn(files)
     .values()
     .some(mark => mark.startsWith('u:') || mark.startsWith(`${subjectKey}=`))
-  return lacksSchema ? flaws : flaws.filter(flaw => flaw !== unread)
+  return lacksSchema ? flaws : others
 }
 
 /** Whether some columns have the first of several values of their field. */
 export function hasRepeatedFields(table: FlawedTable): boolean {
-  return columnFlawsIn(table).includes(lackTexts.repeated(''))
+  return columnFlawsIn(table).some(flaw => decodeFlaw(flaw).code === 'repeated')
 }
 
 const lastFlaws = new WeakMap<SnapshotView, { readonly version: number; readonly flaws: readonly string[] }>()
@@ -95,7 +96,7 @@ export function statedLacks(metadata: Metadata): string[] {
 }
 
 export function isInOtherColumn(flaw: string): boolean {
-  return flaw.endsWith(IN_OTHER_COLUMN)
+  return decodeFlaw(flaw).code === 'moved'
 }
 
 function lacksOf(table: FlawedTable): string[] {

@@ -1,4 +1,5 @@
 /** Links to other clusters, and the topics that mirror theirs (ADR 62). A link has no secret: it names a file that each broker reads. */
+import { oldMirrorCause } from '../old-formats/sentences.ts'
 import type { TopicId, Uuid } from '../types.ts'
 import type { JsonFields } from './json-fields.ts'
 
@@ -31,6 +32,17 @@ export interface LinkRecord {
 /** `promoting`: producers wait. `promoted`: an ordinary topic; its source is watched for producers that still write there. */
 export const mirrorStates = ['copying', 'stopped', 'promoting', 'promoted'] as const
 
+/**
+ * Why a mirror has stopped, or may differ from its source.
+ * - `diverged`: the source has other records at the offsets of the mirror.
+ * - `schema-conflict`: a schema id of the source stands for another schema here.
+ * - `missing-records`: some records of the source cannot be copied.
+ * - `overtaken`: the source has compacted records before they were copied.
+ * - `uncompared`: after an interruption, the mirror could not be compared with the source.
+ */
+const mirrorCauses = ['diverged', 'schema-conflict', 'missing-records', 'overtaken', 'uncompared'] as const
+export type MirrorCause = (typeof mirrorCauses)[number]
+
 export interface Mirror {
   readonly link: string
   readonly state: (typeof mirrorStates)[number]
@@ -52,6 +64,8 @@ export interface Mirror {
   readonly hasTransactions?: boolean
   /** If `stopped`: why. If `copying`: why it may differ from its source. */
   readonly reason?: string
+  /** The code of `reason`. Releases before 0.6.0 drop this field, so read it with `causeOf`. */
+  readonly cause?: MirrorCause
   /** If `promoting`: tells one attempt from the next. */
   readonly attempt?: Uuid
   /** If `promoted`: by partition, the offset up to which the source was copied. */
@@ -68,6 +82,11 @@ export type LinkChange =
 /** Whether the records of a topic come from a source, and not from producers. */
 export function isMirror<T extends { readonly mirror?: Mirror }>(topic: T): topic is T & { readonly mirror: Mirror } {
   return topic.mirror !== undefined && topic.mirror.state !== 'promoted'
+}
+
+/** Null if the mirror has no `reason`. */
+export function causeOf({ state, reason, cause }: Mirror): MirrorCause | null {
+  return reason === undefined ? null : (cause ?? oldMirrorCause(state, reason))
 }
 
 /** Whether a link must send nothing to its source, as in a cluster that was restored from a backup. */
@@ -112,6 +131,8 @@ export function decodeLink(fields: JsonFields): LinkRecord {
 }
 
 export function decodeMirror(fields: JsonFields): Mirror {
+  // A cause that a later release adds is dropped, so that it does not prevent a rollback.
+  const cause = fields.has('cause') ? mirrorCauses.find(known => known === fields.string('cause')) : undefined
   return {
     link: fields.string('link'),
     state: fields.oneOf('state', mirrorStates),
@@ -121,6 +142,7 @@ export function decodeMirror(fields: JsonFields): Mirror {
     ...(fields.has('told') && { told: fields.countList('told') }),
     ...(fields.has('hasTransactions') && { hasTransactions: fields.boolean('hasTransactions') }),
     ...(fields.has('reason') && { reason: fields.string('reason') }),
+    ...(cause !== undefined && { cause }),
     ...(fields.has('attempt') && { attempt: fields.string('attempt') }),
     ...(fields.has('ends') && { ends: fields.countList('ends') }),
   }

@@ -20,6 +20,9 @@ export class UnreadableError extends Error {
   override readonly name = 'UnreadableError'
 }
 
+/** The source has other records than those that were copied from the same offsets. */
+export class DivergedError extends UnreadableError {}
+
 /** Leaves out a last batch that is cut off. Throws UnreadableError. */
 export function* sourceBatches({ records, aborted }: Fetched): Generator<SourceBatch, void, void> {
   const upcoming = aborted.toSorted((a, b) => b.firstOffset - a.firstOffset)

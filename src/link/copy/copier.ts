@@ -5,6 +5,7 @@
 import { KafkaError } from '../../../protocol/errors.ts'
 import { currentTableOf } from '../../../storage/current/location.ts'
 import { isMirror } from '../../../storage/journal/links.ts'
+import type { MirrorCause } from '../../../storage/journal/links.ts'
 import { shardIdsOf } from '../../../storage/journal/shards.ts'
 import { skipTo } from '../../../storage/link/copy.ts'
 import { lastRecordOf } from '../../../storage/link/last-record.ts'
@@ -118,7 +119,7 @@ export class Copier implements FetcherOwner {
    * Stops the mirror of the partition's whole topic. If the journal append fails, the next fetch attempt finds the same reason and calls
    * this again.
    */
-  stop(partition: MirrorPartition, why: string): void {
+  stop(partition: MirrorPartition, cause: MirrorCause, why: string): void {
     const { journal, scope, log } = this.#context
     const reason = `partition ${partition.log.partition}: ${why}`
     this.failed(partition, reason)
@@ -127,7 +128,7 @@ export class Copier implements FetcherOwner {
       const outcome = await journal.append(
         state =>
           mirrorsAmong(state, [topicId]).flatMap(one =>
-            one.mirror.state === 'stopped' ? [] : [mirrorSet(one, { state: 'stopped', reason })],
+            one.mirror.state === 'stopped' ? [] : [mirrorSet(one, { state: 'stopped', reason, cause })],
           ),
         { signal: scope.signal },
       )
@@ -227,7 +228,7 @@ export class Copier implements FetcherOwner {
       this.failed(partition, `the source has no topic ${name} any more`)
     else if (found.errorCode !== KafkaError.NONE) this.failed(partition, refusalText(found.errorCode, 'DESCRIBE', `the topic ${name}`))
     else if (sourceId !== undefined && (found.id ?? sourceId) !== sourceId)
-      this.stop(partition, `the topic was deleted and made again at the source: its id is ${found.id}, and was ${sourceId}`)
+      this.stop(partition, 'diverged', `the topic was deleted and made again at the source: its id is ${found.id}, and was ${sourceId}`)
     else if (place === undefined || place.leaderId < 0)
       this.failed(partition, `partition ${partition.log.partition} has no leader at the source`)
     else return { leaderId: place.leaderId, leaderEpoch: place.leaderEpoch, topicId: found.id }
@@ -248,14 +249,22 @@ export class Copier implements FetcherOwner {
     const position = log.logEndOffset
     partition.isOutOfRange = false
     if (position > end)
-      return this.stop(partition, `the source has lost records that were copied: it ends at ${end}, and the mirror at ${position}`)
+      return this.stop(
+        partition,
+        'diverged',
+        `the source has lost records that were copied: it ends at ${end}, and the mirror at ${position}`,
+      )
     if (position < start && start > skippableBelow(partition))
-      return this.stop(partition, `the source has deleted the offsets ${position} to ${start - 1} before they were copied`)
+      return this.stop(
+        partition,
+        'missing-records',
+        `the source has deleted the offsets ${position} to ${start - 1} before they were copied`,
+      )
     try {
       skipTo(log, start)
     } catch (error) {
       if (!(error instanceof UnreadableError)) throw error
-      return this.stop(partition, error.message)
+      return this.stop(partition, 'missing-records', error.message)
     }
     if (position > 0 && position < start) {
       const fields = { topic: shard.name, partition: log.partition, from: position, below: start }

@@ -4,9 +4,10 @@
  */
 import { KafkaError } from '../../../protocol/errors.ts'
 import { NO_PRODUCER_ID } from '../../../protocol/records/batch.ts'
+import type { MirrorCause } from '../../../storage/journal/links.ts'
 import { copyFetched } from '../../../storage/link/copy.ts'
 import { compareLast } from '../../../storage/link/last-record.ts'
-import { UnreadableError } from '../../../storage/link/source-batches.ts'
+import { DivergedError, UnreadableError } from '../../../storage/link/source-batches.ts'
 import type { Fetched } from '../../../storage/link/source-batches.ts'
 import { BatchMemory } from '../../../storage/partition/batch-memory.ts'
 import { Alarm } from '../../../storage/tasks/alarm.ts'
@@ -42,7 +43,7 @@ export interface FetcherOwner {
   redirect(stretch: Stretch, brokerId: number): void
   isCopying(partition: MirrorPartition): boolean
   failed(partition: MirrorPartition, problem: string | null): void
-  stop(partition: MirrorPartition, why: string): void
+  stop(partition: MirrorPartition, cause: MirrorCause, why: string): void
   followStart(partition: MirrorPartition): void
 }
 
@@ -134,7 +135,8 @@ export class Fetcher {
         await this.#take(stretch, answer, memory, timeSlice)
       } catch (error) {
         if (!this.#isCurrent(stretch) || scope.isClosed) continue
-        if (error instanceof UnreadableError) this.#owner.stop(stretch.partition, error.message)
+        if (error instanceof UnreadableError)
+          this.#owner.stop(stretch.partition, error instanceof DivergedError ? 'diverged' : 'missing-records', error.message)
         else this.#owner.failed(stretch.partition, String(error))
       }
     }
@@ -187,7 +189,7 @@ export class Fetcher {
       // When the owner of an attached table rewrites its files, old offsets get other timestamps or rows. Consumers continue in that case,
       // and so does a mirror.
       if (there === 'other' && !(await isAttachedAtSource(source, partition.shard.name)))
-        throw new UnreadableError(`the source has other records from offset ${unconfirmed.offset} on than those that were copied`)
+        throw new DivergedError(`the source has other records from offset ${unconfirmed.offset} on than those that were copied`)
       if (there === 'gone') await noteUncompared(this.#context, partition, unconfirmed.offset)
       stretch.unconfirmed = null
     }

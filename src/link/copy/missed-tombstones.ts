@@ -32,7 +32,7 @@ export function noteMissedTombstones(context: LinkContext, partition: MirrorPart
     state =>
       mirrorsAmong(state, [shard.topicId])
         .filter(({ mirror }) => mirror.state === 'copying' && !isOvertaken(mirror))
-        .map(one => mirrorSet(one, { state: 'copying', reason })),
+        .map(one => mirrorSet(one, { state: 'copying', reason, cause: 'overtaken' })),
     { signal: scope.signal },
   )
 }

@@ -3,7 +3,6 @@
  * the mirror continues, with a warning in the journal.
  */
 import type { Offset } from '../../../storage/types.ts'
-import { UNCOMPARED } from '../halted-mirrors.ts'
 import { mirrorSet, mirrorsAmong } from '../mirror-changes.ts'
 import type { LinkContext } from '../parts.ts'
 import { isBayouSource } from '../sync/mirror-configs.ts'
@@ -20,13 +19,13 @@ export async function noteUncompared({ journal, source, scope }: LinkContext, pa
   const isSameLog = route?.topicId !== undefined && route.topicId === confirmed?.topicId && route.leaderEpoch === confirmed.leaderEpoch
   if ((isSameLog && route.leaderEpoch >= 0) || (await isBayouSource(source, shard.name))) return
   const reason =
-    `partition ${log.partition}: after an interruption, the source no longer had the record at offset ${offset}, so ${UNCOMPARED}. ` +
-    'They differ if the source has had an unclean election, or has made the topic again'
+    `partition ${log.partition}: after an interruption, the source no longer had the record at offset ${offset}, ` +
+    'so the mirror could not be compared with it. They differ if the source has had an unclean election, or has made the topic again'
   await journal.append(
     state =>
       mirrorsAmong(state, [shard.topicId])
         .filter(({ mirror }) => mirror.state === 'copying' && mirror.reason === undefined)
-        .map(one => mirrorSet(one, { state: 'copying', reason })),
+        .map(one => mirrorSet(one, { state: 'copying', reason, cause: 'uncompared' })),
     { signal: scope.signal },
   )
 }

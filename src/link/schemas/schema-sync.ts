@@ -106,7 +106,9 @@ export class SchemaSync {
     const copying = (state = journal.state) => topicsOfLink(state, link().name).filter(({ mirror }) => mirror.state === 'copying')
     if (taken.length === 0 || copying().length === 0) return
     const reason = takenText(taken)
-    await journal.append(state => copying(state).map(topic => mirrorSet(topic, { state: 'stopped', reason })), { signal: scope.signal })
+    await journal.append(state => copying(state).map(topic => mirrorSet(topic, { state: 'stopped', reason, cause: 'schema-conflict' })), {
+      signal: scope.signal,
+    })
     log.error({ reason }, 'a mirror has stopped')
   }
 }

@@ -66,7 +66,7 @@ export async function syncTopics(
       state: 'copying',
       ...(id !== undefined && { sourceId: id }),
       ...offsets,
-      ...(reason !== '' && { reason }),
+      ...(reason !== '' && { reason, cause: 'missing-records' as const }),
     }
     const outcome = await topics.create({ name, partitions: partitions.length, replicationFactor: -1, configs: copied, mirror })
     if (outcome.kind !== 'error' && deleted.has(name)) log.warn({ topic: name }, 'a link copies a deleted mirror anew')
