@@ -1,6 +1,9 @@
 /** What the operator of each kind of bucket has to check, as parts of sentences. */
 import type { BucketScheme } from '../../storage/objects/bucket/address.ts'
+import { OpenError, ResponseError } from '../../storage/objects/bucket/bucket-errors.ts'
+import { ClosedError } from '../../storage/objects/http/http-response.ts'
 import type { StoreError } from '../../storage/objects/object-store.ts'
+import { findCause } from '../../storage/tasks/find-cause.ts'
 
 interface StoreAdvice {
   readonly credentials: string
@@ -50,13 +53,16 @@ export function endpointRemedy(error: StoreError, scheme: BucketScheme): string 
   if (scheme === 's3' && error.message.includes('SignatureDoesNotMatch'))
     return `Check ${storeAdvice.s3.credentials}. A proxy before the store must pass on the path and the header Host unchanged`
 
-  // Only errors from opening a store name its server. That request is a listing, so a missing key cannot be the real cause.
-  const [, protocol, path] = / at (https?):\/\/[^/\s]+(\S*)/.exec(error.message) ?? []
-  if (protocol === undefined) return null
+  // A store is opened with a listing, so a missing key cannot be the real cause.
+  const opening = findCause(error, OpenError)
+  if (opening === null) return null
   // A TLS port answers plain HTTP with an error that lacks the store's error document, or closes the connection.
-  if (protocol === 'http' && (/: status (400|30[1278])$|closed the connection/.test(error.message) || /^(ECONNRESET|EPIPE)$/.test(code)))
+  const response = findCause(error, ResponseError)
+  const isRefused = response !== null && !response.hasDetails && [301, 302, 307, 308, 400].includes(response.status)
+  const isClosed = findCause(error, ClosedError) !== null || /^(ECONNRESET|EPIPE)$/.test(code)
+  if (opening.endpoint.startsWith('http://') && (isRefused || isClosed))
     return `If this port has TLS, begin ${endpoint} with https://. Otherwise check that it is the port of the store`
-  if (scheme === 's3' && ['invalid', 'missing-bucket'].includes(error.kind) && (path !== '' || error.message.includes('NoSuchKey')))
+  if (scheme === 's3' && ['invalid', 'missing-bucket'].includes(error.kind) && (opening.hasPath || error.message.includes('NoSuchKey')))
     return `Leave the bucket and any path out of ${endpoint}: the bucket belongs only in s3://bucket/prefix`
   return null
 }

@@ -3,7 +3,7 @@ import type { Env } from '../../storage/env.ts'
 import { schemeOf } from '../../storage/objects/bucket/address.ts'
 import type { BucketScheme } from '../../storage/objects/bucket/address.ts'
 import { lacksFolderSync } from '../../storage/objects/durable-folders.ts'
-import { StoreError } from '../../storage/objects/object-store.ts'
+import { NewerFormatError, StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import { FULL_STORE_ADVICE } from '../metadata/change.ts'
@@ -88,8 +88,7 @@ export const SIZE_ADVICE = 'Raise or remove the limit on bodies in the proxy bef
 function remedy(error: StoreError, scheme: BucketScheme | null, step: StoreCheckStep | undefined): string {
   const exact = scheme === null ? null : endpointRemedy(error, scheme)
   if (exact !== null) return `${exact}.`
-  const { kind, message } = error
-  switch (kind) {
+  switch (error.kind) {
     case 'denied': {
       if (scheme === null) return 'Check the owner and the permissions of the directory.'
       const { credentials, permissions } = storeAdvice[scheme]
@@ -105,7 +104,7 @@ function remedy(error: StoreError, scheme: BucketScheme | null, step: StoreCheck
     case 'invalid':
       return 'A store is s3://bucket/prefix, gs://bucket/prefix, az://container/prefix or the path of a directory that exists.'
     case 'unsupported':
-      return message.endsWith('use a newer release')
+      return error instanceof NewerFormatError
         ? 'Run the release that last wrote to the store, or a later one: see docs/UPGRADING.md.'
         : 'Use a store that has conditional writes and consistent listings.'
     case 'throttled':

@@ -2,9 +2,11 @@
 import { AddressTakenError } from '../../storage/cluster/own-address.ts'
 import { schemeOf } from '../../storage/objects/bucket/address.ts'
 import type { BucketScheme } from '../../storage/objects/bucket/address.ts'
+import { NoCredentialsError } from '../../storage/objects/bucket/credential-cache.ts'
 import { LaneStoreError } from '../../storage/recovery/lane-store-label.ts'
 import { SupersededError } from '../../storage/recovery/recovery.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
+import { findCause } from '../../storage/tasks/find-cause.ts'
 import { ConfigError } from '../config/load.ts'
 import type { Config, SettingName } from '../config/settings.ts'
 import { endpointRemedy, storeAdvice } from '../doctor/store-advice.ts'
@@ -21,8 +23,8 @@ export function explain(error: unknown, config: Config, nameOf: (setting: Settin
   if (error instanceof StoreError) {
     const scheme = schemeOf(config.store)
     const remedies = scheme === null ? directoryRemedies : bucketRemedies(scheme, error)
-    // A "no credentials" message already contains advice.
-    const remedy = error.message.startsWith('no credentials') ? '' : remedies[error.kind]
+    // The message of a NoCredentialsError already contains advice.
+    const remedy = error.kind === 'denied' && findCause(error, NoCredentialsError) !== null ? '' : remedies[error.kind]
     return `the store cannot be used: ${sentence(error.message)}${remedy ?? ''}`
   }
   if (error instanceof LaneStoreError) return `the store of the write-ahead log cannot be used: ${sentence(error.message)}`

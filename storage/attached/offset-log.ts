@@ -8,7 +8,7 @@ import { jsonFields } from '../journal/json-fields.ts'
 import { PutIfAbsentLog, parseStored } from '../log/put-if-absent-log.ts'
 import type { LogEntry } from '../log/put-if-absent-log.ts'
 import { listPages } from '../objects/list-pages.ts'
-import { StoreError } from '../objects/object-store.ts'
+import { NewerFormatError, StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { offsetLogKey, offsetSnapshotKey, offsetSnapshotPrefix, rowOffsetsKey } from '../paths.ts'
 import { runInSlices } from '../tasks/time-slices.ts'
@@ -194,6 +194,5 @@ function checkedEntry(value: unknown, version: LogVersion): Entry {
 }
 
 function assertFormat(format: number, where: string): void {
-  if (format !== FORMAT)
-    throw new StoreError('unsupported', `${where} has format ${format}, this release reads ${FORMAT}: use a newer release`)
+  if (format !== FORMAT) throw new NewerFormatError(`${where} has format ${format}, this release reads ${FORMAT}`)
 }

@@ -6,7 +6,7 @@
 import { jsonFields } from '../journal/json-fields.ts'
 import type { JsonFields } from '../journal/json-fields.ts'
 import { listPages } from '../objects/list-pages.ts'
-import { StoreError } from '../objects/object-store.ts'
+import { NewerFormatError, StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { Positions } from '../parquet/positions.ts'
 import { erasureKey, erasuresPrefix, topicOfErasureKey } from '../paths.ts'
@@ -247,7 +247,7 @@ export function fieldsOf(bytes: Uint8Array, key: string): JsonFields {
     throw new StoreError('invalid', `${key} is no JSON`, { cause })
   }
   const fields = jsonFields(parsed, key)
-  if (fields.count('v') > SEARCH_FORMAT) throw new StoreError('unsupported', `${key} has a newer format: use a newer release`)
+  if (fields.count('v') > SEARCH_FORMAT) throw new NewerFormatError(`${key} has a newer format`)
   return fields
 }
 

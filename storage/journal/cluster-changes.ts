@@ -1,5 +1,5 @@
 /** The changes of the journal that say which brokers run and which of them leads a topic (docs/internals/FORMATS.md, "Journal"). */
-import { StoreError } from '../objects/object-store.ts'
+import { NewerFormatError } from '../objects/object-store.ts'
 import type { Incarnation, LogVersion, ShardId } from '../types.ts'
 import type { JsonFields } from './json-fields.ts'
 
@@ -200,7 +200,7 @@ export function decodeClusterChange(type: string, fields: JsonFields): ClusterCh
 export function decodeLevel(fields: JsonFields): number {
   const level = fields.count('level')
   if (level <= clusterLevel) return level
-  throw new StoreError('unsupported', `the cluster has level ${level}, this release understands level ${clusterLevel}: use a newer release`)
+  throw new NewerFormatError(`the cluster has level ${level}, this release understands level ${clusterLevel}`)
 }
 
 export function decodeRegistration(fields: JsonFields): Registration {

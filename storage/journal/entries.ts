@@ -3,7 +3,7 @@
  * one or more changes that happen together, as a Delta commit carries actions.
  */
 import type { LogEntry } from '../log/put-if-absent-log.ts'
-import { StoreError } from '../objects/object-store.ts'
+import { NewerFormatError } from '../objects/object-store.ts'
 import type { Incarnation, LogVersion, ShardId, TopicId, Uuid } from '../types.ts'
 import { decodeClusterChange } from './cluster-changes.ts'
 import type { ClusterChange, ShardStart } from './cluster-changes.ts'
@@ -158,7 +158,7 @@ export function decodeChange(value: unknown, version: LogVersion): JournalChange
 export function assertFormat(fields: JsonFields, where: string, newest: number = journalFormat): void {
   const format = fields.count('v')
   if (format < 1 || format > newest) {
-    throw new StoreError('unsupported', `${where} has format ${format}, this release reads format ${newest}: use a newer release`)
+    throw new NewerFormatError(`${where} has format ${format}, this release reads format ${newest}`)
   }
 }
 
@@ -201,7 +201,7 @@ function changeOf(fields: JsonFields, where: string): JournalChange {
     default: {
       const change = decodeClusterChange(type, fields) ?? decodeErasureChange(type, fields) ?? decodeLinkChange(type, fields)
       if (change !== null) return change
-      throw new StoreError('unsupported', `${where} has a change of the unknown type ${JSON.stringify(type)}: use a newer release`)
+      throw new NewerFormatError(`${where} has a change of the unknown type ${JSON.stringify(type)}`)
     }
   }
 }
@@ -211,7 +211,7 @@ export function resourceKindOf(fields: JsonFields, where: string): ResourceKind 
   const kind = fields.string('resource')
   const known = resourceKindNames.find(name => name === kind)
   if (known !== undefined) return known
-  throw new StoreError('unsupported', `${where} configures a resource of the unknown kind ${JSON.stringify(kind)}: use a newer release`)
+  throw new NewerFormatError(`${where} configures a resource of the unknown kind ${JSON.stringify(kind)}`)
 }
 
 export function ownerIn(fields: JsonFields): { readonly owner?: string } {

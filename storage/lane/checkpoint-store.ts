@@ -24,7 +24,7 @@ import { createOnce } from '../log/create-once.ts'
 import type { CreateOnceOptions } from '../log/create-once.ts'
 import { listPages } from '../objects/list-pages.ts'
 import type { ListOptions, ObjectStore } from '../objects/object-store.ts'
-import { StoreError } from '../objects/object-store.ts'
+import { NewerFormatError } from '../objects/object-store.ts'
 import { laneCheckpointKey, laneCheckpointPrefix, laneTransferKey } from '../paths.ts'
 import type { LogVersion } from '../types.ts'
 import { checkpointBytesMax } from './limits.ts'
@@ -99,7 +99,7 @@ export async function newestCheckpoint(
     if (bytes === null) continue
     const result = decodeCheckpoint(bytes, lane, seq)
     if (typeof result !== 'string') return { seq, createdAtMs: readInt64(bytes, 48), body: result }
-    if (isOfNewerFormat(bytes)) throw new StoreError('unsupported', `${key} has ${result}: use a newer release`)
+    if (isOfNewerFormat(bytes)) throw new NewerFormatError(`${key} has ${result}`)
     damaged ??= `${key} is damaged (${result}), and there is no other checkpoint of its lane`
     onCorrupt?.(seq, result)
   }

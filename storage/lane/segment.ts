@@ -46,7 +46,7 @@
  */
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import { readInt16, readInt32, readInt64, readUint32, writeInt16, writeInt32, writeInt64 } from '../../protocol/records/integers.ts'
-import { StoreError } from '../objects/object-store.ts'
+import { NewerFormatError } from '../objects/object-store.ts'
 import type { Incarnation, LogVersion, ShardId, Uuid } from '../types.ts'
 import { segmentControlBytesMax, segmentControlsMax, segmentHeadBytesMax, segmentObjectBytesMax, segmentRowsMax } from './limits.ts'
 import { placeBatches } from './batch-places.ts'
@@ -308,7 +308,7 @@ function readHeader(bytes: Uint8Array): Header {
   const version = readInt16(bytes, 8) & 0xffff
   if (version !== formatVersion) {
     const problem = `format version ${version}; known is ${formatVersion}`
-    if (isOfNewerFormat(bytes, version)) throw new StoreError('unsupported', `a lane segment has ${problem}: use a newer release`)
+    if (isOfNewerFormat(bytes, version)) throw new NewerFormatError(`a lane segment has ${problem}`)
     throw new SegmentCorruptError(problem)
   }
   const [kind, flags] = [bytes[10]!, bytes[11]!]

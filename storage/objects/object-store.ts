@@ -96,6 +96,13 @@ export class StoreError extends Error {
   }
 }
 
+/** A later release has written something that this one cannot read. */
+export class NewerFormatError extends StoreError {
+  constructor(problem: string) {
+    super('unsupported', `${problem}: use a newer release`)
+  }
+}
+
 /** Whether the store, or a proxy in front of it, refused an object because of its size. */
 export function isTooLarge(error: unknown): error is StoreError {
   return error instanceof StoreError && error.kind === 'too-large'

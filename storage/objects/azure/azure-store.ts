@@ -3,6 +3,7 @@ import { unescape } from 'node:querystring'
 import { atOnce } from '../../tasks/at-once.ts'
 import { BucketClient, encodePath, kindOfStatus, usualDeadlineMs } from '../bucket/bucket-client.ts'
 import type { Authentication, BucketEnv, BucketOptions, BucketRequest, Sending } from '../bucket/bucket-client.ts'
+import { ResponseError } from '../bucket/bucket-errors.ts'
 import { metaOfHeaders, openBucketStore } from '../bucket/bucket-store.ts'
 import type { BucketService, BucketStore } from '../bucket/bucket-store.ts'
 import type { Token } from '../bucket/credential-cache.ts'
@@ -115,10 +116,7 @@ class AzureService implements BucketService {
     }
     // The other lines of the message have only the id and the time of the request.
     const [message = ''] = (textOf(documentOf(response), 'Message') ?? '').slice(0, 1000).split('\n')
-    return new StoreError(
-      kindByCode.get(code) ?? kindOfStatus(response.status),
-      `${doing}: status ${response.status} ${code} ${message}`.trim(),
-    )
+    return new ResponseError(kindByCode.get(code) ?? kindOfStatus(response.status), doing, response.status, `${code} ${message}`)
   }
 
   async list(listing: Listing): Promise<ObjectMeta[]> {

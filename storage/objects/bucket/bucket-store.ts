@@ -14,6 +14,7 @@ import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome } 
 import { StoreError } from '../object-store.ts'
 import { RetryingStore, startRetries } from '../retrying-store.ts'
 import type { BucketEnv, Sending } from './bucket-client.ts'
+import { OpenError } from './bucket-errors.ts'
 import { NoCredentialsError } from './credential-cache.ts'
 import { PAGE_OBJECTS } from './listing.ts'
 import type { Listing } from './listing.ts'
@@ -61,6 +62,8 @@ export interface BucketPlace {
   /** Such as `s3://bucket/prefix/`. */
   readonly root: string
   readonly endpoint: string
+  /** Whether the endpoint was configured with a path. */
+  readonly hasPath?: boolean
   /** Replaces the default description, which has only the root and the endpoint. */
   readonly description?: string
 }
@@ -81,11 +84,10 @@ export async function openBucketStore(service: BucketService, prefix: string, pl
     await retry(env, () => store.list(UNUSED_FOLDER, { limit: 1 }), startRetries)
   } catch (error) {
     await store.close()
-    if (!(error instanceof StoreError) || error.kind === 'missing-bucket') throw error
+    if (!(error instanceof StoreError)) throw error
+    if (error.kind === 'missing-bucket') throw new OpenError(error.message, place, error)
     if (error.cause instanceof NoCredentialsError) throw new StoreError('denied', error.cause.message, { cause: error })
-    throw new StoreError(error.kind, `${store.description}: ${error.message.replace(`list ${prefix}${UNUSED_FOLDER}: `, '')}`, {
-      cause: error,
-    })
+    throw new OpenError(`${store.description}: ${error.message.replace(`list ${prefix}${UNUSED_FOLDER}: `, '')}`, place, error)
   }
   return store
 }

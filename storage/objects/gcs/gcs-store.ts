@@ -2,6 +2,7 @@
 import { atOnce } from '../../tasks/at-once.ts'
 import { BucketClient, encodeName, encodePath, encodeQuery, kindOfStatus, parseEndpoint, usualDeadlineMs } from '../bucket/bucket-client.ts'
 import type { Authentication, BucketEnv, BucketOptions, BucketRequest, Sending } from '../bucket/bucket-client.ts'
+import { ResponseError } from '../bucket/bucket-errors.ts'
 import { openBucketStore } from '../bucket/bucket-store.ts'
 import type { BucketService, BucketStore, LifeCycleAction } from '../bucket/bucket-store.ts'
 import { CredentialCache } from '../bucket/credential-cache.ts'
@@ -92,7 +93,7 @@ class GcsService implements BucketService {
     const message = (typeof stated === 'string' ? stated : documentOf(response)).slice(0, 1000)
     if (response.status === 404 && message.startsWith('The specified bucket does not exist')) return this.#missingBucket()
     const kind = violatesPolicy(response) ? 'denied' : kindOfStatus(response.status)
-    return new StoreError(kind, `${doing}: status ${response.status} ${message}`.trim())
+    return new ResponseError(kind, doing, response.status, message)
   }
 
   list(listing: Listing): Promise<ObjectMeta[]> {

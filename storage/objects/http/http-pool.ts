@@ -7,7 +7,7 @@ import type { Clock, Timer } from '../../env.ts'
 import { bodyBytes } from '../keys.ts'
 import { smallWriteBytes } from '../upload-window.ts'
 import type { Addresses } from './addresses.ts'
-import { ResponseReader } from './http-response.ts'
+import { ClosedError, ResponseReader } from './http-response.ts'
 import type { HttpResponse } from './http-response.ts'
 import type { Patience } from './patience.ts'
 import type { Route } from './route.ts'
@@ -307,7 +307,7 @@ export class HttpPool {
     socket.on('end', () => {
       connection.exchange?.response.end()
       if (connection.exchange?.response.isComplete === true) this.#complete(connection, connection.exchange)
-      else this.#drop(connection, new Error('the other side closed the connection'))
+      else this.#drop(connection, new ClosedError('the other side closed the connection'))
     })
     socket.on('close', () => this.#drop(connection, new Error('the connection was closed')))
   }

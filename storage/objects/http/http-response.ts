@@ -170,3 +170,6 @@ export class ResponseReader implements HttpResponse {
 function malformed(what: string): Error {
   return new Error(`the response has ${what}`)
 }
+
+/** The server has closed the connection before a response was complete. */
+export class ClosedError extends Error {}

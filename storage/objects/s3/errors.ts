@@ -46,14 +46,14 @@ export function refusesCredentials(response: HttpResponse, method: string): bool
   return (response.status === 400 || response.status === 403) && (method === 'HEAD' || credentialCodes.has(codeOf(response)))
 }
 
-/** Status, code and message of an error, with a hint. `region`: the one for which the request was signed. */
+/** Code and message of an error, with a hint. `region`: the one for which the request was signed. */
 export function describeError(response: HttpResponse, region: string): string {
   const xml = documentOf(response)
   const message = textOf(xml, 'Message')?.slice(0, 1000) ?? ''
-  const text = `status ${response.status} ${textOf(xml, 'Code')?.slice(0, 100) ?? ''} ${message}`.trim()
+  const text = `${textOf(xml, 'Code')?.slice(0, 100) ?? ''} ${message}`.trim()
   const theirs = response.header('x-amz-bucket-region') || textOf(xml, 'Region') || region
   if (response.status <= 400 && theirs !== region && /^[\w-]{1,64}$/.test(theirs))
-    return `${text} (the bucket is in ${theirs}: set AWS_REGION=${theirs})`
+    return `${text} (the bucket is in ${theirs}: set AWS_REGION=${theirs})`.trim()
   if (/s3:PutObject.*explicit deny/s.test(message)) return `${text} (if the policy demands encryption headers, set store.s3.encryption)`
-  return kindOf(codeOf(response), response.status) === 'full' ? text + fullHint : text
+  return kindOf(codeOf(response), response.status) === 'full' ? (text + fullHint).trim() : text
 }

@@ -7,6 +7,7 @@ import { atOnce } from '../../tasks/at-once.ts'
 import type { Clock } from '../../env.ts'
 import { BucketClient, encodePath, usualDeadlineMs } from '../bucket/bucket-client.ts'
 import type { Authentication, BucketEnv, BucketOptions, BucketRequest, Query, Sending } from '../bucket/bucket-client.ts'
+import { ResponseError } from '../bucket/bucket-errors.ts'
 import { metaOfHeaders, openBucketStore } from '../bucket/bucket-store.ts'
 import type { BucketService, BucketStore, LifeCycleAction } from '../bucket/bucket-store.ts'
 import { CredentialCache } from '../bucket/credential-cache.ts'
@@ -50,7 +51,7 @@ export async function openS3Store(bucket: string, prefix: string, env: BucketEnv
   return await openBucketStore(
     new S3Service(bucket, description, endpoint, env, options),
     prefix,
-    { root, endpoint: endpoint.shown, description },
+    { root, endpoint: endpoint.shown, hasPath: ownPath !== '', description },
     env,
   )
 }
@@ -141,7 +142,7 @@ class S3Service implements BucketService {
 
   errorOf(response: HttpResponse, doing: string): StoreError {
     const kind = kindOf(codeOf(response), response.status)
-    if (kind !== 'missing-bucket') return new StoreError(kind, `${doing}: ${describeError(response, this.#endpoint.region)}`)
+    if (kind !== 'missing-bucket') return new ResponseError(kind, doing, response.status, describeError(response, this.#endpoint.region))
     const create = this.#isDirectoryBucket ? 'aws s3api create-bucket' : `aws s3 mb s3://${this.#bucket}`
     return new StoreError(kind, `there is no bucket ${this.#bucket} at ${this.#description}; create it with \`${create}\``)
   }
