@@ -8,3 +8,6 @@ const LENGTH_MAX = 1000
 export function errorText(message: string): string {
   return message.length <= LENGTH_MAX ? message : `${message.slice(0, LENGTH_MAX)}…`
 }
+
+/** Begins Kafka's message for this case of INVALID_CONFIG, which has no error code of its own. */
+export const UNKNOWN_TOPIC_CONFIG = 'Unknown topic config name'

@@ -9,7 +9,7 @@ import type {
   IncrementalAlterConfigsResponse,
 } from '../../protocol/messages/44-incremental-alter-configs.ts'
 import { listItems } from '../metadata/config-values.ts'
-import { errorText } from '../../protocol/error-text.ts'
+import { UNKNOWN_TOPIC_CONFIG, errorText } from '../../protocol/error-text.ts'
 import { CHANGES_PER_REQUEST_MAX, EXCESSIVE_BATCH } from '../metadata/metadata-limits.ts'
 import type { ChangeOptions } from '../metadata/metadata-limits.ts'
 import { defaultResourceConfig, resourceConfigs, unknownResourceConfig } from '../resource-configs/resource-config-definitions.ts'
@@ -211,7 +211,7 @@ function definitionOf(
   if (kind === undefined) {
     const definition = topicConfigDefinition(name)
     return definition === undefined
-      ? { code: KafkaError.INVALID_CONFIG, message: `Unknown topic config name: ${name}` }
+      ? { code: KafkaError.INVALID_CONFIG, message: `${UNKNOWN_TOPIC_CONFIG}: ${name}` }
       : { type: definition.type, inForce: effectiveTopicConfig(definition, current, config) }
   }
   const definition = resourceConfigs[kind].find(candidate => candidate.name === name)

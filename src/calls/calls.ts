@@ -1,4 +1,5 @@
 /** Helpers with which the HTTP API and derived topics send Kafka requests to the cluster. Kafka errors become ApiErrors. */
+import { UNKNOWN_TOPIC_CONFIG } from '../../protocol/error-text.ts'
 import { KafkaError, errorMessage, errorName, isRetriable } from '../../protocol/errors.ts'
 import type { KafkaErrorName } from '../../protocol/errors.ts'
 import type { Api } from '../../protocol/schema/api.ts'
@@ -83,7 +84,7 @@ export function failure(code: number, subject: string, message?: string | null):
   const name = errorName(code)
   const [status, hint] = outcomes[name as KafkaErrorName] ?? (isRetriable(code) ? [503, 'Try again.'] : [400])
   // Only this case of INVALID_CONFIG needs a hint. The other messages already say what is allowed.
-  const isUnknownConfig = message?.startsWith('Unknown topic config name') === true
+  const isUnknownConfig = message?.startsWith(UNKNOWN_TOPIC_CONFIG) === true
   return new ApiError(
     status,
     name,

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Output } from '../http/api/contract/routes.ts'
-import { FULL_STORE_ADVICE, FULL_STORE_CURE, NO_SPACE } from '../metadata/change.ts'
+import { FULL_STORE_ADVICE, FULL_STORE_CURE } from '../metadata/change.ts'
 import { pairs, repeated, wholeNumber } from './arguments.ts'
 import type { Pair } from './arguments.ts'
 import { usageError } from './failure.ts'
@@ -183,7 +183,7 @@ async function trim({ api, terminal, show, confirm }: Session, { partition, befo
     if (!(error instanceof ApiError) || error.status !== 503) throw error
     // A DeleteRecords response has no error message, so only the HTTP port can tell the reason.
     const isFull = await api.overview().then(
-      overview => overview?.health.reasons.some(reason => reason.includes(NO_SPACE)),
+      overview => (overview ? overview.health.isStoreFull === true : undefined),
       () => undefined,
     )
     if (isFull === false || (isFull === undefined && error.code !== 'REQUEST_TIMED_OUT')) throw error

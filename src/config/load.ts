@@ -319,15 +319,15 @@ function impossible(
   // The value of `listener.name` is secret and not shown, so the message names the faulty override instead.
   const problem = name === 'listener.name' ? issues.find(({ code }) => code === 'custom') : undefined
   if (problem !== undefined) return { setting: name, message: `listener.name.${problem.message} (from ${origin})` }
-  const spelling = typeof raw === 'string' && setting.secret !== true ? nearestWord(raw, setting.allowed) : ''
+  const spelling = typeof raw === 'string' && setting.secret !== true ? nearestWord(raw, setting.words) : ''
   const hint = rank === ranks.file && setting.type === 'string' ? spelling + yamlHint(raw) : spelling
   return { setting: name, message: `${name} = ${value} (from ${origin}): allowed is ${setting.allowed}${hint}` }
 }
 
-/** If `allowed` is like "one of zstd, snappy, none", returns a "did you mean" hint with the word nearest to `raw`; otherwise ''. */
-function nearestWord(raw: string, allowed: string): string {
-  if (!allowed.startsWith('one of ')) return ''
-  const word = closest(raw, allowed.slice('one of '.length).split(', '))
+/** Returns a "did you mean" hint with the word nearest to `raw`, or '' if none is near. */
+function nearestWord(raw: string, words: readonly string[] | undefined): string {
+  if (words === undefined) return ''
+  const word = closest(raw, words)
   return distance(raw, word) <= 3 ? `; did you mean ${word}?` : ''
 }
 

@@ -9,6 +9,8 @@ export interface Setting<T> {
   readonly doc: string
   /** The valid values, as the end of the sentence "allowed is …". */
   readonly allowed: string
+  /** The valid values, if they are a fixed list of words. */
+  readonly words?: readonly string[]
   /** The type that DescribeConfigs reports. */
   readonly type: SettingType
   /** Returns the value as text. Parsing the text returns the value again. */
@@ -100,7 +102,15 @@ export function flag(fallback: boolean, doc: string): Setting<boolean> {
 }
 
 export function oneOf<const T extends string>(fallback: NoInfer<T>, values: readonly T[], doc: string): Setting<T> {
-  return { schema: wordOf(values), default: fallback, doc, allowed: `one of ${values.join(', ')}`, type: 'string', format: String }
+  return {
+    schema: wordOf(values),
+    default: fallback,
+    doc,
+    allowed: `one of ${values.join(', ')}`,
+    words: values,
+    type: 'string',
+    format: String,
+  }
 }
 
 /** One or more of these values, each once, separated by commas or as a YAML list. */

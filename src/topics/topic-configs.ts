@@ -3,6 +3,7 @@
  * what they do here. CreateTopics and the alter APIs validate against this table, DescribeConfigs prints it. Configs that nothing here acts
  * on are kept and shown all the same, because clients set them and compare them with what they have set.
  */
+import { UNKNOWN_TOPIC_CONFIG } from '../../protocol/error-text.ts'
 import { TABLE_RETENTION_AS_TOPIC } from '../../storage/retention-rule.ts'
 import { SHARDS_MAX, shardConfig } from '../../storage/journal/shards.ts'
 import { settingOf } from '../config/settings.ts'
@@ -415,7 +416,7 @@ export function topicConfigProblem(configs: ReadonlyMap<string, string | null>, 
   if (tooLong !== null) return tooLong
   for (const [name, value] of configs) {
     const definition = byName.get(name)
-    if (definition === undefined) return `Unknown topic config name: ${name}`
+    if (definition === undefined) return `${UNKNOWN_TOPIC_CONFIG}: ${name}`
     if (value === null) return `Null value not supported for topic configs: ${name}`
     // Lists of replicas may have empty items.
     if (name === 'cleanup.policy' && hasEmptyItem(value)) return emptyItemMessage(name)

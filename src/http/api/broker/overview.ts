@@ -22,12 +22,13 @@ export async function overviewOf(parts: AdminParts, { withStoreErrors = true } =
     ]
   })
   if (withStoreErrors) reasons.push(...new Set(reports.flatMap(({ storeErrors = [] }) => storeErrors.map(text => text.replace(/\.$/, '')))))
+  const isStoreFull = reports.some(report => report.isStoreFull === true)
   const isServing = reports.some(({ status }) => status.notReady === null)
   const topics = [...broker.topics.all()].filter(({ internal }) => !internal)
   return {
     clusterId: broker.clusterId,
     store: broker.storeLocation,
-    health: { status: !isServing ? 'down' : reasons.length > 0 ? 'degraded' : 'ok', reasons },
+    health: { status: !isServing ? 'down' : reasons.length > 0 ? 'degraded' : 'ok', reasons, ...(isStoreFull && { isStoreFull }) },
     topics: topics.length,
     partitions: topics.reduce((sum, { partitions }) => sum + partitions, 0),
     groups: reports.reduce((sum, { groups }) => sum + groups, 0),

@@ -19,6 +19,8 @@ export interface StatusReport {
   readonly unserved?: readonly string[]
   /** The errors that the checks of the store have found. Brokers before release 0.6.0 do not send it. */
   readonly storeErrors?: readonly string[]
+  /** Whether one of these errors is that the store is full. */
+  readonly isStoreFull?: boolean
   readonly usage: Usage
 }
 
@@ -51,6 +53,7 @@ export async function statusReport(parts: AdminParts): Promise<StatusReport> {
     troubledTables: tables.filter(({ trouble }) => trouble !== null).length,
     unserved: unservedBy(broker).map(({ reason }) => reason),
     storeErrors: parts.storeMonitor.findings.flatMap(({ severity, message }) => (severity === 'error' ? [message] : [])),
+    isStoreFull: parts.storeMonitor.findings.some(({ id, severity }) => id === 'store.full' && severity === 'error'),
     usage: parts.usage.upTo(await ownSample(parts)),
   }
 }

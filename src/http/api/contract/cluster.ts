@@ -70,7 +70,11 @@ export type BrokerStatus = z.infer<typeof brokerStatus>
 const overview = z.object({
   clusterId: z.string(),
   store: z.string(),
-  health: z.object({ status: z.enum(['ok', 'degraded', 'down']), reasons: z.array(z.string()) }),
+  health: z.object({
+    status: z.enum(['ok', 'degraded', 'down']),
+    reasons: z.array(z.string()),
+    isStoreFull: z.boolean().optional().describe('Present while the object store has no space for writes.'),
+  }),
   topics: z.int().describe('Without the internal ones.'),
   partitions: z.int(),
   groups: z.int(),
