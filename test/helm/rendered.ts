@@ -131,13 +131,17 @@ export class Rendered {
     return text
   }
 
+  /** The files of the ConfigMap that is mounted at this path. None for another kind of volume. */
+  filesAt(path: string): Readonly<Record<string, string>> {
+    const mount = this.container.volumeMounts.find(({ mountPath }) => mountPath === path)!
+    const source = this.pod.spec.volumes.find(({ name }) => name === mount.name)?.configMap?.name
+    return this.all('ConfigMap').find(({ metadata }) => metadata.name === source)?.data ?? {}
+  }
+
   /** What a broker with these settings reads from the file that they name. */
   declarationsWith(config = this.config): Declarations {
     const path = config['declarations.file']
-    const mount = this.container.volumeMounts.find(({ mountPath }) => mountPath === dirname(path))!
-    const { configMap } = this.pod.spec.volumes.find(({ name }) => name === mount.name)!
-    const { data } = this.all('ConfigMap').find(({ metadata }) => metadata.name === configMap!.name)!
-    const read = parseDeclarations(data[basename(path)]!, config)
+    const read = parseDeclarations(this.filesAt(dirname(path))[basename(path)]!, config)
     return 'problem' in read ? assert.fail(read.problem) : read
   }
 

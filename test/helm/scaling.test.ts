@@ -30,7 +30,9 @@ interface Pod {
 async function startPod(t: TestContext, rendered: Rendered, folder: string, index: number, address = '127.0.0.1:0'): Promise<Pod> {
   const { command, args, lifecycle, readinessProbe } = rendered.container
   const local = { BAYOU_STORE: join(folder, 'store'), BAYOU_LISTEN: address, BAYOU_ADVERTISE: address, BAYOU_HTTP: '127.0.0.1:0' }
-  const options = { cwd: root, env: { ...process.env, ...rendered.environmentOf(index), ...local } }
+  const declarations = join(folder, `declarations-${index}.yaml`)
+  await writeFile(declarations, rendered.filesAt('/etc/bayou-declarations')['declarations.yaml']!)
+  const options = { cwd: root, env: { ...process.env, ...rendered.environmentOf(index), ...local, BAYOU_DECLARATIONS_FILE: declarations } }
   const inCheckout = (words: readonly string[]): string[] =>
     words.slice(1).map(word => word.replace('dist/src/main.js', 'src/main.ts').replace('/etc/bayou', folder))
   const child = spawn(process.execPath, inCheckout([...command, ...args]), options)

@@ -164,7 +164,8 @@ describe('a release', { skip }, () => {
       ...volumeMounts.map(({ name, mountPath }) => `--volume=${volume(name)}:${mountPath}`),
       ...Object.entries(variables).map(([name, value]) => `--env=${name}=${localized(value)}`),
     ]
-    writeFileSync(join(folder, 'settings', 'bayou.yaml'), localized(chart.settingsFile))
+    for (const { name, mountPath } of volumeMounts)
+      for (const [file, text] of Object.entries(chart.filesAt(mountPath))) writeFileSync(join(folder, name, file), localized(text))
     const addressOf = (name: string): string => `${host}:${ports.find(port => port.name === name)!.containerPort}`
 
     const pod = spawn('buildah', inImage(flags, [...command, ...args]), { env, stdio: ['ignore', 'pipe', 'pipe'] })
