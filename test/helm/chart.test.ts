@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { describe, it } from 'node:test'
 import { parse } from 'yaml'
 import { listenersOf, settingsOf } from '../../src/config/listeners.ts'
@@ -183,6 +183,22 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     assert.deepEqual(configuredAcls(full.config), [], 'an ACL of the settings could not be revoked')
     assert.match(full.settingsFile, /^acls: .*masked/m, 'a pod of an earlier release restarts with its ACLs')
     assert.deepEqual([configuredAcls(overridden.config).length, overridden.declarationsWith().acls], [1, []])
+  })
+
+  it('takes no ACLs from pods that a rollout has yet to replace', async () => {
+    const values = folder('values/declarations.yaml')
+    const fileFor = ({ config }: Rendered, next: Rendered): string | undefined =>
+      next.filesAt('/etc/bayou-declarations')[basename(config['declarations.file'])]
+    const [secured, open, overridden, older] = await Promise.all([
+      render(values),
+      render(null),
+      render(values, 'config.acls=GROUP:LITERAL:g ALLOW READ * User:a'),
+      render(null, 'authorization.enabled=true', 'image.tag=0.5.0'),
+    ])
+    // A broker keeps the content of a file that has vanished.
+    for (const next of [open, overridden, older]) assert.equal(fileFor(secured, next), undefined)
+    assert.equal(fileFor(open, secured), '{}', 'a broker without an authorizer refuses ACLs')
+    assert.equal(fileFor(open, open), '{}\n', 'a broker refuses an empty file')
   })
 
   it('advertises the name of its pod, or what it is told', async () => {

@@ -11,13 +11,21 @@
 {{- end -}}
 
 {{/*
+The file has another name while it is the source of ACLs. When an upgrade ends that, the pods that it has yet to replace miss their file and
+keep its ACLs. Under the same name, they would lose them all.
+*/}}
+{{- define "bayou.declarationsKey" -}}
+{{- if include "bayou.declaresAcls" . }}acls-and-{{ end }}declarations.yaml
+{{- end -}}
+
+{{/*
 These are variables, because pods of an earlier release read the new settings file during a rollout, and would refuse an unknown setting.
 For such a pod, the settings file also keeps the ACLs. BAYOU_ACLS replaces them with an empty list.
 */}}
 {{- define "bayou.declarationsEnv" -}}
 {{- if include "bayou.readsDeclarations" . }}
 - name: BAYOU_DECLARATIONS_FILE
-  value: /etc/bayou-declarations/declarations.yaml
+  value: /etc/bayou-declarations/{{ include "bayou.declarationsKey" . }}
 {{- end }}
 {{- if include "bayou.declaresAcls" . }}
 - name: BAYOU_ACLS

@@ -8,9 +8,9 @@ metadata:
   labels:
     {{- include "bayou.labels" . | nindent 4 }}
 data:
-  {{- with include "bayou.declarations" . | trim }}
-  declarations.yaml: |
-    {{- . | nindent 4 }}
-  {{- else }}
-  declarations.yaml: ""
+  {{- if include "bayou.declaresAcls" . }}
+  # For pods from before authorization was enabled, which would refuse ACLs.
+  declarations.yaml: "{}"
   {{- end }}
+  {{ include "bayou.declarationsKey" . }}: |
+    {{- include "bayou.declarations" . | trim | default "{}" | nindent 4 }}
