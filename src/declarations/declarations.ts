@@ -56,7 +56,9 @@ const HEAP_MIB_MAX = 384
 /** Parses and validates a file in a thread, because a large one takes seconds. Rejects only if the thread fails. */
 export async function readDeclarations(job: ParseJob, clock: Clock): Promise<Declarations | InvalidFile> {
   if (Buffer.byteLength(job.text) > FILE_BYTES_MAX) return { problem: `it has more than ${FILE_BYTES_MAX / 2 ** 20} MiB`, acls: null }
-  if (job.text.trim() === '') return noDeclarations
+  // A redirection empties a file before its script has written anything, or has failed. That must not remove the ACLs.
+  if (job.text.trim() === '') return { problem: 'it is empty; a file that declares nothing has the text {}', acls: null }
+  if (job.text.trim() === '{}') return noDeclarations
   const program = new URL(`./parse-worker.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url)
   const thread = new JobThread<ParseJob, Declarations | InvalidFile>(program, clock, { heapMiBMax: HEAP_MIB_MAX })
   try {

@@ -118,6 +118,9 @@ export function parseDeclarations(text: string, config: Config): Declarations | 
     acls = read('acls', kafkaString, (written, path) => {
       const acl = parseAcl(written)
       if (acl === null) throw new Invalid(path, 'it is not an ACL such as "TOPIC:LITERAL:orders ALLOW READ * User:alice"')
+      // The rest of the text counts as the user's name, so the ACL would apply to nobody. The subject of a certificate escapes semicolons.
+      if (/(?<!\\);| (ALLOW|DENY) \S+ \S+ User:/.test(acl.principal))
+        throw new Invalid(path, 'it has several ACLs or a semicolon; give each ACL an entry of its own, with the same indentation')
       if (config['authorizer.class.name'] === '') throw new Invalid(path, 'ACLs have no effect unless authorizer.class.name is set')
       return acl
     })

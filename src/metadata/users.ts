@@ -68,6 +68,10 @@ export class Users implements Credentials {
     this.#configured = configured
   }
 
+  get hasConfigured(): boolean {
+    return this.#configured.size > 0
+  }
+
   get usualMechanism(): ScramMechanism {
     return scramMechanisms.findLast(mechanism => this.#typical(mechanism) !== null) ?? 'SCRAM-SHA-512'
   }
@@ -191,8 +195,9 @@ function changed(
 export function configuredUsers(
   config: Pick<Config, 'sasl.users'>,
   log: Pick<Logger, 'warn'>,
+  mayBeEmpty = true,
 ): (clusterId: string) => Promise<ConfiguredUsers> {
-  const passwords = usersIn(config['sasl.users'], log)
+  const passwords = usersIn(config['sasl.users'], log, mayBeEmpty)
   return async clusterId => {
     const configured = new Map<string, ReadonlyMap<ScramMechanism, ScramCredential>>()
     for (const [name, password] of passwords) {

@@ -11,9 +11,12 @@ const fileBytesMax = 16 * 1024 * 1024
  * Each user has a line, in which a comma is part of the password; or a single line lists all users, separated by commas. Lines that begin
  * with # are comments. Throws SecuritySettingError, whose message quotes nothing of the list.
  */
-export function usersIn(setting: string, log: Pick<Logger, 'warn'>): readonly Login[] {
+export function usersIn(setting: string, log: Pick<Logger, 'warn'>, mayBeEmpty = true): readonly Login[] {
   const isFile = isUsersFile(setting)
-  const lines = (isFile ? fileOf(setting) : setting)
+  const content = isFile ? fileOf(setting) : setting
+  if (!mayBeEmpty && content.trim() === '')
+    throw new SecuritySettingError('the file of sasl.users is empty; to remove all its users, leave a line that begins with #')
+  const lines = content
     .split(/\r\n|\r|\n/)
     .map((text, index) => ({ text: text.trim(), where: `line ${index + 1} of sasl.users` }))
     .filter(({ text }) => text !== '' && !text.startsWith('#'))

@@ -35,7 +35,9 @@ export function startDeclarations(broker: Broker, own: OwnCopy, admin: Admin, sc
   const users = config['sasl.users']
   if (isUsersFile(users) && canFollow(users)) {
     const load = async (): Promise<void> => {
-      broker.users.configure(await configuredUsers(config, log)(engine.clusterId))
+      // A script that has failed to write the file must not end all sessions.
+      const mayBeEmpty = !broker.users.hasConfigured
+      broker.users.configure(await configuredUsers(config, log, mayBeEmpty)(engine.clusterId))
       log.info({ setting: 'sasl.users' }, 'a file was read again')
     }
     duties.add(followFile('sasl.users', users, load, log), scope)

@@ -21,7 +21,7 @@ async function podsOf(t: TestContext) {
     write(id, file)
     return cluster.add(id, { '--declarations-file': join(folder, `${id}/file`), '--sasl-users': join(folder, `${id}/users`) })
   }
-  return { cluster, write, start }
+  return { cluster, folder, write, start }
 }
 
 const as = (user: string, broker: ClusterBroker, password = 'secret') => apiAt(urlOf(broker), login(user, password))
@@ -114,4 +114,29 @@ test('bad files change nothing and stop no restart, and a conflict holds up only
   await services.topics.delete(services.topics.byName('orders')!.id)
   await reports(broker, /^$/)
   assert.equal(services.topics.byName('orders')?.partitions, 1)
+})
+
+test('files that a failed script has left empty lift no DENY and lock nobody out', async t => {
+  const { cluster, folder, write, start } = await podsOf(t)
+  const broker = await start(0, { acls: ['TOPIC:LITERAL:orders DENY READ * User:ann'] })
+  const { acls, users } = broker.services
+  writeVolume(join(folder, '0'), { file: '', users: '\n' })
+  await eventually('the reading', () => troubles(broker).includes('\n') || acls.all().size === 0)
+  assert.deepEqual([acls.all().size, users.has('root')], [1, true])
+  assert.match(troubles(broker), /sasl.users is empty.*\n.*file: it is empty/)
+  await assert.rejects(cluster.add(1, { '--declarations-file': join(folder, '0/file') }), /it is empty/)
+
+  write(0, {}, '# nobody')
+  await eventually('the revocation', () => acls.all().size === 0 && !users.has('root'))
+})
+
+test('refused configs do not hold up a stricter query', async t => {
+  const { write, start } = await podsOf(t)
+  const broker = await start(0, { ...shop, derived: [{ name: 'masked', sql: 'SELECT id, email FROM orders' }] })
+  const { topics } = broker.services
+  await eventually('the derived topic', () => topics.byName('masked') !== null)
+  write(0, { ...shop, derived: [{ name: 'masked', sql: 'SELECT id FROM orders', configs: { 'retention.bytes': 1 } }] })
+  await reports(broker, /declared-derived failing .*allowDataLoss/)
+  const { derivation, configs } = topics.byName('masked')!
+  assert.deepEqual([derivation?.sql, configs['retention.bytes']], ['SELECT id FROM orders', undefined])
 })

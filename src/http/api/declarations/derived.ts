@@ -77,8 +77,12 @@ async function planChange(
     problems: ofTopic?.problems ?? [],
     warnings: setsQuery ? await tryQuery(sql, { skipFiltered, alters: name }, owner, context) : [],
     async apply() {
-      await ofTopic?.apply()
-      return await run('PATCH /derived-topics/:topic', { topic: name, from, onError, ...(setsQuery && { sql, skipFiltered }) }, owner)
+      // Refused partitions or configs must not hold up the query, which may mask a further field.
+      const [outcome] = await Promise.allSettled([ofTopic?.apply()])
+      const change = { topic: name, from, onError, ...(setsQuery && { sql, skipFiltered }) }
+      const warnings = await run('PATCH /derived-topics/:topic', change, owner)
+      if (outcome.status === 'rejected') throw outcome.reason
+      return warnings
     },
   }
 }
