@@ -27,7 +27,7 @@ export const httpSettings = {
     '',
     /^(\*|[\w.-]+(\s*,\s*[\w.-]+)*)?$/,
     'a list of names, or *',
-    'Names under which clients reach the HTTP port, besides IP addresses, names without a dot and the advertised ones. Requests for others are refused, so that a web page cannot read the port through the browser of a visitor (DNS rebinding). * stands for all names, and so does an empty list if the port is not on a loopback address, except for the HTTP API without http.auth.',
+    'Names under which clients reach the HTTP port, besides IP addresses, names without a dot and the advertised ones. By default, those of the Services in its Kubernetes namespace. Requests for others are refused, so that a web page cannot read the port through the browser of a visitor (DNS rebinding). * stands for all names, and so does an empty list if the port is not on a loopback address, except for the HTTP API without http.auth.',
   ),
   'console.oidc.client.id': text(
     '',

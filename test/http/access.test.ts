@@ -166,6 +166,15 @@ test('a port that the operator has opened answers under every name, unless http.
   for (const http of ['127.0.0.1:9644', 'localhost:9644', '[::1]:9644']) assert.equal(check({ '--http': http }), false, http)
 })
 
+test('the Services of the own Kubernetes namespace are names of the broker, and names that others can register are not', () => {
+  const check = hostCheck(loadConfig({ flags: { '--advertise': 'b-0.b-headless.dev.svc.k8s.example:9092' }, environment: {} }).config)
+  for (const name of ['b.dev.svc', 'B.dev.svc.k8s.example.:9644', 'b-1.b-headless.dev.svc']) assert.equal(check(name), true, name)
+  for (const name of ['b.dev', 'b.dev.svc.evil.example', 'b.dev.svc.k8s', 'b.other-dev.svc', 'b.k8s.example'])
+    assert.equal(check(name), false, name)
+  const flags = { '--advertise': 'b-0.b-headless.dev.svc:9092', '--http-hosts': 'only.example' }
+  assert.equal(hostCheck(loadConfig({ flags, environment: {} }).config)('b.dev.svc'), false)
+})
+
 test('a client that holds many connections does not keep out others', async t => {
   const { origin, port } = await open(t, {})
   const sockets = Array.from({ length: 101 }, () => connect({ host: '127.0.0.1', port, localAddress: '127.0.0.2' }))

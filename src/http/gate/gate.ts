@@ -194,7 +194,12 @@ export class Gate {
 
   #assertSameOrigin({ method, headers }: IncomingMessage, { body }: Dialect): void {
     if (!this.#isOwnName.api(headers.host))
-      throw new ApiError(421, 'UNKNOWN_HOST', `${headers.host} is not a name of this broker`, 'Add it to the setting http.hosts.')
+      throw new ApiError(
+        421,
+        'UNKNOWN_HOST',
+        `${headers.host} is not a name of this broker`,
+        'Add it to the setting http.hosts. On Kubernetes, use SERVICE.NAMESPACE.svc.',
+      )
     if (isOfOtherOrigin(headers)) {
       const hint = 'Call it from a server instead. A proxy in front of the console must keep the header Host.'
       throw new ApiError(403, 'OTHER_ORIGIN', 'pages of other origins may not use the API', hint)
