@@ -119,6 +119,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     metrics,
     source,
     broker: () => started.broker ?? null,
+    examine: () => admin.examine(),
     apis: [
       admin,
       { dialect: registryDialect, routes: () => (started.broker && started.schemas?.routes()) ?? null },

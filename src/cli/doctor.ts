@@ -1,9 +1,12 @@
 /** `bayou doctor`: prints the findings of a cluster, or of a store alone. It fails if one is an error. */
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
+import { clientVariables } from '../config/client-variables.ts'
 import { checkReachable } from '../doctor/addresses.ts'
 import { ordered, sentence } from '../doctor/finding.ts'
 import type { Finding } from '../doctor/finding.ts'
+import { askOwnBroker, doctorSocketPath } from '../doctor/socket.ts'
+import { HTTP_PORT } from './client/target.ts'
 import { exitCodes } from './exit-codes.ts'
 import { usageError } from './failure.ts'
 import type { Cli, CliHost } from './host.ts'
@@ -40,7 +43,8 @@ async function run(session: Session, options: DoctorOptions, host: CliHost): Pro
   if (contract && store === undefined) throw usageError('--contract needs --store')
   const { terminal, show, confirm } = session
   if (repair) await confirm('Give up the records and schemas of all objects that are missing or damaged?')
-  const findings = store === undefined ? await ofCluster(session) : await ofStore(session, store, options, host)
+  const findings =
+    store === undefined ? ((await ofOwnBroker(options, host)) ?? (await ofCluster(session))) : await ofStore(session, store, options, host)
   const count = (wanted: Finding['severity']): number => findings.filter(({ severity }) => severity === wanted).length
   show({ findings }, () => {
     for (const { severity, subject, message, advice } of findings) {
@@ -63,6 +67,14 @@ async function ofStore(
   const files = repair === true ? 'repair' : verify === true ? 'verify' : undefined
   const options = { ...(await import('./store-options.ts')).storeOptionsIn(environment), withContract: contract === true, files } as const
   return await examineStore(store, realEnv, text => terminal.progress(() => text), options)
+}
+
+/** Asks the broker of this container through its socket. Returns null if there is none, or if the user has said how to connect. */
+async function ofOwnBroker(options: DoctorOptions, { environment }: CliHost): Promise<Finding[] | null> {
+  if (Object.entries(clientVariables).some(([option, variable]) => option in options || (environment[variable] ?? '') !== '')) return null
+  const path = doctorSocketPath(Number(/:(\d+)$/.exec(environment['BAYOU_HTTP'] ?? '')?.[1] ?? HTTP_PORT))
+  const examination = path === null ? null : await askOwnBroker(path)
+  return examination && ordered([...examination.findings, ...(await checkReachable(examination.brokers))])
 }
 
 /** Runs the broker's checks and the reachability check. If one fails, the failure becomes a finding, and the other still runs. */

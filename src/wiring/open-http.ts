@@ -1,7 +1,9 @@
 /** Opens the HTTP port: its address, its certificates, its gate, and the routes that need no started broker. */
 import type { Clock } from '../../storage/env.ts'
 import type { Broker } from '../api/common/services.ts'
+import { canonicalAddress } from '../config/addresses.ts'
 import type { Config } from '../config/settings.ts'
+import type { Examination } from '../doctor/socket.ts'
 import { consoleRoutes } from '../http/console-files.ts'
 import { Authentication } from '../http/gate/authentication.ts'
 import { apiDialect, catalogDialect, registryDialect, signOnDialect } from '../http/gate/dialects.ts'
@@ -28,6 +30,8 @@ export interface HttpParts {
   readonly broker: () => Pick<Broker, 'leaders' | 'users' | 'authorizer' | 'audit' | 'journal'> | null
   /** The API, the schema registry and the Iceberg catalog. By default they answer with 503, since a client takes a 404 as final. */
   readonly apis?: readonly Service[]
+  /** Runs the doctor's checks. Resolves to null while the broker starts. */
+  readonly examine?: () => Promise<Examination | null>
 }
 
 const notReady = [apiDialect, registryDialect, catalogDialect].map((dialect): Service => ({ dialect, routes: () => null }))
@@ -51,9 +55,34 @@ export async function openHttp(parts: HttpParts): Promise<HttpServer | null> {
       dialect: signOnDialect,
       routes: () => (signOnRoutes ??= import('../http/sign-on.ts').then(module => module.signOnRoutes({ config, clock, log, verify }))),
     }
-    return await startHttpServer({ address, gate, services: [plain, tokenService(authentication), signOn, ...apis], certificates })
+    const server = await startHttpServer({ address, gate, services: [plain, tokenService(authentication), signOn, ...apis], certificates })
+    return ['0.0.0.0', '::'].includes(canonicalAddress(address.host)) ? await withDoctorSocket(server, parts) : server
   } catch (error) {
     certificates?.close()
     throw error
+  }
+}
+
+/** A port on all addresses, as in a container, trusts no client for being local. So the doctor gets a socket for as long as it is open. */
+async function withDoctorSocket(server: HttpServer, { examine, source, log }: HttpParts): Promise<HttpServer> {
+  const { doctorSocketPath, serveDoctor } = await import('../doctor/socket.ts')
+  const path = doctorSocketPath(server.address.port)
+  if (path === null) return server
+  try {
+    const closeSocket = await serveDoctor(path, async () => {
+      const examination = (await examine?.()) ?? null
+      if (examination === null) throw new Error(`it is not ready (${await source.notReady()})`)
+      return examination
+    })
+    return {
+      ...server,
+      close() {
+        closeSocket()
+        return server.close()
+      },
+    }
+  } catch (error) {
+    log.info({ reason: (error as Error).message }, 'the doctor has no socket, and needs access to the HTTP port')
+    return server
   }
 }

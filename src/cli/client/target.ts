@@ -33,7 +33,8 @@ export interface Target {
   readonly http: HttpTarget | null
 }
 
-const defaults = { broker: '127.0.0.1:9092', url: '127.0.0.1:9644' }
+export const HTTP_PORT = 9644
+const defaults = { broker: '127.0.0.1:9092', url: `127.0.0.1:${HTTP_PORT}` }
 const KAFKA_PORT = 9092
 
 /**

@@ -1,9 +1,10 @@
 /**
- * The two entry points of a broker's HTTP API: its routes, and the handler for other brokers' report requests. Both load the API's modules
- * on first use, which keeps startup fast.
+ * The entry points of a broker's HTTP API: its routes, the handler for other brokers' report requests, and the checks for the doctor's
+ * socket. All load the API's modules on first use, which keeps startup fast.
  */
 import type { RequestOf, ResponseOf } from '../../../protocol/schema/api.ts'
 import type { ApiHandler } from '../../api/common/services.ts'
+import type { Examination } from '../../doctor/socket.ts'
 import type { RegisteredHandler } from '../../server/dispatch.ts'
 import { apiDialect } from '../gate/dialects.ts'
 import type { Routes, Service } from '../gate/route.ts'
@@ -21,6 +22,14 @@ export class Admin implements Service {
   routes(): Promise<Routes> | null {
     const parts = this.parts()
     return parts && (this.#routes ??= parts.then(loadRoutes))
+  }
+
+  /** Null while the broker starts. */
+  async examine(): Promise<Examination | null> {
+    const parts = await this.parts()
+    if (parts === null) return null
+    await loadInSlices(parts.broker.env.clock, import.meta.url, './broker/own-examination.ts')
+    return await (await import('./broker/own-examination.ts')).examine(parts)
   }
 
   /** Handles the AskReport requests of other brokers. */

@@ -2,12 +2,10 @@
 import type { DutyStatus } from '../../../../storage/tasks/duties.ts'
 import { LocalConnection } from '../../../calls/local-connection.ts'
 import type { Declarations } from '../../../declarations/declarations.ts'
-import { anonymous, peerBroker } from '../../../security/principal.ts'
+import { peerBroker } from '../../../security/principal.ts'
 import type { Principal } from '../../../security/principal.ts'
-import { Caller } from '../../gate/caller.ts'
 import { uncounted } from '../../gate/holdings.ts'
-import { unrestricted } from '../../gate/permission.ts'
-import { contextOf } from '../broker/context.ts'
+import { contextOf, ownCaller, unrestrictedUser } from '../broker/context.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import type { AdminParts } from '../broker/parts.ts'
 import { ApiError } from '../contract/api-error.ts'
@@ -40,7 +38,7 @@ export class Reconciler {
     const connections: LocalConnection[] = []
     const end = (): void => connections.splice(0).forEach(kafka => kafka.end())
     const contextFor = (principal: Principal): BrokerContext => {
-      const caller = this.#callerOf(principal)
+      const caller = ownCaller(this.#parts, principal, { api: 'Apply', route: 'declarations.file' })
       const kafka = new LocalConnection(this.#parts, caller)
       connections.push(kafka)
       return contextOf(this.#parts, caller, kafka, uncounted)
@@ -80,22 +78,8 @@ export class Reconciler {
   }
 
   #defaultOwner(): string {
-    const { config } = this.#parts.broker
-    if (!this.#callerOf(anonymous).hasAcls) return anonymous.name
-    const first = /(?:^|;)\s*User:([^;]+)/.exec(config['super.users'])?.[1]
-    if (first === undefined) throw new ApiError(403, 'POLICY_VIOLATION', 'It needs an owner, because there is no super user.')
-    return first.trim()
-  }
-
-  #callerOf(principal: Principal): Caller {
-    const { broker } = this.#parts
-    return new Caller({
-      identity: { principal, isRevoked: () => false },
-      address: '127.0.0.1',
-      permission: unrestricted,
-      audited: { api: 'Apply', route: 'declarations.file' },
-      authority: broker,
-      clock: broker.env.clock,
-    })
+    const owner = unrestrictedUser(this.#parts)
+    if (owner === null) throw new ApiError(403, 'POLICY_VIOLATION', 'It needs an owner, because there is no super user.')
+    return owner.name
   }
 }
