@@ -383,6 +383,7 @@ export const suites: readonly Suite[] = [
     always: [
       inParts('reference-short', 80, ['gateway-forgets', 'store-outage'].map(reference)),
       stage('table-access', 50, 'node test/reference/table-access.ts'),
+      stage('pod-access', 50, 'node test/reference/pod-access.ts'),
     ],
     more: [
       stage('reference-kills', 570, reference('^kill-')),

@@ -1,4 +1,5 @@
 # Values of the chart. values.schema.json refuses values that are not listed here.
+# It also accepts enabled, which only serves as the condition of a dependency in another chart.
 
 image:
   # Where you have pushed the image, for example registry.example.com/bayou.
@@ -27,8 +28,8 @@ autoscaling:
   # For helm template and Argo CD, which cannot read the number of brokers: keeps the field replicas in the StatefulSet. Kubernetes scales to
   # one pod when the field is removed. Tell the tool to ignore the field, or each sync scales to replicas (docs/KUBERNETES.md).
   keepReplicas: false
-# Parallel or OrderedReady. Kubernetes does not allow a later change. If empty, a new release gets Parallel, and an existing one keeps its
-# policy. helm template and Argo CD cannot tell the two apart, and get OrderedReady: set Parallel there for a new release.
+# Parallel or OrderedReady. Kubernetes does not allow a later change. If empty, an existing release keeps its policy, and helm install chooses
+# Parallel. New releases get OrderedReady with helm template and Argo CD, and with minReadySeconds before Kubernetes 1.34.
 podManagementPolicy: ""
 # How long a new pod is ready before the next one is replaced. 30 outlasts cached DNS answers with the address of the former pod.
 minReadySeconds: 0
@@ -47,6 +48,9 @@ store:
   url: ""
   # Address of an S3 server that is not AWS, for example http://s3.storage.svc:7070, or of the Blob service in another Azure cloud.
   endpoint: ""
+  # Helm refuses to give running brokers another endpoint, unless it is repeated here to confirm that it leads to the same store.
+  # "default" stands for an empty endpoint.
+  sameStoreAt: ""
   # If empty, the region that the AWS default chain finds.
   region: ""
   # The storage account, for az://.
@@ -84,6 +88,10 @@ tableCredentials:
   endpoint: ""
   # If empty, store.endpoint, or the STS of the region on AWS.
   stsEndpoint: ""
+
+# The settings of compose.yaml. The fields of messages become columns. While the Kafka protocol is PLAINTEXT, every client of the HTTP port
+# may run SQL, read and write records, and register schemas.
+trial: false
 
 # For trials only: one MinIO server with the bucket bayou, as the store (docs/MINIO.md). MinIO is no longer maintained.
 # Its keys are those of store.credentials, or else the public ones bayou and bayou-secret. persistence describes its volume.
@@ -276,9 +284,12 @@ serviceMonitor:
   labels: {}
   interval: 30s
   scrapeTimeout: 10s
-  # For the settings http.tls and http.auth = bearer: the fields of the same names of an endpoint.
+  # For the settings http.tls, http.auth = bearer and http.auth = basic: the fields of the same names of an endpoint.
   tlsConfig: {}
   authorization: {}
+  basicAuth: {}
+  # Set this if a scrape class or a patch adds the credentials. The chart then does not require them.
+  addsCredentialsElsewhere: false
 
 # A PrometheusRule with the alerts of files/alerts.yaml, for the series of the ServiceMonitor.
 prometheusRule:

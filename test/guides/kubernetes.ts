@@ -3,19 +3,9 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { parse, stringify } from 'yaml'
 import { loadConfig } from '../../src/config/load.ts'
-import { startControlPlane } from '../helm/control-plane.ts'
+import { definitionOf, startControlPlane } from '../helm/control-plane.ts'
 import { Rendered } from '../helm/rendered.ts'
 import type { Reader } from './reader.ts'
-
-/** Stands for a kind of the Prometheus operator, without its schema. */
-function definitionOf(kind: string): object {
-  const [group, plural] = ['monitoring.coreos.com', `${kind.toLowerCase()}s`]
-  const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } }
-  return {
-    metadata: { name: `${plural}.${group}` },
-    spec: { group, scope: 'Namespaced', names: { kind, plural }, versions: [{ name: 'v1', served: true, storage: true, schema }] },
-  }
-}
 
 export async function walkKubernetes(reader: Reader): Promise<void> {
   const plane = await startControlPlane(reader.folder)

@@ -58,8 +58,8 @@ export const otherProgramChecks: Readonly<Record<string, (tools: Tools) => Promi
       // No test has a container engine, Rust or a cloud's tools. test/stores/administered.slow.ts runs the commands of mc.
       commands.filter(({ program }) => !['bayou', 'node', 'docker', 'podman', 'cargo', 'gcloud', 'mc'].includes(program)),
       async ({ program, args }) => {
-        const help = await helpOf(tools, program, args)
         const own = args.includes('--') ? args.slice(0, args.indexOf('--')) : args
+        const help = await helpOf(tools, program, own)
         for (const word of own.filter((arg, index) => arg.startsWith('-') || (index === 0 && program.startsWith('kafka-')))) {
           const flags = program === 'curl' && /^-\w+$/.test(word) ? word.match(/\w/g)!.map(letter => `-${letter}`) : [word.split('=')[0]]
           for (const flag of flags)

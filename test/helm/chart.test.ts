@@ -4,7 +4,7 @@
  * BAYOU_TEST_HELM is not set.
  */
 import assert from 'node:assert/strict'
-import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { describe, it } from 'node:test'
@@ -14,7 +14,7 @@ import { loadConfig } from '../../src/config/load.ts'
 import { configuredAcls } from '../../src/metadata/acl-store.ts'
 import { topicDeclarations } from '../../src/topics/topic-declarations.ts'
 import { root } from '../support/source-scan.ts'
-import { Rendered, chart, folder, helm, noHelm, render, run } from './rendered.ts'
+import { Rendered, chart, folder, helm, noHelm, render, renderChart, run } from './rendered.ts'
 
 const goodFiles = readdirSync(folder('values')).map(name => join(folder('values'), name))
 const testLabels = { 'app.kubernetes.io/name': 'bayou-test', 'app.kubernetes.io/instance': 'demo' }
@@ -219,6 +219,34 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     assert.doesNotMatch(JSON.stringify((await render(null, 'store.url=s3://lake', ...values)).pod), /TABLE_CREDENTIALS|_STS/)
   })
 
+  it('can be a dependency with a condition', async t => {
+    const work = mkdtempSync(join(tmpdir(), 'bayou-parent-'))
+    t.after(() => rmSync(work, { recursive: true }))
+    cpSync(chart, join(work, 'charts', 'bayou'), { recursive: true })
+    const dependencies = [{ name: 'bayou', version: '*', condition: 'bayou.enabled' }]
+    writeFileSync(join(work, 'Chart.yaml'), JSON.stringify({ apiVersion: 'v2', name: 'shop', version: '1.0.0', dependencies }))
+    const included = await renderChart(work, null, 'bayou.enabled=true,bayou.minio.enabled=true,global.team=shop')
+    assert.deepEqual(included.manifests, (await render(null, 'minio.enabled=true')).manifests)
+    assert.deepEqual((await renderChart(work, null, 'bayou.enabled=false')).kinds, [])
+  })
+
+  it('has the settings of Compose in a trial, and opens the HTTP port only on request and beside an open Kafka port', async () => {
+    const compose = parse(readFileSync(join(root, 'compose.yaml'), 'utf8')) as {
+      services: { bayou: { environment: Record<string, string> } }
+    }
+    const expected = loadConfig({ flags: {}, environment: compose.services.bayou.environment }).config
+    const { config } = await render(null, 'trial=true')
+    for (const name of ['http.api', 'table.value.format', 'table.key.format'] as const) assert.equal(config[name], expected[name])
+    for (const values of ['minio.enabled=true', 'trial=true,listeners.kafka.protocol=SASL_PLAINTEXT'])
+      assert.doesNotMatch(JSON.stringify((await render(null, values)).all('ConfigMap')), /http\.api/)
+  })
+
+  it('accepts a ServiceMonitor whose access it cannot judge', async () => {
+    const variable = 'extraEnv[0].name=BAYOU_HTTP_METRICS_PUBLIC,extraEnv[0].valueFrom.configMapKeyRef.key=public'
+    for (const values of [variable, 'serviceMonitor.addsCredentialsElsewhere=true'])
+      assert.ok((await render(folder('wrong/scrape-without-password.yaml'), values)).kinds.includes('ServiceMonitor'))
+  })
+
   it('pulls no image by its default name', async () => {
     const policies = [
       [],
@@ -269,7 +297,7 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     assert.equal(azure.environmentOf(0)['NODE_EXTRA_CA_CERTS'], `${mountPath}/ca.crt`)
     assert.partialDeepStrictEqual(azure.pod.spec.volumes, [{ name: 'store-ca', configMap: { name: 'company' } }])
     for (const { ports } of rendered.one('NetworkPolicy').spec.ingress) assert.deepEqual(ports.at(-1), { port: 15_008 })
-    assert.partialDeepStrictEqual(rendered.one('StatefulSet').spec, { minReadySeconds: 30, podManagementPolicy: 'OrderedReady' })
+    assert.partialDeepStrictEqual(rendered.one('StatefulSet').spec, { minReadySeconds: 30 })
   })
 
   it('gives the MinIO for trials the keys and the volume of the user, and lets only brokers in', async () => {

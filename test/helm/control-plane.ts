@@ -120,3 +120,13 @@ export async function startControlPlane(work: string): Promise<ControlPlane> {
     stop,
   }
 }
+
+/** Stands for a kind of the Prometheus operator, without its schema. */
+export function definitionOf(kind: string): object {
+  const [group, plural] = ['monitoring.coreos.com', `${kind.toLowerCase()}s`]
+  const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } }
+  return {
+    metadata: { name: `${plural}.${group}` },
+    spec: { group, scope: 'Namespaced', names: { kind, plural }, versions: [{ name: 'v1', served: true, storage: true, schema }] },
+  }
+}

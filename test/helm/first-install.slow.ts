@@ -1,7 +1,7 @@
 /** The first days of a release, against a real control plane: MINIO.md, wrong values, and another store. `upgrades.sh` runs it. */
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
@@ -14,10 +14,10 @@ import { noDeltaReaders } from '../support/delta-reader.ts'
 import { root } from '../support/source-scan.ts'
 import { unless } from '../support/tools.ts'
 import { version } from '../package/support.ts'
-import { noKubernetes, startControlPlane } from './control-plane.ts'
+import { definitionOf, noKubernetes, startControlPlane } from './control-plane.ts'
 import type { ControlPlane } from './control-plane.ts'
 import { Kubelet } from './kubelet.ts'
-import { chart, helm as helmPath, noHelm } from './rendered.ts'
+import { chart, helm as helmPath, noHelm, run } from './rendered.ts'
 import { isRolledOut, setFlags, until } from './rollout.ts'
 import type { Values } from './rollout.ts'
 
@@ -26,6 +26,7 @@ const skip = noHelm || noKubernetes || unless(findMinio() !== null, 'MinIO is no
 describe('a first install', { skip, concurrency: true, timeout: 600_000 }, () => {
   const work = mkdtempSync(join(tmpdir(), 'bayou-kubernetes-'))
   const network = `127.${randomInt(1, 255)}`
+  const formerChart = (): string => join(folderOf(releases.find(({ commit }) => commit === 'c22eb015')), 'helm', 'bayou')
   let networks = 0
   let plane: ControlPlane
   before(async () => void (plane = await startControlPlane(work)))
@@ -40,6 +41,14 @@ describe('a first install', { skip, concurrency: true, timeout: 600_000 }, () =>
     return {
       helm: (command: string, values: Values, from = chart, ...flags: string[]) =>
         plane.helm(command, 'events', from, '--namespace', namespace, ...setFlags(values), ...flags),
+      /** Stands in for the kubelet, and waits until the StatefulSet counts the pod. */
+      async setReady(t: TestContext, index: number, readyCount: number) {
+        await until(t, async () => (await get('pods', '.items[*].metadata.name')).includes(`events-bayou-${index}`))
+        const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
+        await plane.call('PATCH', `/api/v1/namespaces/${namespace}/pods/events-bayou-${index}/status`, { status })
+        await until(t, async () => (await get('statefulset/events-bayou', '.status.readyReplicas')) === String(readyCount))
+      },
+      get,
       policy: () => get('statefulset/events-bayou', '.spec.podManagementPolicy'),
       store: async () => /^store: "(.*)"/m.exec(await get('configmap/events-bayou', '.data.bayou\\.yaml'))![1],
     }
@@ -61,7 +70,7 @@ describe('a first install', { skip, concurrency: true, timeout: 600_000 }, () =>
     return reader
   }
 
-  test('MINIO.md: one value adds MinIO, and clients outside use it', { skip: noDeltaReaders }, async t => {
+  test('MINIO.md: the trial adds MinIO, and clients outside use it', { skip: noDeltaReaders }, async t => {
     const reader = await readerIn(t, 'trial')
     await withPods(t, 'trial', { [version]: root }, async kubelet => {
       await reader.verbatim(reader.text('minio.enabled'), { prints: /for trials only[^]*Phase: +Succeeded/ })
@@ -135,6 +144,79 @@ describe('a first install', { skip, concurrency: true, timeout: 600_000 }, () =>
     await helm('upgrade', bucket)
     await assert.rejects(helm('upgrade', { replicas: 1 }), { stderr: /store to the volume/ })
     assert.equal(await store(), 's3://lake/prod')
+  })
+
+  test('ready brokers keep their endpoint, unless the new one is confirmed to be the same store', async t => {
+    const { helm, setReady } = await releaseIn('endpoint')
+    const at = (endpoint: string): Values => ({ 'store.url': 's3://lake', 'store.endpoint': endpoint })
+    await helm('install', at('http://one.test'), formerChart())
+    await setReady(t, 0, 1)
+    const upgrade = (values: Values) => helm('upgrade', values, chart, '--reuse-values', '--dry-run=server')
+    await assert.rejects(upgrade(at('')), { stderr: /endpoint of running brokers from http:..one.test to default.*sameStoreAt=default/ })
+    const confirmed = { 'store.sameStoreAt': 'https://one.test' }
+    const variable = { 'extraEnv[0].name': 'AWS_ENDPOINT_URL_S3', 'extraEnv[0].value': 'http://two.test' }
+    await assert.rejects(upgrade({ ...variable, ...confirmed }), { stderr: /to http:..two.test/ })
+    await upgrade(at('http://ONE.test:80/'))
+    await upgrade({ ...at('https://one.test'), ...confirmed })
+  })
+
+  for (const [part, value, others] of [
+    ['account', 'store.account', { 'store.url': 'az://lake' }],
+    ['volume', 'persistence.existingClaim', {}],
+  ] as const) {
+    test(`ready brokers keep their ${part}`, async t => {
+      const { helm, setReady } = await releaseIn(part)
+      await helm('install', { ...others, [value]: 'one' })
+      await setReady(t, 0, 1)
+      await assert.rejects(helm('upgrade', { ...others, [value]: 'two' }), {
+        stderr: new RegExp(`${part} of running brokers from one to two`),
+      })
+      await helm('upgrade', { ...others, [value]: 'one' })
+    })
+  }
+
+  test('no upgrade stops the only ready broker, and the advice works', async t => {
+    const { helm, setReady, get } = await releaseIn('last')
+    const upgrade = (values: Values) => helm('upgrade', values, chart, '--reuse-values')
+    const images = () => get('pods', '.items[*].spec.containers[0].image')
+    await helm('install', { 'store.url': 's3://lake', replicas: 2, 'image.tag': 'old' })
+    await setReady(t, 1, 1)
+    const refusal = { stderr: /no pod before events-bayou-1 is ready.*replicas=3/ }
+    await assert.rejects(upgrade({ 'image.tag': 'new' }), refusal)
+    await assert.rejects(upgrade({ replicas: 1 }), refusal)
+    await upgrade({ 'topics[0].name': 'restarts-nothing' })
+    await upgrade({ 'image.tag': 'new', replicas: 3 })
+    await until(t, async () => (await get('statefulset/events-bayou', '.status.replicas')) === '3')
+    assert.equal(await images(), 'bayou:old bayou:old bayou:new')
+  })
+
+  test('a release can move to tools that apply the output of helm template', async () => {
+    const { helm, policy } = await releaseIn('applied')
+    const apply = async (from: string, ...flags: string[]): Promise<void> => {
+      const only = ['--namespace=applied', '--kube-version=1.34', '--show-only=templates/statefulset.yaml']
+      writeFileSync(join(work, 'applied.yaml'), (await run(helmPath, ['template', 'events', from, ...only])).stdout)
+      await plane.kubectl('apply', '-n', 'applied', '-f', join(work, 'applied.yaml'), ...flags)
+    }
+    await helm('install', {}, formerChart())
+    await apply(chart)
+    await apply(chart, '--server-side', '--force-conflicts')
+    assert.equal(await policy(), 'Parallel')
+
+    await plane.kubectl('-n', 'applied', 'delete', 'statefulset', 'events-bayou')
+    await apply(formerChart())
+    await apply(chart)
+    assert.equal(await policy(), 'OrderedReady')
+  })
+
+  test('a ServiceMonitor that has always lacked credentials gets a warning, and one that would lose access is refused', async () => {
+    await plane.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', definitionOf('ServiceMonitor'))
+    await plane.kubectl('wait', '--for=condition=Established', 'crd/servicemonitors.monitoring.coreos.com')
+    const { helm } = await releaseIn('scraped')
+    const locked = { 'serviceMonitor.enabled': true, 'config.http\\.auth': 'basic' }
+    await helm('install', locked, formerChart())
+    assert.match((await helm('upgrade', locked)).stdout, /Prometheus gets status 401/)
+    await helm('upgrade', { 'serviceMonitor.enabled': true })
+    await assert.rejects(helm('upgrade', locked), { stderr: /Prometheus gets status 401/ })
   })
 
   test('a release of 0.4.0 keeps its ordered pods, until its StatefulSet is made anew', async () => {

@@ -20,6 +20,9 @@ export const folder = (name: string): string => join(root, 'test', 'helm', name)
 interface Named {
   readonly name: string
 }
+export interface SecretKey extends Named {
+  readonly key: string
+}
 export interface Container {
   readonly image: string
   readonly imagePullPolicy: string
@@ -60,6 +63,7 @@ interface Manifest {
       readonly port: string
       readonly path: string
       readonly scheme?: string
+      readonly basicAuth?: { readonly username: SecretKey; readonly password: SecretKey }
       readonly interval: string
       readonly scrapeTimeout: string
     }[]

@@ -5,7 +5,7 @@ import { Metadata } from '../../protocol/messages/03-metadata.ts'
 import { CreateTopics } from '../../protocol/messages/19-create-topics.ts'
 import { until } from '../failover/until.ts'
 import { renderChart } from '../helm/rendered.ts'
-import type { Rendered } from '../helm/rendered.ts'
+import type { Rendered, SecretKey } from '../helm/rendered.ts'
 import { writeVolume } from '../helm/volume.ts'
 import { RawClient } from '../support/raw-client.ts'
 import type { Host, Network } from './network.ts'
@@ -96,6 +96,10 @@ export class Brokers {
     this.#mount()
   }
 
+  secretOf({ name, key }: SecretKey): string | undefined {
+    return this.#objects.get(name)?.[key]
+  }
+
   /** Creates or replaces a ConfigMap or a Secret. */
   apply(name: string, files: Files): void {
     this.#objects.set(name, files)
@@ -145,7 +149,7 @@ export class Brokers {
     const { container } = this.rendered
     const variables = this.rendered.environmentOf(index)
     for (const { name, valueFrom: { secretKeyRef } = {} } of container.env ?? []) {
-      const value = secretKeyRef && this.#objects.get(secretKeyRef.name)?.[secretKeyRef.key]
+      const value = secretKeyRef && this.secretOf(secretKeyRef)
       if (value !== undefined) variables[name] = value
     }
     return { checkout: this.#checkout, container, variables }

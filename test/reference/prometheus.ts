@@ -38,11 +38,12 @@ export class Prometheus {
   readonly #host: Host
   readonly #targets: number
 
-  constructor(host: Host, { rendered, pods }: Brokers) {
+  constructor(host: Host, brokers: Brokers) {
+    const { rendered, pods } = brokers
     this.#host = host
     this.#targets = pods.length
     const { selector, endpoints } = rendered.one('ServiceMonitor').spec
-    const { port, path, interval, scrapeTimeout } = endpoints[0]!
+    const { port, path, interval, scrapeTimeout, basicAuth } = endpoints[0]!
     const wanted = Object.entries(selector.matchLabels!)
     const services = rendered.all('Service').filter(({ metadata }) => wanted.every(([name, value]) => metadata.labels[name] === value))
     const config = {
@@ -51,6 +52,7 @@ export class Prometheus {
       scrape_configs: services.map(({ metadata }) => ({
         job_name: metadata.name,
         metrics_path: path,
+        basic_auth: basicAuth && { username: brokers.secretOf(basicAuth.username), password: brokers.secretOf(basicAuth.password) },
         static_configs: pods.map(pod => ({ targets: [pod.addressOf(port)], labels: { namespace: NAMESPACE, pod: pod.host.name } })),
       })),
     }

@@ -10,9 +10,11 @@ minReadySeconds: 0
 zones: { spread: ScheduleAnyway, rackLabel: topology.kubernetes.io/zone, trafficDistribution: PreferSameZone }
 store:
   account: ""
+  sameStoreAt: ""
   identity: { aws: { roleArn: "" }, gcp: { serviceAccount: "" }, azure: { clientId: "", tenantId: "" } }
   ca: { existingSecret: "", existingConfigMap: "", key: ca.crt }
 tableCredentials: { enabled: false, roleArn: "", endpoint: "", stsEndpoint: "" }
+trial: false
 minio:
   enabled: false
   image: bayou-minio:20260212
@@ -38,7 +40,7 @@ external:
   firstNodePort: 30090
   loadBalancerClass: ""
   loadBalancerSourceRanges: []
-serviceMonitor: { tlsConfig: {}, authorization: {} }
+serviceMonitor: { tlsConfig: {}, authorization: {}, basicAuth: {}, addsCredentialsElsewhere: false }
 prometheusRule: { enabled: false, labels: {}, without: [] }
 dashboards: { enabled: false, labels: { grafana_dashboard: "1" }, annotations: {} }
 extraVolumes: []

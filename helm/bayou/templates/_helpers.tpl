@@ -189,6 +189,10 @@ securityContext:
 {{- if not (include "bayou.readsDeclarations" .) -}}
 {{- with include "bayou.topicDeclarations" . }}{{- $_ := set $own "topic.declarations" . -}}{{- end -}}
 {{- end -}}
+{{- if .Values.trial -}}
+{{- $_ := merge $own (dict "table.value.format" "auto" "table.key.format" "auto") -}}
+{{- end -}}
+{{- if include "bayou.isOpenTrial" . }}{{ $_ := set $own "http.api" "write" }}{{ end -}}
 {{- range $name, $value := .Values.config }}
 {{- $_ := set $own $name $value }}
 {{- end }}
@@ -215,6 +219,8 @@ securityContext:
 {{- end -}}
 {{- include "bayou.checkStore" . -}}
 {{- include "bayou.checkStoreChange" . -}}
+{{- include "bayou.checkRollout" . -}}
+{{- include "bayou.checkScrapes" . -}}
 {{- if eq (int .Values.listeners.kafka.port) (int .Values.listeners.http.port) -}}
 {{- fail "listeners: kafka and http need different ports" -}}
 {{- end -}}

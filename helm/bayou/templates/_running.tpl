@@ -10,10 +10,76 @@
 {{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}true{{ end -}}
 {{- end -}}
 
-{{/* With OrderedReady, a pod that is not ready keeps the others from being created, and is not replaced when its values are corrected. */}}
+{{- define "bayou.runningSettings" -}}
+{{- lookup "v1" "ConfigMap" .Release.Namespace (include "bayou.fullname" .) | dig "data" "bayou.yaml" "{}" -}}
+{{- end -}}
+
+{{/* The variables of the brokers as a JSON list. */}}
+{{- define "bayou.runningEnv" -}}
+{{- $env := list -}}
+{{- range include "bayou.running" . | fromJson | dig "spec" "template" "spec" "containers" list -}}
+{{- if eq .name "bayou" }}{{ $env = .env | default list }}{{ end -}}
+{{- end -}}
+{{- toJson $env -}}
+{{- end -}}
+
+{{- define "bayou.parallelIgnoresMinReady" -}}
+{{- if and .Values.minReadySeconds (semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version) }}true{{ end -}}
+{{- end -}}
+
+{{/*
+With OrderedReady, a pod that is not ready keeps the others from being created, and is not replaced when its values are corrected.
+Without a cluster this is empty: a manifest without the field keeps the policy that Helm has set, and a new StatefulSet gets OrderedReady.
+*/}}
 {{- define "bayou.podManagementPolicy" -}}
 {{- $running := include "bayou.running" . | fromJson | dig "spec" "podManagementPolicy" "" -}}
-{{- coalesce .Values.podManagementPolicy $running (and (include "bayou.seesCluster" .) "Parallel") "OrderedReady" -}}
+{{- $new := include "bayou.parallelIgnoresMinReady" . | empty | ternary "Parallel" "OrderedReady" -}}
+{{- or .Values.podManagementPolicy $running (and (include "bayou.seesCluster" .) $new) -}}
+{{- end -}}
+
+{{- define "bayou.podChecksum" -}}
+{{- include "bayou.podTemplate" . | fromYaml | toJson | sha256sum -}}
+{{- end -}}
+
+{{/*
+With Parallel, Kubernetes at once removes surplus pods and replaces the highest one, even if no other is ready. Each later step waits for
+the pods above it, so only this first step can stop the last ready broker.
+*/}}
+{{- define "bayou.checkRollout" -}}
+{{- with $running := include "bayou.running" . | fromJson -}}
+{{- $count := int $running.spec.replicas -}}
+{{- $wanted := include "bayou.replicas" $ | default $count | int -}}
+{{- if and (eq $running.spec.podManagementPolicy "Parallel") $wanted (lt (dig "status" "readyReplicas" 0 $running | int) $count) (gt $count 1) -}}
+{{- $ready := list -}}
+{{- range $index := until $count -}}
+{{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $running.metadata.name $index) -}}
+{{- range dig "status" "conditions" list $pod -}}
+{{- if and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp) }}{{ $ready = append $ready $index }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- $restarts := ne (dig "metadata" "annotations" "checksum/pods" "" $running) (include "bayou.podChecksum" $) -}}
+{{- /* A user who asks for one broker accepts its restart. */ -}}
+{{- $untouched := ternary (max 1 (sub $wanted 1)) $wanted $restarts | int -}}
+{{- if and $ready (ge (first $ready | int) $untouched) -}}
+{{- fail (printf "this upgrade would stop every ready broker, because no pod before %s-%d is ready. Wait for such a pod, or add --set replicas=%d,autoscaling.enabled=false, so that a new broker starts first. To accept downtime, first upgrade with --set replicas=0,autoscaling.enabled=false" $running.metadata.name (first $ready) (add1 $count)) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "bayou.canonicalEndpoint" -}}
+{{- regexReplaceAll `^(http://[^/]+):80$|^(https://[^/]+):443$` (lower . | trimAll "/") "${1}${2}" -}}
+{{- end -}}
+
+{{/* Takes (url, variables). The endpoint and the account of that store as JSON. One that comes from valueFrom is unknown, and empty. */}}
+{{- define "bayou.serverOf" -}}
+{{- $env := dict -}}
+{{- range last . }}{{ if or .value .valueFrom }}{{ $_ := set $env .name (get . "value") }}{{ end }}{{ end -}}
+{{- $scheme := first . | splitList "://" | first -}}
+{{- $variables := dict "s3" (list "AWS_ENDPOINT_URL" "AWS_ENDPOINT_URL_S3") "az" (list "AZURE_STORAGE_ENDPOINT") "gs" (list "STORAGE_EMULATOR_HOST") -}}
+{{- $endpoint := "default" -}}
+{{- range dig $scheme list $variables }}{{ $endpoint = dig . $endpoint $env }}{{ end -}}
+{{- dict "endpoint" (include "bayou.canonicalEndpoint" $endpoint) "account" (ternary (get $env "AZURE_STORAGE_ACCOUNT_NAME") "" (eq $scheme "az")) | toJson -}}
 {{- end -}}
 
 {{/*
@@ -23,14 +89,27 @@ restart would put two clusters behind one Service. While no broker is ready, as 
 {{- define "bayou.checkStoreChange" -}}
 {{- with $running := include "bayou.running" . | fromJson -}}
 {{- $name := $running.metadata.name -}}
-{{- $wanted := include "bayou.store" $ | trimSuffix "/" -}}
-{{- $settings := lookup "v1" "ConfigMap" $.Release.Namespace $name | dig "data" "bayou.yaml" "" | fromYaml -}}
-{{- $current := get $settings "store" | default $wanted | trimSuffix "/" -}}
 {{- $hasClaims := not (empty $running.spec.volumeClaimTemplates) -}}
 {{- if ne $hasClaims (not (or $.Values.store.url $.Values.persistence.existingClaim)) -}}
 {{- fail (printf "this upgrade would change the store %s the volume of the StatefulSet, which Kubernetes does not allow. Topics do not move to another store. To begin there, install another release, or first run: kubectl -n %s delete statefulset %s" (ternary "from" "to" $hasClaims) $.Release.Namespace $name) -}}
-{{- else if and (not $hasClaims) (ne $current $wanted) (dig "status" "readyReplicas" 0 $running) -}}
-{{- fail (printf "this upgrade would change the store of running brokers from %s to %s. Topics do not move to another store. To begin there, install another release, or first stop the brokers by an upgrade with the former store and --set replicas=0,autoscaling.enabled=false" $current $wanted) -}}
+{{- else if and (not $hasClaims) (dig "status" "readyReplicas" 0 $running) -}}
+{{- $url := include "bayou.store" $ | trimSuffix "/" -}}
+{{- $env := concat (include "bayou.storeEnv" $ | fromYamlArray) ($.Values.extraEnv | default list) -}}
+{{- $wanted := include "bayou.serverOf" (list $url $env) | fromJson | merge (dict "store" $url "volume" $.Values.persistence.existingClaim) -}}
+{{- $current := include "bayou.serverOf" (list $url (include "bayou.runningEnv" $ | fromJsonArray)) | fromJson -}}
+{{- $_ := set $current "store" (include "bayou.runningSettings" $ | fromYaml | dig "store" "" | trimSuffix "/") -}}
+{{- range $running.spec.template.spec.volumes -}}
+{{- if eq .name "data" }}{{ $_ := set $current "volume" (dig "persistentVolumeClaim" "claimName" "" .) }}{{ end -}}
+{{- end -}}
+{{- if eq (include "bayou.canonicalEndpoint" $.Values.store.sameStoreAt) (get $wanted "endpoint") }}{{ $_ := unset $wanted "endpoint" }}{{ end -}}
+{{- range $part := list "store" "volume" "account" "endpoint" -}}
+{{- $from := get $current $part -}}
+{{- $to := get $wanted $part -}}
+{{- if and $from $to (ne $from $to) -}}
+{{- $orElse := ternary (printf ". If both endpoints lead to the same store, and not to a copy, add --set store.sameStoreAt=%s" $to) "" (eq $part "endpoint") -}}
+{{- fail (printf "this upgrade would change the %s of running brokers from %s to %s. Topics do not move to another store. To begin there, install another release, or first stop the brokers by an upgrade with the former store and --set replicas=0,autoscaling.enabled=false%s" $part $from $to $orElse) -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -1,12 +1,13 @@
 {{- include "bayou.completeValues" . -}}
-{{- $directory := not .Values.store.url -}}
-{{- $scheme := ternary ", scheme: HTTPS" "" (eq (get .Values.config "http.tls" | toString) "true") -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ include "bayou.fullname" . }}
   labels:
     {{- include "bayou.labels" . | nindent 4 }}
+  annotations:
+    # Tells the next upgrade whether it restarts the pods.
+    checksum/pods: {{ include "bayou.podChecksum" . }}
 spec:
   # A StatefulSet starts a pod again only when it is gone. If it is wrong about that, fencing in the store still holds.
   {{- with include "bayou.replicas" . }}
@@ -14,7 +15,9 @@ spec:
   {{- else }}
   # The autoscaler sets replicas. If a running StatefulSet loses that field, it is scaled to one pod: see autoscaling.keepReplicas.
   {{- end }}
-  podManagementPolicy: {{ include "bayou.podManagementPolicy" . }}
+  {{- with include "bayou.podManagementPolicy" . }}
+  podManagementPolicy: {{ . }}
+  {{- end }}
   {{- with .Values.minReadySeconds }}
   minReadySeconds: {{ . }}
   {{- end }}
@@ -22,7 +25,15 @@ spec:
   selector:
     matchLabels:
       {{- include "bayou.selectorLabels" . | nindent 6 }}
+  {{- if not (or .Values.store.url .Values.persistence.existingClaim) }}
+  {{- include "bayou.volumeClaims" . | nindent 2 }}
+  {{- end }}
   template:
+    {{- include "bayou.podTemplate" . }}
+
+{{- define "bayou.podTemplate" -}}
+{{- $directory := not .Values.store.url -}}
+{{- $scheme := ternary ", scheme: HTTPS" "" (eq (get .Values.config "http.tls" | toString) "true") }}
     metadata:
       labels:
         {{- with merge (include "bayou.identityLabels" . | fromYaml) (.Values.podLabels | default dict) }}
@@ -79,6 +90,11 @@ spec:
             {{- end }}
             {{- with include "bayou.declarationsEnv" . | trim }}
             {{- . | nindent 12 }}
+            {{- end }}
+            {{- if ne (int .Values.listeners.http.port) 9644 }}
+            # For bayou doctor, which does not read the settings file.
+            - name: BAYOU_HTTP
+              value: 0.0.0.0:{{ .Values.listeners.http.port }}
             {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
@@ -205,6 +221,4 @@ spec:
       affinity:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-  {{- if and $directory (not .Values.persistence.existingClaim) }}
-  {{- include "bayou.volumeClaims" . | nindent 2 }}
-  {{- end }}
+{{- end }}

@@ -1,0 +1,40 @@
+{{/* Takes (context, name). The value of a setting in extraEnv or else in config, in lower case. It is "unknown" if it comes from valueFrom. */}}
+{{- define "bayou.setting" -}}
+{{- $values := (first .).Values -}}
+{{- $value := get $values.config (last .) -}}
+{{- $variable := printf "BAYOU_%s" (last . | upper | replace "." "_") -}}
+{{- range $values.extraEnv }}{{ if eq .name $variable }}{{ $value = dig "value" "unknown" . }}{{ end }}{{ end -}}
+{{- toString $value | lower -}}
+{{- end -}}
+
+{{/* The value trial must not open a way around the authentication or encryption of the Kafka port. */}}
+{{- define "bayou.isOpenTrial" -}}
+{{- if and .Values.trial (eq .Values.listeners.kafka.protocol "PLAINTEXT") }}true{{ end -}}
+{{- end -}}
+
+{{/* Why the brokers would refuse the scrapes of the ServiceMonitor. Empty if they would not. */}}
+{{- define "bayou.scrapeProblem" -}}
+{{- $auth := include "bayou.setting" (list . "http.auth") -}}
+{{- $isPublic := not (has (include "bayou.setting" (list . "http.metrics.public")) (list "" "false" "0")) -}}
+{{- with .Values.serviceMonitor -}}
+{{- if and .enabled (not .addsCredentialsElsewhere) (has $auth (list "basic" "bearer")) (not (or $isPublic .basicAuth .authorization)) -}}
+With http.auth {{ $auth }}, Prometheus gets status 401. Set serviceMonitor.{{ ternary "basicAuth" "authorization" (eq $auth "basic") }}, or http.metrics.public in config (docs/KUBERNETES.md).
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* A release that already has this problem can still be upgraded, and its notes name the problem. */}}
+{{- define "bayou.checkScrapes" -}}
+{{- if and .Values.serviceMonitor.basicAuth .Values.serviceMonitor.authorization -}}
+{{- fail "serviceMonitor: give basicAuth or authorization, not both" -}}
+{{- end -}}
+{{- with $problem := include "bayou.scrapeProblem" . -}}
+{{- $endpoints := list -}}
+{{- if $.Capabilities.APIVersions.Has "monitoring.coreos.com/v1" -}}
+{{- $endpoints = lookup "monitoring.coreos.com/v1" "ServiceMonitor" $.Release.Namespace (include "bayou.fullname" $) | dig "spec" "endpoints" list -}}
+{{- end -}}
+{{- $monitor := set (first $endpoints | default dict) "enabled" (not (empty $endpoints)) -}}
+{{- $former := dict "serviceMonitor" $monitor "config" (include "bayou.runningSettings" $ | fromYaml) "extraEnv" (include "bayou.runningEnv" $ | fromJsonArray) -}}
+{{- if not (include "bayou.scrapeProblem" (dict "Values" $former)) }}{{ fail $problem }}{{ end -}}
+{{- end -}}
+{{- end -}}

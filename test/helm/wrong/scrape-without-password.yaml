@@ -1,0 +1,3 @@
+# expect: Set serviceMonitor.basicAuth, or http.metrics.public
+config: { http.auth: basic }
+serviceMonitor: { enabled: true }
