@@ -47,11 +47,12 @@ const DELETES_AT_ONCE = 4
 export async function openS3Store(bucket: string, prefix: string, env: BucketEnv, options: S3Options = {}): Promise<BucketStore> {
   const endpoint = await findEndpoint(bucket, options, env.variables)
   const root = `s3://${bucket}/${prefix}`
-  const description = `${root} at ${serviceUrlOf(endpoint, bucket)} (${endpoint.region})`
+  const url = serviceUrlOf(endpoint, bucket)
+  const description = `${root} at ${url} (${endpoint.region})`
   return await openBucketStore(
     new S3Service(bucket, description, endpoint, env, options),
     prefix,
-    { root, endpoint: endpoint.shown, hasPath: ownPath !== '', description },
+    { root, endpoint: endpoint.shown, hasPath: url !== endpoint.shown, description },
     env,
   )
 }
