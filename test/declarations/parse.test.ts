@@ -1,7 +1,7 @@
 /** The text of a file of declarations. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { stringify } from 'yaml'
 import { loadConfig } from '../../src/config/load.ts'
 import { noDeclarations } from '../../src/declarations/declarations.ts'

@@ -55,7 +55,7 @@ export const expressions: Meanings = {
   'qty % 2': of('qty', qty => qty % 2),
   '[round(price), floor(price), ceil(price)]': order => [rounded, Math.floor, Math.ceil].map(each => of('price', each)(order)),
   'lower(status) || upper(email)': of('status email', (status, email) => status.toLowerCase() + email.toUpperCase()),
-  "concat(status, '-', email)": ({ status, email }) => `${status ?? ''}-${email ?? ''}`,
+  "concat(status, '-', email)": ({ status, email }) => [status, email].join('-'),
   'length(trim(email))': of('email', email => Array.from(email.trim()).length),
   "replace(email, 'n', 'm')": of('email', email => email.replaceAll('n', 'm')),
   'substr(email, 2, 3)': of('email', email => Array.from(email).slice(1, 4).join('')),
