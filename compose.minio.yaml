@@ -18,5 +18,9 @@ services:
     ports: ['127.0.0.1:9000:7070']
     volumes: ['minio-data:/data']
 
+  bayou:
+    environment:
+      BAYOU_STORE_S3_ADVERTISED_ENDPOINT: http://127.0.0.1:9000
+
 volumes:
   minio-data:

@@ -41,6 +41,8 @@ services:
       # The fields of JSON, Avro and Protobuf messages are columns.
       BAYOU_TABLE_VALUE_FORMAT: auto
       BAYOU_TABLE_KEY_FORMAT: auto
+      # For readers of tables on this machine.
+      BAYOU_STORE_S3_ADVERTISED_ENDPOINT: http://127.0.0.1:7070
       AWS_ENDPOINT_URL: http://s3:7070
       AWS_REGION: us-east-1
       AWS_ACCESS_KEY_ID: *access-key

@@ -51,6 +51,8 @@ store:
   # Helm refuses to give running brokers another endpoint, unless it is repeated here to confirm that it leads to the same store.
   # "default" stands for an empty endpoint.
   sameStoreAt: ""
+  # The address under which readers of tables reach the S3 server, for `bayou table`, the console and tableCredentials. If empty, endpoint.
+  advertisedEndpoint: ""
   # If empty, the region that the AWS default chain finds.
   region: ""
   # The storage account, for az://.
@@ -84,8 +86,6 @@ tableCredentials:
   enabled: false
   # The role that the brokers assume for them. AWS needs one, and MinIO does not.
   roleArn: ""
-  # The address under which readers reach the S3 server. If empty, store.endpoint.
-  endpoint: ""
   # If empty, store.endpoint, or the STS of the region on AWS.
   stsEndpoint: ""
 

@@ -33,12 +33,6 @@ export const catalogSettings = {
     'the ARN of a role',
     'The role that brokers assume for those credentials. AWS needs one, and MinIO does not.',
   ),
-  'table.credentials.endpoint': text(
-    '',
-    /^(https?:\/\/[^\s@?#]{1,1000})?$/,
-    'a URL with http or https, without a password',
-    'The address of the S3 server that clients get with those credentials. Empty: the one that the brokers use, and none on AWS.',
-  ),
   'table.credentials.lifetime.ms': integer(
     3_600_000,
     900_000,

@@ -3,6 +3,13 @@ import type { LaneStoreAddress } from '../../storage/journal/cluster-changes.ts'
 import type { OpenStoreOptions } from '../../storage/objects/open-store.ts'
 import { integer, oneOf, text } from './setting.ts'
 
+const advertisedEndpoint = text(
+  '',
+  /^(https?:\/\/[^\s@?#]{1,1000})?$/,
+  'a URL with http or https, without a password',
+  'The address under which readers of tables reach the S3 server. `bayou table`, the console and table credentials name it. Empty: the one that the brokers use.',
+)
+
 export const bucketSettings = {
   'store.request.timeout.ms': integer(
     10_000,
@@ -21,6 +28,10 @@ export const bucketSettings = {
     ['auto', 'path', 'virtual'],
     'Whether requests to S3 name the bucket in the path or in the host. auto is virtual for AWS and Tigris, and path for other servers.',
   ),
+  'store.s3.advertised.endpoint': {
+    ...advertisedEndpoint,
+    schema: advertisedEndpoint.schema.refine(url => url === '' || URL.canParse(url)),
+  },
   'store.s3.encryption': oneOf(
     'default',
     ['default', 'AES256', 'aws:kms', 'aws:kms:dsse'],
@@ -47,6 +58,12 @@ export function storeOptions(config: BucketConfig): OpenStoreOptions {
       ...(algorithm !== 'default' && { encryption: { algorithm, ...(kmsKeyId !== '' && { kmsKeyId }) } }),
     },
   }
+}
+
+/** Returns the server to which readers of a table at `location` are sent. `own` is the one that the broker uses for it. */
+export function endpointForReaders(config: BucketConfig, location: string, own: string | null): string | null {
+  const advertised = config['store.s3.advertised.endpoint']
+  return advertised !== '' && location.startsWith('s3://') ? advertised.replace(/\/+$/, '') : own
 }
 
 export const laneStoreSettings = {

@@ -22,7 +22,7 @@ const asking = { 'x-iceberg-access-delegation': 'remote-signing, Vended-Credenti
 
 test('credentials for tables', { skip }, async t => {
   const minio = await CompanyMinio.start(t)
-  const broker = await minio.startBroker('--table-credentials-enable', 'true', '--table-credentials-endpoint', 'http://localhost:1/')
+  const broker = await minio.startBroker('--table-credentials-enable', 'true', '--store-s3-advertised-endpoint', 'http://localhost:1/')
   const api = httpClient({ url: broker.http })
   const clientWith = (credentials: typeof rootKeys | TableCredentials): S3 =>
     new S3({ endpoint: minio.env['AWS_ENDPOINT_URL']!, region: 'us-east-1', forcePathStyle: true, credentials: { ...credentials } })
@@ -41,6 +41,10 @@ test('credentials for tables', { skip }, async t => {
   await create('orders', { 'cleanup.policy': 'compact' })
   await create('orders-eu', { 'cleanup.policy': 'compact', 'bayou.current.table': 'true' })
   await create(longest)
+
+  await t.test('the description of a table has the advertised endpoint', async () => {
+    assert.equal((await api.call('GET /topics/:topic/table', { topic: 'orders' })).endpoint, 'http://localhost:1')
+  })
 
   await t.test('a load, a refresh and the API agree, and reach only the folder of the table', async () => {
     for (const [namespace, topic, folder] of [

@@ -211,12 +211,18 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
 
   it('passes on the values for credentials of tables only if they are enabled', async () => {
     const role = 'arn:aws:iam::123456789012:role/readers'
-    const values = [`roleArn=${role}`, 'endpoint=https://s3.test', 'stsEndpoint=https://sts.test'].map(one => `tableCredentials.${one}`)
+    const values = [`roleArn=${role}`, 'stsEndpoint=https://sts.test'].map(one => `tableCredentials.${one}`)
     const rendered = await render(null, 'store.url=s3://lake,tableCredentials.enabled=true', ...values)
-    const expected = { 'table.credentials.enable': true, 'table.credentials.role': role, 'table.credentials.endpoint': 'https://s3.test' }
+    const expected = { 'table.credentials.enable': true, 'table.credentials.role': role }
     assert.partialDeepStrictEqual(rendered.config, expected)
     assert.equal(rendered.environmentOf(0)['AWS_ENDPOINT_URL_STS'], 'https://sts.test')
     assert.doesNotMatch(JSON.stringify((await render(null, 'store.url=s3://lake', ...values)).pod), /TABLE_CREDENTIALS|_STS/)
+  })
+
+  it('advertises another endpoint to readers than the brokers use', async () => {
+    const rendered = await render(null, 'store.url=s3://lake,store.endpoint=http://s3.test,store.advertisedEndpoint=http://127.0.0.1:9000')
+    assert.equal(rendered.config['store.s3.advertised.endpoint'], 'http://127.0.0.1:9000')
+    assert.equal(rendered.environmentOf(0)['AWS_ENDPOINT_URL'], 'http://s3.test')
   })
 
   it('can be a dependency with a condition', async t => {

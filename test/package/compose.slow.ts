@@ -32,6 +32,7 @@ test('the compose file is valid, and so is what it passes to the broker, Prometh
 
   const { config } = loadConfig({ flags: {}, environment: { ...imageEnv, ...services.bayou.environment } })
   assert.equal(config.store, 's3://bayou/data')
+  assert.equal(config['store.s3.advertised.endpoint'], `http://127.0.0.1:${services.s3.ports[0].published}`)
   assert.deepEqual(
     listenersOf(config).map(({ address, advertised }) => [address.port, advertised]),
     [
@@ -60,6 +61,7 @@ test('the services of MINIO.md work together, as processes with their commands a
   const flags = [...files!.split(' '), 'config', '--format', 'json']
   const { s3, bayou } = JSON.parse((await run(join(conda.stdout.trim(), 'docker-compose'), flags, { cwd: root })).stdout).services
   assert.partialDeepStrictEqual(s3.ports, [{ host_ip: '127.0.0.1', published: '9000', target: 7070 }])
+  assert.equal(bayou.environment.BAYOU_STORE_S3_ADVERTISED_ENDPOINT, 'http://127.0.0.1:9000')
   assert.deepEqual(
     s3.volumes.map(({ source, target }) => [source, target]),
     [['minio-data', '/data']],

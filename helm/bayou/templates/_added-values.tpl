@@ -11,9 +11,10 @@ zones: { spread: ScheduleAnyway, rackLabel: topology.kubernetes.io/zone, traffic
 store:
   account: ""
   sameStoreAt: ""
+  advertisedEndpoint: ""
   identity: { aws: { roleArn: "" }, gcp: { serviceAccount: "" }, azure: { clientId: "", tenantId: "" } }
   ca: { existingSecret: "", existingConfigMap: "", key: ca.crt }
-tableCredentials: { enabled: false, roleArn: "", endpoint: "", stsEndpoint: "" }
+tableCredentials: { enabled: false, roleArn: "", stsEndpoint: "" }
 trial: false
 minio:
   enabled: false

@@ -41,9 +41,13 @@ configMap: {{ dict "name" $ca.existingConfigMap "items" $items | toJson }}
   value: /etc/bayou-store-ca/ca.crt
 {{- end }}
 {{- /* Not in the settings file, which pods of an earlier release read during a rollout. */}}
+{{- with .Values.store.advertisedEndpoint }}
+- name: BAYOU_STORE_S3_ADVERTISED_ENDPOINT
+  value: {{ . | quote }}
+{{- end }}
 {{- with .Values.tableCredentials }}
 {{- if .enabled }}
-{{- range $name, $value := dict "BAYOU_TABLE_CREDENTIALS_ENABLE" "true" "BAYOU_TABLE_CREDENTIALS_ROLE" .roleArn "BAYOU_TABLE_CREDENTIALS_ENDPOINT" .endpoint "AWS_ENDPOINT_URL_STS" .stsEndpoint }}
+{{- range $name, $value := dict "BAYOU_TABLE_CREDENTIALS_ENABLE" "true" "BAYOU_TABLE_CREDENTIALS_ROLE" .roleArn "AWS_ENDPOINT_URL_STS" .stsEndpoint }}
 {{- if $value }}
 - name: {{ $name }}
   value: {{ $value | quote }}
@@ -124,6 +128,9 @@ azure.workload.identity/use: "true"
 {{- end -}}
 {{- if and (hasPrefix "gs://" $store.url) (or $store.endpoint $store.region $secret) -}}
 {{- fail "store: gs:// takes no endpoint, region or credentials, but a workload identity" -}}
+{{- end -}}
+{{- if and $store.advertisedEndpoint (not (hasPrefix "s3://" $store.url)) -}}
+{{- fail "store.advertisedEndpoint is for s3:// in store.url" -}}
 {{- end -}}
 {{- if .Values.tableCredentials.enabled -}}
 {{- if not (hasPrefix "s3://" $store.url) -}}

@@ -8,7 +8,7 @@ import { obstacleTo } from '../../../storage/journal/obstacles.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import type { FolderSession, TokenService } from '../../../storage/objects/s3/token-service.ts'
 import type { Config } from '../../config/settings.ts'
-import { storeOptions } from '../../config/store-settings.ts'
+import { endpointForReaders, storeOptions } from '../../config/store-settings.ts'
 import { RateLimiter } from '../../logging/logging.ts'
 import type { Logger } from '../../logging/logging.ts'
 import { FairSlots } from '../../quotas/fair-slots.ts'
@@ -84,7 +84,7 @@ export class CredentialVendor {
     if (!audited.has(address))
       caller.noteCredentials(need, { location, accessKeyId: session.accessKeyId, expiresAt: new Date(session.expiresAt).toISOString() })
     if (audited.size < AUDITED_ADDRESSES_MAX) audited.add(address)
-    return { location, ...session, endpoint: config['table.credentials.endpoint'].replace(/\/+$/, '') || session.endpoint }
+    return { location, ...session, endpoint: endpointForReaders(config, location, session.endpoint) }
   }
 
   /** Runs `TokenService.verify`. Credentials are issued only while the last trial has passed. Throws StoreError. */

@@ -20,6 +20,7 @@ import { isAttached } from '../../../../storage/journal/locations.ts'
 import { StoreError } from '../../../../storage/objects/object-store.ts'
 import { runInSlices, mapInSteps } from '../../../../storage/tasks/time-slices.ts'
 import { failure } from '../../../calls/calls.ts'
+import { endpointForReaders } from '../../../config/store-settings.ts'
 import { joinedStatus } from '../../broker-source.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import type { TableStatus, TopicVersions, VersionOffsets } from '../../http-source.ts'
@@ -50,7 +51,7 @@ export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST
     const [{ store, location, state }, flushes] = await Promise.all([openTable(record, parts), flushesOf(record, parts)])
     const { unflushedRecords, lagMs, flushIntervalMs, trouble, fieldsWithoutColumn = [], notices = [] } = flushes
     const waits = unflushedRecords === 0 ? [] : transactionWarnings(record.name, await longTransactions(context), context)
-    const { endpoint } = store
+    const endpoint = endpointForReaders(parts.broker.config, store.url, store.endpoint)
     const progress =
       state === null || isAttached(record) ? null : typingProgress(state, formatsOf(record.configs, parts.broker.config).values)
     const bytes = state?.files.reduce((sum, { objectBytes }) => sum + objectBytes, 0) ?? 0

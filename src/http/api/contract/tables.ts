@@ -9,7 +9,7 @@ const columns = z.array(z.object({ name: z.string().describe('With dots for fiel
 
 const table = z.object({
   location: z.string().describe('Where a Delta reader finds the table: a path or a URL.'),
-  endpoint: z.string().nullable().describe('The URL of the server of the bucket, unless that is AWS or Google.'),
+  endpoint: z.string().nullable().describe('The URL under which readers reach the server of the bucket, unless that is AWS or Google.'),
   isAttached: z.boolean().describe('Whether another program writes the table.'),
   version: version.nullable().describe('Null until the table exists, which may be at the first flush.'),
   committedAt: z.number().nullable().describe('The time of that version, Unix milliseconds.'),
