@@ -379,14 +379,13 @@ export const suites: readonly Suite[] = [
   {
     name: 'reference',
     mode: 'foreground',
-    covers: ['src/peers', 'storage/objects', 'test/reference'],
-    always: [
-      inParts('reference-short', 80, ['gateway-forgets', 'store-outage'].map(reference)),
+    covers: ['helm', 'src/declarations', 'src/http/credentials', 'src/peers', 'storage/objects', 'test/reference'],
+    always: [inParts('reference-short', 80, ['gateway-forgets', 'store-outage'].map(reference))],
+    more: [
       stage('table-access', 50, 'node test/reference/table-access.ts'),
       stage('pod-access', 50, 'node test/reference/pod-access.ts'),
-    ],
-    more: [
-      stage('reference-kills', 570, reference('^kill-')),
+      stage('reference-kills', 210, reference('^kill-(spread|packed)$')),
+      stage('reference-starved', 360, reference('^kill-.*-starved')),
       stage('reference-machines', 400, reference('machine-vanishes|^standby-')),
       stage('reference-apart', 230, reference('brokers-apart|rolling-restart')),
       stage('reference-store', 230, reference('^minio-')),
