@@ -34,7 +34,7 @@ export interface BrokerParts {
   readonly groupLags: GroupLags
   readonly recordTimes: RecordTimes
   readonly history: History
-  readonly storeMonitor: Pick<StoreMonitor, 'findings' | 'refresh'>
+  readonly storeMonitor: Pick<StoreMonitor, 'findings' | 'hasHalted' | 'refresh'>
   /** What holds up each derived topic that runs on this broker, by topic id. */
   readonly derivedProblems: () => Record<string, string>
   /**
