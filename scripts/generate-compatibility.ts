@@ -75,24 +75,24 @@ const oldClients = [
 
 /** What programs and administrators can notice although the protocol is the same. */
 const differences = [
-  'From EndTxn v5 on, a commit that an abort has overtaken gets `PRODUCER_FENCED` instead of `INVALID_TXN_STATE`, so that Kafka Streams goes on after a timeout.',
+  'From EndTxn v5 on, an attempt to commit a transaction that the coordinator has already aborted gets `PRODUCER_FENCED` instead of `INVALID_TXN_STATE`, so that Kafka Streams goes on after a timeout.',
   'ListOffsets by timestamp finds records only. Kafka can also return the offset of a transaction marker, which has the time of the broker.',
   'Records of aborted transactions are visible only for a time. Consumers with `isolation.level=read_uncommitted`, which is the default, see them while the broker has them in memory or in its write-ahead log. ' +
     'The table never has them, so consumers that read from it skip their offsets, like those of compacted records.',
-  'The object store replicates. A replication factor from 1 to 16 is accepted and shown: a topic with the factor 3 has the replicas `1,2,0` among three brokers and `0,0,0` with one, all in sync ' +
+  'Brokers do not replicate, because the object store does. A replication factor from 1 to 16 is accepted and shown: a topic with the factor 3 has the replicas `1,2,0` among three brokers and `0,0,0` with one, all in sync ' +
     '([ADR 13](internals/adr/0013-replication-factors-are-shown.md)). `min.insync.replicas` can have any value.',
-  'A reassignment with several leaders moves the whole topic, or each shard of a split one, to one of them, may name a broker twice, ' +
-    'and can be cancelled after its end ' +
+  'If a reassignment names different leaders for the partitions of a topic, the whole topic, or each shard of a split one, moves to one of them. A reassignment may name a broker twice, ' +
+    'and can be cancelled even after it has finished ' +
     '([reassignments](CLUSTERS.md#reassignments)). A broker that does not lead a partition answers WriteTxnMarkers, ShareFetch and ShareAcknowledge ' +
     'with NOT_LEADER_OR_FOLLOWER, and only the coordinator describes the offsets of share groups. `test/cluster/two-brokers.test.ts` compares with two brokers of Kafka.',
   'All partitions of a topic have one leader, unless it is [split](CLUSTERS.md#a-topic-larger-than-one-broker). With several brokers, ' +
     'DescribeQuorum is refused, because there is no quorum ([cluster protocol](internals/CLUSTER.md#clients)).',
-  'For 30 s after a retriable refusal of a batch, partitions that expect its sequence answer later ones with NOT_LEADER_OR_FOLLOWER. So these cannot overtake a first batch, and librdkafka gets no OUT_OF_ORDER_SEQUENCE_NUMBER, after which it may write batches twice.',
-  'Clients that name no software and use Produce up to v7 may be kafkajs. Their empty requests are refused, and a batch counts as a repetition only if it has the stored records ([limits of kafkajs](CLUSTERS.md#kafkajs-with-several-brokers)).',
+  'If a batch of an idempotent producer is refused with a retriable error, its later batches for that partition get NOT_LEADER_OR_FOLLOWER until the refused one is sent again, for up to 30 s. This keeps the batches in order. It also avoids OUT_OF_ORDER_SEQUENCE_NUMBER, after which librdkafka may write batches twice.',
+  'A client that sends no software name in ApiVersions and uses Produce up to v7 is treated as kafkajs. Its empty Produce requests are refused. Because kafkajs can reuse sequence numbers, its batch is dropped as a duplicate only if the records also equal the stored ones ([limits of kafkajs](CLUSTERS.md#kafkajs-with-several-brokers)).',
   'AlterConfigs keeps the configs `bayou.*` that it does not name. DeleteShareGroupOffsets succeeds for every topic that exists.',
   'Records that are read from the table are not compressed if their file has records that were sent in different codecs, unless the topic has a `compression.type`.',
-  'Timeouts of sessions, rebalances and transactions stand still while the store is away. In a cluster, kafkajs and the clients of `one.address` see one node, and their requests are passed on to the leaders ([one address](CLUSTERS.md#one-address)). ' +
-    'If such a client names no software and leads a group, its repeated join causes a rebalance only if its assignment changes.',
+  'Timeouts of sessions, rebalances and transactions are paused while the object store is unavailable. In a cluster, kafkajs and the clients of `one.address` see one node, and their requests are passed on to the leaders ([one address](CLUSTERS.md#one-address)). ' +
+    'If such a client sends no software name, like kafkajs, and is the leader of a consumer group, joining again causes a rebalance only if it computes another assignment.',
   'All topic configs of Kafka 4.4 and 3.9 are accepted, kept and shown. [Configuration](CONFIG.md#configs-of-topics) says which of them have no effect here, such as those for index files and tiered storage. Regular expressions of client-metrics ' +
     'subscriptions have the syntax of RE2.',
   'Settings of the broker are fixed at its start; `kafka-configs --alter --entity-type brokers` is refused. The `server.properties` of a Kafka broker can be used as it is, except for key stores that are not PEM files and the users of JAAS configurations.',
@@ -100,8 +100,8 @@ const differences = [
     'the first with UNRELEASED_INSTANCE_ID and the second with FENCED_MEMBER_EPOCH if two responses in a row were lost. Target assignments are computed at once; only groups of more than 200 members wait up to a second.',
   'Consumers of the message formats 0 and 1 get uncompressed messages, also of zstd batches, and the first message of a response is whole even if it exceeds their fetch size ([ADR 22](internals/adr/0022-message-sets-are-converted.md)).',
   'Every member of a share group is assigned all partitions of its topics. `share.partition.max.record.locks` counts unfinished records only, so one slow record does not stop its partition ([ADR 23](internals/adr/0023-share-groups.md)).',
-  'Dead letters wait for a topic that is unavailable, and a record that is too large gets a letter without its key and value ([dead-letter topics](GROUPS.md#dead-letter-topics)).',
-  'A streams group has at most 5,000 tasks, 20,000 partitions to consume, and by default 500 members. Stateful tasks warm up before they change their process, and an empty group accepts a new topology ([ADR 24](internals/adr/0024-streams-groups.md)).',
+  'If the dead-letter topic of a share group is unavailable, Bayou keeps retrying instead of dropping the dead letter. A record that is too large for that topic is written there without its key and value ([dead-letter topics](GROUPS.md#dead-letter-topics)).',
+  'A streams group has at most 5,000 tasks, 20,000 partitions to consume, and by default 500 members. Stateful tasks warm up before they move to another instance, and an empty group accepts a new topology ([ADR 24](internals/adr/0024-streams-groups.md)).',
   'The cluster has at most `broker.partitions.max` partitions. One request can change at most 10,000 partitions, topics or configs, as in Kafka.',
   'A request may take 12 MiB when it is decoded. A larger one closes its connection, and the log says `too large when decoded`. That is enough for a Fetch of 60,000 partitions of a few topics, or of 25,000 topics with one partition each, and for a Produce of 40,000 partitions or 20,000 topics. The first Fetch of a session names all partitions that a consumer reads from the broker, so more partitions need more consumers. ListOffsets may take 24 MiB, which is enough for 100,000 partitions.',
 ]
@@ -120,7 +120,7 @@ export function compatibilityDocument(): string {
     'These parts of served APIs are left out:',
     leftOutOfApis(headers),
     '## Authorization',
-    "With `authorizer.class.name`, clients need the operations in the [table of APIs](#apis), as in Kafka. What a client may not describe does not seem to exist. Decisions are compared with those of Kafka's StandardAuthorizer (`test/security/authorizer.test.ts`), " +
+    "With `authorizer.class.name`, clients need the operations in the [table of APIs](#apis), as in Kafka. Resources on which a client lacks DESCRIBE are hidden from it. Decisions are compared with those of Kafka's StandardAuthorizer (`test/security/authorizer.test.ts`), " +
       'and responses to denied requests with those of a Kafka broker (`test/security/request-grid.slow.ts`).',
     '## APIs',
     "The message classes of Apache Kafka's Java client send a request of each advertised version to a running broker. They must read the whole response, write it again to the same bytes, " +
