@@ -9,6 +9,7 @@ import type { Journal } from '../journal/journal.ts'
 import { shardCount, shardIdsOf } from '../journal/shards.ts'
 import type { JournalState } from '../journal/state.ts'
 import { StoreError } from '../objects/object-store.ts'
+import { withTimeout } from '../tasks/timeout.ts'
 import type { Incarnation, LogVersion, ShardId, TopicId } from '../types.ts'
 import type { LedShard } from './led-shard.ts'
 import { RunningCalls } from './running-calls.ts'
@@ -34,6 +35,11 @@ const unlimitedCalls: ReadonlySet<keyof ShardCalls> = new Set(['round', 'stage',
 const jointCalls: ReadonlySet<keyof ShardCalls> = new Set(['commitPart', 'flushAlong'])
 /** Time limit for any other call. */
 const CALL_MS = 180_000
+/**
+ * How long the request for an erasure waits for a new leader that serves clients, but has not read the table yet. Other callers try again.
+ * Calls between shards must not wait, because the reading of a table may depend on them.
+ */
+const RESUMPTION_MS = 15_000
 const LEAVING: Outcome = { error: 'it is changing its leader' }
 
 export interface ShardNetworkConfig {
@@ -94,10 +100,12 @@ export class ShardNetwork {
   }
 
   async #run({ name, journalVersion, shardId, leaderEpoch, args }: ShardRequest): Promise<Outcome> {
-    const { journal, shardById } = this.#deps
+    const { clock, journal, shardById } = this.#deps
     try {
       if (journal.state.version < journalVersion) await journal.poll()
       const shard = shardById(shardId)
+      if (name === 'flushForErasure' && shard?.phase === 'serving' && shard.held !== null)
+        await withTimeout(clock, RESUMPTION_MS, shard.held, shard.scope.signal)
       if (shard?.leaderEpoch !== leaderEpoch || shard.phase !== 'flushing' || shard.isClosed) return LEAVING
       const result = await shard.scope.run<unknown>(() => shard.handlers[name](args as never))
       // The handler may have read logs that were closed meanwhile, and are empty.

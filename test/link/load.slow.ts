@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { describe, it } from 'node:test'
+import { KafkaServer } from '../../src/server/server.ts'
 import { eventually } from '../support/broker.ts'
 import { startBayou } from './start-bayou.ts'
 import { metricSum } from './support.ts'
@@ -9,7 +10,10 @@ import { metricSum } from './support.ts'
 // One at a time: a thousand topics hold up the event loop for longer than brokers wait for the reports of each other.
 describe('the load of a link', () => {
   it('grows with the brokers, and not with 1,000 idle mirrors', async t => {
-    const [[sources, source], [targets, target]] = await Promise.all([startBayou(t, 2), startBayou(t, 2)])
+    const serve = t.mock.method(KafkaServer.prototype, 'serve')
+    const [sources, source] = await startBayou(t, 2)
+    const sourceServers = serve.mock.calls.map(call => call.this as KafkaServer)
+    const [targets, target] = await startBayou(t, 2)
     for (let first = 0; first < 1000; first += 50) {
       const topics = Array.from({ length: 50 }, (_, i) => ({ topic: `idle-${first + i}` }))
       await source.admin.createTopics({ topics, waitForLeaders: false, timeout: 30_000 })
@@ -41,14 +45,16 @@ describe('the load of a link', () => {
       },
       120_000,
     )
-    t.diagnostic(JSON.stringify({ ...quiet, connections: await metricSum(sources, 'bayou_connections') }))
+    // `bayou_connections` also counts those between the source's brokers, which stay for up to a minute after the creation of the topics.
+    const connections = sourceServers.reduce((sum, { admitted }) => sum + admitted, 0)
+    t.diagnostic(JSON.stringify({ ...quiet, connections }))
     const { all = NaN, rounds = NaN, fetches = NaN, seconds = NaN } = quiet
     const pairs = 2 * 2
     assert.ok(fetches <= pairs * (2 * seconds + 1), `${fetches} fetches in ${seconds} s`)
     // A round asks for the topics, for configs, and each broker for its groups. Other questions follow the clock.
     assert.ok(all - fetches <= 4 * (rounds + 1) + seconds, `${all - fetches} other requests in ${rounds} rounds`)
     // A pair has one for fetches and one for other requests, and the coordinator one to each broker for groups.
-    assert.ok((await metricSum(sources, 'bayou_connections')) <= 2 * pairs + 2)
+    assert.ok(connections >= pairs && connections <= 2 * pairs + 2, `${connections} connections`)
   })
 
   it('stays below its limit on all brokers together, and follows a new limit at once', async t => {
