@@ -89,10 +89,10 @@ const differences = [
     'DescribeQuorum is refused, because there is no quorum ([cluster protocol](internals/CLUSTER.md#clients)).',
   'If a batch of an idempotent producer is refused with a retriable error, its later batches for that partition get NOT_LEADER_OR_FOLLOWER until the refused one is sent again, for up to 30 s. This keeps the batches in order. It also avoids OUT_OF_ORDER_SEQUENCE_NUMBER, after which librdkafka may write batches twice.',
   'A client that sends no software name in ApiVersions and uses Produce up to v7 is treated as kafkajs. Its empty Produce requests are refused. Because kafkajs can reuse sequence numbers, its batch is dropped as a duplicate only if the records also equal the stored ones ([limits of kafkajs](CLUSTERS.md#kafkajs-with-several-brokers)).',
-  'AlterConfigs keeps the configs `bayou.*` that it does not name. DeleteShareGroupOffsets succeeds for every topic that exists.',
-  'Records that are read from the table are not compressed if their file has records that were sent in different codecs, unless the topic has a `compression.type`.',
+  'AlterConfigs resets the configs that a request omits, as in Kafka, but not those named `bayou.*`. DeleteShareGroupOffsets succeeds for every topic that exists.',
+  'For a consumer that is far behind, Bayou rebuilds batches from the files of the table. If producers used different codecs for the records of one file, these batches are sent uncompressed, unless the topic has a `compression.type`.',
   'Timeouts of sessions, rebalances and transactions are paused while the object store is unavailable. In a cluster, kafkajs and the clients of `one.address` see one node, and their requests are passed on to the leaders ([one address](CLUSTERS.md#one-address)). ' +
-    'If such a client sends no software name, like kafkajs, and is the leader of a consumer group, joining again causes a rebalance only if it computes another assignment.',
+    'In Kafka, a group rebalances whenever its leader joins again. If that leader is such a client and sends no software name in ApiVersions, like kafkajs, Bayou rebalances only if it computes a different assignment.',
   'All topic configs of Kafka 4.4 and 3.9 are accepted, kept and shown. [Configuration](CONFIG.md#configs-of-topics) says which of them have no effect here, such as those for index files and tiered storage. Regular expressions of client-metrics ' +
     'subscriptions have the syntax of RE2.',
   'Settings of the broker are fixed at its start; `kafka-configs --alter --entity-type brokers` is refused. The `server.properties` of a Kafka broker can be used as it is, except for key stores that are not PEM files and the users of JAAS configurations.',
@@ -123,7 +123,7 @@ export function compatibilityDocument(): string {
     "With `authorizer.class.name`, clients need the operations in the [table of APIs](#apis), as in Kafka. Resources on which a client lacks DESCRIBE are hidden from it. Decisions are compared with those of Kafka's StandardAuthorizer (`test/security/authorizer.test.ts`), " +
       'and responses to denied requests with those of a Kafka broker (`test/security/request-grid.slow.ts`).',
     '## APIs',
-    "The message classes of Apache Kafka's Java client send a request of each advertised version to a running broker. They must read the whole response, write it again to the same bytes, " +
+    "A test sends a request of each advertised version to a running broker, using the message classes of Apache Kafka's Java client. These classes must read the whole response, write it again to the same bytes, " +
       'and find in it what Kafka returns (`test/conformance/every-version.ts`, in CI). The same program passes against Apache Kafka 4.4.0 (`test/conformance/new-versions.ts`, which also compares configs and defaults). ' +
       'The tests of the APIs can run against Kafka, too (`TEST_KAFKA=host:port node --test test/api/*.{test,slow}.ts`); intentional differences are marked in them.',
     'Bayou serves the versions of Kafka 4.4, and those that Kafka 4 removed (KIP-896). These are tested with the classes of Kafka 3.9.1. `test/conformance/old-versions.ts` (not in CI) compares those for records, offsets, topics and configs with a broker of that release.',

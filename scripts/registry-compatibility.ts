@@ -18,10 +18,10 @@ export function registryTable(): string {
 }
 
 export const registryDifferences = [
-  'Responses add `guid`, `schemaType` and `warnings`, and lists of subjects are sorted. `messages` needs `verbose=true`, and `includeSubjects` is ignored. `DELETE /config/{subject}` returns `compatibilityLevel`.',
-  'A malformed body has the code 42201, an unknown id 40403, and a missing subject 40401. `GET /mode/{subject}` is a 404 without a mode of its own or `defaultToGlobal`. Any schema is compatible with the latest version of a subject that has none.',
-  'Schemas are printed in another form. Custom attributes count for equality, and so does the order of JSON properties without `normalize`. Avro namespaces may have any characters.',
+  'Responses add `guid`, `schemaType` and `warnings`, and lists of subjects are sorted. A compatibility check returns `messages` only with `verbose=true`, and `includeSubjects` is ignored. `DELETE /config/{subject}` returns `compatibilityLevel`.',
+  'A malformed body has the code 42201, an unknown id 40403, and a missing subject 40401. `GET /mode/{subject}` returns 404 if the subject has no mode of its own, unless you pass `defaultToGlobal`. A compatibility check against the latest version succeeds if the subject has no versions.',
+  'Returned schemas are formatted differently. Two schemas count as different if their custom attributes differ. Unless `normalize` is on, they also do if their JSON properties are in another order. Avro namespaces may have any characters.',
   'A schema gets a new id after its permanent deletion. A version can be deleted softly while only deleted versions refer to it. A Protobuf reference must have the name of its import.',
-  'JSON Schemas are compared by the documents that they accept: `true` reads every schema, every schema reads `false`, and a new `propertyNames` is incompatible.',
+  'JSON Schemas are compared by the documents that they accept. So a change to the schema `true`, which accepts everything, is always backward compatible, and so is a change from the schema `false`. Adding `propertyNames` is not.',
   '`Accept` is ignored, a body must be UTF-8 with a media type, and `/` is the console.',
 ]
