@@ -15,6 +15,13 @@ function frameOf(content, windowLog, hasSize) {
   return zstdCompressSync(content, { params })
 }
 
+/** Not every Node refuses a frame that is cut off or followed by garbage. A whole frame is read up to its end and no further. */
+function wholeFrame(frame, chunkSize) {
+  const { engine } = zstdDecompressSync(Buffer.concat([frame, Buffer.alloc(8)]), { chunkSize: maxBytes, info: true })
+  assert.equal(engine.bytesWritten, frame.length)
+  return zstdDecompressSync(frame, { maxOutputLength: maxBytes, chunkSize })
+}
+
 function orNull(read) {
   try {
     return Buffer.from(read())
@@ -44,7 +51,7 @@ test('frames of all kinds, sound and damaged, give what a new context gives', ()
     if (i % 4 === 1 && (frame[4]! & 0b10_0000) === 0) frame[5] = below(frame[5]!)
     if (i % 4 === 2) frame[frame.length - 1 - below(Math.ceil(frame.length / 3))]! ^= 1 << below(8)
     const chunkSize = Math.min(256 * 1024, Math.max(4096, frame.length * 6))
-    const expected = orNull(() => zstdDecompressSync(frame, { maxOutputLength: maxBytes, chunkSize, rejectGarbageAfterEnd: true }))
+    const expected = orNull(() => wholeFrame(frame, chunkSize))
     const found = orNull(() => decompress(CODEC_ZSTD, frame, { maxBytes }))
     assert.equal(found?.length, expected?.length, `frame ${i}`)
     if (i % 4 !== 1) assert.deepEqual(found, expected, `frame ${i}`)
