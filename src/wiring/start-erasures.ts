@@ -1,5 +1,4 @@
 /** Lets a broker carry out erasures whenever it is the coordinator. */
-import { isAbsolute } from 'node:path'
 import { expireFingerprints, unreachedCopies } from '../../storage/backup/erased-copies.ts'
 import type { ErasureOrder } from '../../storage/erasure/documents.ts'
 import { driveErasures } from '../../storage/erasure/driver.ts'
@@ -28,7 +27,7 @@ export function startErasures(broker: Broker, derived: DerivedErasures, lanes: P
       shardsOf: topicId => engine.shardNetwork.of({ id: null, topicId }),
       async removeUnfinished(beforeMs) {
         const ofLanes = config['lane.store'] === '' ? [] : [fullAddress(config['lane.store'])]
-        for (const root of [engine.store.url, ...ofLanes]) if (isAbsolute(root)) await removeTemps(root, beforeMs)
+        for (const root of [engine.store.url, ...ofLanes]) await removeTemps(root, beforeMs)
         const { version, incarnations } = journal.state
         for (const store of [engine.store, ...lanes.opened])
           await deleteStraysOfRetired(store, one => one <= version && !incarnations.has(one))

@@ -9,6 +9,7 @@
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { atOnce } from '../tasks/at-once.ts'
 import type { Env } from '../env.ts'
+import { removeTemps } from '../objects/directory-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { UNKNOWN, byAge, chainEntryOf, chainKey, chainPrefix, sweepByChain, sweepByContents } from './chain.ts'
 import type { ChainEntry, KeysOf } from './chain.ts'
@@ -294,6 +295,7 @@ export class BackupTarget {
       const known = new Set(all.map(({ id }) => id))
       if ((await others()).length > 0 || (await this.ids()).some(id => !known.has(id))) return { expired, isSwept: false }
       await this.store.delete(sweep.unused)
+      await removeTemps(this.store.url, this.#env.clock.now())
       const wanted = new Set(sweep.chain.map(chainKey))
       const lacking = [...wanted].filter(key => !keys.has(key))
       await atOnce(16, lacking, key => this.store.put(key, []))

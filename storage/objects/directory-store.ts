@@ -11,7 +11,7 @@
  * `topics/orders`. In a foreign store only the root may be a link.
  */
 import * as fs from 'node:fs'
-import { basename, dirname, join, resolve, sep } from 'node:path'
+import { basename, dirname, isAbsolute, join, resolve, sep } from 'node:path'
 import type { Env } from '../env.ts'
 import { partBytes } from '../limits.ts'
 import { ownFolders } from '../paths.ts'
@@ -58,12 +58,17 @@ export async function openDirectoryStore(path: string, env: Pick<Env, 'clock' | 
   return store
 }
 
-/** Removes the files of unfinished writes that were last touched before a time. Throws the errors of the file system. */
-export async function removeTemps(root: string, beforeMs: number): Promise<void> {
-  for (const name of (await orNull(readdir(join(root, tempFolder)))) ?? []) {
-    const file = join(root, tempFolder, name)
-    const info = await orNull(lstat(file))
-    if (info !== null && info.mtimeMs < beforeMs) await orNull(unlink(file))
+/** If the store at `url` is a directory, removes the files of unfinished writes that were last touched before a time. Throws StoreError. */
+export async function removeTemps(url: string, beforeMs: number): Promise<void> {
+  if (!isAbsolute(url)) return
+  const folder = join(url, tempFolder)
+  try {
+    for (const name of (await orNull(readdir(folder))) ?? []) {
+      const info = await orNull(lstat(join(folder, name)))
+      if (info !== null && info.mtimeMs < beforeMs) await orNull(unlink(join(folder, name)))
+    }
+  } catch (error) {
+    throw storeError(error, `clear ${folder}`)
   }
 }
 
