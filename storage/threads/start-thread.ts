@@ -1,6 +1,10 @@
 /** Starts worker threads. */
-import { Worker } from 'node:worker_threads'
+import { Worker, getEnvironmentData, setEnvironmentData } from 'node:worker_threads'
 import type { WorkerOptions } from 'node:worker_threads'
+
+const LOADED = 'bayou.loaded'
+/** Shared with each thread, which sets it to 1. */
+const loadedFlags = new WeakMap<Worker, Int32Array>()
 
 /**
  * A thread inherits the flags of its process. With `--input-type`, as in `node --input-type=module -e …`, it would refuse to load its
@@ -8,5 +12,21 @@ import type { WorkerOptions } from 'node:worker_threads'
  */
 export function startThread(program: URL, options: WorkerOptions = {}): Worker {
   const hasInputType = process.execArgv.some(flag => flag.startsWith('--input-type'))
-  return new Worker(program, hasInputType ? { ...options, execArgv: [] } : options)
+  const flag = new Int32Array(new SharedArrayBuffer(4))
+  setEnvironmentData(LOADED, flag)
+  const worker = new Worker(program, hasInputType ? { ...options, execArgv: [] } : options)
+  loadedFlags.set(worker, flag)
+  return worker
+}
+
+const ownFlag = getEnvironmentData(LOADED) as Int32Array | undefined
+
+/** In a thread: notes that all of its modules have run. */
+export function markLoaded(): void {
+  if (ownFlag !== undefined) Atomics.store(ownFlag, 0, 1)
+}
+
+export function isLoading(worker: Worker): boolean {
+  const flag = loadedFlags.get(worker)
+  return flag !== undefined && Atomics.load(flag, 0) === 0
 }
