@@ -1,7 +1,7 @@
 /** Inputs with their labels. Forms keep their own state, and `valuesOf` reads it. */
-import { Field as BaseField } from '@base-ui/react/field'
 import { Search } from 'lucide-react'
-import type { ComponentProps, ReactElement, ReactNode } from 'react'
+import { cloneElement, useId } from 'react'
+import type { ComponentProps, HTMLAttributes, ReactElement, ReactNode } from 'react'
 import { setParams, useRoute } from '../lib/router.ts'
 
 export interface Values {
@@ -24,13 +24,18 @@ interface Labelled {
   readonly hint?: ReactNode
 }
 
-function Field({ label, hint, control }: Labelled & { control: ReactElement<{ name?: string }> }): ReactNode {
+function Field({ label, hint, control }: Labelled & { control: ReactElement<HTMLAttributes<HTMLElement>> }): ReactNode {
+  const [id, hintId] = [useId(), useId()]
   return (
-    <BaseField.Root className="field">
-      <BaseField.Label>{label}</BaseField.Label>
-      <BaseField.Control render={control} />
-      {hint && <BaseField.Description className="muted">{hint}</BaseField.Description>}
-    </BaseField.Root>
+    <div className="field">
+      <label htmlFor={id}>{label}</label>
+      {cloneElement(control, { id, 'aria-describedby': hint ? hintId : undefined })}
+      {hint && (
+        <p id={hintId} className="muted">
+          {hint}
+        </p>
+      )}
+    </div>
   )
 }
 
