@@ -42,7 +42,7 @@ describe('a first install', { skip, concurrency: true, timeout: 600_000 }, () =>
       helm: (command: string, values: Values, from = chart, ...flags: string[]) =>
         plane.helm(command, 'events', from, '--namespace', namespace, ...setFlags(values), ...flags),
       /** Stands in for the kubelet, and waits until the StatefulSet counts the pod. */
-      async setReady(t: TestContext, index: number, readyCount: number) {
+      setReady: async (t: TestContext, index: number, readyCount: number) => {
         await until(t, async () => (await get('pods', '.items[*].metadata.name')).includes(`events-bayou-${index}`))
         const status = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
         await plane.call('PATCH', `/api/v1/namespaces/${namespace}/pods/events-bayou-${index}/status`, { status })
