@@ -221,7 +221,10 @@ test('fields that a query passes on', async t => {
       const inSteps = async (size: () => number) => {
         const [values, failed] = [[], []]
         for (let from = 0, to = 0; from < records.length; from = to) {
-          const result = await step(records.slice(from, (to = from + size())))
+          const result = await step(records.slice(from, from + size()))
+          // A step with many failures ends early when its time is up.
+          assert.ok(result.records > 0)
+          to = from + result.records
           values.push(...result.values)
           failed.push(...result.failures.map(({ offset, kind }) => `${from + offset} ${kind}`))
         }
