@@ -82,8 +82,10 @@ async function statusOfLoad(user: User, topic: string, pod: Pod): Promise<number
 
 const store = await Store.start(network, minio)
 appendFileSync(CA_FILE, `${store.authority.cert}\n`)
+// As on the page, the release has no ServiceMonitor. pod-access-walk.ts tests one with passwords.
+const noMonitor = 'serviceMonitor.enabled=false'
 const access = await administer('access.yaml')
-const brokers = await Brokers.install(network, store, root, [access.values], {
+const brokers = await Brokers.install(network, store, root, [noMonitor, access.values], {
   objects: { [access.secret]: access.files },
   headers: loginOf('admin'),
 })
@@ -92,7 +94,7 @@ const admin = apiOf('admin', pods[0]!)
 
 const orders = await administer('orders.yaml')
 brokers.apply(orders.secret, orders.files)
-await brokers.upgrade(root, [access.values, orders.values])
+await brokers.upgrade(root, [noMonitor, access.values, orders.values])
 assert.deepEqual(brokers.rendered.one('StatefulSet'), installed.one('StatefulSet'), 'the upgrade would restart the pods')
 for (const pod of pods) await until('the declarations apply', async () => (await statusOfLoad('analyst', 'orders-masked', pod)) === 200)
 
@@ -133,7 +135,7 @@ for (const pod of pods) {
 assert.partialDeepStrictEqual((await admin.call('GET /doctor', {})).findings, [{ id: 'credentials.store', severity: 'ok' }])
 
 note('a rollback removes the ACL')
-await brokers.upgrade(root, [access.values])
+await brokers.upgrade(root, [noMonitor, access.values])
 for (const pod of pods) {
   await until('the ACL is gone', async () => (await statusOfLoad('analyst', 'orders-masked', pod)) === 404)
   await assert.rejects(credentialsOf('orders-masked', pod), { status: 403 })

@@ -204,6 +204,7 @@ export class SimCluster {
         ownSoftware,
       }),
       peers: this.#peers(env),
+      wasSaturated: () => false,
     } as unknown as Broker
     engine.shardNetwork.send = (to, request) => callShard(services.peers, to, request)
     const coordinators = new Coordinators({
