@@ -78,11 +78,12 @@ export function figuresOf({ history, stored, stuck, fromMs, toMs }: Evidence): R
   return byKind
 }
 
-/** What fails a run, however busy the machine is. */
-export function violationsOf(byKind: Readonly<Record<string, Figures>>): string[] {
+/** What fails a run, however busy the machine is. `unordered` is a kind of producer that cannot keep its order in the scene. */
+export function violationsOf(byKind: Readonly<Record<string, Figures>>, unordered?: string): string[] {
   return Object.entries(byKind).flatMap(([kind, figures]) =>
     (['stuck', 'lost', 'reordered', 'torn', 'doubled'] as const)
       .filter(what => figures[what] > 0 && (what !== 'doubled' || EXACTLY_ONCE.test(kind)))
+      .filter(what => what !== 'reordered' || kind !== unordered)
       .map(what => `${kind}: ${figures[what]} ${what}`),
   )
 }

@@ -82,7 +82,7 @@ async function play(deployment: Deployment, scene: Scene): Promise<Result> {
   const errors = history.errors
     .filter(({ ms }) => ms >= fromMs)
     .map(({ client, text }) => `${kindOf(client)}: ${text.replaceAll(/\d+/g, 'N')}`)
-  const violations = [...violationsOf(figures), ...applications.failures, ...brokers.pods.flatMap(pod => pod.failures)]
+  const violations = [...violationsOf(figures, scene.unordered), ...applications.failures, ...brokers.pods.flatMap(pod => pod.failures)]
   return {
     isAsPlanned: cast.isAsPlanned,
     figures,

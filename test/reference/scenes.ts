@@ -7,7 +7,7 @@ import type { Heal } from './network.ts'
 import { PlainWriter } from './plain-writer.ts'
 import type { Pod } from './pod.ts'
 import { storeScenes } from './store-scenes.ts'
-import { noErrors, pauseAtMost, pausesNear, pauseNearStore, spreadsSoon } from './targets.ts'
+import { inOrder, noErrors, pauseAtMost, pausesNear, pauseNearStore, spreadsSoon } from './targets.ts'
 import type { Target } from './targets.ts'
 import { holdsWithin, nextBeat, note } from './time.ts'
 import { LEDGERS, bulk, group, guarded, numbered, producers, wide } from './workloads.ts'
@@ -39,6 +39,11 @@ export interface Scene {
   readonly clients?: readonly Client[]
   /** Its pauses are so short that the start of another deployment would distort them. */
   readonly isAlone?: boolean
+  /**
+   * A kind of producer without idempotence whose leader changes while it has a backlog. librdkafka then sends newer batches to the new
+   * leader while older ones are still queued for the former one (docs/CLUSTERS.md). So its order is only a target.
+   */
+  readonly unordered?: string
   readonly targets: readonly Target[]
   /** Makes the fault and ends it. */
   play(deployment: Deployment, cast: Cast): Promise<Measures | void>
@@ -83,7 +88,8 @@ function saturation(resource: string, limit: (pod: Pod) => Heal, load: Client): 
     ...packed,
     name: `saturated-${resource}`,
     about: `a packed leader gets more than its ${resource} can take`,
-    targets: [spreadsSoon],
+    unordered: 'librdkafka bulk',
+    targets: [spreadsSoon, inOrder('librdkafka bulk')],
     async play({ brokers, applications }) {
       await brokers.createTopics(load.topics)
       const heals = brokers.pods.map(limit)

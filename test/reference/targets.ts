@@ -18,6 +18,11 @@ export const noErrors: Target = {
   measure: ({ figures }) => [Object.values(figures).reduce((sum, { errors }) => sum + errors, 0), 0],
 }
 
+export const inOrder = (kind: string): Target => ({
+  what: `reordered by ${kind}`,
+  measure: ({ figures }) => [figures[kind]!.reordered, 0],
+})
+
 /** `kinds` is a part of their names. */
 export const pauseAtMost = (seconds: number, kinds = ''): Target => ({
   what: `longest pause ${kinds}`,
