@@ -43,6 +43,16 @@ test('a group may read records again, but may not skip or reorder them', () => {
   assert.deepEqual(check(0, 2, 1), ['java group: 1 reordered'])
 })
 
+test('if a producer cannot keep its order, a group must still follow the table, and nothing may be lost', () => {
+  const check = (stored: number[], delivered: number[]): string[] => {
+    const history = historyOf([plain, member], [...written(ids('p/a', 0, 1, 2)), ...read(ids('p/a', ...delivered))])
+    return violationsOf(figures(history, ids('p/a', ...stored)), ['kafkajs plain'])
+  }
+  assert.deepEqual(check([0, 2, 1], [0, 2, 1]), [])
+  assert.deepEqual(check([0, 2, 1], [2, 0, 1]), ['java group: 1 reordered'])
+  assert.deepEqual(check([2, 1], []), ['kafkajs plain: 1 lost'])
+})
+
 test('a transaction is in all its tables once, or in none', () => {
   const second = ['t/a/1', 't/b/1']
   const check = (...stored: string[]): string[] => violationsOf(figures(historyOf([transactional], written(second)), stored))

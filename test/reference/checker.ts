@@ -15,7 +15,7 @@ export interface Figures {
   /** Acknowledged, and then missing in the table or skipped by a group. */
   lost: number
   doubled: number
-  /** Acknowledged, and first stored or delivered after a later record of the stream. */
+  /** Acknowledged, and first stored or delivered after a later record of the stream. A group is not blamed for the order in the table. */
   reordered: number
   /** Transactions that are in only some of their tables. */
   torn: number
@@ -47,8 +47,10 @@ export function figuresOf({ history, stored, stuck, fromMs, toMs }: Evidence): R
   }
   const rows = Map.groupBy(stored.map(parseId), ({ stream }) => stream)
   const numbersOf = (stream: string): Set<number> => new Set(rows.get(stream)?.map(({ number }) => number))
+  const storedLate = new Map<object, Set<number>>()
 
-  for (const [name, { producer, sent, held, resumed, acked }] of history.streams) {
+  for (const [name, stream] of history.streams) {
+    const { producer, sent, held, resumed, acked } = stream
     const [figures, numbers] = [of(producer), numbersOf(name)]
     figures.records += acked.size
     // A transaction waits twice: for its records, and for its commit.
@@ -56,7 +58,9 @@ export function figuresOf({ history, stored, stuck, fromMs, toMs }: Evidence): R
     addWaits(figures, resumed, acked)
     figures.lost += count(acked.keys(), number => !numbers.has(number))
     figures.doubled += (rows.get(name)?.length ?? 0) - numbers.size
-    figures.reordered += overtaken(numbers, acked)
+    const late = overtaken(numbers, acked)
+    storedLate.set(stream, late)
+    figures.reordered += late.size
   }
   for (const { member, stream, read, repeats } of history.readings.values()) {
     const [figures, last] = [of(member), highest(read)]
@@ -64,7 +68,7 @@ export function figuresOf({ history, stored, stuck, fromMs, toMs }: Evidence): R
     addWaits(figures, stream.acked, read)
     figures.lost += count(stream.acked.keys(), number => number < last && !read.has(number))
     figures.doubled += repeats
-    figures.reordered += overtaken(read.keys(), stream.acked)
+    figures.reordered += overtaken(read.keys(), stream.acked).difference(storedLate.get(stream)!).size
   }
   for (const client of history.clients.values().filter(({ role }) => role === 'transactional')) {
     const tables = client.topics.map(topic => numbersOf(`${client.name}/${topic}`))
@@ -78,19 +82,25 @@ export function figuresOf({ history, stored, stuck, fromMs, toMs }: Evidence): R
   return byKind
 }
 
-/** What fails a run, however busy the machine is. `unordered` is a kind of producer that cannot keep its order in the scene. */
-export function violationsOf(byKind: Readonly<Record<string, Figures>>, unordered?: string): string[] {
+/** What fails a run, however busy the machine is. `unordered` are the kinds of producers that cannot keep their order in the scene. */
+export function violationsOf(byKind: Readonly<Record<string, Figures>>, unordered: readonly string[] = []): string[] {
   return Object.entries(byKind).flatMap(([kind, figures]) =>
     (['stuck', 'lost', 'reordered', 'torn', 'doubled'] as const)
       .filter(what => figures[what] > 0 && (what !== 'doubled' || EXACTLY_ONCE.test(kind)))
-      .filter(what => what !== 'reordered' || kind !== unordered)
+      .filter(what => what !== 'reordered' || !unordered.includes(kind))
       .map(what => `${kind}: ${figures[what]} ${what}`),
   )
 }
 
 const count = (numbers: Iterable<number>, holds: (number: number) => boolean): number => [...numbers].filter(holds).length
 
-function overtaken(numbers: Iterable<number>, acked: Times): number {
-  let newest = -1
-  return count(numbers, number => acked.has(number) && number < (newest = Math.max(newest, number)))
+function overtaken(numbers: Iterable<number>, acked: Times): Set<number> {
+  const late = new Set<number>()
+  let last = -1
+  for (const number of numbers) {
+    if (!acked.has(number)) continue
+    if (number < last) late.add(number)
+    last = Math.max(last, number)
+  }
+  return late
 }

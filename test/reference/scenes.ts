@@ -40,10 +40,10 @@ export interface Scene {
   /** Its pauses are so short that the start of another deployment would distort them. */
   readonly isAlone?: boolean
   /**
-   * A kind of producer without idempotence whose leader changes while it has a backlog. librdkafka then sends newer batches to the new
-   * leader while older ones are still queued for the former one (docs/CLUSTERS.md). So its order is only a target.
+   * Kinds of producers without idempotence whose leader changes during a backlog. librdkafka then sends newer batches to the new
+   * leader while older ones are still queued for the former one (docs/CLUSTERS.md). So their order is only a target.
    */
-  readonly unordered?: string
+  readonly unordered?: readonly string[]
   readonly targets: readonly Target[]
   /** Makes the fault and ends it. */
   play(deployment: Deployment, cast: Cast): Promise<Measures | void>
@@ -84,12 +84,13 @@ function kills(suffix: string, cores: number | null): Scene[] {
 }
 
 function saturation(resource: string, limit: (pod: Pod) => Heal, load: Client): Scene {
+  const unordered = ['librdkafka bulk', 'librdkafka plain']
   return {
     ...packed,
     name: `saturated-${resource}`,
     about: `a packed leader gets more than its ${resource} can take`,
-    unordered: 'librdkafka bulk',
-    targets: [spreadsSoon, inOrder('librdkafka bulk')],
+    unordered,
+    targets: [spreadsSoon, ...unordered.map(inOrder)],
     async play({ brokers, applications }) {
       await brokers.createTopics(load.topics)
       const heals = brokers.pods.map(limit)
