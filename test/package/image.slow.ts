@@ -166,7 +166,7 @@ describe('a release', { skip }, () => {
     ]
     for (const { name, mountPath } of volumeMounts)
       for (const [file, text] of Object.entries(chart.filesAt(mountPath))) writeFileSync(join(folder, name, file), localized(text))
-    for (const [file, text] of Object.entries(chart.one('Secret').stringData!)) writeFileSync(join(folder, 'store-keys', file), text)
+    for (const [file, text] of Object.entries(chart.one('Secret').stringData)) writeFileSync(join(folder, 'store-keys', file), text)
     const addressOf = (name: string): string => `${host}:${ports.find(port => port.name === name)!.containerPort}`
 
     const pod = spawn('buildah', inImage(flags, [...command, ...args]), { env, stdio: ['ignore', 'pipe', 'pipe'] })
