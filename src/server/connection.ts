@@ -24,6 +24,7 @@ import type { MemoryBudget } from './memory-budget.ts'
 import { explainPrefix } from './not-kafka.ts'
 import { Pipeline } from './pipeline.ts'
 import { SendQueue } from './send-queue.ts'
+import { TurnShare } from './turn-share.ts'
 
 export interface ConnectionDeps {
   /** Called with the monotonic time of each request that does not come from a broker. */
@@ -76,6 +77,7 @@ export class Connection implements ExchangeOwner, ClientConnection {
   })
   readonly #memory: ConnectionMemory
   readonly #login: ConnectionLogin
+  readonly #share: TurnShare
   #divert: Client['divert']
   #parsing = false
   #paused = false
@@ -108,6 +110,7 @@ export class Connection implements ExchangeOwner, ClientConnection {
     this.#certified = principal
     this.#divert = divert
     this.#deps = deps
+    this.#share = new TurnShare(deps.clock, () => this.#guard(() => this.#proceed()))
     this.#frames = new FrameAssembler(deps.limits.frameBytesMax, principal.type === 'Broker')
     this.#frames.advance = deps.budget.advance
     this.clientHost = `/${ip.replace(/^::ffff:/, '')}`
@@ -409,6 +412,7 @@ export class Connection implements ExchangeOwner, ClientConnection {
   #mayStart(): boolean {
     return (
       !this.#holds.isHeld &&
+      !this.#share.isSpent &&
       this.#pauseTimer === null &&
       this.#pipeline.length - this.#parked < this.#deps.limits.inflightMax &&
       this.#unsent.bytes < unsentBytesMax &&
@@ -419,6 +423,7 @@ export class Connection implements ExchangeOwner, ClientConnection {
   #start(frame: Buffer): void {
     const { dispatcher, clock } = this.#deps
     this.#activeMs = clock.monotonic()
+    this.#share.started(this.#activeMs)
     if (this.#certified.type !== 'Broker') this.#deps.requested?.(this.#activeMs)
     const exchange = new Exchange(this, frame.length + 4)
     this.#memory.started(exchange)
