@@ -384,7 +384,7 @@ export const suites: readonly Suite[] = [
     more: [
       stage('table-access', 50, 'node test/reference/table-access.ts'),
       stage('pod-access', 50, 'node test/reference/pod-access.ts'),
-      stage('reference-kills', 210, reference('^kill-(spread|packed)$')),
+      stage('reference-kills', 210, reference('^kill-(spread|packed)$|container-restarts')),
       stage('reference-starved', 360, reference('^kill-.*-starved')),
       stage('reference-machines', 400, reference('machine-vanishes|^standby-')),
       stage('reference-apart', 230, reference('brokers-apart|rolling-restart')),

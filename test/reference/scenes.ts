@@ -96,7 +96,9 @@ function saturation(resource: string, limit: (pod: Pod) => Heal, load: Client): 
       const heals = brokers.pods.map(limit)
       await applications.start([load])
       const beganMs = performance.now()
-      const isSpread = await holdsWithin(40, async () => (await brokers.leadersOf(load.topics)).length > 1)
+      // A broker that is fenced closes its connections. The scene goes on, so that the records are still checked.
+      const unknown = (error: unknown): Pod[] => (note(`the leaders are unknown: ${String(error)}`), [])
+      const isSpread = await holdsWithin(40, async () => (await brokers.leadersOf(load.topics).catch(unknown)).length > 1)
       for (const heal of heals) heal()
       applications.calm()
       return isSpread ? { spreadSeconds: (performance.now() - beganMs) / 1000 } : {}
@@ -220,6 +222,17 @@ export const scenes: readonly Scene[] = [
       other.freeze()
       await sleep(2000)
       await other.kill()
+    },
+  },
+  {
+    name: 'container-restarts',
+    about: 'kill -9 of a leader while 18 transactions of kafkajs are open; it starts again at once, as under a kubelet',
+    clients: producers(15, 'kafkajs', 'transactional', LEDGERS, 'payments'),
+    targets: [noErrors],
+    async play(_, { leader }) {
+      await sleep(1500)
+      await leader.kill()
+      await leader.start()
     },
   },
   ...kills('', null),
