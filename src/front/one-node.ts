@@ -3,7 +3,7 @@
  *
  * kafkajs uses its first connection for whichever node has that address. If the id of that node changes, calls in progress fail. So a
  * broker does not change its role for a connection unless it must, and is not listed under its own id while calls may go to it (ADR 92). A
- * consumer or a transaction is told of no other node (ADR 95 and 114). Brokers that lead a topic are preferred (ADR 113).
+ * consumer is told of no other node (ADR 95), and a transaction of no other host (ADR 114). Brokers that lead a topic are preferred (ADR 113).
  *
  * `Client.role` is what the client takes this broker for: the one node (`one`), another node (`other`), or the broker under its real id
  * (`real`). `Client.use` is `forwarding` once the client has sent a request to forward, and `beside` if it may know this broker by its real
@@ -74,7 +74,7 @@ export function coordinatorFor(call: Call, client: Client): BrokerNode {
  *
  * `leaderIds` are the leaders of the topics that the request names; null if it names none. If this broker cannot reach one of them, that
  * leader becomes the one node, because the client may reach it. Other serving brokers follow, as fallbacks for when the one node has gone,
- * unless the client may be a consumer or has transactions.
+ * unless the client may be a consumer.
  */
 export async function nodesFor(call: Call, client: Client, leaderIds: ReadonlySet<number> | null): Promise<BrokerNode[]> {
   const { broker } = call
@@ -84,11 +84,7 @@ export async function nodesFor(call: Call, client: Client, leaderIds: ReadonlySe
   const first = candidates.find(({ incarnation, node }) => leaderIds?.has(node.nodeId) && isCutOff(broker, incarnation)) ?? candidates[0]
   const isHere = first === undefined || first.incarnation === broker.engine.incarnation
   if (isHere && client.role === 'real') return [ownNode(call)]
-  // Each step of a transaction asks a random listed broker for the coordinator, and would wait for one that is silent.
-  const listsOthers = client.isProducer && !client.isTransactional
-  const listsItself = client.isProducer && client.role === 'real'
-  const isListed = ({ incarnation }: Candidate): boolean =>
-    leaderIds === null || (incarnation === broker.engine.incarnation ? listsItself : listsOthers)
+  const isListed = (other: Candidate): boolean => leaderIds === null || isFallback(other, first!, broker, client)
   const others = candidates.filter(other => other !== first && other.node.nodeId !== ONE_NODE_ID && isListed(other))
   client.knowsOthers = others.length > 0
   // An admin client also begins connections with Metadata, whose nodes it does not adopt.
@@ -99,6 +95,16 @@ export async function nodesFor(call: Call, client: Client, leaderIds: ReadonlySe
   if (!isHere && client.use === 'forwarding') client.connection.staysHalfOpen = () => true
   else if (!isHere) noteUse('beside', call, client)
   return [oneNode(first, call), ...others.map(({ node }) => node)]
+}
+
+/** Whether a client that names topics is told of `other`, beside its one node `first`. */
+function isFallback(other: Candidate, first: Candidate, { engine }: Broker, client: Client): boolean {
+  const isAsked = other.incarnation === engine.incarnation
+  if (isAsked && client.isProducer) return client.role === 'real'
+  if (!client.isTransactional) return client.isProducer
+  // Each step of a transaction asks a random listed broker for the coordinator, and would wait for one whose machine has vanished.
+  if (other.node.host !== first.node.host || !client.leading.brokers.has(other.incarnation)) return false
+  return isAsked ? client.use === 'beside' : client.isProducer
 }
 
 /**

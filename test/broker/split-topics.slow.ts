@@ -136,7 +136,7 @@ test('a transaction over three brokers is one version of the table, also if the 
     if (value === 4) await flushed('ledger', committed.length * ROWS)
     if (value === 6) await third.kill()
     const commits = value % 4 !== 1
-    await Promise.all([commits ? transaction.commit() : transaction.abort(), value === 6 && cluster.add(2)])
+    await Promise.all([commits ? transaction.commit() : transaction.abort(), value === 6 && cluster.add(2, { '--listen': third.address })])
     if (commits) committed.push(value)
   }
   const expected = RECORDS.map(length => committed.flatMap(value => Array.from({ length }, () => value)))

@@ -155,6 +155,25 @@ for (const end of ['stops', 'crashes'])
     assert.deepEqual([upsets, [...nodes], await rebalances()], [[], ['1000'], before])
   })
 
+test('a transaction commits through another broker of the host when its front has crashed', async t => {
+  const { cluster, topics, kafka, connect, valuesOf } = await scene(t, false, 1)
+  const [staying, topic] = [cluster.brokers[0]!, topics[0]!]
+  const door = await startBalancer(() => cluster.brokers.slice(1))
+  t.after(() => door.close())
+  const front = await cluster.add(1, { '--advertise': door.address })
+  await topicAt(cluster, front)
+  // Each try asks one of the two brokers at random.
+  const config = { brokers: [door.address], retry: { retries: 40, initialRetryTime: 20, maxRetryTime: 100 } }
+  const clientId = await idSentTo({ ...front, address: door.address }, staying)
+  const producer = await connect(kafka(clientId, config).producer({ transactionalId: 'app', createPartitioner }))
+  const transaction = await producer.transaction()
+  await transaction.send({ topic: topic.name, messages: [{ value: 'value-0' }] })
+  door.close()
+  door.cut()
+  await transaction.commit()
+  assert.ok((await valuesOf(topic)).includes('value-0'))
+})
+
 test('a transaction goes on when a broker that has returned becomes the one node again', async t => {
   const { cluster, topics, kafka, connect, valuesOf } = await scene(t, false, 3)
   const [first, second, away] = cluster.brokers

@@ -11,6 +11,7 @@ import { createPartitioner, scene } from './kafkajs-scene.ts'
 import { startBalancer, topicAt } from './support.ts'
 
 const WAIT_MS = 45_000
+const otherHost = { '--advertise': 'localhost:0' }
 
 type Open = <Client extends Producer | Consumer>(name: string, create: (kafka: Kafka) => Client) => Promise<Client>
 
@@ -66,7 +67,7 @@ async function startApplications(open: Open, topic: string, copies: number) {
 for (const bootstrap of ['the brokers', 'a Service'])
   test(`kafkajs uses only the leader of a packed cluster, and follows when it is spread, packed and stopped; bootstrap: ${bootstrap}`, async t => {
     const { cluster, topics, kafka, connect, valuesOf } = await scene(t, false, 1)
-    const [first, second, third] = [cluster.brokers[0]!, await cluster.add(1), await cluster.add(2)]
+    const [first, second, third] = [cluster.brokers[0]!, await cluster.add(1), await cluster.add(2, otherHost)]
     const service = await startBalancer(() => cluster.brokers)
     t.after(() => service.close())
     const brokers = bootstrap === 'a Service' ? [service.address] : cluster.brokers.map(({ address }) => address)
@@ -94,6 +95,27 @@ for (const bootstrap of ['the brokers', 'a Service'])
     }
     assert.deepEqual((await valuesOf(topic)).filter(value => value.startsWith('value-')).toSorted(), apps.sent.toSorted())
   })
+
+test('kafkajs gets no error while the brokers of one host are spread, packed and stopped', async t => {
+  const { cluster, topics, kafka, connect } = await scene(t, false, 1)
+  const [second, third] = [await cluster.add(1), await cluster.add(2)]
+  const brokers = cluster.brokers.map(({ address }) => address)
+  const apps = await startApplications((name, create) => connect(create(kafka(name, { brokers }))), topics[0]!.name, 4)
+  try {
+    await apps.step()
+    const other = await topicAt(cluster, third)
+    await cluster.move(topics[0]!.id, second)
+    await eventually('all have left', async () => (await apps.step()).every(used => !used.includes(brokers[0]!)), WAIT_MS)
+    await cluster.move(other.id, second)
+    await eventually('all have come', async () => (await apps.step()).every(used => used.includes(second.address)), WAIT_MS)
+    for (const broker of [third, second]) {
+      await broker.stop()
+      await apps.step()
+    }
+  } finally {
+    await apps.stop()
+  }
+})
 
 test('kafkajs does not use a broker that only coordinates', async t => {
   const { cluster, topics, kafka, connect } = await scene(t, false, 1)

@@ -158,17 +158,23 @@ async function staysHalfOpen(t: test.TestContext, client: RawClient, id: number)
   return client.isOpen
 }
 
-test('a broker that a transaction has asked for its coordinator lists only the one node', async t => {
+test('a broker that a transaction has asked for its coordinator stays listed beside the one node', async t => {
   const beside = await at(t, 1, 0, await idAtHome(t, 'asking'))
   await beside.send(FindCoordinator, 2, { key: 'x', keyType: 1 })
-  assert.deepEqual(await nodesOf(beside), [[1000, portOf(0)]])
+  assert.deepEqual(await nodesOf(beside), [
+    [1000, portOf(0)],
+    [1, portOf(1)],
+  ])
 })
 
 test('a broker that has served a transaction names the same node as the others, and stays half open', async t => {
   const late = await at(t, 1, 0, await idAtHome(t, 'late'))
   await late.send(EndTxn, 1, { transactionalId: 'x', producerId: 0, producerEpoch: 0, committed: false })
   await produce(late, topic, batchOf(['a']), { version: 7, transactionalId: 'x' })
-  assert.deepEqual(await nodesOf(late), [[1000, portOf(0)]])
+  assert.deepEqual(await nodesOf(late), [
+    [1000, portOf(0)],
+    [2, portOf(2)],
+  ])
   assert.ok(await staysHalfOpen(t, late, 1))
 })
 
