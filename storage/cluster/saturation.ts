@@ -41,6 +41,8 @@ export class Saturation {
   #sampledMs: number
   #committedSeq = 0
   #pressedMs = 0
+  /** Whether the lane has advanced under the present pressure. On a saturated line, one write can then hold it up for many seconds. */
+  #hasAdvanced = false
   #found: { readonly capacity: number; readonly atMs: number; readonly keptMs: number } | null = null
 
   constructor(deps: SaturationConfig) {
@@ -60,8 +62,9 @@ export class Saturation {
     const nowMs = env.clock.monotonic()
     const elapsedMs = Math.min(nowMs - this.#sampledMs, SAMPLE_MS_MAX)
     const cause = areThreadsBusy?.() === true ? 'threads' : this.#doWritesQueue(queues) ? 'writes' : null
+    this.#hasAdvanced = this.#pressedMs > 0 && (this.#hasAdvanced || queues.committedSeq !== this.#committedSeq)
     // A lane that stands still is not saturated but broken, and a move could not end.
-    const isMoving = queues.committedSeq !== this.#committedSeq || queues.pendingBytes === 0
+    const isMoving = this.#hasAdvanced || queues.pendingBytes === 0
     this.#sampledMs = nowMs
     this.#committedSeq = queues.committedSeq
     this.#pressedMs =

@@ -1,4 +1,4 @@
-/** For how long a broker remembers the traffic that has saturated it. */
+/** When a broker counts as saturated, and for how long it remembers that. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SAMPLE_MS, Saturation } from '../../../storage/cluster/saturation.ts'
@@ -6,17 +6,21 @@ import { SimulatedEnv } from '../../support/env.ts'
 
 const HOUR_MS = 3_600_000
 
-/** Keeps the threads busy after each pause, and returns the hours for which each verdict lasts. A pause begins when a verdict ends. */
-function hoursKept(pausesInHours: readonly number[], busyMs = 8000): number[] {
-  let nowMs = 0
+function saturationOn(monotonic: () => number, areThreadsBusy: boolean): Saturation {
   const { clock, random, uuid } = new SimulatedEnv(1)
-  const saturation = new Saturation({
-    env: { clock: { ...clock, monotonic: () => nowMs }, random, uuid },
+  return new Saturation({
+    env: { clock: { ...clock, monotonic }, random, uuid },
     observer: { info: () => undefined, warn: () => undefined },
-    areThreadsBusy: () => true,
+    areThreadsBusy: () => areThreadsBusy,
     latencyMs: () => 50,
     rate: () => 1_000_000,
   })
+}
+
+/** Keeps the threads busy after each pause, and returns the hours for which each verdict lasts. A pause begins when a verdict ends. */
+function hoursKept(pausesInHours: readonly number[], busyMs = 8000): number[] {
+  let nowMs = 0
+  const saturation = saturationOn(() => nowMs, true)
   return pausesInHours.map(pause => {
     nowMs += pause * HOUR_MS
     for (let ms = 0; ms < busyMs; ms += SAMPLE_MS) {
@@ -40,4 +44,17 @@ test('each repeat lasts longer, up to a day, until one comes late', () => {
 
 test('a nightly job on the same machine costs an hour each time', () => {
   assert.deepEqual(hoursKept([0, 23, 23]), [1, 1, 1])
+})
+
+test('queued writes saturate a broker if its lane has advanced under the pressure, even if it stands still now', () => {
+  const capacityAfter = (advances: number): number | undefined => {
+    let nowMs = 0
+    const saturation = saturationOn(() => nowMs, false)
+    for (let n = 0; n < 20; n++) {
+      nowMs += SAMPLE_MS
+      saturation.sample({ appends: { waiting: 0 }, pendingBytes: 2 ** 22, oldestInflightMs: 3000, committedSeq: 7 + Math.min(n, advances) })
+    }
+    return saturation.capacity
+  }
+  assert.deepEqual([capacityAfter(4), capacityAfter(0)], [800_000, undefined])
 })
