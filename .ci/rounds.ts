@@ -1,6 +1,6 @@
 /**
- * The long stages that run whatever has changed: each turn takes the next row. The rows are written out, so that a new stage or a
- * corrected figure moves no other stage. test/ci/plan.test.ts names the row that has the most room for a new one.
+ * The long stages that run regardless of which files have changed: each turn selects the next row. The rows are written out, so that a new
+ * stage or a corrected figure moves no other stage. test/ci/plan.test.ts names the row that has the most room for a new one.
  */
 export const rounds: readonly (readonly string[])[] = [
   ['chaos'],

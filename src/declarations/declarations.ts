@@ -39,7 +39,7 @@ export interface Declarations {
 
 export interface InvalidFile {
   readonly problem: string
-  /** Null unless the problem is in an entry of another section, so that all ACLs are known. */
+  /** All ACLs of the file if the problem is in an entry of another section, and null otherwise. */
   readonly acls: Declarations['acls'] | null
 }
 
@@ -56,7 +56,7 @@ const HEAP_MIB_MAX = 384
 /** Parses and validates a file in a thread, because a large one takes seconds. Rejects only if the thread fails. */
 export async function readDeclarations(job: ParseJob, clock: Clock): Promise<Declarations | InvalidFile> {
   if (Buffer.byteLength(job.text) > FILE_BYTES_MAX) return { problem: `it has more than ${FILE_BYTES_MAX / 2 ** 20} MiB`, acls: null }
-  // A redirection empties a file before its script has written anything, or has failed. That must not remove the ACLs.
+  // A shell redirection leaves the file empty until the script writes, or if the script fails. That must not remove the ACLs.
   if (job.text.trim() === '') return { problem: 'it is empty; a file that declares nothing has the text {}', acls: null }
   if (job.text.trim() === '{}') return noDeclarations
   const program = new URL(`./parse-worker.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url)

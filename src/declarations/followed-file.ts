@@ -18,7 +18,7 @@ export function canFollow(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isFile() !== false
 }
 
-/** Returns a duty that fails for as long as the file cannot be loaded. It calls `load` also for the file as it first finds it. */
+/** Returns a duty that fails for as long as the file cannot be loaded. It also calls `load` for the initial content. */
 export function followFile(setting: string, path: string, load: () => Promise<void>, log: Pick<Logger, 'error'>): Duty {
   let [seen, loaded, logged] = ['', '', '']
   let failure: { readonly error: unknown; polls: number } | null = null

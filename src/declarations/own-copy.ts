@@ -11,7 +11,7 @@ import type { Declarations } from './declarations.ts'
 import { canFollow } from './followed-file.ts'
 
 export interface Copy {
-  /** Brokers compare their copies by it. Empty while a broker has read no valid file. */
+  /** The SHA-256 of the text, which brokers compare. Empty while a broker has read no valid file. */
   readonly digest: string
   readonly declarations: Declarations
 }

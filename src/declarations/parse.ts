@@ -118,7 +118,7 @@ export function parseDeclarations(text: string, config: Config): Declarations | 
     acls = read('acls', kafkaString, (written, path) => {
       const acl = parseAcl(written)
       if (acl === null) throw new Invalid(path, 'it is not an ACL such as "TOPIC:LITERAL:orders ALLOW READ * User:alice"')
-      // The rest of the text counts as the user's name, so the ACL would apply to nobody. The subject of a certificate escapes semicolons.
+      // The rest of the text counts as the user's name, so the ACL would match no user. The subject of a certificate escapes semicolons.
       if (/(?<!\\);| (ALLOW|DENY) \S+ \S+ User:/.test(acl.principal))
         throw new Invalid(path, 'it has several ACLs or a semicolon; give each ACL an entry of its own, with the same indentation')
       if (config['authorizer.class.name'] === '') throw new Invalid(path, 'ACLs have no effect unless authorizer.class.name is set')
@@ -160,7 +160,7 @@ function quotaOf({ user, clientId, ip, limits }: z.output<typeof quotaEntry>, pa
 function checked<Output>(shape: z.ZodType<Output>, value: unknown, path: Path): Output {
   const result = shape.safeParse(value, { error: ({ input }) => (input === undefined || input === null ? 'needs a value' : undefined) })
   if (result.success) return result.data
-  // A misspelled key also causes a missing one, and is the better message.
+  // A misspelled key is reported as both unknown and missing. The error for the unknown key is more useful.
   const unknown = result.error.issues.find(issue => issue.code === 'unrecognized_keys')
   if (unknown !== undefined) throw new Invalid([...path, ...unknown.path, unknown.keys[0]!], 'there is no such key')
   const [issue] = result.error.issues

@@ -4,7 +4,7 @@ import { LineCounter, isCollection, isMap, isNode, isScalar, parseDocument, visi
 export type Path = readonly PropertyKey[]
 
 export interface YamlFile {
-  /** Numbers and flags are texts, as they were written: YAML would make 7 of 007, and round 9223372036854775807. */
+  /** Numbers and booleans are kept as their source strings: YAML would parse 007 as 7, and round 9223372036854775807. */
   readonly value: unknown
   /** The line of a value, or of its nearest ancestor that is written out. */
   readonly lineOf: (path: Path) => number
@@ -14,7 +14,7 @@ export interface YamlFile {
 const LENGTH_MAX = 16 * 1024 * 1024
 const DEPTH_MAX = 16
 
-/** Returns the problem if the text is no usable YAML. */
+/** Returns an error message if the text is invalid YAML or exceeds the limits. */
 export function parseYamlFile(text: string): YamlFile | string {
   const lineCounter = new LineCounter()
   const document = parseDocument(text, { lineCounter, prettyErrors: false, merge: true, logLevel: 'error' })

@@ -62,7 +62,7 @@ export class TopicTraffic {
     return tallies
   }
 
-  /** Gives the labels to the busiest topics. */
+  /** Assigns the labels to the busiest topics. */
   #rankIfDue(): void {
     const nowMs = this.#clock?.monotonic() ?? 0
     if (nowMs - this.#rankedMs < RANK_EVERY_MS) return

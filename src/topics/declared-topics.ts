@@ -88,7 +88,7 @@ function dutyOf(declaration: TopicDeclaration, broker: Services): Duty {
 /** Returns what could not be applied, as sentences. Other brokers may apply the same declaration meanwhile. */
 export async function applyDeclaration(declaration: TopicDeclaration, broker: Services, options: ChangeOptions = {}): Promise<string[]> {
   const refusal = broker.topics.byName(declaration.name) === null ? await create(declaration, broker, options) : null
-  // A user who may create a topic has no right to alter one that somebody else has created first.
+  // A user who may create a topic has no right to alter one that another client has created first.
   if (refusal !== null && options.owner !== undefined) return [refusal]
   const topic = broker.topics.byName(declaration.name)
   if (topic === null) return refusal === null && options.validateOnly === true ? [] : [refusal ?? 'The topic was deleted meanwhile.']

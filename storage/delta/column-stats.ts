@@ -112,7 +112,7 @@ export function unpackStats(packed: PackedStats | undefined): (path: ColumnPath,
   }
 }
 
-/** Returns a function that gives the `stats` of a file as JSON, with only these columns. */
+/** Returns a function that serializes the `stats` of a file as JSON, with only these columns. */
 export function narrowedStats(paths: readonly ColumnPath[]): (packed: PackedStats) => string {
   const wanted = [['numRecords'], ...['minValues', 'maxValues', 'nullCount'].flatMap(part => paths.map(path => [part, ...path]))]
   const templates = new Map<string, readonly (string | number)[]>()

@@ -7,7 +7,7 @@ import type { Metadata } from './actions.ts'
 import { durationProperty } from './schema.ts'
 
 const DAY_MS = 86_400_000
-/** Lower bound of both retentions, whatever the table's properties say. A delayed write of ours arrives far earlier. */
+/** Lower bound of both retentions, regardless of the table's properties. A delayed write of ours arrives far earlier. */
 const RETENTION_MIN_MS = 10 * 60_000
 export const WINDOW_MAX_MS = 7 * DAY_MS
 /** A folder gets fewer, because it is read whole for each page of a listing. */

@@ -1,4 +1,4 @@
-/** What the table of a topic keeps beside its live files, and how it gives that up when the store is full. */
+/** How long a table keeps removed files and old commits. Deletes the files kept for streaming readers when the store is full. */
 import { parseIndex } from '../delta/window-index.ts'
 import type { KeepingOptions } from '../delta/window-rule.ts'
 import { isFull, isTooLarge } from '../objects/object-store.ts'

@@ -9,7 +9,7 @@ const OFFSET_BYTES = 1024
 /** One read of a socket can bring thousands of commits. After this many offsets, other clients get a turn (P8). */
 const OFFSETS_PER_TURN = 256
 
-/** The offsets since a connection last gave way, by its signal. */
+/** The number of offsets in a connection's commits since it last yielded, keyed by its abort signal. */
 const started = new WeakMap<AbortSignal, number>()
 
 /**

@@ -1,5 +1,5 @@
 /**
- * Gives the fields of a writer's schema the names by which a derived topic's query knows them (ADR 146). Types, symbols and the set of
+ * Renames the fields of a writer's schema to the names that a derived topic's query uses (ADR 146). Types, symbols and the set of
  * fields stay those of the writer.
  */
 import { isNamedAlike } from '../../../storage/values/auto/resolution.ts'

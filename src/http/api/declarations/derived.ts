@@ -87,7 +87,7 @@ async function planChange(
   }
 }
 
-/** Returns the warnings of the query. Only its syntax can be checked while the file has yet to create a source, or to give it new fields. */
+/** Returns the warnings of the query. Checks only its syntax if a source or its schema has a declaration that is still pending. */
 async function tryQuery(
   sql: string,
   options: Omit<Input<'POST /derived-topic-trials'>, 'sql'>,

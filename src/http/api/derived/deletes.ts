@@ -34,12 +34,15 @@ export function writesEnvelopes(plan: Plan): boolean {
   return isEnvelope(top, kinds.find(({ path }) => path.length === 2 && path.join() === 'source,connector')?.kind)
 }
 
-/** Whether the rows of a query over flattened changes keep the mark of deletes. */
+/** Whether the rows of a query over flattened changes keep the field `__deleted`. */
 export function writesDeleteMark(plan: Plan): boolean {
   return rowFieldsOf(plan)?.some(({ path }) => path[0] === '__deleted') ?? passesMessages(plan)
 }
 
-/** Whether deletes or truncates of a database have not reached a topic as such. For a plan of 0.5.0, the fields that it names decide. */
+/**
+ * Whether a query may have lost a database's deletes or truncates, or turned them into ordinary rows. For a plan of 0.5.0, this is inferred
+ * from the fields that it reads and writes.
+ */
 export function hasLostChanges({ derivation }: TopicRecord): boolean {
   if (derivation === undefined) return false
   const plan = planOf(derivation)
@@ -92,7 +95,7 @@ function makesTombstones(plan: Plan, target: Configured, config: Config): boolea
   return !plan.sets.key && plan.skipsFiltered !== true && (plan.passesDeletes === true || isCompacted(target, config))
 }
 
-/** A plan of 0.4.0 does not state it. */
+/** Whether a record may yield no row. A plan of 0.4.0 lacks `mayDrop`, so it is inferred from the query. */
 function mayDrop(plan: Plan): boolean {
   return plan.mayDrop ?? (plan.multiplies || /\b(WHERE|JOIN)\b/.test(plan.statement))
 }

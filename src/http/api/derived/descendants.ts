@@ -16,7 +16,7 @@ interface NextQuery {
 }
 
 export interface Impact {
-  /** A sentence for each descendant that reads a field which the new query drops, or gives another type. */
+  /** Warnings for the descendants that read a field which the new query drops, or whose type it changes. */
   readonly conflicts: string[]
   /** The new `Plan.formerFields`. */
   readonly formerFields: string[]
@@ -30,7 +30,7 @@ export function impactOf(topic: TopicRecord, definition: NextQuery, { caller, pa
   const [before, after] = [kindsOf(plan), kindsOf(definition.plan)]
   const written = after ?? (passesMessages(definition.plan) ? new Set(definition.fields.flatMap(fields => pathsIn(fields))) : null)
   const read = new Set(readers.flatMap(({ shape }) => namedIn(shape)))
-  // If the former query does not state its fields, those that its readers name stand in for them.
+  // If the output fields of the former query are unknown, use the fields that its descendants read.
   const former = new Set([...(before?.keys() ?? read), ...(plan.formerFields ?? [])].filter(path => written?.has(path) === false))
   const isRetyped = (path: string): boolean =>
     before?.has(path) === true && after?.has(path) === true && before.get(path) !== after.get(path)
@@ -84,7 +84,7 @@ function readersOf({ id }: TopicRecord, state: JournalState): { readonly name: s
   return readers
 }
 
-/** Maps the path of each column that the rows of a query get to its type. All numbers count as one type, and so do all times. */
+/** Maps the path of each output column of a query to its type. All numbers count as one type, and so do all times. */
 function kindsOf(plan: Plan): Map<string, string> | null {
   const entries = rowFieldsOf(plan)?.map(({ path, type, isList }) => {
     const kind = /^(\w+INT|U?INTEGER|FLOAT|DOUBLE|DECIMAL.*)$/.test(type) ? 'number' : type.startsWith('TIMESTAMP') ? 'time' : type

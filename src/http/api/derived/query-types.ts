@@ -1,4 +1,4 @@
-/** Gives the table of a derived topic the types of its query by means of type hints, and warns where that is not possible. */
+/** Computes type hints so that a derived topic's table has the column types of its query, and warns where that is not possible. */
 import { hintFor, hintItems, parseHints } from '../../../../storage/values/json-forms/hints.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { fieldName, groupKind } from '../../../../storage/values/value-fields.ts'
@@ -16,7 +16,7 @@ type Need = readonly [path: string, hints: readonly (string | null | undefined)[
 const HINTS_MAX = 100
 const LISTED_MAX = 20
 
-/** Returns the hints that give the table the types of the query. A field copied from plain JSON keeps its source's hint. */
+/** Returns the hints that make the table's types match the query's. A field copied from plain JSON keeps its source's hint. */
 export function hintsOf(definition: Definition): HintPair[] {
   const hints = needsOf(definition).flatMap(([path, all]) => (commonHint(all) === null ? [] : [[path, commonHint(all)!] as const]))
   return [...hints, ...laterHints(definition).filter(([path]) => !hints.some(([other]) => other === path))]
@@ -150,7 +150,7 @@ export function typeWarnings({ name, configs }: Pick<TopicRecord, 'name' | 'conf
   const [typeOf, wanted] = [typesByPath(configs[HINTS]), new Map(hintsOf(definition))]
   const others = definition.findings.leaves.flatMap(({ path: names }) => {
     const [path, hint] = [names.join('.'), wanted.get(names.join('.'))]
-    // Most texts stay texts without a hint.
+    // Most strings are inferred as text, so a missing `text` hint needs no warning.
     const isSame = typeOf(path) === hint || holdsDecimal(typeOf(path), hint) || (hint === 'text' && typeOf(path) === undefined)
     return isSame ? [] : [hint === undefined ? `no hint for ${path}` : `${path}:${hint}`]
   })

@@ -11,13 +11,13 @@ import type { Definition } from './define.ts'
 
 const TABLE_RETENTION = 'bayou.table.retention.ms'
 
-/** Returns the retention configs of a new topic. `chosen` are the user's configs, which the caller lays over them. */
+/** Returns the retention configs of a new topic. `chosen` are the user's configs, which take precedence in the caller. */
 export function inheritedRetention({ plan, sources }: Definition, chosen: TopicRecord['configs'], config: Config): Record<string, string> {
   const rules = sources.map(source => ruleOf(source, config))
   const bytes = largest(rules.map(({ retention }) => retention?.bytes ?? -1))
   const usualBytes = logConfigOf({ 'cleanup.policy': 'delete' }, config).retention!.bytes
   const histories = rules.flatMap(({ tableRetentionMs }) => tableRetentionMs ?? [])
-  // A user who limits the retention may rely on the deletion of rows, so the table must not keep them unasked.
+  // A user who limits the retention may rely on the deletion of rows, so the table must not inherit a longer retention.
   const isChosen = chosen['retention.ms'] !== undefined || chosen['retention.bytes'] !== undefined
   // Retention uses the timestamps of the rows. If the query sets them, they may be of any age, so retention is unlimited.
   const longest = (times: readonly number[]): string => String(plan.sets.timestamp ? -1 : largest(times))
@@ -58,7 +58,7 @@ function ruleOf(source: TopicRecord, config: Config): RetentionRule {
   return isAttached(source) ? {} : logConfigOf(source.configs, config)
 }
 
-/** A negative limit stands for none. */
+/** A negative limit means unlimited. */
 function largest(limits: readonly number[]): number {
   return limits.find(limit => limit < 0) ?? Math.max(...limits)
 }

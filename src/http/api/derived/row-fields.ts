@@ -7,12 +7,12 @@ import { folded } from '../../../sql/sql-text.ts'
 export interface RowField {
   /** The members of the objects in a list are directly below that list, as in type hints. */
   readonly path: readonly string[]
-  /** DuckDB's name of the type, but only `STRUCT` or `MAP` for these. For a list, it is the type of its elements. */
+  /** DuckDB's name of the type, shortened to `STRUCT` or `MAP` for structs and maps. For a list, it is the type of its elements. */
   readonly type: string
   readonly isList: boolean
 }
 
-/** Returns the fields at all levels, or null if the query writes bytes or text, whose fields only the records can tell. */
+/** Returns the fields at all levels, or null if the query writes bytes or text, whose fields the plan does not list. */
 export function rowFieldsOf({ columns, members }: Pick<Plan, 'columns' | 'members'>): RowField[] | null {
   const value = columns.find(({ name }) => folded(name) === 'value')
   if (value !== undefined) return /^STRUCT\(.*\)$/s.test(value.type) ? fieldsAt([], value.type).slice(1) : null

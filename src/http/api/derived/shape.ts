@@ -94,7 +94,7 @@ export function alteredShapeOf(topic: TopicRecord, definition: Definition, skipF
   )
 }
 
-/** Returns a warning for each source with the changes of a database whose deletes or truncates do not reach the topic as such. */
+/** Returns a warning for each source of change events whose deletes or truncates the query may drop or turn into ordinary rows. */
 function lostChanges(name: string, { plan, sources, fields, findings }: Definition): string[] {
   return sources.flatMap((source, at) => {
     const testsMark = findings.mayDrop && hasDeleteMark(plan.sources[at]!.fields)

@@ -37,7 +37,7 @@ export async function problemsOf(topics: readonly TopicRecord[], { parts }: Brok
   )
 }
 
-/** Returns a function that lists what one of these topics may lack by its ancestors, its plan and the configs of today. */
+/** Returns a function that lists a topic's warnings of missing data, based on its ancestors, its plan and the current configs. */
 export async function lackWarnings(topics: readonly TopicRecord[], context: BrokerContext): Promise<(topic: TopicRecord) => string[]> {
   const { broker } = context.parts
   const sourcesOf = ({ derivation }: TopicRecord): TopicRecord[] => derivation!.sources.flatMap(({ id }) => broker.topics.byId(id) ?? [])

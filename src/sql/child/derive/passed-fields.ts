@@ -133,7 +133,7 @@ export class PassedFields {
     for (const { path } of origins) if (path.length > 0) this.converted.add(path.map(({ name }) => name).join('.'))
   }
 
-  /** Gives up copying a column: marks the fields behind it as used, and returns it as a computed one. */
+  /** Stops copying a column: marks the fields behind it as used, and returns it as a computed one. */
   #use({ name, origins }: Passed): Passed {
     this.#read({ name, origins }, [], false)
     this.#convert(origins)
