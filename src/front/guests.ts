@@ -29,7 +29,7 @@ export function forwardingHandlers(
    */
   const guests = new WeakMap<AbortSignal, Map<number, Guest>>()
 
-  const guestOf = ({ stream, user, clientHost, software }: Envelope, peer: RequestContext): Guest => {
+  const guestOf = ({ stream, user, clientHost, software }: Envelope, { env }: Broker, peer: RequestContext): Guest => {
     const { signal, endpoint } = peer
     if (!guests.has(signal)) {
       guests.set(signal, new Map())
@@ -41,14 +41,15 @@ export function forwardingHandlers(
     if (known !== undefined) return known
     const principal = { type: 'User', name: user } as const
     const connectionId = `${peer.connectionId}/${stream}`
-    const guest = new Guest({ endpoint, principal, clientHost, connectionId, clientSoftware: { name: software, version: '' } }, peer)
+    const client = { endpoint, principal, clientHost, connectionId, clientSoftware: { name: software, version: '' } }
+    const guest = new Guest(client, peer, env.clock)
     guests.get(signal)!.set(stream, guest)
     if (signal.aborted) guest.end()
     return guest
   }
 
   const handleFrame: HandleFrame = (envelope, frame, broker, peer) => {
-    const guest = guestOf(envelope, peer)
+    const guest = guestOf(envelope, broker, peer)
     const exchange = new Exchange(guest, frame.length)
     exchange.transactionStartMs = envelope.transactionStartMs?.[0] ?? null
     exchange.routedAtVersion = envelope.journalVersion

@@ -121,7 +121,7 @@ export class Stream {
   }
 
   async #handle({ handler, broker, context }: Call, request: unknown, options: SendOptions): Promise<unknown> {
-    const guest = (this.#guest ??= new Guest(context, context))
+    const guest = (this.#guest ??= new Guest(context, context, broker.env.clock))
     const exchange = new Exchange(guest, context.requestBytes)
     exchange.apiVersion = context.apiVersion
     exchange.clientId = context.clientId

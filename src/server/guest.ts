@@ -3,6 +3,7 @@
  * do, but each response is passed back as soon as it exists.
  */
 import { setMaxListeners } from 'node:events'
+import type { Clock } from '../../storage/env.ts'
 import type { Principal } from '../security/principal.ts'
 import type { Exchange, ExchangeOwner } from './exchange.ts'
 import type { ClientConnection, Endpoint, RequestContext } from './handler.ts'
@@ -30,21 +31,23 @@ export class Guest implements ExchangeOwner {
   readonly #carrier: Pick<RequestContext, 'answerBytesMax'>
   readonly #aborter = new AbortController()
   readonly #started = new Map<Exchange, Started>()
-  readonly #holds = new Holds({
-    positionOf: exchange => this.#started.get(exchange)?.position ?? -1,
-    run: task => task(),
-    released: () => undefined,
-  })
+  readonly #holds: Holds
   #nextPosition = 0
 
-  /** `carrier` is a request on the forwarding connection that carries the responses back. */
-  constructor(client: GuestClient, carrier: Pick<RequestContext, 'answerBytesMax'>) {
+  /** `carrier` is a request on the forwarding connection that carries the responses back. With a `clock`, a backlog starts in slices. */
+  constructor(client: GuestClient, carrier: Pick<RequestContext, 'answerBytesMax'>, clock?: Clock) {
     this.endpoint = client.endpoint
     this.principal = client.principal
     this.clientHost = client.clientHost
     this.connectionId = client.connectionId
     this.clientSoftware = client.clientSoftware
     this.#carrier = carrier
+    this.#holds = new Holds({
+      positionOf: exchange => this.#started.get(exchange)?.position ?? -1,
+      run: task => task(),
+      released: () => undefined,
+      clock,
+    })
     setMaxListeners(0, this.#aborter.signal)
   }
 

@@ -1,4 +1,6 @@
 /** Keeps the order of the requests of a connection, while one of them takes several turns of the event loop to start. */
+import type { Clock } from '../../storage/env.ts'
+import { TimeSlice } from '../../storage/tasks/time-slices.ts'
 import type { Exchange } from './exchange.ts'
 
 export interface HoldsOwner {
@@ -8,6 +10,8 @@ export interface HoldsOwner {
   run(task: () => void): void
   /** Called when no hold and no task is left. */
   released(): void
+  /** Set if any number of tasks can wait. They then run in slices, over several turns of the event loop. */
+  readonly clock?: Clock | undefined
 }
 
 export class Holds {
@@ -31,7 +35,7 @@ export class Holds {
       if (!isHeld) return
       isHeld = false
       this.#count--
-      while (this.#count === 0 && this.#waiting.length > 0) this.#owner.run(this.#waiting.shift()!.task)
+      if (this.#waiting.length > 0) this.#runWaiting()
       if (this.#count === 0) this.#owner.released()
     }
   }
@@ -43,5 +47,14 @@ export class Holds {
     const position = this.#owner.positionOf(exchange)
     const before = this.#waiting.findLastIndex(other => this.#owner.positionOf(other.exchange) <= position)
     this.#waiting.splice(before + 1, 0, { exchange, task })
+  }
+
+  #runWaiting(): void {
+    const { clock } = this.#owner
+    const slice = clock && new TimeSlice(clock)
+    while (this.#count === 0 && this.#waiting.length > 0) {
+      this.#owner.run(this.#waiting.shift()!.task)
+      if (slice?.isOver === true) clock!.schedule(0, this.hold())
+    }
   }
 }

@@ -2,7 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { realEnv } from '../../src/runtime/real-env.ts'
-import { RawClient, correlationId, echoFrame, echoHandler, startTestServer } from './harness.ts'
+import { Exchange } from '../../src/server/exchange.ts'
+import { Guest } from '../../src/server/guest.ts'
+import type { GuestClient } from '../../src/server/guest.ts'
+import { RawClient, correlationId, echoFrame, echoHandler, eventually, startTestServer } from './harness.ts'
 
 const ids = Array.from({ length: 500 }, (_, id) => id)
 
@@ -29,4 +32,17 @@ test('slow requests are spread over many turns, and all are answered in order', 
 
 test('quick requests are not interrupted', async t => {
   assert.equal(await mostInOneTurn(t, 0.001), ids.length)
+})
+
+test('forwarded requests that were held start over many turns, and none overtakes them', async () => {
+  const started: number[] = []
+  const guest = new Guest({} as GuestClient, { answerBytesMax: 0 }, { ...realEnv.clock, monotonic: () => started.length })
+  const start = (id: number): void => guest.start(new Exchange(guest, 0), () => void started.push(id))
+  const release = guest.holdLater()
+  for (const id of ids.slice(0, -1)) start(id)
+  release()
+  assert.deepEqual(started, [0, 1, 2])
+  start(ids.at(-1)!)
+  await eventually(() => started.length === ids.length, 'all have started')
+  assert.deepEqual(started, ids)
 })
