@@ -98,13 +98,18 @@ export async function nodesFor(call: Call, client: Client, leaderIds: ReadonlySe
 }
 
 /** Whether a client that names topics is told of `other`, beside its one node `first`. */
-function isFallback(other: Candidate, first: Candidate, { engine }: Broker, client: Client): boolean {
+function isFallback(other: Candidate, first: Candidate, { engine, journal }: Broker, client: Client): boolean {
   const isAsked = other.incarnation === engine.incarnation
   if (isAsked && client.isProducer) return client.role === 'real'
   if (!client.isTransactional) return client.isProducer
   // Each step of a transaction asks a random listed broker for the coordinator, and would wait for one whose machine has vanished.
-  if (other.node.host !== first.node.host || !client.leading.brokers.has(other.incarnation)) return false
+  if (machineOf(other, journal) !== machineOf(first, journal) || !client.leading.brokers.has(other.incarnation)) return false
   return isAsked ? client.use === 'beside' : client.isProducer
+}
+
+/** Both names count: several machines may advertise the host of one proxy, and cloned ones may have the same host name. */
+function machineOf({ incarnation, node }: Candidate, { state }: Broker['journal']): string {
+  return `${node.host} ${state.incarnations.get(incarnation)?.host['host']}`
 }
 
 /**

@@ -112,7 +112,7 @@ export class Parting {
   /**
    * kafkajs asks a random broker from its metadata for the coordinator, twice in each transaction, and refreshes that metadata only after a
    * Produce error. Without an error it would keep trying brokers that have gone. So it gets one refusal after each departure of a broker.
-   * It knows several brokers if an earlier release has listed them, or if it has sent records before its first transaction.
+   * It knows several brokers if they share a machine, if an earlier release listed them, or if it sent records before its first transaction.
    */
   #remind(request: unknown, call: Call, client: Client): unknown {
     if (client.hasOneAddress || client.remindedMs >= this.#departureMs || call.handler.api.name !== 'Produce') return undefined

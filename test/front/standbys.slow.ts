@@ -103,11 +103,11 @@ test('kafkajs gets no error while the brokers of one host are spread, packed and
   const apps = await startApplications((name, create) => connect(create(kafka(name, { brokers }))), topics[0]!.name, 4)
   try {
     await apps.step()
-    const other = await topicAt(cluster, third)
     await cluster.move(topics[0]!.id, second)
+    const other = await topicAt(cluster, third)
     await eventually('all have left', async () => (await apps.step()).every(used => !used.includes(brokers[0]!)), WAIT_MS)
     await cluster.move(other.id, second)
-    await eventually('all have come', async () => (await apps.step()).every(used => used.includes(second.address)), WAIT_MS)
+    await eventually('all reach the leader', async () => (await apps.step()).every(used => used.includes(second.address)), WAIT_MS)
     for (const broker of [third, second]) {
       await broker.stop()
       await apps.step()
