@@ -58,6 +58,11 @@ const IDLE_MARGIN_MS = 2000
 const GIVEN_UP_MS = 1000
 /** How often the connection of a late request is checked. */
 const LATE_CHECK_MS = 200
+/**
+ * A TLS handshake takes as much CPU time as many requests. So only this many begin in a turn of the event loop. If CPU is short, responses
+ * free connections between the turns, and a burst of requests needs few new ones.
+ */
+const HANDSHAKES_PER_TURN = 4
 /** A larger body is sent in several writes, one after the other: TLS copies and encrypts a whole write in one turn of the event loop. */
 const WRITE_BYTES_MAX = 2 * 1024 * 1024
 /** A response counts as stalled if fewer bytes than this arrive within the deadline, so that a trickle times out too. */
@@ -104,6 +109,7 @@ export class HttpPool {
   readonly #waiting = new Set<Exchange>()
   /** Runs while there are idle connections. */
   #idleTimer: Timer | null = null
+  #handshakesInTurn = 0
   #isClosed = false
 
   constructor(options: HttpPoolOptions) {
@@ -206,7 +212,7 @@ export class HttpPool {
     const nowMs = clock.monotonic()
     for (const connection of this.#idle) if (connection.usableUntilMs <= nowMs) this.#remove(connection)
     for (const exchange of this.#waiting) {
-      if (this.#idle.length === 0 && this.#connections.size >= connectionsMax) return
+      if (this.#idle.length === 0 && (this.#connections.size >= connectionsMax || this.#handshakesInTurn >= HANDSHAKES_PER_TURN)) return
       this.#waiting.delete(exchange)
       if (isIntact(exchange)) this.#send(exchange, this.#idle.pop() ?? this.#connect())
       else this.#fail(exchange, releasedError())
@@ -249,6 +255,11 @@ export class HttpPool {
   }
 
   #connect(): Connection {
+    if (this.#options.origin.startsWith('https:') && this.#handshakesInTurn++ === 0)
+      this.#options.clock.schedule(0, () => {
+        this.#handshakesInTurn = 0
+        this.#proceed()
+      })
     const connection = this.#options.proxy === undefined ? this.#connectDirectly() : this.#connectThrough(this.#options.proxy)
     this.#connections.add(connection)
     this.#options.silence?.add(connection, error => {
