@@ -1,13 +1,14 @@
 /** The brokers of the cluster and what they lead, as reported to clients (docs/internals/CLUSTER.md, "Clients"). */
 import { hasSuccessor } from '../../storage/cluster/drain.ts'
 import type { BundleStatus, LedBundles } from '../../storage/engine/led-bundles.ts'
-import type { Clock } from '../../storage/env.ts'
+import type { Clock, Env } from '../../storage/env.ts'
 import { addressOf, internalBundle } from '../../storage/journal/cluster-changes.ts'
 import type { BundleId, Registration } from '../../storage/journal/cluster-changes.ts'
 import { liveIncarnations } from '../../storage/journal/cluster-state.ts'
 import type { IncarnationRecord } from '../../storage/journal/cluster-state.ts'
 import { withLeaders } from '../../storage/journal/state.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
+import { watchCalm } from '../../storage/tasks/calm.ts'
 import type { Incarnation } from '../../storage/types.ts'
 import { JournalLease } from './journal-lease.ts'
 import type { LeasedJournal } from './journal-lease.ts'
@@ -36,6 +37,7 @@ export interface LeadersConfig {
   readonly journal: LeasedJournal
   readonly bundles: Pick<LedBundles, 'statusOf' | 'watch' | 'servesAny'>
   readonly clock: Clock
+  readonly idleMs?: Env['idleMs']
   readonly self: LiveBroker
   /** A read-only broker is not in the journal. It presents itself as the only broker, which leads everything. */
   readonly isReadOnly: boolean
@@ -49,8 +51,8 @@ export interface LeadersConfig {
 /** Requests wait for a bundle during this time after it began to arrive or leave. A stuck one must not delay the other topics of a client. */
 const TRANSIT_WAIT_MS = 2000
 /**
- * While a broker serves no bundle, like a standby that takes over, waiting requests delay no other topic, and their retries would slow the
- * take-over. They then wait up to this time, which is below the request timeouts of clients.
+ * Requests wait up to this time, which is below the request timeouts of clients, in two cases. While a broker serves no bundle, like a
+ * standby that takes over, they delay no other topic. While a take-over lacks CPU, their retries would slow it and all other topics.
  */
 const TRANSIT_WAIT_MS_MAX = 24_000
 /** Requests that arrive this soon after their bundle has left were sent before the move, so the journal is not read for them. */
@@ -227,10 +229,12 @@ export class Leaders {
       this.#transits.delete(bundle)
       resolve()
     }
-    const { bundles, clock } = this.#deps
+    const { bundles, clock, idleMs } = this.#deps
     const untilMs = clock.monotonic() + TRANSIT_WAIT_MS_MAX
+    const wasCalm = watchCalm(clock, idleMs)
     const check = (): void => {
-      if (bundles.servesAny || clock.monotonic() >= untilMs) end()
+      const lacksCpu = !wasCalm() && bundles.statusOf(bundle) === 'arriving'
+      if ((bundles.servesAny && !lacksCpu) || clock.monotonic() >= untilMs) end()
       else timer = clock.schedule(TRANSIT_WAIT_MS, check)
     }
     let timer = clock.schedule(TRANSIT_WAIT_MS, check)

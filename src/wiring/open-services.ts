@@ -59,6 +59,7 @@ export function startCoordinators(
     journal,
     bundles: engine.bundles,
     clock: env.clock,
+    idleMs: env.idleMs,
     self,
     isReadOnly: engine.isReadOnly,
     expectedFences: () => member.expectedFences,
