@@ -59,8 +59,8 @@ const GIVEN_UP_MS = 1000
 /** How often the connection of a late request is checked. */
 const LATE_CHECK_MS = 200
 /**
- * A TLS handshake takes as much CPU time as many requests. So only this many begin in a turn of the event loop. If CPU is short, responses
- * free connections between the turns, and a burst of requests needs few new ones.
+ * A TLS handshake takes as much CPU time as many requests. So a pool with this many connections begins only as many more in a turn of the
+ * event loop. If CPU is short, responses free connections between the turns, and a burst of requests needs few new ones.
  */
 const HANDSHAKES_PER_TURN = 4
 /** A larger body is sent in several writes, one after the other: TLS copies and encrypts a whole write in one turn of the event loop. */
@@ -255,7 +255,8 @@ export class HttpPool {
   }
 
   #connect(): Connection {
-    if (this.#options.origin.startsWith('https:') && this.#handshakesInTurn++ === 0)
+    const isPaced = this.#connections.size >= HANDSHAKES_PER_TURN && this.#options.origin.startsWith('https:')
+    if (isPaced && this.#handshakesInTurn++ === 0)
       this.#options.clock.schedule(0, () => {
         this.#handshakesInTurn = 0
         this.#proceed()

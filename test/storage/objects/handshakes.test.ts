@@ -13,7 +13,7 @@ import { createAuthority } from '../../support/certificates.ts'
 
 const REQUESTS = 18
 
-test('four handshakes begin at once, and a slow server still gets all requests at the same time', async t => {
+test('eight handshakes begin at once, and a slow server still gets all requests at the same time', async t => {
   const authority = await createAuthority()
   const held: ServerResponse[] = []
   const server = createServer(await authority.issue([{ shortName: 'CN', value: 'store' }], { hosts: ['localhost'] }), (_, response) => {
@@ -36,5 +36,5 @@ test('four handshakes begin at once, and a slow server still gets all requests a
   )
   const inFirstTurn = authorities.mock.callCount()
   assert.ok((await responses).every(({ status }) => status === 200))
-  assert.deepEqual([inFirstTurn, authorities.mock.callCount()], [4, REQUESTS])
+  assert.deepEqual([inFirstTurn, authorities.mock.callCount()], [8, REQUESTS])
 })
