@@ -242,7 +242,12 @@ export class ClusterMember {
   #begin(incarnation: Incarnation, brokerId: number, pollMs: number): void {
     const { env, journal, options, observer, wake } = this.#deps
     const meter = new TrafficMeter(env.clock, () => this.#engine?.shards() ?? [], options.packs === true)
-    const saturation = new Saturation({ ...this.#deps, latencyMs: () => heartbeat.latencyMs, rate: () => totalOf(meter.sample()) })
+    const saturation = new Saturation({
+      ...this.#deps,
+      latencyMs: () => heartbeat.latencyMs,
+      renewedMs: () => heartbeat.renewedMs,
+      rate: () => totalOf(meter.sample()),
+    })
     const traffic = (): Traffic => ({ ...meter.sample(), capacity: saturation.capacity })
     const context = { ...this.#deps, incarnation, signal: this.#stop.signal, traffic }
     const clusterIntervalMs = (): number | null =>

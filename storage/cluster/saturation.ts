@@ -15,6 +15,8 @@ export interface WriteQueues {
 export interface SaturationConfig extends Pick<MemberContext, 'env' | 'observer' | 'areThreadsBusy'> {
   /** The time that a small write takes at present. It grows during an outage. */
   readonly latencyMs: () => number
+  /** The monotonic time at which the newest successful heartbeat began. */
+  readonly renewedMs: () => number
   /** The traffic of this broker, in bytes per second. */
   readonly rate: () => number
 }
@@ -41,8 +43,8 @@ export class Saturation {
   #sampledMs: number
   #committedSeq = 0
   #pressedMs = 0
-  /** Whether the lane has advanced under the present pressure. On a saturated line, one write can then hold it up for many seconds. */
-  #hasAdvanced = false
+  /** When the lane last advanced under the present pressure; Infinity if it has not. */
+  #advancedMs = Infinity
   #found: { readonly capacity: number; readonly atMs: number; readonly keptMs: number } | null = null
 
   constructor(deps: SaturationConfig) {
@@ -62,9 +64,11 @@ export class Saturation {
     const nowMs = env.clock.monotonic()
     const elapsedMs = Math.min(nowMs - this.#sampledMs, SAMPLE_MS_MAX)
     const cause = areThreadsBusy?.() === true ? 'threads' : this.#doWritesQueue(queues) ? 'writes' : null
-    this.#hasAdvanced = this.#pressedMs > 0 && (this.#hasAdvanced || queues.committedSeq !== this.#committedSeq)
-    // A lane that stands still is not saturated but broken, and a move could not end.
-    const isMoving = this.#hasAdvanced || queues.pendingBytes === 0
+    if (this.#pressedMs === 0) this.#advancedMs = Infinity
+    else if (queues.committedSeq !== this.#committedSeq) this.#advancedMs = nowMs
+    // A lane that stands still is not saturated but broken, and a move could not end. But on a saturated line, one write can hold it up
+    // for many seconds. So an earlier advance counts too, if a heartbeat has shown since then that the store is not out.
+    const isMoving = queues.pendingBytes === 0 || this.#advancedMs === nowMs || this.#advancedMs < this.#deps.renewedMs()
     this.#sampledMs = nowMs
     this.#committedSeq = queues.committedSeq
     this.#pressedMs =

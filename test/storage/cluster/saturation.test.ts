@@ -6,13 +6,14 @@ import { SimulatedEnv } from '../../support/env.ts'
 
 const HOUR_MS = 3_600_000
 
-function saturationOn(monotonic: () => number, areThreadsBusy: boolean): Saturation {
+function saturationOn(monotonic: () => number, areThreadsBusy: boolean, outageMs = Infinity): Saturation {
   const { clock, random, uuid } = new SimulatedEnv(1)
   return new Saturation({
     env: { clock: { ...clock, monotonic }, random, uuid },
     observer: { info: () => undefined, warn: () => undefined },
     areThreadsBusy: () => areThreadsBusy,
     latencyMs: () => 50,
+    renewedMs: () => Math.min(monotonic(), outageMs),
     rate: () => 1_000_000,
   })
 }
@@ -46,15 +47,15 @@ test('a nightly job on the same machine costs an hour each time', () => {
   assert.deepEqual(hoursKept([0, 23, 23]), [1, 1, 1])
 })
 
-test('queued writes saturate a broker if its lane has advanced under the pressure, even if it stands still now', () => {
-  const capacityAfter = (advances: number): number | undefined => {
+test('queued writes saturate a broker if its lane has advanced under the pressure, and the store is not out', () => {
+  const capacityAfter = (advances: number, outageMs?: number): number | undefined => {
     let nowMs = 0
-    const saturation = saturationOn(() => nowMs, false)
+    const saturation = saturationOn(() => nowMs, false, outageMs)
     for (let n = 0; n < 20; n++) {
       nowMs += SAMPLE_MS
       saturation.sample({ appends: { waiting: 0 }, pendingBytes: 2 ** 22, oldestInflightMs: 3000, committedSeq: 7 + Math.min(n, advances) })
     }
     return saturation.capacity
   }
-  assert.deepEqual([capacityAfter(4), capacityAfter(0)], [800_000, undefined])
+  assert.deepEqual([capacityAfter(4), capacityAfter(0), capacityAfter(4, 2400)], [800_000, undefined, undefined])
 })
