@@ -33,6 +33,8 @@ export interface BrokerNode {
   readonly rack: string | null
 }
 
+type Sender = 'client' | 'broker'
+
 export interface LeadersConfig {
   readonly journal: LeasedJournal
   readonly bundles: Pick<LedBundles, 'statusOf' | 'watch' | 'servesAny'>
@@ -69,7 +71,7 @@ interface View {
 
 /** A bundle that arrives or leaves. */
 interface Transit {
-  readonly over: Promise<void>
+  readonly over: Readonly<Record<Sender, Promise<void>>>
   readonly end: () => void
 }
 
@@ -192,9 +194,12 @@ export class Leaders {
     return this.#deps.bundles.statusOf(bundle) === 'elsewhere' && !this.#justLeft.has(bundle)
   }
 
-  /** Resolves when none of the bundles arrives or leaves, or when that takes too long. Never rejects. */
-  async whenSteady(bundles: Iterable<BundleId>): Promise<void> {
-    await Promise.all([...bundles].flatMap(bundle => this.#transits.get(bundle)?.over ?? []))
+  /**
+   * Resolves when none of the bundles arrives or leaves, or when that takes too long. Never rejects.
+   * A lack of CPU does not extend the wait of a `broker`, whose requests for all bundles share a connection and have short timeouts.
+   */
+  async whenSteady(bundles: Iterable<BundleId>, sender: Sender = 'client'): Promise<void> {
+    await Promise.all([...bundles].flatMap(bundle => this.#transits.get(bundle)?.over[sender] ?? []))
   }
 
   get #view(): View {
@@ -223,22 +228,24 @@ export class Leaders {
   }
 
   #beginTransit(bundle: BundleId): void {
-    const { promise: over, resolve } = Promise.withResolvers<void>()
+    const [client, broker] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const end = (): void => {
       timer.cancel()
       this.#transits.delete(bundle)
-      resolve()
+      client.resolve()
+      broker.resolve()
     }
     const { bundles, clock, idleMs } = this.#deps
     const untilMs = clock.monotonic() + TRANSIT_WAIT_MS_MAX
     const wasCalm = watchCalm(clock, idleMs)
     const check = (): void => {
+      if (bundles.servesAny) broker.resolve()
       const lacksCpu = !wasCalm() && bundles.statusOf(bundle) === 'arriving'
       if ((bundles.servesAny && !lacksCpu) || clock.monotonic() >= untilMs) end()
       else timer = clock.schedule(TRANSIT_WAIT_MS, check)
     }
     let timer = clock.schedule(TRANSIT_WAIT_MS, check)
-    this.#transits.set(bundle, { over, end })
+    this.#transits.set(bundle, { over: { client: client.promise, broker: broker.promise }, end })
   }
 }
 

@@ -41,7 +41,7 @@ export interface SendOptions {
   readonly charged?: Pick<RequestContext, 'leadersBusyMs'>
 }
 
-/** A leader waits this much longer at most: for the journal, a move, or a read from the store. */
+/** The time that a leader gets beyond the request's own wait: for the journal, a move, or a read from the store. */
 const GRACE_MS = 15_000
 const TIMER_MS_MAX = 0x7fff_ffff
 const LENGTH_BYTES = 4

@@ -84,7 +84,7 @@ export async function admitWrites(cluster: AdmissionAccess, request: Request): P
   const { transactionalId, topics } = request
   // The journal is first read up to the sender's version. Otherwise the markers might go to an earlier topic of the same name.
   if (!(await catchUp(cluster, request.journalVersion))) return sameForAll(request, KafkaError.COORDINATOR_NOT_AVAILABLE)
-  await cluster.leaders.whenSteady([bundleOfTransaction(cluster, transactionalId)])
+  await cluster.leaders.whenSteady([bundleOfTransaction(cluster, transactionalId)], 'broker')
   const { transactions } = cluster
   if (request.startMs !== ANY_START) {
     if (!transactions.canAdmit(transactionalId)) return sameForAll(request, KafkaError.NOT_COORDINATOR)

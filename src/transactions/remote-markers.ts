@@ -66,7 +66,7 @@ export async function receiveMarkers(cluster: MarkerAccess, { journalVersion, to
     const topic = storedTopic(cluster.journal.state, topicId)
     return topic === undefined ? [] : [bundleOf(topic, first)]
   })
-  await cluster.leaders.whenSteady(bundles)
+  await cluster.leaders.whenSteady(bundles, 'broker')
   const timeSlice = new TimeSlice(cluster.env.clock)
   const ended: Promise<boolean>[] = []
   for (const topic of topics) {

@@ -21,6 +21,8 @@ for (const [what, status, servesAny, busyMs, waitMs] of [
     const idleMs = (): number => Math.max(0, passedMs() - busyMs)
     const leaders = new Leaders({ journal: {}, bundles, clock: env.clock, idleMs } as unknown as LeadersConfig)
     for (const watcher of watchers) watcher('orders', status)
+    await env.run(leaders.whenSteady(['orders'], 'broker'))
+    assert.equal(passedMs(), servesAny ? 2000 : waitMs)
     await env.run(leaders.whenSteady(['orders']))
     assert.equal(passedMs(), waitMs)
   })
