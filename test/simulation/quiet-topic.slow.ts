@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { defaultConfig } from '../../src/config/settings.ts'
 import { MeteredRun } from './metered-run.ts'
 
-test('a quiet topic has few objects at any time, and hardly any once it gets no more records', async () => {
+test('a quiet topic has few objects at any time, and hardly any once it gets no more records and its stream window has passed', async () => {
   const run = await MeteredRun.start(defaultConfig())
   await run.produce('quiet', { topics: 1, partitions: 4, everyMs: 10_000, bytes: 100 })
   for (let minutes = 0; minutes < 240; minutes += 30) {
@@ -14,11 +14,13 @@ test('a quiet topic has few objects at any time, and hardly any once it gets no 
   }
   run.stopProducing()
   await run.pass(3 * 3600)
-  const { length } = await run.objects('topics/')
-  assert.ok(length < 250, `${length} objects are left`)
   run.count()
   await run.pass(3600)
   const { requests } = await run.usage()
   assert.deepEqual(requests, [], 'a topic at rest costs nothing')
+  // For streaming readers, appended files stay for a week and commits for two (ADR 131).
+  for (let day = 0; day < 15; day++) await run.pass(24 * 3600)
+  const { length } = await run.objects('topics/')
+  assert.ok(length < 20, `${length} objects are left`)
   assert.deepEqual(run.troubles, [])
 })
