@@ -41,7 +41,7 @@ test('the repetition of a torn write puts it on all drives, and replaces no othe
 
   while (!copies.every(existsSync)) assert.equal(await create('ours', true), 'unknown')
   for (const copy of copies.slice(2)) rmSync(copy, { recursive: true })
-  assert.equal(await create('ours', false), 'exists')
+  assert.equal(await create('ours', false), 'created')
   assert.deepEqual(copies.filter(existsSync), copies)
 
   assert.deepEqual([await create('other', true), await create('other', false)], ['unknown', 'exists'])

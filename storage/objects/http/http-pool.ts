@@ -9,6 +9,7 @@ import { smallWriteBytes } from '../upload-window.ts'
 import type { Addresses } from './addresses.ts'
 import { ClosedError, ResponseReader } from './http-response.ts'
 import type { HttpResponse } from './http-response.ts'
+import { LingeringSockets } from './lingering-sockets.ts'
 import type { Patience } from './patience.ts'
 import type { Route } from './route.ts'
 import type { SilenceWatch, WatchedConnection } from './silence-watch.ts'
@@ -83,6 +84,8 @@ interface Exchange {
   arrivedBytes: number
   /** Whether its connection seemed dead at the last check. */
   isSuspect: boolean
+  /** Whether its socket stays open after a timeout (`lingering-sockets.ts`). */
+  mayLinger: boolean
   readonly response: ResponseReader
   readonly resolve: (response: HttpResponse) => void
   readonly reject: (error: unknown) => void
@@ -107,6 +110,7 @@ export class HttpPool {
   #idle: Connection[] = []
   /** Requests without a connection, in order. */
   readonly #waiting = new Set<Exchange>()
+  readonly #lingering: LingeringSockets
   /** Runs while there are idle connections. */
   #idleTimer: Timer | null = null
   #handshakesInTurn = 0
@@ -114,6 +118,7 @@ export class HttpPool {
 
   constructor(options: HttpPoolOptions) {
     this.#options = options
+    this.#lingering = new LingeringSockets(options.clock)
   }
 
   /** Sends a request once. Rejects with HttpTimeoutError, the error of the socket, or an Error for a malformed response. */
@@ -134,6 +139,7 @@ export class HttpPool {
         movedAtMs: nowMs,
         arrivedBytes: 0,
         isSuspect: false,
+        mayLinger: method === 'POST' || method === 'DELETE' || bytes > smallWriteBytes,
         response,
         resolve,
         reject,
@@ -153,6 +159,7 @@ export class HttpPool {
     this.#idleTimer?.cancel()
     for (const exchange of this.#waiting) this.#fail(exchange, closedError())
     for (const connection of this.#connections) this.#drop(connection, closedError())
+    this.#lingering.close()
   }
 
   /** Null if the requests of this pool give no sign of dead connections. */
@@ -198,6 +205,7 @@ export class HttpPool {
     const { connection } = exchange
     if (connection !== null && connection.exchange !== exchange) return
     if (connection === null || !isSent(exchange, connection)) return this.#end(exchange, givenUpError())
+    exchange.mayLinger = false
     exchange.timer?.cancel()
     exchange.timer = this.#options.clock.schedule(GIVEN_UP_MS, () => this.#end(exchange, timeoutError(GIVEN_UP_MS)))
   }
@@ -366,20 +374,27 @@ export class HttpPool {
     this.#proceed()
   }
 
-  /** Closes a connection, and rejects its request. */
+  /** Gives up a connection, and rejects its request. */
   #drop(connection: Connection, error: unknown): void {
     const { exchange } = connection
     connection.exchange = null
-    this.#remove(connection)
+    if (error instanceof HttpTimeoutError && exchange?.mayLinger === true && isSent(exchange, connection)) {
+      this.#forget(connection)
+      this.#lingering.add(connection.socket)
+    } else this.#remove(connection)
     if (exchange !== null) this.#fail(exchange, error)
     this.#proceed()
   }
 
   #remove(connection: Connection): void {
+    this.#forget(connection)
+    connection.socket.destroy()
+  }
+
+  #forget(connection: Connection): void {
     if (!this.#connections.delete(connection)) return
     this.#options.silence?.delete(connection)
     this.#idle = this.#idle.filter(other => other !== connection)
-    connection.socket.destroy()
   }
 
   #fail(exchange: Exchange, error: unknown): void {

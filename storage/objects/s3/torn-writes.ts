@@ -1,7 +1,8 @@
 /**
  * A distributed MinIO can leave an interrupted write on too few drives. Some of its hosts then find the object and others do not, so it is
  * not durable, although it takes its key. If the repetition of a failed conditional write finds its own bytes, it therefore writes them once
- * more. `If-Match` keeps that from replacing the object of another writer (ADR 109).
+ * more. `If-Match` keeps that from replacing the object of another writer (ADR 109). The write then counts as created, which saves the
+ * caller a read: after the loss of a host, MinIO takes writes sooner than it answers reads.
  */
 import { getFips } from 'node:crypto'
 import type { Clock } from '../../env.ts'
@@ -26,11 +27,11 @@ export class TornWrites {
 
   /** Makes a conditional write with `put`, and returns its response. Throws StoreError. */
   async create(name: string, sending: Sending, put: Put): Promise<HttpResponse> {
-    const response = await put({ 'if-none-match': '*' }).catch((error: unknown) => {
+    let response = await put({ 'if-none-match': '*' }).catch((error: unknown) => {
       this.#doubt(name)
       throw error
     })
-    if (response.status === 412 && this.#doubtful.has(name)) await this.#complete(response.header('etag'), sending, put)
+    if (response.status === 412 && this.#doubtful.has(name)) response = await this.#complete(response, sending, put)
     if (response.status === 200 || response.status === 412) this.#doubtful.delete(name)
     else if (response.status >= 500) this.#doubt(name)
     return response
@@ -40,14 +41,17 @@ export class TornWrites {
     if (this.#doubtful.add(name).size > DOUBTFUL_MAX) this.#doubtful.delete(this.#doubtful.values().next().value!)
   }
 
-  /** `etag` is that of the object in the way. MinIO names it in its refusal. */
-  async #complete(etag: string | null | undefined, { body = [], doing }: Sending, put: Put): Promise<void> {
-    if (!etag || getFips() === 1) return
+  /** Returns the response to the completing write, or else the refusal, in which MinIO names the ETag of the object in the way. */
+  async #complete(refusal: HttpResponse, { body = [], doing }: Sending, put: Put): Promise<HttpResponse> {
+    const etag = refusal.header('etag')
+    if (!etag || getFips() === 1) return refusal
     const md5 = Buffer.from((await checksumHeaders('md5', body, this.#clock))['content-md5']!, 'base64')
-    if (etag !== `"${md5.toString('hex')}"`) return
-    const { status } = await put({ 'if-match': etag })
+    if (etag !== `"${md5.toString('hex')}"`) return refusal
+    const response = await put({ 'if-match': etag })
+    const { status } = response
+    if (status === 200) return response
     // After 412, the object is another one. With 501, the server is no MinIO.
-    if (status !== 200 && status !== 412 && status !== 501)
-      throw new StoreError('unavailable', `${doing}: completing an interrupted write failed with status ${status}`)
+    if (status === 412 || status === 501) return refusal
+    throw new StoreError('unavailable', `${doing}: completing an interrupted write failed with status ${status}`)
   }
 }
