@@ -1,7 +1,7 @@
 /**
  * An object store below a prefix of a bucket, for all services. One call is one attempt: nothing here retries. The HTTP status is the
  * outcome of a conditional write; timeouts, broken connections and transient errors are `unknown`, because the write may have happened or
- * may still happen.
+ * may still happen. On MinIO, a read that finds nothing may take a listing too (`false-absence.ts`).
  */
 import type { Clock } from '../../env.ts'
 import { isLaneMessage, isOverwritten, journalBasePrefix, keepsSession } from '../../paths.ts'
@@ -16,6 +16,7 @@ import { RetryingStore, startRetries } from '../retrying-store.ts'
 import type { BucketEnv, Sending } from './bucket-client.ts'
 import { OpenError } from './bucket-errors.ts'
 import { NoCredentialsError } from './credential-cache.ts'
+import { FalseAbsence } from './false-absence.ts'
 import { PAGE_OBJECTS } from './listing.ts'
 import type { Listing } from './listing.ts'
 import { ServerSigns } from './server-signs.ts'
@@ -105,6 +106,7 @@ export class BucketStore implements ObjectStore {
   readonly signs: ServerSigns
   readonly #service: BucketService
   readonly #versions: Versions | null
+  readonly #falseAbsence: FalseAbsence
   readonly #prefix: string
   readonly #clock: Clock
   /** Monotonic time at which the store last accepted a write. */
@@ -118,6 +120,7 @@ export class BucketStore implements ObjectStore {
     this.signs = new ServerSigns(clock)
     this.#service = service
     this.#versions = service.versions === undefined ? null : new Versions(service.versions, env)
+    this.#falseAbsence = new FalseAbsence(clock)
     this.#prefix = prefix
     this.#clock = clock
   }
@@ -126,7 +129,9 @@ export class BucketStore implements ObjectStore {
     if (bytesMax !== undefined) return await this.getRange(key, 0, bytesMax)
     const sending = reading('get', key)
     const response = await this.signs.watch(key, this.#service.get(this.#prefix + key, sending))
-    return response.status === 200 ? response.body : this.#absent(response, sending)
+    if (response.status !== 200) return await this.#absent(key, response, sending)
+    this.#falseAbsence.exists(key)
+    return response.body
   }
 
   async getRange(key: string, start: number, endExclusive: number): Promise<Uint8Array | null> {
@@ -134,17 +139,18 @@ export class BucketStore implements ObjectStore {
     assertRange(start, endExclusive)
     if (start === endExclusive) return (await this.head(key)) === null ? null : new Uint8Array(0)
     const response = await this.#service.get(this.#prefix + key, sending)
+    if (response.status < 300) this.#falseAbsence.exists(key)
     // 416: the object ends before the range begins. 200: the store ignores ranges of empty objects, or all of them.
     if (response.status === 206) return response.body
     if (response.status === 416) return new Uint8Array(0)
     if (response.status === 200) return response.body.subarray(start, endExclusive)
-    return this.#absent(response, sending)
+    return await this.#absent(key, response, sending)
   }
 
   async head(key: string): Promise<ObjectMeta | null> {
     const sending = reading('head', key)
     const response = await this.signs.watch(key, this.#service.head(this.#prefix + key, sending))
-    return response.status === 200 ? { key, ...this.#service.metaOf(response) } : this.#absent(response, sending)
+    return response.status === 200 ? { key, ...this.#service.metaOf(response) } : await this.#absent(key, response, sending)
   }
 
   async putIfAbsent(key: string, body: readonly Uint8Array[], signal?: AbortSignal): Promise<PutOutcome> {
@@ -153,6 +159,7 @@ export class BucketStore implements ObjectStore {
       const response = await this.signs.watch(key, this.#service.put(this.#prefix + key, sending, true), signal)
       if (this.#service.isTaken(response)) return { kind: 'exists' }
       this.#checkWritten(response, sending)
+      this.#falseAbsence.exists(key)
       return { kind: 'created' }
     } catch (error) {
       if (error instanceof StoreError && error.retriable) return { kind: 'unknown', cause: error }
@@ -194,6 +201,7 @@ export class BucketStore implements ObjectStore {
       for (const object of listed) {
         const key = object.key.slice(root.length)
         if (isKey(key)) found.push({ ...object, key })
+        this.#falseAbsence.exists(key)
       }
       // Callers take a short result for the end of the listing, so keep listing to make up for names that were filtered out.
       if (found.length >= limit || listed.length < listing.limit) return takesMore ? found : found.slice(0, limit)
@@ -253,15 +261,19 @@ export class BucketStore implements ObjectStore {
   }
 
   /** Returns null if the object does not exist; throws for every other response. */
-  #absent(response: HttpResponse, { doing }: Sending): null {
+  async #absent(key: string, response: HttpResponse, { doing }: Sending): Promise<null> {
     const error = this.#service.errorOf(response, doing)
-    if (response.status === 404 && error.kind !== 'missing-bucket') return null
-    throw error
+    if (response.status !== 404 || error.kind === 'missing-bucket') throw error
+    // With a limit of 1, MinIO would first try to read the object.
+    if (this.#falseAbsence.needsCheck(key, response) && (await this.list(key, { limit: 2 }))[0]?.key === key)
+      throw new StoreError('unavailable', `${doing}: the store lists the object, but does not find it`)
+    return null
   }
 
   #checkWritten(response: HttpResponse, sending: Sending): void {
     if (response.status !== 200 && response.status !== 201) throw this.#writeErrorOf(response, sending)
     this.#writtenAtMs = this.#clock.monotonic()
+    this.#falseAbsence.written(response)
   }
 
   /**
