@@ -10,6 +10,8 @@ import type { TopicRecord } from '../../storage/journal/entries.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import { storedTopicOfShard } from '../../storage/journal/soft-deleted-topics.ts'
 import { shardIdOf, shardIdsOf } from '../../storage/journal/shards.ts'
+import { skipsOf } from '../../storage/journal/cluster-state.ts'
+import { endOfSkips } from '../../storage/lane/skips.ts'
 import { findLaneEnd } from '../../storage/lane/fence.ts'
 import type { LaneEnd } from '../../storage/lane/fence.ts'
 import { readDamagedBatches } from '../../storage/lane/read-batches.ts'
@@ -62,7 +64,7 @@ interface Loss {
 export type LaneEnds = Map<ShardId, Map<number, number>>
 
 async function recovered({ store, env, journal }: LaneCheck, topics: readonly TopicRecord[]): Promise<readonly RecoveredState[]> {
-  const endOf = (lane: LaneId): Promise<number> => findLaneEnd(store, lane)
+  const endOf = (lane: LaneId): Promise<number> => findLaneEnd(store, lane, endOfSkips(skipsOf(journal.state, lane)))
   const fence = async (lane: LaneId): Promise<LaneEnd> => ({ fenceSeq: await endOf(lane) })
   const reader = { store, env, journal, incarnation: 0, offers: new MoveOffers(journal, 0), isReadOnly: true, fence, endOf }
   await journal.poll()

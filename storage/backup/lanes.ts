@@ -4,7 +4,7 @@
  */
 import { REPLACEABLE_MS } from '../delta/recent-commits.ts'
 import type { Clock } from '../env.ts'
-import { bundlesOf, isLive, noLeader, sourceOf } from '../journal/cluster-state.ts'
+import { bundlesOf, isLive, noLeader, skipsOf, sourceOf } from '../journal/cluster-state.ts'
 import type { Hop } from '../journal/cluster-state.ts'
 import { shardsLevel } from '../journal/cluster-changes.ts'
 import type { BundleId } from '../journal/cluster-changes.ts'
@@ -15,6 +15,7 @@ import type { JournalState } from '../journal/state.ts'
 import { checkpointSeqs, newestCheckpoint, readTransfer } from '../lane/checkpoint-store.ts'
 import { listSegments } from '../lane/listing.ts'
 import { readSegmentHead } from '../lane/scan.ts'
+import { isSkipped, pastSkips } from '../lane/skips.ts'
 import type { LaneId } from '../lane/types.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { PartitionCheckpoint, UnflushedBatch } from '../partition/partition-checkpoint.ts'
@@ -101,6 +102,8 @@ export class LaneReader {
   /** Throws MovedError unless all that was acknowledged in a bundle up to the state `later` is in the lanes that are read here. */
   assertFollows(bundle: BundleId, later: JournalState): void {
     if (!later.leaders.has(bundle)) throw new MovedError('the shards of a topic were joined')
+    if (this.#sources.values().some(({ lane }) => skipsOf(later, lane).length > skipsOf(this.#state, lane).length))
+      throw new MovedError('a broker has written segments again under other numbers')
     const { leader, epoch, hops } = later.leaders.get(bundle)!
     const before = this.#state.leaders.get(bundle)
     const isSame = before === undefined ? hops.length === 0 : before.leader === leader && before.epoch === epoch
@@ -202,15 +205,18 @@ export class LaneReader {
   async #advance(source: Source): Promise<void> {
     const { lane, endSeq: fromSeq } = source
     if (fromSeq === null) return
-    let [endSeq, lastSeq] = [fromSeq, -1]
+    const skips = skipsOf(this.#state, lane)
+    let [endSeq, lastSeq] = [pastSkips(fromSeq, skips), -1]
     const storedMs: number[] = []
     for await (const { seq, kind, modifiedMs } of listSegments(this.#store, lane, fromSeq)) {
-      if (kind !== 'segment') continue
-      if (seq === endSeq) storedMs[endSeq++ - fromSeq] = source.storedMs = Math.max(source.storedMs, modifiedMs)
-      else lastSeq = seq
+      if (kind !== 'segment' || isSkipped(seq, skips)) continue
+      if (seq === endSeq) {
+        storedMs[seq - fromSeq] = source.storedMs = Math.max(source.storedMs, modifiedMs)
+        endSeq = pastSkips(seq + 1, skips)
+      } else lastSeq = seq
     }
     const tail = new LaneTail()
-    await Promise.all([tail.read(this.#store, lane, fromSeq, endSeq), this.#assertEnd(lane, endSeq, lastSeq)])
+    await Promise.all([tail.read(this.#store, lane, fromSeq, { toSeq: endSeq, skips }), this.#assertEnd(lane, endSeq, lastSeq)])
     for (const { row, ref } of tail.batches) {
       const batches = source.batches.get(row.shardId) ?? source.batches.set(row.shardId, []).get(row.shardId)!
       batches.push({ ...row, ref, storedMs: storedMs[ref.seq - fromSeq]! })

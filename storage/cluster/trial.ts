@@ -4,8 +4,8 @@
  */
 import type { Session } from '../journal/cluster-changes.ts'
 import type { IncarnationRecord } from '../journal/cluster-state.ts'
+import { stepsBefore, writeTrial } from '../lane/trial-writes.ts'
 import type { LaneId } from '../lane/types.ts'
-import { laneTrialKey } from '../paths.ts'
 import { within } from '../tasks/timeout.ts'
 import type { MemberContext } from './context.ts'
 
@@ -18,9 +18,6 @@ export interface StuckPeer {
 
 /** The usual size of a full segment. */
 const BYTES_MAX = 8 * 1024 * 1024
-/** The size of the first small trial before a large one, and the factor from each to the next. */
-const STEP_BYTES_MIN = 128 * 1024
-const STEP_FACTOR = 4
 /** After a failed trial the pause is one session timeout, and then doubles up to this many session timeouts. */
 const PAUSE_SESSIONS_MAX = 8
 
@@ -46,12 +43,9 @@ export async function outperforms(context: MemberContext, { broker, session, byt
   return false
 }
 
-/**
- * Runs smaller trials with half the time limit before the full one. The network may be slow and shared with the peer, and socket buffers
- * keep sending a write that was given up.
- */
+/** Runs smaller trials with half the time limit before the full one, because the peer may share the network. */
 async function trialInSteps(context: MemberContext, peer: LaneId, bytes: number, ms: number): Promise<boolean> {
-  for (let step = STEP_BYTES_MIN; step <= bytes / 2; step *= STEP_FACTOR) if (!(await trial(context, peer, step, ms / 2))) return false
+  for (const step of stepsBefore(bytes)) if (!(await trial(context, peer, step, ms / 2))) return false
   return await trial(context, peer, bytes, ms)
 }
 
@@ -64,13 +58,7 @@ async function trial(
 ): Promise<boolean> {
   const own = journal.state.incarnations.get(incarnation)!
   const over = new AbortController()
-  const write = async (lane: LaneId, size: number): Promise<boolean> => {
-    const key = laneTrialKey(lane.brokerId, lane.incarnation, env.uuid())
-    const { kind } = await store.putIfAbsent(key, [new Uint8Array(size)], over.signal)
-    // If the deletion fails, the object is deleted with the lane.
-    store.delete([key]).catch(() => undefined)
-    return kind === 'created'
-  }
+  const write = (lane: LaneId, size: number): Promise<boolean> => writeTrial(store, env, lane, size, over.signal)
   const requests = Promise.all([write(peer, 1), write(own, bytes), journal.poll().then(() => true)])
   const results = await within(env.clock, ms, requests, signal)
   over.abort()

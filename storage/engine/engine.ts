@@ -10,6 +10,7 @@ import { SMALL_FLUSH_BYTES } from '../flush/data-files.ts'
 import { unflushedBytes } from '../flush/table-position.ts'
 import { TrialTyping } from '../flush/trial-typing.ts'
 import { internalBundle } from '../journal/cluster-changes.ts'
+import { skipsOf } from '../journal/cluster-state.ts'
 import { storedTopic, storedTopicOfShard } from '../journal/soft-deleted-topics.ts'
 import { obstacleTo } from '../journal/obstacles.ts'
 import { firstShardId, shardIdOf } from '../journal/shards.ts'
@@ -62,6 +63,7 @@ import { AppendGate } from './append-gate.ts'
 import type { EngineDependencies } from './engine-dependencies.ts'
 import { LedBundles } from './led-bundles.ts'
 import { every, journalTrimDuty, startFallbackTrimming, startTableChecks } from './loops.ts'
+import { LockedSegments } from './locked-segments.ts'
 import { announceServing, announceStop, nodeIdOf, reasonToEnd, register } from './membership.ts'
 import { createServices } from './services.ts'
 
@@ -148,6 +150,7 @@ export class StorageEngine implements PartitionHost {
         segmentRetried: cause => {
           observer.lane.segmentRetried(cause)
           if (isFull(cause)) this.#makeRoom()
+          else lockedSegments.watch()
         },
       },
       log: (level, message, fields) => (level === 'info' ? observer.info(message, fields) : observer.warn(message, fields)),
@@ -176,6 +179,13 @@ export class StorageEngine implements PartitionHost {
       flushedKeptMs: deps.options.flushedKeptMs,
       signal: this.#scope.signal,
     })
+    const lockedSegments = new LockedSegments({
+      ...shared,
+      store: given.store,
+      scope,
+      writer: this.#writer,
+      checkpoints: this.#checkpoints,
+    })
     this.duties = new Duties(shared)
     this.#deadLanes = new DeadLanes(shared)
     this.#retirement = this.duties.add(this.#deadLanes.duty, scope)
@@ -193,7 +203,10 @@ export class StorageEngine implements PartitionHost {
       },
       releaseChunks: table => this.cold.release(table),
       shardsOf: caller => this.shardNetwork.of(caller),
-      lanes: async () => [...(await this.#deadLanes.inherited()), { lane, endSeq: this.#writer.committedSeq }],
+      lanes: async () => [
+        ...(await this.#deadLanes.inherited()),
+        { lane, endSeq: this.#writer.committedSeq, skips: skipsOf(deps.journal.state, lane) },
+      ],
     }))
     this.#shards = new OpenShards(services, {
       epochOf: bundle => this.bundles.epochOf(bundle),

@@ -1,10 +1,11 @@
 /** The changes of the journal that say which brokers run and which of them leads a topic (docs/internals/FORMATS.md, "Journal"). */
+import type { SeqRange } from '../lane/skips.ts'
 import { NewerFormatError } from '../objects/object-store.ts'
 import type { Incarnation, LogVersion, ShardId } from '../types.ts'
 import type { JsonFields } from './json-fields.ts'
 
 /** The highest level of a cluster that this release understands. At level 1 the newest incarnation leads everything. */
-export const clusterLevel = 6
+export const clusterLevel = 7
 /** The level at which bundles have leaders. A start raises the cluster to it. */
 export const leadersLevel = 2
 /** The level at which topics may have several shards. The first topic with `bayou.shard.partitions` raises the cluster to it. */
@@ -31,6 +32,8 @@ export const reshardingLevel = 5
 export const jointCommitsLevel = 5
 /** The level at which the partitions of a mirror may change their shard. The first such split or join raises the cluster to it. */
 export const mirrorReshardingLevel = 6
+/** The level at which lanes may have skips. The first skip raises the cluster to it. */
+export const skipsLevel = 7
 
 /** Names partitions that always have the same leader: a shard of a user's topic (`shards.ts`), or an internal bundle. */
 export type BundleId = ShardId | InternalBundleId
@@ -144,6 +147,8 @@ export type ClusterChange =
     }
   /** No recovery will read the incarnation's lane again. Only fences and walls are left of it. */
   | { readonly type: 'incarnation-retired'; readonly incarnation: Incarnation }
+  /** These numbers of the incarnation's lane do not count. It has acknowledged nothing from `fromSeq` on. Void if it is fenced. */
+  | ({ readonly type: 'lane-skipped'; readonly incarnation: Incarnation } & SeqRange)
   /** A planned move: `from` has stopped to accept records of the bundles. `to` may be `from` itself. */
   | {
       readonly type: 'bundles-moved'
@@ -179,6 +184,8 @@ export function decodeClusterChange(type: string, fields: JsonFields): ClusterCh
       const why = fields.oneOf('why', fenceReasons)
       return { type, incarnation: fields.count('incarnation'), by: fields.count('by'), why, to: fields.countList('to') }
     }
+    case 'lane-skipped':
+      return { type, incarnation: fields.count('incarnation'), ...decodeSeqRange(fields) }
     case 'bundles-moved': {
       const transfer = decodeTransferRef(fields.object('transfer'))
       return { type, from: fields.count('from'), to: fields.count('to'), bundles: bundlesIn(fields), transfer }
@@ -230,6 +237,10 @@ function decodeLaneStore(fields: JsonFields): LaneStoreRef {
 
 function decodeSession(fields: JsonFields): Session {
   return { intervalMs: fields.count('intervalMs'), timeoutMs: fields.count('timeoutMs') }
+}
+
+export function decodeSeqRange(fields: JsonFields): SeqRange {
+  return { fromSeq: fields.count('fromSeq'), toSeq: fields.count('toSeq') }
 }
 
 export function decodeTransferRef(fields: JsonFields): TransferRef {

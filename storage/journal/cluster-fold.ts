@@ -2,9 +2,10 @@
  * The rules by which journal changes decide which broker leads each bundle (docs/internals/CLUSTER.md). Any broker may propose a change; if
  * two contradict each other, the order of the entries decides.
  */
+import { endOfSkips } from '../lane/skips.ts'
 import { assertNever } from '../types.ts'
 import type { Incarnation, LogVersion, TopicId } from '../types.ts'
-import { clusterLevel, internalBundle, leadersLevel, shardsLevel } from './cluster-changes.ts'
+import { clusterLevel, internalBundle, leadersLevel, shardsLevel, skipsLevel } from './cluster-changes.ts'
 import type { BundleId, ClusterChange, FenceReason } from './cluster-changes.ts'
 import { isLive, liveIncarnations, noLeader, sourceOf } from './cluster-state.ts'
 import type { ClusterState, Hop, IncarnationRecord, Leadership } from './cluster-state.ts'
@@ -49,6 +50,8 @@ export class ClusterFold {
         return true
       case 'incarnation-retired':
         return this.#retire(change.incarnation)
+      case 'lane-skipped':
+        return this.#skip(change)
       case 'bundles-moved':
         return this.#move(version, change)
       case 'bundles-resharded':
@@ -231,6 +234,14 @@ export class ClusterFold {
 
   #isServing(incarnation: Incarnation): boolean {
     return this.#state.incarnations.get(incarnation)?.status === 'serving'
+  }
+
+  #skip({ incarnation, fromSeq, toSeq }: Change<'lane-skipped'>): boolean {
+    if (this.#state.level < skipsLevel || !isLive(this.#state, incarnation)) return false
+    const { skips = [], ...record } = this.#state.incarnations.get(incarnation)!
+    if (fromSeq < endOfSkips(skips) || toSeq <= fromSeq) return false
+    this.#draft.incarnations().set(incarnation, { ...record, skips: [...skips, { fromSeq, toSeq }] })
+    return true
   }
 
   #setStatus(incarnation: Incarnation, status: IncarnationRecord['status']): void {

@@ -1,6 +1,8 @@
 /** The part of the journal's state that says which brokers run and what they lead, and its form in snapshots. */
+import type { SeqRange } from '../lane/skips.ts'
+import type { LaneId } from '../lane/types.ts'
 import type { Incarnation, ShardId } from '../types.ts'
-import { bundleIn, bundlesIn, decodeLevel, decodeRegistration, decodeTransferRef, fenceReasons } from './cluster-changes.ts'
+import { bundleIn, bundlesIn, decodeLevel, decodeRegistration, decodeSeqRange, decodeTransferRef, fenceReasons } from './cluster-changes.ts'
 import type { BundleId, Registration, TransferRef } from './cluster-changes.ts'
 import type { TopicRecord } from './entries.ts'
 import { internalBundleAt } from './internal-bundles.ts'
@@ -29,6 +31,8 @@ export interface IncarnationRecord extends Registration {
   readonly level: number
   /** One of three steps in the life of a process, or the reason for which it was fenced. */
   readonly status: (typeof statuses)[number]
+  /** The numbers of its lane that do not count. They are final once it is fenced. */
+  readonly skips?: readonly SeqRange[]
 }
 
 export interface Leadership {
@@ -82,6 +86,10 @@ export function liveIncarnations(state: ClusterState): IncarnationRecord[] {
   return [...state.incarnations.values()].filter(({ incarnation }) => isLive(state, incarnation))
 }
 
+export function skipsOf({ incarnations }: ClusterState, lane: LaneId): readonly SeqRange[] {
+  return incarnations.get(lane.incarnation)?.skips ?? []
+}
+
 const hopsByLeaders = new WeakMap<ClusterState['leaders'], readonly Hop[]>()
 
 /** The hops of all bundles, one for each lane and transfer. Only for states that no longer change, because the result is cached. */
@@ -131,6 +139,7 @@ function decodeIncarnation(fields: JsonFields): IncarnationRecord {
     level: fields.count('level'),
     status: fields.oneOf('status', statuses),
     ...decodeRegistration(fields),
+    ...(fields.has('skips') && { skips: fields.list('skips', decodeSeqRange) }),
   }
 }
 

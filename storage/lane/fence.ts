@@ -48,7 +48,7 @@ export interface LaneEnd {
 /**
  * Fences the lane and returns its end: the lane consists of the segments below `fenceSeq`, which no process can change any more. (At
  * `fenceSeq` is the fence, or a wall.) A fence of another process serves as well. `fromSeq` is a number that the lane is known to have
- * reached; 0 is always right.
+ * reached, and at least the end of its last skip (`skips.ts`).
  *
  * Recovery of a lane: fence it, then read its newest checkpoint, then scan from the checkpoint's seq to `fenceSeq`. After a LaneGapError
  * (the owner or another successor has collected meanwhile), look for a newer checkpoint, in this lane and in those of later incarnations.
@@ -87,9 +87,9 @@ export async function fenceLane(
 }
 
 /** Returns where `fenceLane` would end the lane now, but writes nothing, so the owner may continue. Throws StoreErrors. */
-export async function findLaneEnd(store: ObjectStore, lane: LaneId): Promise<LogVersion> {
+export async function findLaneEnd(store: ObjectStore, lane: LaneId, fromSeq: LogVersion): Promise<LogVersion> {
   const checkpointSeq = await newestCheckpointSeq(store, lane)
-  for (let from = checkpointSeq; ;) {
+  for (let from = Math.max(fromSeq, checkpointSeq); ;) {
     const tail = await readTail(store, lane, from)
     if (tail.fenceSeq !== null) return await endOf(store, lane, await readFence(store, lane, tail.fenceSeq, tail), checkpointSeq)
     from = await durableAfterGap(store, lane, tail)

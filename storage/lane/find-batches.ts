@@ -6,6 +6,8 @@ import { listSegments } from './listing.ts'
 import { readSegmentHead } from './scan.ts'
 import { SegmentCorruptError } from './segment.ts'
 import type { SegmentIndex } from './segment.ts'
+import { isSkipped } from './skips.ts'
+import type { SeqRange } from './skips.ts'
 import type { LaneId, LaneRef, LaneRow } from './types.ts'
 
 /** Segments whose indexes are read at once. */
@@ -26,6 +28,7 @@ export interface FoundBatch {
 export interface SearchedLane {
   readonly lane: LaneId
   readonly endSeq: LogVersion
+  readonly skips: readonly SeqRange[]
 }
 
 /**
@@ -44,11 +47,12 @@ export async function findBatches(
   const found = new Map(partitions.map(partition => [partition, [] as FoundBatch[]]))
   const nameOf = ({ shardId, partition }: Omit<SearchedPartition, 'fromOffset'>): string => `${stemOf(shardId)}/${partition}`
   let count = 0
-  for (const { lane, endSeq } of lanes.toReversed()) {
+  for (const { lane, endSeq, skips } of lanes.toReversed()) {
     // A topic may have left a lane and returned, so each lane is searched for all partitions.
     const incomplete = new Map(partitions.map(partition => [nameOf(partition), partition]))
     const seqs: LogVersion[] = []
-    for await (const { seq, kind } of listSegments(store, lane, 'mark')) if (kind === 'segment' && seq < endSeq) seqs.push(seq)
+    for await (const { seq, kind } of listSegments(store, lane, 'mark'))
+      if (kind === 'segment' && seq < endSeq && !isSkipped(seq, skips)) seqs.push(seq)
     while (seqs.length > 0 && incomplete.size > 0 && count < batchesMax) {
       const newest = seqs.splice(-READS_AT_ONCE)
       const indexes: (SegmentIndex | null)[] = []

@@ -15,6 +15,8 @@
  * store answers, with the same bytes: the number can never hold anything else. A reply may be arbitrarily late. If a number holds our
  * bytes, it held them before a successor could place a fence after it, so the successor has read them: they are durable, however late
  * this process learns of it. If it holds other bytes, the fence is at or below it, and the segment can never be committed.
+ *
+ * The exception is a segment whose key the store has locked: `skip` then writes all that is not committed again under new numbers.
  */
 import type { Env, Timer } from '../env.ts'
 import { createOnce } from '../log/create-once.ts'
@@ -31,8 +33,9 @@ import { Followers } from './followers.ts'
 import { controlPayloadBytesMax, segmentControlBytesMax, segmentControlsMax, segmentObjectBytesMax, segmentRowsMax } from './limits.ts'
 import { Pacer } from './pacer.ts'
 import { cutSegment, openSegment } from './pending-segment.ts'
-import type { PendingSegment } from './pending-segment.ts'
+import type { PendingSegment, RepeatedWrite } from './pending-segment.ts'
 import { commitIdOf, controlRowBytes, encodeSegment, segmentHeaderBytes, segmentRowBytes } from './segment.ts'
+import type { SeqRange } from './skips.ts'
 import type { LaneControl, LaneControlCallbacks, LaneEntry, LaneFailure, LaneId, LaneLog, LaneObserver, LaneOptions } from './types.ts'
 
 /** Maximum size of an entry, in bytes, so that positions in its segment fit into 32 bits. */
@@ -94,6 +97,8 @@ export class LaneWriter {
   /** Segments from this number on can no longer be committed. */
   #fencedSeq = Infinity
   #abandoned = false
+  /** While it is unknown whether a skip counts, no write starts and no segment is committed. */
+  #isSkipping = false
   #timer: Timer | null = null
   #timerIsPrompt = false
   #overdrawnLoggedAtMs = -Infinity
@@ -130,7 +135,7 @@ export class LaneWriter {
     return last !== undefined && last.phase === 'open' ? last.seq : this.#nextSeq
   }
 
-  /** All segments below this number are committed. */
+  /** All segments below this number are committed or skipped. */
   get committedSeq(): LogVersion {
     return this.#committedSeq
   }
@@ -169,7 +174,18 @@ export class LaneWriter {
   /** How long the oldest PUT has been running, in milliseconds; 0 when none is. Grows while the store is gone. */
   get oldestInflightMs(): number {
     const first = this.#segments[0]
-    return first === undefined || first.phase !== 'writing' ? 0 : this.#env.clock.monotonic() - first.startedAtMs
+    return first === undefined || (first.phase !== 'writing' && !this.#isSkipping) ? 0 : this.#env.clock.monotonic() - first.startedAtMs
+  }
+
+  /** Whether a try to write an uncommitted segment has failed. */
+  get isRepeating(): boolean {
+    return this.#segments.some(({ repeated }) => repeated !== null)
+  }
+
+  /** The write that holds up the lane, if a try of it has failed. */
+  get repeatedWrite(): RepeatedWrite | null {
+    const first = this.#segments[0]
+    return first?.phase === 'writing' ? first.repeated : null
   }
 
   /**
@@ -275,6 +291,35 @@ export class LaneWriter {
     this.#settle()
   }
 
+  /**
+   * Gives up the numbers of all uncommitted segments whose write has begun, and writes them again. `record` must return whether each
+   * successor will ignore these numbers. If it rejects, the lane stands still until it is abandoned. One call may run at a time.
+   */
+  async skip(record: (range: SeqRange) => Promise<boolean>): Promise<void> {
+    const range = { fromSeq: this.#committedSeq, toSeq: this.#firstUnstarted()?.seq ?? this.#nextSeq }
+    this.#isSkipping = true
+    const isRecorded = await record(range)
+    if (this.#abandoned || this.#state === 'fenced') return
+    if (isRecorded) this.#renumber(range)
+    this.#isSkipping = false
+    this.#settle()
+    this.#pump()
+  }
+
+  #renumber({ fromSeq, toSeq }: SeqRange): void {
+    const count = toSeq - fromSeq
+    for (const [i, segment] of this.#segments.entries()) {
+      segment.abort?.abort()
+      // The old object stays with the old write, whose outcome is ignored.
+      if (i < count) this.#segments[i] = { ...segment, seq: segment.seq + count, phase: 'sealed', abort: null, repeated: null }
+      else segment.seq += count
+    }
+    for (const waiter of this.#flushWaiters) waiter.seq += count
+    this.#nextSeq += count
+    this.#committedSeq = toSeq
+    this.#inflight = 0
+  }
+
   #open(): PendingSegment {
     const last = this.#segments.at(-1)
     if (last !== undefined && last.phase === 'open') return last
@@ -298,7 +343,7 @@ export class LaneWriter {
 
   /** Starts all writes that are due, and sets the timer for an open segment that is not. */
   #pump(): void {
-    if (this.#state !== 'open' && this.#state !== 'closing') return
+    if ((this.#state !== 'open' && this.#state !== 'closing') || this.#isSkipping) return
     while (this.#inflight < this.#options.inflightMax) {
       const segment = this.#firstUnstarted()
       if (segment === null) break
@@ -377,12 +422,17 @@ export class LaneWriter {
     segment.objectBytes = objectBytes
     const key = laneSegmentKey(this.lane.brokerId, this.lane.incarnation, segment.seq)
     const isMine = (bytes: Uint8Array): boolean => commitIdOf(bytes) === commitId
-    const onRetry = (retry: CreateOnceRetry): void => this.#trouble(key, retry.cause)
-    const options = { signal, winnerBytesMax: segmentHeaderBytes, onRetry, resender: this.#resender }
+    const onRetry = ({ delayMs, cause }: CreateOnceRetry): void => {
+      if (signal.aborted) return
+      segment.repeated = { key, body: chunks, signal, triedAtMs: this.#env.clock.monotonic() + delayMs }
+      this.#trouble(key, cause)
+    }
+    const options = { signal, abortsWrites: true, winnerBytesMax: segmentHeaderBytes, onRetry, resender: this.#resender }
     for (let attempt = 1; !signal.aborted; attempt++) {
       try {
         return await createOnce(this.#store, this.#env, key, chunks, isMine, options)
       } catch (error) {
+        if (segment.repeated !== null) segment.repeated = { ...segment.repeated, triedAtMs: Infinity }
         this.#trouble(key, error)
         // If even small objects are too large, a quota is used up.
         if (isTooLarge(error) && objectBytes > smallWriteBytes) this.#guarded(() => this.#onTooLarge?.(objectBytes, error))
@@ -393,7 +443,10 @@ export class LaneWriter {
   }
 
   #written(segment: PendingSegment, outcome: CreateOnceOutcome): void {
+    const isSkipped = segment.seq < this.#committedSeq
+    if (isSkipped) return
     this.#inflight--
+    if (segment.repeated !== null) segment.abort?.abort()
     segment.abort = null
     if (this.#abandoned) return
     switch (outcome.kind) {
@@ -437,7 +490,7 @@ export class LaneWriter {
     for (;;) {
       const segment = this.#segments[0]
       if (segment === undefined) break
-      if (segment.phase === 'durable' && segment.seq < this.#fencedSeq) {
+      if (segment.phase === 'durable' && segment.seq < this.#fencedSeq && !this.#isSkipping) {
         this.#take(segment)
         this.#committedSeq = segment.seq + 1
         this.#tell(segment, null)

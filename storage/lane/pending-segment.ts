@@ -4,6 +4,16 @@ import { controlRowBytes, segmentRowBytes } from './segment.ts'
 import type { PlacedControl } from './segment.ts'
 import type { LaneControlCallbacks, LaneEntry } from './types.ts'
 
+/** The write of a segment, after a try has failed. */
+export interface RepeatedWrite {
+  readonly key: string
+  readonly body: readonly Uint8Array[]
+  /** Aborts when the write has ended or is given up. The memory of the body may then be released. */
+  readonly signal: AbortSignal
+  /** Monotonic time at which the current try began, or the next one begins. Infinity while the store refuses the segment. */
+  readonly triedAtMs: number
+}
+
 export interface PendingSegment {
   /** Grows if a segment before it is cut, and is final once its write has begun. */
   seq: LogVersion
@@ -25,6 +35,7 @@ export interface PendingSegment {
   starts: Float64Array
   objectBytes: number
   abort: AbortController | null
+  repeated: RepeatedWrite | null
 }
 
 const noStarts = new Float64Array(0)
@@ -44,6 +55,7 @@ export function openSegment(seq: LogVersion, nowMs: number): PendingSegment {
     starts: noStarts,
     objectBytes: 0,
     abort: null,
+    repeated: null,
   }
 }
 

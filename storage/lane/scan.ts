@@ -8,6 +8,8 @@ import type { LogVersion } from '../types.ts'
 import { segmentProbeBytes } from './limits.ts'
 import { readSegmentIndex, SegmentCorruptError, segmentHeadBytes } from './segment.ts'
 import type { SegmentIndex } from './segment.ts'
+import { pastSkips } from './skips.ts'
+import type { SeqRange } from './skips.ts'
 import type { LaneId } from './types.ts'
 
 /**
@@ -27,6 +29,7 @@ export class LaneGapError extends Error {
 export interface ScanOptions {
   /** The number of the fence that ends the lane. A missing segment below it is a LaneGapError. */
   readonly toSeq?: LogVersion
+  readonly skips?: readonly SeqRange[] | undefined
   /** GETs at once; default 16. */
   readonly concurrency?: number
   /** Called for each segment below `toSeq` that is missing or damaged, and that the scan then leaves out. Without it, the scan throws. */
@@ -45,12 +48,12 @@ export async function* scanSegments(
   fromSeq: LogVersion,
   options: ScanOptions = {},
 ): AsyncGenerator<SegmentIndex> {
-  const { toSeq = Infinity, concurrency = 16, onLost } = options
+  const { toSeq = Infinity, skips, concurrency = 16, onLost } = options
   const ahead: Promise<SegmentIndex | null>[] = []
-  let asked = fromSeq
+  let asked = pastSkips(fromSeq, skips)
   let width = toSeq === Infinity ? 1 : concurrency
-  for (let seq = fromSeq; seq < toSeq; seq++) {
-    for (; ahead.length < width && asked < toSeq; asked++) {
+  for (let seq = asked; seq < toSeq; seq = pastSkips(seq + 1, skips)) {
+    for (; ahead.length < width && asked < toSeq; asked = pastSkips(asked + 1, skips)) {
       const read = readSegmentHead(store, lane, asked)
       // An error is thrown when this read is awaited below, which may never happen.
       read.catch(() => undefined)

@@ -1,6 +1,6 @@
 /**
  * Vocabulary of the write-ahead log. A lane belongs to one incarnation of a broker: segments 0, 1, 2, … each created once.
- * Segment n is committed when 0..n are durable; a fence ends a lane for ever.
+ * Segment n is committed when 0..n are durable or skipped (`skips.ts`); a fence ends a lane for ever.
  */
 import type { Incarnation, LogVersion, Offset, ShardId } from '../types.ts'
 

@@ -7,7 +7,7 @@
  * one of our own tries may have been first, so the object is read and its commit id compared.
  */
 import type { Env } from '../env.ts'
-import type { ObjectStore } from '../objects/object-store.ts'
+import type { ObjectStore, PutOutcome } from '../objects/object-store.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { backoffMs } from '../tasks/retry.ts'
 import type { Resender } from './resender.ts'
@@ -23,6 +23,8 @@ export type CreateOnceOutcome =
 export interface CreateOnceOptions {
   /** Ends the tries. Without it they go on until the store answers. */
   readonly signal?: AbortSignal
+  /** Whether `signal` also aborts a write in flight. Only for a signal that belongs to this object alone. A resender always does that. */
+  readonly abortsWrites?: boolean
   /** Delay before the second try, doubled up to `delayMaxMs`; each delay is drawn from its upper half. Default 10 ms. */
   readonly delayMs?: number
   /** Default 2,000 ms. */
@@ -60,6 +62,7 @@ export async function createOnce(
   const read = (): Promise<Uint8Array | null> =>
     options.winnerBytesMax === undefined ? store.get(key) : store.getRange(key, 0, options.winnerBytesMax)
   const isThere = (): Promise<boolean> => read().then(bytes => bytes !== null && isMine(bytes))
+  const write = (): Promise<PutOutcome> => store.putIfAbsent(key, body, options.abortsWrites === true ? options.signal : undefined)
   let occupied = false
   for (let attempt = 1; options.signal?.aborted !== true; attempt++) {
     let cause: unknown
@@ -67,7 +70,7 @@ export async function createOnce(
       if (!occupied) {
         // After a failed try, only a write may find the object, since it completes what was interrupted (`objects/s3/torn-writes.ts`).
         const proof = attempt === 1 ? isThere : undefined
-        const outcome = await (options.resender?.putIfAbsent(store, key, body, options.signal, proof) ?? store.putIfAbsent(key, body))
+        const outcome = await (options.resender?.putIfAbsent(store, key, body, options.signal, proof) ?? write())
         if (outcome.kind === 'created') return { kind: 'created' }
         occupied = outcome.kind === 'exists'
         if (outcome.kind === 'unknown') cause = outcome.cause

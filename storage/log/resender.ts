@@ -45,7 +45,8 @@ export class Resender {
   }
 
   /**
-   * Like `store.putIfAbsent`, for a bucket. No copy is sent after `signal` has aborted, because the body's memory may be released by then.
+   * Like `store.putIfAbsent`, for a bucket. `signal` aborts both copies, because the body's memory may be released after it. It keeps a
+   * listener, so it must belong to this object alone.
    * `isThere` reads the key and returns whether it has this body.
    */
   async putIfAbsent(
@@ -62,6 +63,7 @@ export class Resender {
     const earlyMs = isSmall ? Math.min(this.#earlyMs, stuckMs) : stuckMs
     this.#credit = Math.min(this.#credit + this.#share, CREDIT_MAX)
     const settled = new AbortController()
+    signal?.addEventListener('abort', () => settled.abort())
     const send = (): Promise<PutOutcome> => store.putIfAbsent(key, body, settled.signal)
     const first = send()
     let outcome = await this.#within(earlyMs, first)

@@ -120,7 +120,7 @@ export class WatchedStore implements ObjectStore {
   async #watch<T>(work: Promise<T>, isAnswer: (result: T) => boolean = () => true, signal?: AbortSignal): Promise<T> {
     const request = { sinceMs: this.#clock.monotonic() }
     this.#running.add(request)
-    // An aborted copy of a hedged write says nothing about the store's health; the other copy does.
+    // An aborted write, such as the slower copy of a hedged one, says nothing about the store's health.
     signal?.addEventListener('abort', () => this.#running.delete(request), { once: true })
     let answered = false
     try {

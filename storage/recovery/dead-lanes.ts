@@ -1,13 +1,14 @@
 /** The lanes of fenced incarnations: finds their ends, and empties and retires those that no hop names any more (P5). */
 import { atOnce } from '../tasks/at-once.ts'
 import type { Env } from '../env.ts'
-import { isLive, openHops } from '../journal/cluster-state.ts'
+import { isLive, openHops, skipsOf } from '../journal/cluster-state.ts'
 import type { Journal } from '../journal/journal.ts'
 import { checkpointSeqs } from '../lane/checkpoint-store.ts'
 import { LaneCollector } from '../lane/collector.ts'
 import { fenceLane } from '../lane/fence.ts'
 import type { LaneEnd } from '../lane/fence.ts'
 import type { SearchedLane } from '../lane/find-batches.ts'
+import { endOfSkips } from '../lane/skips.ts'
 import type { LaneId } from '../lane/types.ts'
 import { listPages } from '../objects/list-pages.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
@@ -45,7 +46,7 @@ export class DeadLanes {
     for (const known of this.#ends.keys()) if (!journal.state.incarnations.has(known)) this.#ends.delete(known)
     const fenceSeq = this.#ends.get(lane.incarnation)
     if (fenceSeq !== undefined) return { fenceSeq }
-    const end = await fenceLane(store, env, lane, 0, incarnation, signal)
+    const end = await fenceLane(store, env, lane, endOfSkips(skipsOf(journal.state, lane)), incarnation, signal)
     this.#ends.set(lane.incarnation, end.fenceSeq)
     return end
   }
@@ -59,7 +60,7 @@ export class DeadLanes {
     for (const { incarnation, transfer } of hops.filter(hop => hop.incarnation !== own)) {
       const lane = { brokerId: incarnations.get(incarnation)!.brokerId, incarnation }
       const endSeq = Math.max(lanes.get(incarnation)?.endSeq ?? 0, transfer?.endSeq ?? (await this.fence(lane)).fenceSeq)
-      lanes.set(incarnation, { lane, endSeq })
+      lanes.set(incarnation, { lane, endSeq, skips: skipsOf(journal.state, lane) })
     }
     return [...lanes.values()]
   }

@@ -39,7 +39,7 @@ export async function readTransferSource(store: ObjectStore, lane: LaneId, numbe
 /** `hasServed`: the lane is known to have had a checkpoint. `durableSeq`: see `DurableSeqOf`. Throws StoreErrors. */
 export async function readLaneSource(
   store: ObjectStore,
-  { lane, fenceSeq, checkpoints }: EndedLane,
+  { lane, skips, fenceSeq, checkpoints }: EndedLane,
   hasServed: boolean,
   durableSeq: LogVersion | null = null,
 ): Promise<HopSource> {
@@ -55,7 +55,8 @@ export async function readLaneSource(
     note(null, error.message)
   }
   const tail = new LaneTail()
-  await tail.read(store, lane, found?.seq ?? (await firstSegment(store, lane)), fenceSeq, (seq, { message }) => note(seq, message))
+  const fromSeq = found?.seq ?? (await firstSegment(store, lane))
+  await tail.read(store, lane, fromSeq, { toSeq: fenceSeq, skips, onLost: (seq, { message }) => note(seq, message) })
   if (durableSeq !== null && fenceSeq < durableSeq) note(null, `the segments from ${fenceSeq} on are missing`)
   return {
     checkpoint: found === null ? null : new CheckpointReader(found.body),

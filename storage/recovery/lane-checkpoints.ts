@@ -58,7 +58,7 @@ export class LaneCheckpoints {
   readonly #collector: LaneCollector
   readonly flushedKeptMs: number
   readonly #usage: LaneUsage
-  /** Segments that transfers refer to. */
+  /** Segments that transfers refer to, and skipped ones that may still be locked. */
   readonly #held = new Set<ReadonlySet<LogVersion>>()
   #asOf: LogVersion = 0
   #count = 0
@@ -124,7 +124,7 @@ export class LaneCheckpoints {
     await this.#write()
   }
 
-  /** Keeps segments until `unhold` is called with the same set. They must have unflushed batches now. */
+  /** Keeps segments until `unhold` is called with the same set. They must be uncommitted or have unflushed batches now. */
   hold(segments: ReadonlySet<LogVersion>): void {
     this.#held.add(segments)
   }

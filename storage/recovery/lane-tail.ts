@@ -21,9 +21,8 @@ export class LaneTail {
   }
 
   /** Adds segments [fromSeq, toSeq) of a lane. Without `onLost`, it throws LaneGapError or SegmentCorruptError for a damaged lane. */
-  async read(store: ObjectStore, lane: LaneId, fromSeq: LogVersion, toSeq: LogVersion, onLost?: ScanOptions['onLost']): Promise<void> {
-    const options = { toSeq, concurrency: READS_AT_ONCE, ...(onLost && { onLost }) }
-    for await (const segment of scanSegments(store, lane, fromSeq, options)) {
+  async read(store: ObjectStore, lane: LaneId, fromSeq: LogVersion, options: ScanOptions): Promise<void> {
+    for await (const segment of scanSegments(store, lane, fromSeq, { ...options, concurrency: READS_AT_ONCE })) {
       if (segment.kind !== 'segment') break
       for (const row of segment.rows) this.batches.push({ row, ref: { lane, seq: segment.seq, start: row.start, end: row.end } })
       for (const row of segment.controls) {

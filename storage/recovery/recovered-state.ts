@@ -1,5 +1,6 @@
 /** The state that a new leader reads from the lanes. */
 import type { LaneEnd } from '../lane/fence.ts'
+import type { SeqRange } from '../lane/skips.ts'
 import type { LaneId, LaneRef, LaneRow } from '../lane/types.ts'
 import type { PartitionCheckpoint } from '../partition/partition-checkpoint.ts'
 import type { LogVersion, ShardId } from '../types.ts'
@@ -8,6 +9,7 @@ import type { LogStart, TopicCommit } from '../shard/control-rows.ts'
 /** A lane and its end. `fenceSeq` is Infinity for a lane that was not fenced: it ends where no segment follows. */
 export interface EndedLane extends LaneEnd {
   readonly lane: LaneId
+  readonly skips: readonly SeqRange[]
 }
 
 export interface RecoveredBatch {

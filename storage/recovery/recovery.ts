@@ -134,14 +134,14 @@ class Attempt {
 
   async #readSource({ incarnation, transfer }: Hop): Promise<HopSource> {
     const { store, offers, isReadOnly, fence, endOf, durableSeqOf } = this.#deps
-    const { brokerId, level } = this.#state.incarnations.get(incarnation)!
+    const { brokerId, level, skips = [] } = this.#state.incarnations.get(incarnation)!
     const lane = { brokerId, incarnation }
     if (transfer !== undefined) return await readTransferSource(store, lane, transfer.number, offers.take(incarnation, transfer.number))
     const durableSeq = durableSeqOf?.(incarnation)
     const end = isReadOnly ? { fenceSeq: (await endOf?.(lane)) ?? Infinity } : await fence(lane)
     // The third argument says that the lane must have had a checkpoint. That is unknown at level 1, where the journal did not say whether an
     // incarnation had served.
-    return await readLaneSource(store, { lane, ...end }, level > 1, await durableSeq)
+    return await readLaneSource(store, { lane, skips, ...end }, level > 1, await durableSeq)
   }
 }
 

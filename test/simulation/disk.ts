@@ -12,6 +12,8 @@ import { applyEntry, emptyJournalState } from '../../storage/journal/state.ts'
 import { listSegments } from '../../storage/lane/listing.ts'
 import { readSegmentIndex } from '../../storage/lane/segment.ts'
 import type { GuardHead, SegmentRow } from '../../storage/lane/segment.ts'
+import { isSkipped } from '../../storage/lane/skips.ts'
+import type { SeqRange } from '../../storage/lane/skips.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome } from '../../storage/objects/object-store.ts'
 import { laneSegmentKey } from '../../storage/paths.ts'
@@ -25,6 +27,7 @@ interface LaneBook {
   readonly incarnation: number
   readonly rows: Map<number, readonly SegmentRow[]>
   readonly guards: GuardHead[]
+  readonly skips: SeqRange[]
   /** Their bodies, by seq. */
   readonly checkpoints: Map<number, Uint8Array>
   /** Virtual wall clock at which its first guard came. */
@@ -190,6 +193,9 @@ export class Disk implements ObjectStore {
       } else if (change.type === 'topic-deleted') {
         this.topics.get(change.id)!.deleted = true
         this.#ofDeletedTopics.add(this.topics.get(change.id)!.location)
+      } else if (change.type === 'lane-skipped') {
+        this.#lane(`${this.journal.incarnations.get(change.incarnation)!.brokerId}/${change.incarnation}`).skips.push(change)
+        this.#count('skips in lanes')
       } else if (change.type === 'bundles-settled') for (const bundle of change.bundles) this.#settling(change.incarnation, bundle)
     }
     this.journal = applyEntry(this.journal, version, entry)
@@ -270,7 +276,7 @@ export class Disk implements ObjectStore {
     const end = this.endOf(lane)
     if (guard !== undefined && seq >= Math.max(end, ...lane.checkpoints.keys()))
       this.#fail(`P5: the ${guard.kind} at ${seq} of lane ${lane.name} was deleted`)
-    if (seq >= end || guard !== undefined) return
+    if (seq >= end || guard !== undefined || isSkipped(seq, lane.skips)) return
     if (seq >= (newestTwo(lane)[0] ?? 0) && this.#isNeeded(lane))
       this.#fail(`P5: segment ${seq} of lane ${lane.name} was deleted, and a recovery from the older checkpoint reads it`)
     for (const row of lane.rows.get(seq) ?? []) {
@@ -302,7 +308,15 @@ export class Disk implements ObjectStore {
   #lane(name: string): LaneBook {
     let lane = this.lanes.get(name)
     if (lane === undefined) {
-      lane = { name, incarnation: Number(name.split('/')[1]), rows: new Map(), guards: [], checkpoints: new Map(), fencedAtMs: Infinity }
+      lane = {
+        name,
+        incarnation: Number(name.split('/')[1]),
+        rows: new Map(),
+        guards: [],
+        skips: [],
+        checkpoints: new Map(),
+        fencedAtMs: Infinity,
+      }
       this.lanes.set(name, lane)
     }
     return lane

@@ -1,5 +1,5 @@
 /** The kinds of runs by name, and the command that replays one. */
-import { crashesScript, longScript, reshardsScript, roundsScript, shortScript } from './cluster/random-run.ts'
+import { crashesScript, locksScript, longScript, reshardsScript, roundsScript, shortScript } from './cluster/random-run.ts'
 import { handOverModes, handOverScript } from './cluster/systematic-run.ts'
 import { ClusterWorld } from './cluster/world.ts'
 import { damagedRun } from './damaged-run.ts'
@@ -17,6 +17,7 @@ const randomModes = [
   'clusterRounds',
   'clusterReshards',
   'clusterCrashes',
+  'clusterLocks',
   'laneStores',
 ] as const
 export const modes = [...randomModes, ...systematicModes, ...handOverModes] as const
@@ -32,6 +33,7 @@ export async function runOne(mode: Mode, seed: number, onTrace?: (line: string) 
     if (mode === 'clusterRounds') return await play(new ClusterWorld(seed, onTrace, true), roundsScript)
     if (mode === 'clusterReshards') return await play(new ClusterWorld(seed, onTrace, true), reshardsScript)
     if (mode === 'clusterCrashes') return await play(new ClusterWorld(seed, onTrace, true), crashesScript)
+    if (mode === 'clusterLocks') return await play(new ClusterWorld(seed, onTrace, true), locksScript)
     if (mode === 'laneStores') return await play(withLanePlaces(new ClusterWorld(seed, onTrace, true)), shortScript)
     if (isOneOf(systematicModes, mode)) return await systematicRun(mode, seed, onTrace)
     return await play(new ClusterWorld(1, onTrace, true), world => handOverScript(world, mode, seed))

@@ -2,7 +2,7 @@
 import type { BundleId } from '../../../storage/journal/cluster-changes.ts'
 import { isLive } from '../../../storage/journal/cluster-state.ts'
 import { downRule } from '../../../storage/objects/faulty-store.ts'
-import { laneCheckpointKey } from '../../../storage/paths.ts'
+import { laneCheckpointKey, laneSegmentKey } from '../../../storage/paths.ts'
 import { newestTwo } from '../disk.ts'
 import { describe } from '../sim-broker.ts'
 import type { SimBroker } from '../sim-broker.ts'
@@ -74,6 +74,16 @@ export async function move(from: SimBroker, to: SimBroker, bundles: readonly Bun
 /** The store does not answer these brokers for a while, for the keys that begin with `prefix`. */
 export function cut({ env }: ClusterWorld, brokers: readonly SimBroker[], ms: number, prefix = ''): void {
   for (const { door } of brokers) door.rules = [{ ...downRule(env.nowMs, env.nowMs + ms), prefix }, ...door.rules]
+}
+
+/** For `ms`, requests of all brokers for some of the next segments of this one time out. A write may take effect all the same. */
+export function lockSegments(world: ClusterWorld, { engine }: SimBroker, ms: number): void {
+  const { env } = world
+  const { brokerId, incarnation } = engine!.lane
+  const timeouts = { failBefore: 0.6, loseReply: 0.1, landLate: 1, lateMs: [1, ms], delayMs: [2100, 2400], error: 'timeout' } as const
+  const seqs = [1, 2, 3, 4].filter(n => n === 4 || env.oneIn(2)).map(n => engine!.committedSeq + n)
+  const locks = seqs.map(seq => ({ ...timeouts, prefix: laneSegmentKey(brokerId, incarnation, seq), untilMs: env.nowMs + ms }))
+  for (const holder of [world, ...world.brokers.map(({ door }) => door)]) holder.rules = [...locks, ...holder.rules]
 }
 
 /** One broker declares another one dead, whether it is or not. */

@@ -30,6 +30,15 @@ test('brokers that move topics, die, sleep and fence each other keep every promi
   }
 })
 
+test('brokers that skip locked segments keep every promise', async () => {
+  for (let seed = 1, skips = 0; skips < 8; seed++) {
+    assert(seed < 50, `only ${skips} skips`)
+    const { violations, counts } = await runOne('clusterLocks', seed)
+    assert.deepEqual(violations, [], replayCommand('clusterLocks', seed))
+    skips += counts['skips in lanes'] ?? 0
+  }
+})
+
 for (const mode of handOverModes) {
   test(`an accident at an await point breaks no promise: ${mode}`, async () => {
     const { violations, counts } = await runOne(mode, 32)

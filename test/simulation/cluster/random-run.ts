@@ -5,7 +5,7 @@ import type { TopicLedger } from '../ledger.ts'
 import { compacted, faults, settingsOf } from '../random-run.ts'
 import type { BrokerSettings } from '../sim-broker.ts'
 import { skewOf } from '../skewed-store.ts'
-import { accuseUnnoticed, anyAccident } from './accidents.ts'
+import { accidents, accuseUnnoticed, anyAccident, lockSegments } from './accidents.ts'
 import { clusterFinale } from './finale.ts'
 import { VirtualNetwork, cuts } from './lifelines.ts'
 import { plainTopic, transactionalTopic } from './load.ts'
@@ -175,6 +175,31 @@ export async function crashesScript(world: ClusterWorld): Promise<void> {
   if (env.oneIn(2)) cutAny()
   await strike(world, 1 + env.below(3), 1000)
   network.heal()
+  await clusterFinale(world, false)
+}
+
+/** The store locks segments of a leader, which has an accident before, while or after it skips them. */
+export async function locksScript(world: ClusterWorld): Promise<void> {
+  const { env } = world
+  const short = shortSettings(world)
+  const engine = { ...short.engine, journalPollMs: 1000, checkpointIntervalMs: 300 + env.below(1500) }
+  world.settings = { ...short, engine, skew: null, sessionTimeoutMs: 12_000 }
+  await startBrokers(world, 3)
+  const load = { partitions: 2, batchesMax: 30, pauseMs: 300 }
+  const topics = await Promise.all([plainTopic(world, 'plain', load), transactionalTopic(world, 'transactional', split(world, load, 200))])
+  beginFaults(world)
+  const owner = world.leader(world.pick(topics)!.partitions[0]) ?? world.leader()!
+  const endMs = env.nowMs + 9000 + env.below(9000)
+  lockSegments(world, owner, endMs - env.nowMs)
+  // This prolongs the time in which the owner does not know whether its skip counts.
+  const lateEntries = { prefix: 'meta/journal/', operations: ['putIfAbsent'], landLate: 1, lateMs: [1, 4000], untilMs: endMs } as const
+  if (env.oneIn(2)) owner.door.rules = [lateEntries, ...owner.door.rules]
+  for (const dueMs = endMs + 1000 - env.below(3000); env.nowMs < dueMs && !world.counts['skips in lanes'];) await env.clock.sleep(5)
+  await env.clock.sleep(env.below(env.oneIn(2) ? 20 : 1500))
+  const other = world.pick(world.serving().filter(broker => broker !== owner)) ?? owner
+  const { restart, damage, wrongVerdict, move, stop } = accidents
+  if (owner.serving) void world.pick([restart, damage, wrongVerdict, wrongVerdict, move, stop])!(world, owner, other)
+  await strike(world, env.below(3), 1000)
   await clusterFinale(world, false)
 }
 

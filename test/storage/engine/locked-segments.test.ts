@@ -1,0 +1,148 @@
+/** The store locks keys of the lane for two minutes, as MinIO does after the loss of a host. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { MovedError } from '../../../storage/backup/errors.ts'
+import { LaneReader } from '../../../storage/backup/lanes.ts'
+import { skipsLevel } from '../../../storage/journal/cluster-changes.ts'
+import { decodeCluster, encodeCluster, skipsOf } from '../../../storage/journal/cluster-state.ts'
+import { jsonFields } from '../../../storage/journal/json-fields.ts'
+import { findBatches } from '../../../storage/lane/find-batches.ts'
+import { MemoryStore } from '../../../storage/objects/memory-store.ts'
+import { StoreError } from '../../../storage/objects/object-store.ts'
+import { laneSegmentKey } from '../../../storage/paths.ts'
+import { SimEnv } from '../../simulation/sim-env.ts'
+import { offsetsOf, read } from '../partition/support.ts'
+import { Door, TestBroker, engineOptions, keysOf } from './support.ts'
+
+const LOCK_MS = 120_000
+
+function scene(name, body) {
+  test(name, () => {
+    const env = new SimEnv(1)
+    return env.run(setUp(env).then(body))
+  })
+}
+
+/** Segment 0 has offset 0. */
+async function setUp(env) {
+  const store = new MemoryStore({ clock: env.clock })
+  const faults = { isLocked: _key => false, gate: (_operation, _key) => undefined }
+  const lockGate = async (_operation, key) => {
+    await env.clock.sleep(5)
+    if (!faults.isLocked(key) || env.nowMs > LOCK_MS) return
+    await env.clock.sleep(10_000)
+    throw new StoreError('timeout', 'no answer')
+  }
+  const options = { lane: { ...engineOptions.lane, inflightMax: 3 } }
+  const start = (gate = lockGate) => TestBroker.start(env, store, { flushIntervalMs: 300_000, options, gate })
+  const broker = await start((operation, key) => lockGate(operation, key).then(() => faults.gate(operation, key)))
+  const topic = await broker.createTopic('orders')
+  await broker.produce(topic, ['first'])
+  const keyOf = seq => laneSegmentKey(1, broker.engine.incarnation, seq)
+  const lock = (...seqs) => (faults.isLocked = key => seqs.map(keyOf).includes(key))
+  /** Each record gets a segment of its own. */
+  const produce = count =>
+    Promise.all(Array.from({ length: count }, (_, i) => env.clock.sleep(50 * i).then(() => broker.produce(topic, ['record']))))
+  const skips = () => skipsOf(broker.journal.state, broker.engine.lane)
+  const recovered = async () => {
+    const successor = await start()
+    assert.deepEqual(successor.warnings, [])
+    const log = successor.log(topic)
+    let offsets = []
+    while (offsets.length < log.highWatermark) offsets = offsets.concat(offsetsOf(await read(log, offsets.length)))
+    return offsets
+  }
+  return { env, store, faults, broker, topic, keyOf, lock, produce, skips, recovered }
+}
+
+scene('producers and a successor go on while segments are locked', async ({ env, broker, lock, produce, skips, recovered }) => {
+  lock(1, 3)
+  assert.deepEqual(await produce(4), ['durable', 'durable', 'durable', 'durable'])
+  assert.deepEqual(await recovered(), [0, 1, 2, 3, 4])
+  assert.ok(env.nowMs < 18_000, `${env.nowMs} ms`)
+  assert.deepEqual(skips(), [{ fromSeq: 1, toSeq: 5 }])
+  const snapshot = JSON.parse(JSON.stringify(encodeCluster(broker.journal.state)))
+  assert.deepEqual(skipsOf(decodeCluster(jsonFields(snapshot, 'snapshot')), broker.engine.lane), skips())
+})
+
+scene('a segment that is locked again is skipped again', async ({ lock, produce, skips, recovered }) => {
+  lock(1, 3)
+  await produce(2)
+  assert.equal(skips().length, 2)
+  assert.deepEqual(await recovered(), [0, 1, 2])
+})
+
+scene('skipped segments do not count if the broker dies before it has written them again', async s => {
+  const door = new Door()
+  s.faults.gate = (_, key) => (s.skips().length > 0 && key.startsWith('lanes/') ? door.pass() : undefined)
+  s.lock(1)
+  const outcomes = s.produce(2)
+  await door.reached
+  assert.deepEqual(await s.recovered(), [0])
+  door.open()
+  assert.ok(!(await outcomes).includes('durable'))
+})
+
+scene('nothing is acknowledged while the skip is being recorded, and a successor makes it void', async s => {
+  const door = new Door()
+  s.faults.gate = (operation, key) => (operation === 'putIfAbsent' && key.startsWith('meta/journal/') ? door.pass() : undefined)
+  s.lock(1)
+  const outcomes = s.produce(2)
+  await door.reached
+  await s.env.clock.sleep(LOCK_MS)
+  assert.equal(s.broker.log(s.topic).highWatermark, 1)
+  assert.deepEqual(await s.recovered(), [0, 1, 2])
+  door.open()
+  assert.ok(!(await outcomes).includes('durable'))
+  assert.deepEqual(s.skips(), [])
+})
+
+scene('backups and repairs find each batch once, and skipped segments are deleted', async s => {
+  const { env, store, broker, topic } = s
+  const { journal, engine } = broker
+  const open = () => LaneReader.open(store, env.clock, journal.state, async () => journal.state)
+  const outdated = await open()
+  s.lock(1)
+  await s.produce(2)
+  assert.throws(() => outdated.assertFollows(topic, journal.state), MovedError)
+  const reader = await open()
+  await reader.advance()
+  const seqsOf = batches => batches.map(({ ref }) => ref.seq)
+  assert.deepEqual(seqsOf(reader.shard(topic, topic, journal.state).partitions[0].batches), [0, 3, 4])
+
+  const lanes = [{ lane: engine.lane, endSeq: engine.committedSeq, skips: s.skips() }]
+  const [found] = (await findBatches(store, lanes, [{ shardId: topic, partition: 0, fromOffset: 0 }], String)).values()
+  assert.deepEqual(seqsOf(found), [0, 3, 4])
+
+  const beganMs = env.nowMs
+  for (let i = 0; i < 3; i++) await s.produce(1).then(() => engine.checkpoint())
+  assert.ok(env.nowMs - beganMs < 1000, 'checkpoints do not wait for the lock')
+  assert.deepEqual(await keysOf(store, s.keyOf(2)), [s.keyOf(2)])
+  await env.clock.sleep(LOCK_MS)
+  assert.deepEqual(await keysOf(store, s.keyOf(2)), [])
+})
+
+const withoutSkip = {
+  'in an outage': ({ faults }) => (faults.isLocked = () => true),
+  'if only large writes hang': ({ env, store }) => {
+    const putIfAbsent = store.putIfAbsent.bind(store)
+    const timeOut = () => env.clock.sleep(10_000).then(() => ({ kind: 'unknown', cause: new StoreError('timeout', 'no answer') }))
+    store.putIfAbsent = (key, body) => (Buffer.concat(body).length > 100 && env.nowMs < LOCK_MS ? timeOut() : putIfAbsent(key, body))
+  },
+  'if only some connections are dead': ({ faults, keyOf }) => {
+    let dead = 4
+    faults.isLocked = key => key === keyOf(1) && dead-- > 0
+  },
+  'while a broker of an earlier release runs': async ({ broker, lock }) => {
+    await broker.journal.append(() => [{ type: 'incarnation-started', brokerId: 9, host: {}, level: skipsLevel - 1 }])
+    lock(1)
+  },
+}
+
+for (const [when, prepare] of Object.entries(withoutSkip)) {
+  scene(`the journal keeps its level ${when}`, async s => {
+    await prepare(s)
+    assert.deepEqual(await s.produce(2), ['durable', 'durable'])
+    assert.ok(s.env.nowMs > 20_000 && s.broker.journal.state.level < skipsLevel)
+  })
+}
