@@ -22,7 +22,7 @@ export const rounds: readonly (readonly string[])[] = [
   ['faults-5', 'simulation-tests-1', 'node-librdkafka'],
   ['jobs-bytes', 'disk', 'readers-2'],
   ['faults-3', 'wide'],
-  ['reference-load'],
+  ['reference-load', 'reference-locks'],
   ['store-trouble', 'upgrade-splits', 'readers-1'],
   ['jobs-attached', 'soak', 'readers-3'],
   ['librdkafka', 'release-79f5c30', 'go-clients'],

@@ -81,6 +81,7 @@ function simulation(): Stage {
     clusterRounds: 18,
     clusterReshards: 8,
     clusterCrashes: 8,
+    clusterLocks: 6,
     laneStores: 15,
   }
   const runs = Object.entries(seeds).map(
@@ -388,7 +389,8 @@ export const suites: readonly Suite[] = [
       stage('reference-starved', 360, reference('^kill-.*-starved')),
       stage('reference-machines', 400, reference('machine-vanishes|^standby-')),
       stage('reference-apart', 230, reference('brokers-apart|rolling-restart')),
-      stage('reference-store', 230, reference('^minio-')),
+      stage('reference-store', 230, reference('^minio-(vanishes|restarts)')),
+      stage('reference-locks', 65, reference('minio-crashes')),
       stage('reference-lag', 410, reference('lag-causes')),
       stage('reference-admin', 220, reference('^admin-')),
       stage('reference-load', 320, reference('^saturated-|overload')),

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { packingSettings } from '../support/packing.ts'
 import type { Deployment } from './deployment.ts'
 import { lagScene } from './lag-scene.ts'
-import type { Heal } from './network.ts'
+import type { Heal, Host } from './network.ts'
 import { PlainWriter } from './plain-writer.ts'
 import type { Pod } from './pod.ts'
 import { storeScenes } from './store-scenes.ts'
@@ -114,9 +114,17 @@ function storeFault(name: string, about: string, fault: (deployment: Deployment)
     async play(deployment) {
       const writer = new PlainWriter(deployment.store)
       await fault(deployment)
+      await deployment.store.whole()
       return { storePauseSeconds: writer.stop() }
     },
   }
+}
+
+function busiestStoreHost({ store, brokers }: Deployment): Host {
+  const connections = brokers.hosts.map(host => host.sh('ss -Htn')).join('')
+  const [host] = store.hosts.slice(0, -1).sort((a, b) => connections.split(`${b.ip}:`).length - connections.split(`${a.ip}:`).length)
+  note(`${host!.name} fails`)
+  return host!
 }
 
 /** The longest come first, so that a run of several at a time ends soon. */
@@ -152,12 +160,13 @@ export const scenes: readonly Scene[] = [
     targets: [noErrors, pauseAtMost(20)],
     play: (deployment, { leader }) => endure(deployment, 30, deployment.network.cut([leader.host], deployment.brokers.hosts)),
   },
-  storeFault('minio-vanishes', 'the MinIO host with the most connections of brokers vanishes', async deployment => {
-    const { network, store, brokers } = deployment
-    const connections = brokers.hosts.map(host => host.sh('ss -Htn')).join('')
-    const [host] = store.hosts.slice(0, -1).sort((a, b) => connections.split(`${b.ip}:`).length - connections.split(`${a.ip}:`).length)
-    note(`${host!.name} vanishes`)
-    await endure(deployment, 10, network.cut([host!]))
+  storeFault('minio-vanishes', 'the MinIO host with the most connections of brokers vanishes', deployment =>
+    endure(deployment, 10, deployment.network.cut([busiestStoreHost(deployment)])),
+  ),
+  storeFault('minio-crashes', 'the MinIO server with the most connections of brokers is killed, and stays away', async deployment => {
+    const host = busiestStoreHost(deployment)
+    await deployment.store.killServer(host)
+    await endure(deployment, 10, () => deployment.store.startServer(host))
   }),
   storeFault('minio-restarts', 'two of the four MinIO servers are killed, and start again after 20 s', async deployment => {
     const { store } = deployment

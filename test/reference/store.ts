@@ -112,6 +112,15 @@ export class Store {
     await this.#serving()
   }
 
+  /** Resolves when each server takes writes. Before that, one that has just started can report objects as missing (docs/MINIO.md). */
+  async whole(): Promise<void> {
+    for (const host of this.hosts) {
+      const client = this.#clientAt(host)
+      const object = { Bucket: this.bucket, Key: `plain/${host.name}`, Body: 'x' }
+      await until(`${host.name} takes writes`, () => client.putObject(object).then(Boolean, () => false))
+    }
+  }
+
   /** Runs a command of `mc`, in which this MinIO is `company`, and returns its output. */
   async administer(mc: string, command: string): Promise<string> {
     const { name, folder } = this.hosts.at(-1)!
