@@ -175,6 +175,7 @@ export function noteForwarded(request: unknown, call: Call, client: Client): voi
  * would mistake our FIN on the old socket for the end of the new one, and fail those calls. So that FIN is not sent.
  */
 function noteUse(use: 'beside' | 'forwarding', call: Call, client: Client): void {
+  const wasBeside = client.use === 'beside'
   client.use = use
   if (client.hasOneAddress || !quirks.confusesSockets(call.context)) return
   const [{ broker }, asker] = [call, askerOf(call, client)]
@@ -188,6 +189,11 @@ function noteUse(use: 'beside' | 'forwarding', call: Call, client: Client): void
     const others = client.isFirst && before === here ? candidatesOf(broker, asker, null) : null
     const brokers = (client.firstLeading ??= client.leading.brokers)
     client.connection.staysHalfOpen = () => chosen() === here && (others?.every(isServing) !== true || client.leading.brokers !== brokers)
+    return
+  }
+  if (wasBeside && client.isFirst) {
+    // kafkajs closes a connection only when its requests are answered, so this call may have come just before the close.
+    client.connection.staysHalfOpen = () => true
     return
   }
   // This broker may be the one node without ranking first. A transactional client also connects to the other listed brokers, whose next

@@ -186,6 +186,14 @@ test('at a one node that does not rank first, the connection of a transaction st
   assert.ok(await staysHalfOpen(t, client, 1))
 })
 
+test('a first connection stays half open if a call arrives on it after its broker has become the one node', async t => {
+  const first = await at(t, 0, 0, await idAtHome(t, 'moved'))
+  await first.send(ApiVersions, 2, {})
+  assert.notDeepEqual((await nodesOf(first))[0], [1000, portOf(0)])
+  await produce(first, topic, batchOf(['a']), { version: 7 })
+  assert.ok(await staysHalfOpen(t, first, 0))
+})
+
 test('clients that name their software, or ask in other versions, are not taken for kafkajs', async t => {
   const [named, other] = [await at(t, 2, 0), await at(t, 2, 0)]
   await named.send(ApiVersions, 3, { clientSoftwareName: 'sarama', clientSoftwareVersion: '1' })
