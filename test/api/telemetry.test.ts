@@ -156,9 +156,9 @@ test('every truncation of metrics is an OtlpError or less, never another one', (
 })
 
 test('a push of a few kilobytes that holds millions of fields is refused quickly', () => {
-  const startedMs = process.cpuUsage().user / 1000
-  assert.throws(() => readMetrics(Buffer.alloc(8 * 1024 * 1024, Buffer.from('0801', 'hex')), 10), OtlpError)
-  assert.throws(() => readMetrics(field(1, Buffer.alloc(8 * 1024 * 1024, field(2, ''))), 10), OtlpError)
-  const tookMs = process.cpuUsage().user / 1000 - startedMs
+  const pushes = [Buffer.alloc(8 * 1024 * 1024, Buffer.from('0801', 'hex')), field(1, Buffer.alloc(8 * 1024 * 1024, field(2, '')))]
+  const before = process.threadCpuUsage()
+  for (const push of pushes) assert.throws(() => readMetrics(push, 10), OtlpError)
+  const tookMs = process.threadCpuUsage(before).user / 1000
   assert.ok(tookMs < 1000, `${tookMs} ms of processor time`)
 })
