@@ -128,10 +128,16 @@ async function endanger(): Promise<void> {
 
 async function spread(): Promise<void> {
   await progress()
-  // With `low-cost`, the cluster is packed.
-  if (options.zones) await until('one broker coordinates', async () => (await cluster.coordinators()).length === 1)
+  if (options.zones) await packedUnlessSaturated()
   else await until('several brokers coordinate', async () => (await cluster.coordinators()).length > 1)
   await progress()
+}
+
+/** With `low-cost`, the cluster is packed. On a busy machine, the applications can saturate its leader, which spreads it (ADR 111). */
+async function packedUnlessSaturated(): Promise<void> {
+  const wasSaturated = (): boolean => cluster.brokers.some(broker => broker.wasSaturated)
+  await until('one broker coordinates', async () => wasSaturated() || (await cluster.coordinators()).length === 1)
+  if (wasSaturated()) console.log(`     a broker was saturated; ${(await cluster.coordinators()).length} brokers coordinate`)
 }
 
 async function check(store: RunningMinio): Promise<void> {

@@ -38,6 +38,8 @@ export class SupervisedBroker {
   /** How often it has noticed that the others had fenced it. */
   fenced = 0
   isReady = false
+  /** Whether one of its processes has reported that it is saturated. */
+  wasSaturated = false
   readonly #config: SupervisedBrokerConfig
   #process: ChildProcess | null = null
   #starts = 0
@@ -63,6 +65,7 @@ export class SupervisedBroker {
       if (line.includes(readyText)) this.isReady = true
       if (line.includes('"msg":"fenced: ')) this.isReady = false
       if (line.includes('joins the cluster again')) this.fenced++
+      if (line.includes('"msg":"this broker is saturated')) this.wasSaturated = true
       if (/"msg":"(split|joined shards of) a topic"/.test(line)) this.resharded.push((JSON.parse(line) as { topic: string }).topic)
       if (line.includes('"msg":"a bug')) this.problems.push(line)
     })
