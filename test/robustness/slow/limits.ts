@@ -137,13 +137,15 @@ export const limits: readonly Scenario[] = [
           60_000,
         )
         const puts = await metricSum(broker.http, 'bayou_store_operations_total', /put/)
-        const before = { cpu: cpuMs(pid), operations: await metricSum(broker.http, 'bayou_store_operations_total') }
-        await sleep(5000)
-        const cpu = (cpuMs(pid) - before.cpu) / 50
-        const operations = ((await metricSum(broker.http, 'bayou_store_operations_total')) - before.operations) / 5
+        const before = { operations: await metricSum(broker.http, 'bayou_store_operations_total'), cpu: cpuMs(pid) }
+        // Soon after a load has ended, V8 shrinks the heap once. That takes most of a second, and would dominate a shorter measurement.
+        const seconds = 20
+        await sleep(seconds * 1000)
+        const cpu = (cpuMs(pid) - before.cpu) / (seconds * 10)
+        const operations = ((await metricSum(broker.http, 'bayou_store_operations_total')) - before.operations) / seconds
         const written = (await metricSum(broker.http, 'bayou_store_operations_total', /put/)) - puts
         world.note(
-          `idle: ${cpu.toFixed(1)} % of a processor, ${operations.toFixed(1)} requests to the store per second, ${written} writes in 5 s`,
+          `idle: ${cpu.toFixed(1)} % of a processor, ${operations.toFixed(1)} requests to the store per second, ${written} writes in ${seconds} s`,
         )
         assert.equal(written, 0)
         assert.ok(operations <= 2)
