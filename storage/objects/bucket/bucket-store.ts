@@ -264,9 +264,11 @@ export class BucketStore implements ObjectStore {
   async #absent(key: string, response: HttpResponse, { doing }: Sending): Promise<null> {
     const error = this.#service.errorOf(response, doing)
     if (response.status !== 404 || error.kind === 'missing-bucket') throw error
+    if (!this.#falseAbsence.needsCheck(key, response)) return null
     // With a limit of 1, MinIO would first try to read the object.
-    if (this.#falseAbsence.needsCheck(key, response) && (await this.list(key, { limit: 2 }))[0]?.key === key)
+    if ((await this.list(key, { limit: 2 }))[0]?.key === key)
       throw new StoreError('unavailable', `${doing}: the store lists the object, but does not find it`)
+    this.#falseAbsence.missing(key)
     return null
   }
 

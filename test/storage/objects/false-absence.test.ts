@@ -3,7 +3,11 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { test } from 'node:test'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { credentials } from '../../../scripts/s3-bucket.ts'
+import { FalseAbsence } from '../../../storage/objects/bucket/false-absence.ts'
+import { textOf } from '../../../storage/objects/bucket/xml.ts'
 import { openS3Store } from '../../../storage/objects/s3/s3-store.ts'
 import { deltaCommitKey, journalKey, laneSegmentKey } from '../../../storage/paths.ts'
 import { SimulatedEnv } from '../../support/env.ts'
@@ -71,4 +75,29 @@ test('polls, other services, and a host that has just taken a write need no list
   assert.equal(await listingsAfter('b'.repeat(64)), 1)
   await env.run(env.clock.sleep(1001))
   assert.equal(await listingsAfter('a'.repeat(64)), 2)
+})
+
+test('the polls of a log that has begun again need one listing for each entry', async t => {
+  const { state, store } = await open(t)
+  await store.putIfAbsent(deltaCommitKey('t', 9), [])
+  state.host = 'b'.repeat(64)
+  for (let poll = 0; poll < 3; poll++) assert.equal(await store.get(deltaCommitKey('t', 4)), null)
+  assert.equal(state.listings, 1)
+  await assert.rejects(store.get(deltaCommitKey('t', 3)), unavailable)
+
+  await store.putIfAbsent(deltaCommitKey('t', 5), [])
+  state.host = 'c'.repeat(64)
+  await store.get(deltaCommitKey('t', 4))
+  assert.equal(state.listings, 3, 'a later entry exists, so this read is no poll')
+})
+
+test('a listed key does not keep its listing in memory', () => {
+  setFlagsFromString('--expose-gc')
+  const heapBytes = () => (runInNewContext('gc')(), process.memoryUsage().heapUsed)
+  const absence = new FalseAbsence(new SimulatedEnv(1).clock)
+  const before = heapBytes()
+  for (let n = 0; n < 200; n++) absence.exists(textOf(`<Key>${deltaCommitKey(`topics/${n}`, 1)}</Key>`.padEnd(300_000), 'Key'))
+  const grown = heapBytes() - before
+  assert.ok(grown < 10e6, `${grown} bytes`)
+  assert.ok(absence.needsCheck(deltaCommitKey('topics/0', 1), { header: () => 'a'.repeat(64) }))
 })
