@@ -70,6 +70,8 @@ import { createServices } from './services.ts'
 /** After a checkpoint that took t ms, the next one waits for this many times t, so that checkpoints take at most 5 % of the time. */
 const CHECKPOINT_RESTS = 20
 const CHECKPOINT_REST_MAX_MS = 30_000
+/** A checkpoint, and so a stop, waits at most this long for the deletion of dead lanes, in which the store may have locked a key. */
+const RETIREMENT_WAIT_MS = 2000
 /** During a stop, each small flush adds one slot for concurrent flushes, up to this number. */
 const SMALL_FLUSHES_AT_STOP = 256
 
@@ -621,7 +623,7 @@ export class StorageEngine implements PartitionHost {
         throw error
       }
     })
-    await this.#retirement.wake()
+    await withTimeout(this.env.clock, RETIREMENT_WAIT_MS, this.#retirement.wake())
   }
 
   /**

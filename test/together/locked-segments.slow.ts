@@ -285,3 +285,18 @@ scene('a derived topic has each row once', async site => {
   await site.post('/derived-topics', { name: 'loud', sql: 'SELECT upper(note) AS note FROM people' })
   assert.equal(await copyAcrossSkip(site, site, 'loud', 'NOTE-ALICE'), 'BEFORE ALICE BOB AFTER')
 })
+
+scene('a successor stops in order while it cannot delete a skipped segment', async site => {
+  const lock = await site.sendLocked('alice', 'bob')
+  await Promise.all([lock.land(), lock.skipped(), lock.acknowledged])
+  await site.brokers.get(1)!.kill()
+  await site.start(1)
+  await site.send('after')
+  const { services, incarnation } = site.world.hosts.at(-1)!.running
+  const deleting = Promise.withResolvers<void>()
+  before(await site.world.objectsOf(site.store), ['delete'], async keys => (keys.includes(lock.key) ? deleting.resolve() : undefined))
+  await deleting.promise
+  await site.brokers.get(1)!.stop()
+  assert.equal(services.journal.state.incarnations.get(incarnation)!.status, 'stopped')
+  assert.ok(lock.isHeld())
+})
