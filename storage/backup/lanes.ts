@@ -17,6 +17,7 @@ import { listSegments } from '../lane/listing.ts'
 import { readSegmentHead } from '../lane/scan.ts'
 import { isSkipped, pastSkips } from '../lane/skips.ts'
 import type { LaneId } from '../lane/types.ts'
+import { StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { PartitionCheckpoint, UnflushedBatch } from '../partition/partition-checkpoint.ts'
 import { laneSegmentKey } from '../paths.ts'
@@ -65,14 +66,16 @@ export class LaneReader {
   readonly #state: JournalState
   /** A journal state from after the checkpoints were read. */
   #opened: JournalState
+  readonly #current: () => Promise<JournalState>
   readonly #clock: Clock
   /** Monotonic time until which the journal cannot have forgotten a broker that became a leader after `#state`. */
   readonly #followsUntilMs: number
   /** Bundles that have changed their leader since `#state`, and whose batches are sought in all lanes. */
   readonly #moved = new Set<BundleId>()
 
-  private constructor(store: ObjectStore, clock: Clock, state: JournalState) {
+  private constructor(store: ObjectStore, clock: Clock, state: JournalState, current: () => Promise<JournalState>) {
     this.#store = store
+    this.#current = current
     this.#state = this.#opened = state
     this.#clock = clock
     this.#followsUntilMs = clock.monotonic() + REPLACEABLE_MS
@@ -80,7 +83,7 @@ export class LaneReader {
 
   /** Reads the checkpoints of all lanes, and the transfers, that a recovery at `state` might need. `current` reads the journal. */
   static async open(store: ObjectStore, clock: Clock, state: JournalState, current: () => Promise<JournalState>): Promise<LaneReader> {
-    const reader = new LaneReader(store, clock, state)
+    const reader = new LaneReader(store, clock, state, current)
     const serving = [...state.incarnations.values()].filter(({ status }) => status === 'serving' || status === 'draining')
     const hops = [...storedTopics(state)].flatMap(bundlesOf).flatMap(bundle => state.leaders.get(bundle)!.hops)
     const all: Hop[] = [...serving.map(({ incarnation }) => ({ incarnation, epoch: incarnation })), ...hops]
@@ -91,7 +94,13 @@ export class LaneReader {
 
   /** Reads at least the segments that were durable before the call. */
   async advance(): Promise<void> {
-    await Promise.all(Array.from(this.#sources.values(), source => this.#advance(source)))
+    try {
+      await Promise.all(Array.from(this.#sources.values(), source => this.#advance(source)))
+    } catch (error) {
+      // The read may have waited for a locked segment that its broker has skipped meanwhile.
+      if (error instanceof StoreError && error.retriable) this.#assertSameSkips(await this.#current())
+      throw error
+    }
   }
 
   /** Marks how far each lane has been read. From now on, `shard` with `isHeld` leaves out the batches of segments that are read later. */
@@ -102,8 +111,7 @@ export class LaneReader {
   /** Throws MovedError unless all that was acknowledged in a bundle up to the state `later` is in the lanes that are read here. */
   assertFollows(bundle: BundleId, later: JournalState): void {
     if (!later.leaders.has(bundle)) throw new MovedError('the shards of a topic were joined')
-    if (this.#sources.values().some(({ lane }) => skipsOf(later, lane).length > skipsOf(this.#state, lane).length))
-      throw new MovedError('a broker has written segments again under other numbers')
+    this.#assertSameSkips(later)
     const { leader, epoch, hops } = later.leaders.get(bundle)!
     const before = this.#state.leaders.get(bundle)
     const isSame = before === undefined ? hops.length === 0 : before.leader === leader && before.epoch === epoch
@@ -111,6 +119,11 @@ export class LaneReader {
     if (isSame && (isSilent || this.#sources.has(`${leader}`))) return
     if (!this.#canFollow(bundle, later)) throw new MovedError('a topic was split or joined, or has moved while a broker started')
     this.#moved.add(bundle)
+  }
+
+  #assertSameSkips(later: JournalState): void {
+    if (this.#sources.values().some(({ lane }) => skipsOf(later, lane).length > skipsOf(this.#state, lane).length))
+      throw new MovedError('a broker has written segments again under other numbers')
   }
 
   /**

@@ -195,7 +195,7 @@ for (const when of ['after the skip', 'after the skip and a kill', 'before the s
         const lock = await site.sendLocked('alice', 'bob')
         if (hasLanded) await lock.land()
         const written = Promise.all([lock.skipped(), lock.acknowledged]).then(() => site.send('after'))
-        // That backup reads the journal before the skip, and the lane after it. It does not know the skip, so it needs the key.
+        // That backup reads the journal before the skip, and the lane after it. The lock has ended by then.
         if (when === 'before the skip')
           before(store, ['list'], async ([prefix]) => {
             if (lock.key.startsWith(prefix!)) await written.then(lock.release)
@@ -216,6 +216,15 @@ for (const when of ['after the skip', 'after the skip and a kill', 'before the s
         await site.run.verify(restored.store)
       },
     )
+
+scene('a backup that begins before the skip ends while the key is still locked', async site => {
+  const lock = await site.sendLocked('alice', 'bob')
+  before(await site.world.objectsOf(site.store), ['list'], async ([prefix]) => {
+    if (lock.key.startsWith(prefix!)) await Promise.all([lock.skipped(), lock.acknowledged])
+  })
+  await site.command('backup', 'create', site.backups)
+  assert.ok(lock.isHeld())
+})
 
 const changes: Record<string, (site: Site, lock: Lock, acknowledged: Promise<unknown>) => Promise<unknown>> = {
   'a kill before the rewrite': (site, lock) => lock.skipped().then(() => site.brokers.get(1)!.kill()),
