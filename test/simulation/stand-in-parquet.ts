@@ -17,6 +17,7 @@ import { encodeBatch } from '../../protocol/records/encoder.ts'
 import { recordsOf } from '../../protocol/records/record.ts'
 import type { DecodedRecord } from '../../protocol/records/record.ts'
 import type { EngineDependencies } from '../../storage/engine/engine-dependencies.ts'
+import { partBytes } from '../../storage/limits.ts'
 import type { ParquetInput } from '../../storage/parquet/byte-source.ts'
 import type { DecodedFile } from '../../storage/parquet/decode.ts'
 import type { EncodedFile } from '../../storage/parquet/encode.ts'
@@ -127,6 +128,22 @@ export class StandInParquet implements Codec {
       blocks.set(block, [...(blocks.get(block) ?? []), row])
     }
     return Array.from(blocks.values(), written)
+  }
+
+  async mergeBulk({ files, outputs, write }: RequestOf<'mergeBulk'>): Promise<void> {
+    const rows = await rowsOfAll(files)
+    for (const output of outputs) {
+      const file = written(
+        output.flatMap(({ partition, fromOffset, endOffset }) =>
+          rows.filter(row => row.partition === partition && row.offset >= fromOffset && row.offset < endOffset),
+        ),
+      )
+      const bytes = file.parquet?.[0] ?? new Uint8Array(0)
+      for (let at = 0; at < bytes.length; at += partBytes) {
+        const isLast = at + partBytes >= bytes.length
+        await write({ bytes: bytes.slice(at, at + partBytes), ...(isLast && { ends: { ...file, parquet: null } }) })
+      }
+    }
   }
 
   async collectKeys({ files, keys, fromOffset, endOffset, partitionColumn }: RequestOf<'collectKeys'>): Promise<number> {
