@@ -22,6 +22,7 @@ import { WideWorld } from './world.ts'
 
 const GROUPS = 6
 const RECORDS = 2000
+const MORE_CRASHES_MAX = 10
 /** A second, and the difference in the delays of two responses. */
 const UNDONE_MS_MAX = 1100
 /** A commit is not repeated after these, since that would hide the loss of earlier ones. */
@@ -167,6 +168,7 @@ async function play(world: WideWorld, brokers: number): Promise<void> {
   await Promise.all(consumers.map(consumer => consumer.fillTopic()))
   const join = (): Promise<number[]> => Promise.all(consumers.map((consumer, i) => consumer.join(i % 2 === 0)))
   const changes = [planned, crashes, planned, crashes].flatMap(kind => Object.entries(kind))
+  let moreCrashes = 0
   while (changes.length > 0 && world.violations.length === 0) {
     const [name, change] = changes.splice(env.below(changes.length), 1)[0]!
     let isOver = false
@@ -184,5 +186,8 @@ async function play(world: WideWorld, brokers: number): Promise<void> {
     }
     await Promise.all(consumers.map(resume))
     await world.until('the start of all brokers', 120_000, () => world.serving().length === brokers)
+    // By chance, each crash may have met a broker without buffered commits.
+    if (changes.length === 0 && !world.counts['commits undone'] && moreCrashes++ < MORE_CRASHES_MAX)
+      changes.push(world.pick(Object.entries(crashes))!)
   }
 }
