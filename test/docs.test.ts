@@ -42,19 +42,29 @@ const replacedPhrases: readonly (readonly [RegExp, string])[] = [
   [/\b(?:gives?|makes?) way\b/i, 'yields, or is preempted'],
   [/\blanes?\b/i, 'write-ahead log'],
 ]
-/** Brokers of earlier releases still print these names. Add those of each new release. */
-const namedByReleases = [
-  'BACKUP',
-  'CONFIG',
-  'DEBEZIUM',
-  'LANE-STORE',
-  'LINKS',
-  'LOST-OBJECTS',
-  'MONITORING',
-  'OPERATIONS',
-  'SECURITY',
-  'STORES',
-]
+/** The messages and charts of releases send users to these pages, for these subjects. Add those of each new release. */
+const namedByReleases: Readonly<Record<string, readonly RegExp[]>> = {
+  BACKUP: [/^## Back up$/m],
+  CDC: [/^### Take a new snapshot$/m, /incremental snapshot/],
+  CONFIG: [/^## Configs of topics$/m],
+  DEBEZIUM: [/^### Take a new snapshot$/m],
+  DECLARATIONS: [/^## The file$/m],
+  'DISASTER-RECOVERY': [/^## Lost objects$/m, /^### On a schedule$/m],
+  KUBERNETES: [/^## Monitoring$/m, /^## Autoscaling$/m],
+  'LANE-STORE': [/^### Refused starts$/m],
+  LIMITS: [/\[change the policy of the pods\]/],
+  LINKS: [/^## When a mirror stops$/m, /^## TLS and SASL$/m],
+  'LOST-OBJECTS': [/^## Lost objects$/m],
+  MIGRATION: [/^## When a mirror stops$/m, /^## TLS and SASL$/m],
+  MINIO: [/^### Growing with one pool$/m, /^### With Helm$/m],
+  MONITORING: [/^## Alerts$/m],
+  OPERATIONS: [/\]\(SECURITY\.md\)/, /\]\(OTHER-PROGRAMS\.md\)/],
+  'OTHER-PROGRAMS': [/^### Incidents$/m],
+  SECURITY: [/^## Authentication$/m],
+  STORES: [/^### Versioning$/m, /^## What was tested$/m, /^### Refused starts$/m],
+  'TABLE-ACCESS': [/^## What the store needs$/m],
+  UPGRADING: [/^## Rollback$/m],
+}
 
 describe('documents', () => {
   for (const path of documents) {
@@ -162,6 +172,11 @@ describe('the manual', () => {
   const linkedIn = (text: string): string[] => [...new Set(Array.from(text.matchAll(/\]\(([\w/-]+\.md)/g), ([, page]) => `docs/${page}`))]
   const guides = linkedIn(/^## Guides\n[^]*?^## /m.exec(index)![0])
   const wordsIn = (path: string): number => read(path).match(/\S+/g)!.length
+  const listed = linkedIn(index)
+  const leadsOn = (path: string): boolean => {
+    const targets = linkedIn(read(path))
+    return wordsIn(path) < 30 && targets.length === 1 && listed.includes(targets[0]!)
+  }
   /** The text of a page on one line, without code and the targets of links. */
   const proseOf = (path: string): string =>
     read(path)
@@ -169,11 +184,6 @@ describe('the manual', () => {
       .replaceAll(/\s+/g, ' ')
 
   it('docs/README.md lists every page, except those that only lead from an old name to a listed page', () => {
-    const listed = linkedIn(index)
-    const leadsOn = (path: string): boolean => {
-      const targets = linkedIn(read(path))
-      return wordsIn(path) < 30 && targets.length === 1 && listed.includes(targets[0]!)
-    }
     const pages = documents.filter(path => /^docs\/(?:internals\/)?[^/]+$/.test(path) && path !== 'docs/README.md')
     assert.ok(guides.length > 20, 'the guides were not found')
     assert.deepEqual(
@@ -209,11 +219,13 @@ describe('the manual', () => {
     )
   })
 
-  it('the pages that the messages of releases name still exist', () => {
-    assert.deepEqual(
-      namedByReleases.filter(name => !files.has(`docs/${name}.md`)),
-      [],
-    )
+  it('the pages that the messages of releases name still exist, and have their subjects', () => {
+    const missing = Object.entries(namedByReleases).flatMap(([name, subjects]) => {
+      const path = `docs/${name}.md`
+      const text = (leadsOn(path) ? linkedIn(read(path)) : [path]).map(read).join('\n')
+      return subjects.filter(subject => !subject.test(text)).map(subject => `${path}: ${subject}`)
+    })
+    assert.deepEqual(missing, [])
   })
 })
 

@@ -1,4 +1,4 @@
-/** `import { start } from 'bayou'`: a broker inside another program. docs/LIMITS.md lists its effects on the process. */
+/** `import { start } from 'bayou'`: a broker inside another program. docs/EMBEDDING.md lists its effects on the process. */
 import { ConfigError, loadConfig } from '../config/load.ts'
 import type { LoadedConfig } from '../config/load.ts'
 import { createLogger } from '../logging/logging.ts'

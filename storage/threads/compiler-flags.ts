@@ -1,4 +1,4 @@
-/** The V8 flag that a broker needs to be correct. It applies to the whole process, worker threads included (docs/LIMITS.md). */
+/** The V8 flag that a broker needs to be correct. It applies to the whole process, worker threads included (docs/EMBEDDING.md). */
 import { setFlagsFromString } from 'node:v8'
 
 /**

@@ -1,4 +1,4 @@
-/** Why the bytes of a value are in the column `value` although its topic has typed columns (docs/LIMITS.md). */
+/** Why the bytes of a value are in the column `value` although its topic has typed columns (docs/COLUMN-TYPES.md). */
 
 export const asBytesReasons = [
   /** The value has no schema id, and the topic names no subject. */

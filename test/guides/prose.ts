@@ -25,7 +25,7 @@ const flagOwners: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
   'docs/CLUSTERS.md': { 'kafka-topics': /^--replica-assignment/, 'kafka-reassign-partitions': /^--(generate|cancel|verify|throttle)/ },
   'docs/COMPATIBILITY.md': { 'node test/living/main.ts': /^/ },
   'docs/KUBERNETES.md': { 'helm template': /^/ },
-  'docs/LIMITS.md': { node: /^--no-osr/ },
+  'docs/EMBEDDING.md': { node: /^--no-osr/ },
   'docs/LOG-MESSAGES.md': { 'kafka-configs': /^--delete-config/ },
   'bench/README.md': { 'npm run bench --': /^/ },
   'docs/internals/TESTING.md': {

@@ -10,7 +10,7 @@ import { run, scratch, userEnv, valuesInTable } from './support.ts'
 const env = { ...userEnv, NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] }
 
 describe('in a program of its own', { concurrency: true }, () => {
-  test('it prints nothing, reads no variables, changes only what LIMITS.md lists, and lets the process end', async () => {
+  test('it prints nothing, reads no variables, changes only what EMBEDDING.md lists, and lets the process end', async () => {
     const options = { cwd: scratch(after), env: { ...env, BAYOU_STORE: './data', BAYOU_LOG_LEVEL: 'info' }, timeout: 120_000 }
     const { stdout, stderr } = await run(process.execPath, [join(import.meta.dirname, 'effects.ts')], options)
     assert.equal(stderr, '')
@@ -18,7 +18,7 @@ describe('in a program of its own', { concurrency: true }, () => {
     assert.deepEqual(report.after, report.before)
     assert.deepEqual(report.timers, [])
     assert.deepEqual(report.flagsOfImport, [])
-    const page = /^## Embedding\n[^]*?^## /m.exec(readFileSync(join(root, 'docs', 'LIMITS.md'), 'utf8'))![0]
+    const page = readFileSync(join(root, 'docs', 'EMBEDDING.md'), 'utf8')
     const listed = Array.from(page.matchAll(/^\| `(--[\w=-]+)` \|/gm), ([, flag]) => flag)
     assert.deepEqual(report.flags, listed)
   })

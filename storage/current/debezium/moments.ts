@@ -1,4 +1,4 @@
-/** The order of the changes of a database (docs/LIMITS.md, "Debezium's events"). */
+/** The order of the changes of a database (docs/internals/SQL.md, "Order of changes, and upserts"). */
 import { timestampMsAt } from '../../parquet/row-view.ts'
 import type { RowView } from '../../parquet/row-view.ts'
 import type { ChangeEvent } from './change-events.ts'

@@ -1,4 +1,4 @@
-/** The types that the format `auto` takes from schemas, beyond those of the format `schema` (docs/LIMITS.md). Templates store their names. */
+/** The types that `auto` takes from schemas, beyond those of the format `schema` (docs/COLUMN-TYPES.md). Templates store their names. */
 import type { LeafType } from '../leaf-column.ts'
 
 /** Times of day and durations are seconds, whatever unit a message has. */
