@@ -19,6 +19,8 @@ const AUTO_JOURNAL_TRIM = { retentionMs: 600_000, raiseAfterEntries: 1000 }
 const FLUSH_RETRY_MS = 2000
 /** The first records of a topic are flushed after this time, whatever `table.flush.interval.ms` is, so that an early query finds them. */
 const FLUSH_INTERVAL_MIN_MS = 1000
+/** Where requests are free, so many rows are worth a flush. A topic with up to 83 rows a second has fewer in its interval of a minute. */
+const WORTHWHILE_FLUSH_ROWS = 5000
 /** Files that nothing refers to are spared for a week, so looking for them more often finds little. */
 const TABLES_SWEPT_EVERY_MS = 7 * 86_400_000
 /** The poll interval for tables that no other program has written to, under the profiles for stores that charge for requests. */
@@ -42,6 +44,7 @@ export function engineOptions(
   const journalMs = config['journal.retention.ms']
   const isSet = (name: keyof Config): boolean => (origins[name] ?? 'default') !== 'default'
   const pollsRarely = config.profile !== 'low-latency' && !isSet('table.poll.interval.ms')
+  const areRequestsFree = config.profile === 'low-latency' && config['cost.budget.dollars'] === 0
   return {
     nodeId: config['node.id'],
     lane: {
@@ -65,7 +68,13 @@ export function engineOptions(
     cleanerBackoffMs: config['log.cleaner.backoff.ms'],
     tablePollsPerSecond: config['table.polls.per.second'],
     ...(pollsRarely && { untouchedTablePollMs: UNTOUCHED_TABLE_POLL_MS }),
-    flush: { parquetCompression, topicsAtOnce: TOPICS_FLUSHED_AT_ONCE, retryMs: FLUSH_RETRY_MS, intervalMinMs: FLUSH_INTERVAL_MIN_MS },
+    flush: {
+      parquetCompression,
+      topicsAtOnce: TOPICS_FLUSHED_AT_ONCE,
+      retryMs: FLUSH_RETRY_MS,
+      intervalMinMs: FLUSH_INTERVAL_MIN_MS,
+      ...(areRequestsFree && { worthwhileRows: WORTHWHILE_FLUSH_ROWS }),
+    },
     maintenance: {
       mergesFiles: config['table.compaction.enable'],
       mergedBytes: mergedBytesMax * scale,

@@ -459,7 +459,7 @@ export class StorageEngine implements PartitionHost {
     return this.#backlog.isStuck(shardId)
   }
 
-  batchDurable(log: StoredPartitionLog, bytes: number, lane: LaneId, seq: LogVersion, weight: number): void {
+  batchDurable(log: StoredPartitionLog, bytes: number, lane: LaneId, seq: LogVersion, weight: number, rows: number): void {
     this.#checkpoints.retain(lane, seq, bytes)
     this.#checkpoints.changed(log)
     this.#backlog.add(log.shardId, bytes, lane.incarnation !== this.incarnation)
@@ -467,7 +467,7 @@ export class StorageEngine implements PartitionHost {
     if (shard?.isServed === true && !this.#isClosing) {
       shard.bytesIn += bytes
       shard.batchesIn++
-      if (shard.phase === 'flushing') shard.flushes.touch(weight)
+      if (shard.phase === 'flushing') shard.flushes.touch(weight, rows)
     }
     this.cache.trim()
   }

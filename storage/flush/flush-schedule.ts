@@ -1,8 +1,8 @@
 /**
  * Decides when topics are flushed. Each flush costs some requests, however little there is. So the first records after a pause are flushed
  * soon, and while only a little keeps coming, the interval doubles from flush to flush, up to that of the topic. If much is waiting, flushes
- * follow each other at the shortest interval or without a pause. One flush of a topic runs at a time, and a few over all topics. A topic
- * without anything to flush costs nothing.
+ * follow each other at the shortest interval or without a pause. Where requests are free, many rows count as much, however small they are.
+ * One flush of a topic runs at a time, and a few over all topics. A topic without anything to flush costs nothing.
  */
 import type { Env, Timer } from '../env.ts'
 import { WORTHWHILE_FLUSH_BYTES } from '../flush-sizes.ts'
@@ -20,6 +20,8 @@ export interface FlushOptions extends FlusherOptions {
    * topic.
    */
   readonly intervalMinMs?: number
+  /** So many rows make a flush worthwhile, like `WORTHWHILE_FLUSH_BYTES`. If absent, only bytes do. */
+  readonly worthwhileRows?: number
 }
 
 export interface FlushScheduleDependencies extends FlusherDependencies {
@@ -39,13 +41,36 @@ const LOAD_PAUSE_MS = 100
 const EARLY_MS = 250
 /** Topics that are flushed right after a pause, per second. If more wake up at once, they are spread over time. */
 const PROMPT_PER_SECOND = 8
+/** Flushes that only their rows make worthwhile, per second. More busy topics take turns, so that producers do not pay for them (ADR 171). */
+const FOR_ROWS_PER_SECOND = 4
+
+/** Spreads events evenly over time. Allows a burst of one second's worth, so that a few that come together need not wait for each other. */
+class Turns {
+  readonly #stepMs: number
+  #nextMs = -Infinity
+
+  constructor(perSecond: number) {
+    this.#stepMs = 1000 / perSecond
+  }
+
+  /** The time of the next free turn, which may be in the past. */
+  peek(nowMs: number): number {
+    return Math.max(this.#nextMs, nowMs - 1000)
+  }
+
+  take(nowMs: number): number {
+    const turnMs = this.peek(nowMs)
+    this.#nextMs = turnMs + this.#stepMs
+    return turnMs
+  }
+}
 
 /** What the schedules of all topics share. */
 export class FlushQueue {
   /** The schedules with a pending flush, except those that wait after a failure. */
   readonly waiting = new Set<FlushSchedule>()
-  /** The earliest flush time for the next topic that wakes up, at an even rate of `PROMPT_PER_SECOND`. */
-  #nextPromptMs = -Infinity
+  readonly forRows = new Turns(FOR_ROWS_PER_SECOND)
+  readonly #prompt = new Turns(PROMPT_PER_SECOND)
 
   /**
    * Starts the scheduled flushes of the topics that hold most of the waiting bytes. The other topics together hold less than half, and
@@ -65,11 +90,9 @@ export class FlushQueue {
   /** Returns how long a topic that wakes up waits for its flush. */
   afterPauseMs(env: Env, gatherMs: number, withinMs: number): number {
     const nowMs = env.clock.monotonic()
-    // Allows a burst of one second's worth, so that a few topics that wake up together need not wait for each other.
-    const turnMs = Math.max(this.#nextPromptMs, nowMs - 1000)
-    const delayMs = Math.max(gatherMs, turnMs - nowMs)
+    const delayMs = Math.max(gatherMs, this.#prompt.peek(nowMs) - nowMs)
     if (delayMs > withinMs) return gatherMs + env.random() * (withinMs - gatherMs)
-    this.#nextPromptMs = turnMs + 1000 / PROMPT_PER_SECOND
+    this.#prompt.take(nowMs)
     return delayMs
   }
 }
@@ -81,6 +104,9 @@ export class FlushSchedule {
   bytesSinceStart = 0
   readonly #shard: FlushedShard
   readonly #deps: FlushScheduleDependencies
+  #rowsSinceStart = 0
+  /** The topic's last turn in `FlushQueue.forRows`. It keeps a turn that has not come yet, so it never has two. */
+  #turnMs = -Infinity
   #timer: Timer | null = null
   #dueAtMs = Infinity
   #running: Promise<void> | null = null
@@ -106,16 +132,20 @@ export class FlushSchedule {
     return this.#shard.id
   }
 
-  /** Notes that a batch of `bytes` became durable. Cheap if a flush is already scheduled. */
-  touch(bytes = 0): void {
+  /** Notes that a batch became durable. Cheap if a flush is already scheduled. */
+  touch(bytes = 0, rows = 0): void {
+    const [hadManyBytes, hadManyRows] = [this.#hasManyBytes, this.#hasManyRows]
     this.bytesSinceStart += bytes
+    this.#rowsSinceStart += rows
     if (bytes > 0) this.#touchedMs = this.#now()
+    const gotManyRows = this.#hasManyRows && !hadManyRows
+    if (gotManyRows && this.#turnMs <= this.#now()) this.#turnMs = this.#deps.queue.forRows.take(this.#now())
     if (this.#running !== null) return
     const { flushBytes, flushIntervalMs } = this.#shard.config
     const isMuch = this.bytesSinceStart >= flushBytes
     if (this.#timer !== null) {
       if (isMuch) this.hurry()
-      else if (this.bytesSinceStart >= WORTHWHILE_FLUSH_BYTES && this.bytesSinceStart - bytes < WORTHWHILE_FLUSH_BYTES) this.advance()
+      else if (gotManyRows || (this.#hasManyBytes && !hadManyBytes)) this.advance()
       return
     }
     if (isMuch || flushableBytes(this.#shard) >= flushBytes) return this.#arm(0)
@@ -130,8 +160,10 @@ export class FlushSchedule {
    */
   get intervalMs(): number {
     const minMs = intervalMinMs(this.#shard, this.#deps.options)
-    if (this.bytesSinceStart >= WORTHWHILE_FLUSH_BYTES) return minMs
-    return Math.min(this.#shard.config.flushIntervalMs, minMs * 2 ** Math.max(0, this.#smallFlushesAt(this.#now()) - 1))
+    if (this.#hasManyBytes) return minMs
+    const doubledMs = minMs * 2 ** Math.max(0, this.#smallFlushesAt(this.#now()) - 1)
+    const untilTurnMs = this.#hasManyRows ? Math.max(minMs, this.#turnMs - this.#lastStartMs) : Infinity
+    return Math.min(this.#shard.config.flushIntervalMs, doubledMs, untilTurnMs)
   }
 
   /** Moves a scheduled flush forward if it is due earlier now. To be called when the configuration of the topic has changed. */
@@ -192,10 +224,18 @@ export class FlushSchedule {
     if (this.#running !== null) return
     this.#lastStartMs = this.#now()
     this.#loadPauseMs = Infinity
-    this.bytesSinceStart = 0
+    this.bytesSinceStart = this.#rowsSinceStart = 0
     this.#isResting = false
     this.#shard.heldBack(this.flusher.heldBackBytes)
     this.#arm(this.#untilNextMs())
+  }
+
+  get #hasManyBytes(): boolean {
+    return this.bytesSinceStart >= WORTHWHILE_FLUSH_BYTES
+  }
+
+  get #hasManyRows(): boolean {
+    return this.#rowsSinceStart >= (this.#deps.options.worthwhileRows ?? Infinity)
   }
 
   #untilNextMs(): number {
@@ -242,12 +282,14 @@ export class FlushSchedule {
     if (!(await slots.enter(shard.scope.signal))) return 0
     const nowMs = this.#now()
     const isLoad = this.flusher.readyBytes >= commitBytesMax(shard) / 2
-    const isSmall = flushableBytes(shard) < Math.min(WORTHWHILE_FLUSH_BYTES, shard.config.flushBytes)
+    // A timer may fire up to a millisecond early.
+    const isForRows = this.#hasManyRows && this.#turnMs <= nowMs + 1
+    const isSmall = !isForRows && flushableBytes(shard) < Math.min(WORTHWHILE_FLUSH_BYTES, shard.config.flushBytes)
     const { intervalMs } = this
     this.#smallFlushes = this.#smallFlushesAt(nowMs)
     // A late start counts as up to EARLY_MS earlier, so that there is one flush per interval on average.
     this.#lastStartMs = Math.min(nowMs, Math.max(this.#lastStartMs + intervalMs, nowMs - Math.min(EARLY_MS, intervalMs)))
-    this.bytesSinceStart = 0
+    this.bytesSinceStart = this.#rowsSinceStart = 0
     let restMs = options.retryMs
     try {
       restMs = await this.flusher.flush()

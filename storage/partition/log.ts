@@ -377,7 +377,8 @@ export class StoredPartitionLog implements ReadableLog, BatchOwner {
     unflushed.durable(this.batches.baseOffset(number), this.#host.env.clock.monotonic())
     unflushed.bytes += this.batches.batchBytes(number)
     unflushed.weight += this.batches.weight(number)
-    this.#host.batchDurable(this, this.batches.batchBytes(number), lane, seq, this.batches.weight(number))
+    const rows = this.batches.lastOffset(number) - this.batches.baseOffset(number) + 1
+    this.#host.batchDurable(this, this.batches.batchBytes(number), lane, seq, this.batches.weight(number), rows)
   }
 
   /** The topic is deleted or has another leader: memory is freed and the lanes no longer keep its batches for this log. */

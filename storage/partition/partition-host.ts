@@ -19,7 +19,7 @@ export interface HostOf<Log> extends ReadHost {
   /** Puts an accepted batch into the open segment of the lane. */
   submit(batch: PendingBatch): void
   /** A batch of this size has become durable in segment `seq` of the lane. */
-  batchDurable(log: Log, bytes: number, lane: LaneId, seq: LogVersion, weight: number): void
+  batchDurable(log: Log, bytes: number, lane: LaneId, seq: LogVersion, weight: number, rows: number): void
   /** The lane no longer has to keep a batch of this size: it is in the table, or its topic was deleted. */
   batchReleased(log: Log, bytes: number, lane: LaneId, seq: LogVersion): void
   /** A callback that waited for a partition threw: a bug of the caller, which must not harm the log. */

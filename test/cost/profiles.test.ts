@@ -9,6 +9,7 @@ import { withStoreDefaults } from '../../src/cost/providers.ts'
 import { costReport } from '../../src/cost/report.ts'
 import { watchCostGauges } from '../../src/metrics/cost-gauges.ts'
 import { Metrics } from '../../src/metrics/metrics.ts'
+import { engineOptions } from '../../src/wiring/engine-options.ts'
 
 // The SDK finds endpoints in the environment of the process.
 for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name]
@@ -53,6 +54,13 @@ test('explicit settings win over the default profile', async () => {
   assert.equal((await configOf({ 'table.flush.interval.ms': 1000 }))['table.flush.interval.ms'], 1000)
   assert.equal((await configOf({ 'lane.interval.ms': 20 }))['cost.budget.dollars'], 0)
   assert.equal((await configOf({ 'lane.interval.ms': 20, 'cost.budget.dollars': 500 }))['cost.budget.dollars'], 500)
+})
+
+test('rows make a flush worthwhile only where requests are free', async () => {
+  const rowsOf = async (values: Record<string, unknown>) => engineOptions((await settle(values)).loaded.config).flush.worthwhileRows
+  assert.equal(await rowsOf(at('http://127.0.0.1:9000')), 5000)
+  for (const values of [{ store: 'gs://bucket' }, { profile: 'balanced' }, { profile: 'low-cost' }, { 'cost.budget.dollars': 500 }])
+    assert.equal(await rowsOf(values), undefined, JSON.stringify(values))
 })
 
 test('impossible budgets and lane stores are refused', () => {

@@ -20,8 +20,8 @@ import type { Week } from './week.ts'
 
 const MiB = 1024 * 1024
 const WEEK_MS = 604_800_000
-/** As `flush-schedule.ts` flushes a busy topic: each second, but not less than 4 MiB within a minute, nor more than 32 MiB at once. */
-const FLUSH = { bytesMin: 4 * MiB, bytesMax: 32 * MiB, secondsMax: 60 }
+/** As `flush-schedule.ts` flushes a busy topic: each second, but not less than is worthwhile within a minute, nor more than 32 MiB at once. */
+const FLUSH = { bytesMax: 32 * MiB, secondsMax: 60 }
 /** With many busy topics, their flushes are smaller. */
 const BYTES_OF_ALL_TOPICS = 768 * MiB
 /** What merges make of so many flushes: files of about this size. */
@@ -66,7 +66,7 @@ export class HollowTopic {
     const { partitions } = options
     const rate = options.bytesPerSecond / options.topics
     const bytes = Math.min(
-      Math.max(rate, Math.min(FLUSH.bytesMin, BYTES_OF_ALL_TOPICS / options.topics)),
+      Math.max(rate, Math.min(options.flushBytes, BYTES_OF_ALL_TOPICS / options.topics)),
       FLUSH.bytesMax,
       rate * FLUSH.secondsMax,
     )

@@ -4,6 +4,7 @@
  */
 import { WINDOW_COMMITS_MAX } from '../../../storage/delta/window-rule.ts'
 import { startTableChecks } from '../../../storage/engine/loops.ts'
+import { WORTHWHILE_FLUSH_BYTES } from '../../../storage/flush-sizes.ts'
 import { CommittedFileCache } from '../../../storage/flush/committed-files.ts'
 import type { MaintenanceDependencies, TableMaintenanceOptions } from '../../../storage/maintenance/job.ts'
 import { Retention } from '../../../storage/maintenance/retention.ts'
@@ -29,6 +30,8 @@ export interface WeekOptions extends FileShape {
   readonly partitions: number
   /** Of the records of all topics. */
   readonly bytesPerSecond: number
+  /** The size of a worthwhile flush. It is smaller where many small rows make one. */
+  readonly flushBytes: number
   readonly mergedBytesPerSecond: number
   readonly checkpointActionsPerSecond: number
   /** The tables begin with the merged files of so much time, which costs far less than simulating it. */
@@ -48,6 +51,7 @@ const defaults: WeekOptions = {
   topics: 1,
   partitions: 16,
   bytesPerSecond: 20e6,
+  flushBytes: WORTHWHILE_FLUSH_BYTES,
   mergedBytesPerSecond: 100e6,
   checkpointActionsPerSecond: Infinity,
   compression: 1,
