@@ -25,6 +25,7 @@ export type LoadMode =
   | 'groups'
   | 'members'
   | 'reader'
+  | 'times'
 
 /** Output of the program. Each mode sets the fields that it measures. */
 export interface LoadResult {

@@ -44,39 +44,13 @@ func bursts(o options) (map[string]any, error) {
 	total := int64(count) * int64(o.burst)
 	start := time.Now().Add(50 * time.Millisecond)
 	var failure atomic.Pointer[error]
-	promise := func(_ *kgo.Record, err error) {
-		if err != nil {
-			failure.CompareAndSwap(nil, &err)
-		}
-	}
 	var behind atomic.Int64
 	var ownKey []byte
 	if o.shared {
 		ownKey = binary.BigEndian.AppendUint32(nil, uint32(os.Getpid()))
 	}
 	pace := openLoop{start: start, rate: o.rate, burst: int64(o.burst), total: total, smooth: o.smooth}
-	go func() {
-		pool := values(o.size, 1)
-		pace.run(func(first, end int64, late time.Duration) bool {
-			if nanos := late.Nanoseconds(); nanos > behind.Load() {
-				behind.Store(nanos)
-			}
-			records := make([]kgo.Record, end-first)
-			var value []byte
-			for i := range records {
-				n := first + int64(i)
-				if value == nil || o.smooth {
-					value = append([]byte(nil), pool[0]...)
-					binary.BigEndian.PutUint64(value, uint64(pace.due(n).UnixNano()))
-				}
-				records[i].Key = ownKey
-				records[i].Value = value
-				records[i].Partition = int32(n % int64(o.partitions))
-				producer.Produce(context.Background(), &records[i], promise)
-			}
-			return failure.Load() == nil
-		})
-	}()
+	go sendTimes(producer, o, pace, ownKey, &behind, &failure)
 
 	windows := make(map[int][]float64)
 	warm := start.Add(time.Duration(o.warmup * float64(time.Second)))
@@ -111,6 +85,58 @@ func bursts(o options) (map[string]any, error) {
 	}
 	took := time.Since(start)
 	return burstReport(o, windows, total, took, behind.Load()), nil
+}
+
+// times is the producer of bursts alone, for readers in other processes.
+func times(o options) (map[string]any, error) {
+	if o.size < 8 {
+		return nil, fmt.Errorf("values carry a time and have 8 bytes or more")
+	}
+	producer, err := newClient(o, producerOptions(o, time.Duration(o.lingerMs)*time.Millisecond)...)
+	if err != nil {
+		return nil, err
+	}
+	defer producer.Close()
+	var failure atomic.Pointer[error]
+	var behind atomic.Int64
+	sendTimes(producer, o, openLoop{start: time.Now(), rate: o.rate, burst: int64(o.burst), total: o.records}, nil, &behind, &failure)
+	if err := producer.Flush(context.Background()); err != nil {
+		return nil, err
+	}
+	if err := failure.Load(); err != nil {
+		return nil, *err
+	}
+	return map[string]any{"records": o.records, "generatorLateMsMax": float64(behind.Load()) / 1e6}, nil
+}
+
+// sendTimes produces records that begin with the moment at which they are due, until all are sent or one has failed. It keeps in behind
+// how many nanoseconds it was late at most.
+func sendTimes(producer *kgo.Client, o options, pace openLoop, ownKey []byte, behind *atomic.Int64, failure *atomic.Pointer[error]) {
+	promise := func(_ *kgo.Record, err error) {
+		if err != nil {
+			failure.CompareAndSwap(nil, &err)
+		}
+	}
+	pool := values(o.size, 1)
+	pace.run(func(first, end int64, late time.Duration) bool {
+		if nanos := late.Nanoseconds(); nanos > behind.Load() {
+			behind.Store(nanos)
+		}
+		records := make([]kgo.Record, end-first)
+		var value []byte
+		for i := range records {
+			n := first + int64(i)
+			if value == nil || o.smooth {
+				value = append([]byte(nil), pool[0]...)
+				binary.BigEndian.PutUint64(value, uint64(pace.due(n).UnixNano()))
+			}
+			records[i].Key = ownKey
+			records[i].Value = value
+			records[i].Partition = int32(n % int64(o.partitions))
+			producer.Produce(context.Background(), &records[i], promise)
+		}
+		return failure.Load() == nil
+	})
 }
 
 func burstReport(o options, windows map[int][]float64, total int64, took time.Duration, behindNanos int64) map[string]any {

@@ -6,7 +6,8 @@
 // once), consume (all there is), scan (the same, counting batches by their headers), bursts (open loop, end to end; -smooth spreads the
 // records evenly), spread (open loop over -topics topics and -connections producers, until acknowledged), transact (one transaction
 // after the other), attack (clients without a user, at -rate connections per second), groups (-connections groups of one member),
-// members (-groups groups that only send heartbeats and commit), reader (kafka-go, with a commit after each record).
+// members (-groups groups that only send heartbeats and commit), reader (kafka-go, with a commit after each record), times (the producer
+// of bursts alone, for -records records).
 // Every mode ends by itself: after -seconds, or after -timeout at the latest.
 package main
 
@@ -94,7 +95,7 @@ func main() {
 
 	modes := map[string]func(options) (map[string]any, error){
 		"create": create, "latency": latency, "produce": produce, "blast": blast, "consume": consume, "scan": scan, "bursts": bursts,
-		"spread": spread, "transact": transact, "attack": attack, "groups": groups, "members": members, "reader": reader,
+		"spread": spread, "transact": transact, "attack": attack, "groups": groups, "members": members, "reader": reader, "times": times,
 	}
 	mode, ok := modes[os.Args[1]]
 	if !ok {

@@ -21,6 +21,9 @@ export interface Ages {
   readonly versions: number
   readonly count: number
   readonly p50: number
+  readonly p75: number
+  readonly p85: number
+  readonly p95: number
   readonly p99: number
   readonly max: number
 }

@@ -101,4 +101,5 @@ def quantile(q):
     return ages[-1][0] * 1000 if ages else None
 
 
-print(json.dumps({"rows": rows, "versions": version + 1, "count": total, "p50": quantile(0.5), "p99": quantile(0.99), "max": quantile(1)}))
+percentiles = {f"p{percent}": quantile(percent / 100) for percent in (50, 75, 85, 95, 99)}
+print(json.dumps({"rows": rows, "versions": version + 1, "count": total, **percentiles, "max": quantile(1)}))
