@@ -52,14 +52,14 @@ test('files and lag are flat once retention has begun, also across midnight', as
 })
 
 test('files and lag are flat if small rows are flushed every second', async t => {
-  const load = { partitions: 1, bytesPerSecond: 250e3, flushBytes: 125e3, compression: 8 }
+  const load = { flushesPerCommit: 8, partitions: 1, bytesPerSecond: 250e3, flushBytes: 125e3, compression: 8 }
   const week = await Week.start({ ...load, config: { retention: { ms: HOUR, bytes: -1 } } })
   await week.pass(HOUR)
-  for (let n = 0; n < 2; n++) {
+  for (let n = 0; n < 3; n++) {
     const { files, backlogBytes, lagMs, writes } = await week.pass(HOUR)
     t.diagnostic(`${files} files, ${backlogBytes} bytes of backlog, ${lagMs} ms of lag, ${writes} writes`)
-    // A byte is written by its flush, and by at most three rounds of merges.
-    assert.ok(files < 100 && backlogBytes < 2e6 && lagMs < MINUTE && writes <= 4)
+    // A merge takes 32 files. A byte is written by its flush, and by at most three rounds of merges.
+    assert.ok(files <= 3600 / 32 + 32 && backlogBytes < 2e6 && lagMs < MINUTE && writes <= 4)
   }
   assert.deepEqual(week.problems, [])
 })
