@@ -21,7 +21,7 @@ export const rounds: readonly (readonly string[])[] = [
   ['faults-2', 'reference-store', 'link-applications'],
   ['faults-5', 'simulation-tests-1', 'node-librdkafka'],
   ['jobs-bytes', 'disk', 'readers-2'],
-  ['faults-3', 'wide'],
+  ['faults-3', 'wide', 'release-c22eb015'],
   ['reference-load', 'reference-locks'],
   ['store-trouble', 'upgrade-splits', 'readers-1'],
   ['jobs-attached', 'soak', 'readers-3'],

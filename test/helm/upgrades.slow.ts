@@ -96,6 +96,13 @@ const upgrades: readonly Upgrade[] = [
     reusesValues: true,
     events: 'stop 1 c22eb015, start 1 now, stop 0 c22eb015, start 0 now',
   },
+  {
+    from: 'b9c9ac30',
+    installed: { replicas: 2 },
+    changed: { replicas: 2 },
+    reusesValues: true,
+    events: 'stop 1 b9c9ac30, start 1 now, stop 0 b9c9ac30, start 0 now',
+  },
   { from: 'now', installed: {}, changed: { replicas: 2 }, reusesValues: true, events: 'start 1 now' },
 ]
 

@@ -18,6 +18,7 @@ export const releases: readonly Release[] = [
   { commit: '96f43f0b', format: 4 },
   { commit: 'c1908370', format: 5 },
   { commit: 'c22eb015', format: 5 },
+  { commit: 'b9c9ac30', format: 6 },
 ]
 
 export const lastRelease: Release = releases.at(-1)!
