@@ -4,6 +4,7 @@
  */
 import type { Command } from 'commander'
 import { configJson, configTable } from '../config/print.ts'
+import { slowLaneWarnings } from '../cost/budget.ts'
 import { withStoreDefaults } from '../cost/providers.ts'
 import { exitCodes } from './exit-codes.ts'
 import type { Cli } from './host.ts'
@@ -35,9 +36,10 @@ export function printConfig(command: Command, cli: Cli): void {
   const { host } = cli
   addHelpForAll(addFlags(command.option('--json', 'as JSON'), { config })).action(({ json }: { json?: boolean }) =>
     withConfig(command, cli, async given => {
-      const { loaded } = await withStoreDefaults(given, host.environment)
+      const { loaded, providers } = await withStoreDefaults(given, host.environment)
       host.out(json === true ? configJson(loaded) : configTable(loaded))
-      for (const { message, settings } of loaded.warnings) host.error(`bayou: warning: ${message} (${settings.join(', ')})\n`)
+      for (const { message, settings } of [...loaded.warnings, ...slowLaneWarnings(loaded.config, providers)])
+        host.error(`bayou: warning: ${message} (${settings.join(', ')})\n`)
       return exitCodes.ok
     }),
   )

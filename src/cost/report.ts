@@ -1,4 +1,5 @@
 /** The text of `bayou cost`: a table of the monthly bill by cause and store, and the settings that would change it most. */
+import { safeBudgetDollars } from './budget.ts'
 import { SPREAD_FROM } from '../../storage/cluster/packing.ts'
 import type { StoreCause } from '../../storage/objects/metered-store.ts'
 import { budgetDollarsMin } from '../config/relations.ts'
@@ -83,10 +84,11 @@ function hintsFor(usage: Usage, cluster: Usage, bill: Bill, setup: Setup | undef
   const { 'cost.budget.dollars': usualBudget } = presets.balanced
   if (setup !== undefined && setup.budgetDollars > 0) {
     const half = Math.ceil(setup.budgetDollars / 2)
+    const isRisky = half < safeBudgetDollars(storePrices.find(({ name }) => name === setup.laneStore) ?? storePrices[0])
     if (half >= budgetDollarsMin)
       hints.push({
         saved: Math.min(own('lane'), writes - half),
-        text: `cost.budget.dollars=${half}: producers that never pause wait longer`,
+        text: `cost.budget.dollars=${half}: producers that never pause wait longer${isRisky ? ', and a bulk load can time out' : ''}`,
       })
   } else if (laneWrites > PACED_WRITES * 1.5) {
     if (setup?.profile === 'low-latency') {

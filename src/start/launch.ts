@@ -18,6 +18,7 @@ import type { LoadedConfig } from '../config/load.ts'
 import { formatAddress } from '../config/setting.ts'
 import type { Config, SettingName } from '../config/settings.ts'
 import { storeOptions } from '../config/store-settings.ts'
+import { slowLaneWarnings } from '../cost/budget.ts'
 import { costCeiling } from '../cost/ceiling.ts'
 import { withStoreDefaults } from '../cost/providers.ts'
 import type { Providers } from '../cost/providers.ts'
@@ -79,6 +80,7 @@ export async function launch(read: LoadedConfig, host: Host): Promise<LaunchedBr
   const loaded = { ...withDefaults, providers }
   const ceiling = costCeiling(loaded, providers)
   if (ceiling !== null) host.log.info(ceiling.fields, ceiling.message)
+  for (const { settings, message } of slowLaneWarnings(loaded.config, providers)) host.log.warn({ settings }, message)
   const started = await openOrRejoin(loaded, host).catch((error: unknown) => Promise.reject(failed(error, loaded.config, host)))
   void warnOfDeadPorts(started.broker, host)
   return new LaunchedBroker(started, loaded, host)

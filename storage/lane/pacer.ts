@@ -13,8 +13,8 @@ import type { LaneOptions } from './types.ts'
 
 /** Fraction of the debt that one write repays. */
 const REPAID_PART = 1 / 200
-/** The lane keeps this share of the budget, however much the other writes cost. */
-export const laneShareMin = 1 / 4
+/** The lane keeps this share of the budget, however much the other writes cost (ADR 167). */
+export const laneShareMin = 1 / 2
 /** A larger debt is dropped: producers should not pay for hours after an overload. */
 const DEBT_MS_MAX = 600_000
 const RESERVE_MS_MAX = 86_400_000

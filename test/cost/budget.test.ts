@@ -22,6 +22,18 @@ test('flushes and the lane share the budget, and use it', async () => {
   assert.deepEqual(run.troubles, [])
 })
 
+test('six topics that are flushed each second leave the lane of balanced more than four writes a second', async () => {
+  const run = await MeteredRun.start(defaultConfig({ ...presets.balanced, 'table.flush.interval.ms': 1000 }))
+  await run.produce('t', { topics: 6, partitions: 1, everyMs: 100, bytes: 10 })
+  await run.pass(120)
+  run.count()
+  await run.pass(30)
+  const { requests, seconds } = await run.usage()
+  const segments = requests.filter(({ cause, operation }) => cause === 'lane' && operation === 'putIfAbsent')
+  const rate = segments.reduce((sum, one) => sum + one.requests, 0) / seconds
+  assert.ok(rate > 4 && rate < 6, `${rate} writes a second`)
+})
+
 /** A lane whose writes cost 100 ms each. `write` returns how long it had to wait. */
 function lane() {
   const state = { nowMs: 0, overdrawn: 0, writeMs: 100, spentMs: 0 }
@@ -53,11 +65,11 @@ test('a burst of other writes and of full segments is repaid in small parts', ()
   assert.ok(Math.abs(state.spentMs - from.spentMs - (state.nowMs - from.nowMs)) < 2)
 })
 
-test('the lane keeps a quarter of the budget, and an overload is reported and soon forgotten', () => {
+test('the lane keeps half of the budget, and an overload is reported and soon forgotten', () => {
   const { state, writes } = lane()
   writes(20)
   state.spentMs += 1e9
-  assert.equal(Math.max(...writes(100)), 400)
+  assert.equal(Math.max(...writes(100)), 200)
   assert.equal(state.overdrawn, 1)
   state.nowMs += 600_000
   assert.equal(writes(20).at(-1), 100)

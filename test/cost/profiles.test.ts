@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { loadConfig } from '../../src/config/load.ts'
-import { writeBudget } from '../../src/cost/budget.ts'
+import { presets } from '../../src/config/settings.ts'
+import { slowLaneWarnings, writeBudget } from '../../src/cost/budget.ts'
 import { costCeiling } from '../../src/cost/ceiling.ts'
 import { sampleOf, usageBetween } from '../../src/cost/metrics-usage.ts'
 import { withStoreDefaults } from '../../src/cost/providers.ts'
@@ -80,6 +81,21 @@ test('the log says what the settings can cost', async () => {
   assert.match((await lineOf({ store: 'gs://bucket', profile: 'low-cost' }))!, /^writes can cost up to \$55 a month/)
 })
 
+test('settings that can leave the log fewer than four writes a second are named, and no profile has such', async () => {
+  const warningsOf = async (values: Record<string, unknown>) => {
+    const { loaded, providers } = await settle(values, azure)
+    return slowLaneWarnings(loaded.config, providers).map(({ settings, message }) => `${settings.join()}: ${message.split(': ')[1]}`)
+  }
+  const s3 = { store: 's3://bucket' }
+  for (const store of [{}, s3, express, { store: 'gs://bucket' }, { store: 'az://container' }, at('https://0123.r2.cloudflarestorage.com')])
+    for (const profile of Object.keys(presets)) assert.deepEqual(await warningsOf({ ...store, profile }), [], profile)
+  assert.deepEqual(await warningsOf({ ...s3, 'cost.budget.dollars': 103 }), ['cost.budget.dollars: raise the budget to 104'])
+  assert.deepEqual(await warningsOf({ ...s3, 'cost.budget.dollars': 104 }), [])
+  assert.deepEqual(await warningsOf({ ...express, 'cost.budget.dollars': 40 }), [])
+  assert.deepEqual(await warningsOf({ ...s3, ...at('http://127.0.0.1:9000'), 'cost.budget.dollars': 10 }), [])
+  assert.deepEqual(await warningsOf({ 'lane.interval.ms': 251 }), ['lane.interval.ms: lower the interval to 250'])
+})
+
 test('the report knows the profile, the budget and the prices of both stores', async () => {
   const { loaded, providers } = await settle(express)
   const metrics = new Metrics({ process: false })
@@ -93,6 +109,7 @@ bayou_store_operations_total{cause="tables",operation="put"} 1000000
   assert.match(report, /profile balanced\. Its writes cost \$118\.00 of a budget of \$140\./)
   assert.match(report, /log on S3 Express One Zone and the rest on S3 Standard, the total is \$118\.00/)
   assert.match(report, /less with cost\.budget\.dollars=70/)
+  assert.doesNotMatch(report, /time out/)
 })
 
 test('the report advises low-cost only where several brokers write a small load', () => {
@@ -103,6 +120,7 @@ test('the report advises low-cost only where several brokers write a small load'
     return costReport(usageOf(leaders), 'a second', setup, { busiest: { name: 'Broker 1', usage: usageOf(1) } })
   }
   assert.match(reportOf(3, 1e5), /up to \$336\.96 less with profile=low-cost: .* pauses all clients/)
+  assert.match(reportOf(3, 1e5), /cost\.budget\.dollars=70: .* a bulk load can time out/)
   assert.doesNotMatch(reportOf(1, 1e5), /low-cost/)
   assert.doesNotMatch(reportOf(3, 1e7), /low-cost/)
 })
