@@ -19,6 +19,7 @@ import { discoverTables } from './topics/table-discovery.ts'
 import { OwnCopy } from './declarations/own-copy.ts'
 import { startDeclarations } from './wiring/start-declarations.ts'
 import { createMissing, declareTopics } from './topics/declared-topics.ts'
+import { watchDisagreements } from './topics/inherited-settings.ts'
 import { topicDeclarations } from './topics/topic-declarations.ts'
 import type { TopicDeclaration } from './topics/topic-declarations.ts'
 import { topicRules } from './topics/topic-defaults.ts'
@@ -255,6 +256,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     const warn = (message: string, fields: object): void => log.warn(fields, message)
     engine.offers.send = (to, offer) => sendOffer(broker.peers, to, offer)
     checkAddresses({ journal, peers: broker.peers, clock: env.clock, incarnation: engine.incarnation, warn, signal: stopping })
+    watchDisagreements(journal, log, stopping)
     engine.duties.add(parcelSweeps(broker), background)
     startErasures(broker, new DerivedErasures(admin.started), lanes, background)
     engine.duties.add(broker.deletedTopics.purges, background)

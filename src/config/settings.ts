@@ -458,18 +458,18 @@ const tableSettings = {
   'table.value.format': oneOf(
     'bytes',
     ['bytes', 'auto', 'json', 'schema'],
-    'Format of message values. bytes: the table has the bytes alone. auto: the fields of JSON, Avro and Protobuf are typed columns, in all rows as the newest schema reads them. json, schema: the same for JSON objects, or for values with a registered schema, but rows that are in the table keep their columns. Consumers always get the bytes that were produced.',
+    'Format of message values. bytes: the table has the bytes alone. auto: the fields of JSON, Avro and Protobuf are typed columns, in all rows as the newest schema reads them. json, schema: the same for JSON objects, or for values with a registered schema, but rows that are in the table keep their columns. Consumers always get the bytes that were produced. If it is not set, a topic keeps the format that it has.',
   ),
   'table.key.format': oneOf(
     'bytes',
     ['bytes', 'auto', 'schema'],
-    'Format of message keys. auto: the fields of JSON, Avro and Protobuf keys are also in the column keyFields. schema: only those of new keys with a registered schema are.',
+    'Format of message keys. auto: the fields of JSON, Avro and Protobuf keys are also in the column keyFields. schema: only those of new keys with a registered schema are. If it is not set, a topic keeps the format that it has.',
   ),
   'table.value.columns.max': integer(
     200,
     1,
     1000,
-    'Most typed columns of a table, counted by their innermost fields. Further fields have no column of their own. With the format auto, the fields of a schema or of a change event get up to 4,096 columns regardless.',
+    'Most typed columns of a table, counted by their innermost fields. Further fields have no column of their own. With the format auto, the fields of a schema or of a change event get up to 4,096 columns regardless. If it is not set, a topic keeps the limit that it has.',
   ),
   'table.worker.threads': integer(1, 1, 64, 'Threads that write and read Parquet files.'),
   'table.compaction.enable': flag(true, 'Whether small files of a table are merged.'),

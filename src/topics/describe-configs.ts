@@ -36,7 +36,7 @@ export function describeTopicConfigs(topic: TopicRecord, config: Config, origins
   )
   return shown.map(definition => {
     const own = topic.configs[definition.name]
-    const inherited = inheritedValues(definition, config, origins)
+    const inherited = inheritedValues(definition, topic.inherited?.[definition.name], config, origins)
     const values = own === undefined ? inherited : [{ name: definition.name, value: own, source: configSource.topic }, ...inherited]
     return {
       name: definition.name,
@@ -71,9 +71,13 @@ export function describeBrokerConfigs(config: Config, origins: Origins): Describ
     })
 }
 
-function inheritedValues(definition: TopicConfigDefinition, config: Config, origins: Origins): ConfigValue[] {
-  if (definition.setting !== undefined) return settingValues(definition.setting, config, origins)
-  return [{ name: definition.name, value: defaultTopicConfig(definition, config), source: configSource.default }]
+/** `kept`: the value that the topic has from the setting of its leader, or of an earlier one. */
+function inheritedValues(definition: TopicConfigDefinition, kept: string | undefined, config: Config, origins: Origins): ConfigValue[] {
+  const { name, setting } = definition
+  if (setting === undefined) return [{ name, value: defaultTopicConfig(definition, config), source: configSource.default }]
+  const values = settingValues(setting, config, origins)
+  if (kept === undefined || kept === values[0]!.value) return values
+  return [{ name: setting, value: kept, source: configSource.staticBroker }, values.at(-1)!]
 }
 
 /** The value of a setting, followed by its default if it was set. */

@@ -5,6 +5,7 @@
  */
 import { UNKNOWN_TOPIC_CONFIG } from '../../protocol/error-text.ts'
 import { TABLE_RETENTION_AS_TOPIC } from '../../storage/retention-rule.ts'
+import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { SHARDS_MAX, shardConfig } from '../../storage/journal/shards.ts'
 import { settingOf } from '../config/settings.ts'
 import type { Config, SettingName } from '../config/settings.ts'
@@ -445,6 +446,11 @@ export function configsWithoutEffect(own: Readonly<Record<string, string>>, conf
     const definition = byName.get(name)
     return definition?.withoutEffect === true && value !== defaultTopicConfig(definition, config) ? [name] : []
   })
+}
+
+/** The configs for which the settings of this broker do not count: the topic's own, and the formats that it has inherited. */
+export function configsOf({ configs, inherited }: Pick<TopicRecord, 'configs' | 'inherited'>): TopicRecord['configs'] {
+  return inherited === undefined ? configs : { ...inherited, ...configs }
 }
 
 /** The value in force: the topic's own, else the broker's. */

@@ -8,12 +8,12 @@ import type { Hint } from '../../storage/values/json-forms/hints.ts'
 import { hasSchemas } from '../../storage/values/value-formats.ts'
 import type { RecordFormats } from '../../storage/values/value-formats.ts'
 import type { Config } from '../config/settings.ts'
-import { effectiveTopicConfig, topicConfigDefinition } from './topic-configs.ts'
+import { configsOf, effectiveTopicConfig, topicConfigDefinition } from './topic-configs.ts'
 import { isInternalTopic } from './topic-names.ts'
 import { isDerived } from '../../storage/journal/derivations.ts'
 
 export function logConfigOfTopic(topic: TopicRecord, config: Config): TopicLogConfig {
-  const usual = logConfigOf(isInternalTopic(topic.name) ? { ...topic.configs, ...internalFormats } : topic.configs, config)
+  const usual = logConfigOf(isInternalTopic(topic.name) ? { ...topic.configs, ...internalFormats } : configsOf(topic), config)
   if (isInternalTopic(topic.name)) return { ...usual, isInternal: true }
   const copiedEnds = topic.mirror?.ends
   if (!isMirror(topic) && !isDerived(topic)) return copiedEnds === undefined ? usual : { ...usual, copiedEnds }
@@ -51,7 +51,11 @@ export function logConfigOf(own: Readonly<Record<string, string>>, config: Confi
 export const internalFormats = { 'bayou.value.format': 'bytes', 'bayou.key.format': 'bytes', 'bayou.value.validate': 'none' } as const
 
 /** How the values and keys of a topic become columns, and how they would with `bayou.value.format=auto`. */
-export function formatsOf(own: Readonly<Record<string, string>>, config: Config): { values: ValuesConfig | undefined; auto: ValuesConfig } {
+export function formatsOf(
+  topic: Pick<TopicRecord, 'configs' | 'inherited'>,
+  config: Config,
+): { values: ValuesConfig | undefined; auto: ValuesConfig } {
+  const own = configsOf(topic)
   return { values: logConfigOf(own, config).values, auto: logConfigOf({ ...own, 'bayou.value.format': 'auto' }, config).values! }
 }
 

@@ -32,6 +32,7 @@ import {
   partitionCountProblem,
 } from '../metadata/metadata-limits.ts'
 import type { ChangeOptions } from '../metadata/metadata-limits.ts'
+import { inheritedAfter, withGivenFormats } from './inherited-formats.ts'
 import { newTopic, usedTopic } from './new-topic.ts'
 import type { TopicSpec } from './new-topic.ts'
 import { whyNotPublished } from './published-topics.ts'
@@ -135,7 +136,7 @@ export class Topics {
       if (problem !== null) return { kind: 'refused', reason: problem }
       if (spec.mirror !== undefined && !state.links.has(spec.mirror.link))
         return { kind: 'refused', reason: error(KafkaError.POLICY_VIOLATION, `There is no link ${spec.mirror.link}.`) }
-      return {
+      const topic = {
         id,
         name,
         partitions,
@@ -148,6 +149,7 @@ export class Topics {
         ...(spec.mirror !== undefined && { mirror: spec.mirror }),
         ...withDerivation({}, spec.derivation),
       }
+      return withGivenFormats(topic, config)
     }
     if (options.validateOnly === true) {
       const built = build(journal.state)
@@ -344,7 +346,9 @@ export class Topics {
       const tooMuch = configsGrowthProblem(state, growth)
       if (tooMuch !== null) return error(KafkaError.POLICY_VIOLATION, tooMuch)
       const raised = allowTopic(state, topic, withConfigs(topic, own), this.#deps.config)
-      return 'kind' in raised ? raised : [...raised, { type: 'topic-configs-set', id: topic.id, configs: own, ...ownerAfter(growth) }]
+      if ('kind' in raised) return raised
+      const inherited = inheritedAfter(topic, own, this.#deps.config)
+      return [...raised, { type: 'topic-configs-set', id: topic.id, configs: own, ...inherited, ...ownerAfter(growth) }]
     }
     const early = build(journal.state)
     if ('kind' in early) return early

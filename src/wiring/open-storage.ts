@@ -19,6 +19,8 @@ import type { TopicLogConfig } from '../../storage/partition/types.ts'
 import { TableReads } from '../../storage/partition/table-reads.ts'
 import { Attachments } from '../topics/attachments.ts'
 import { storeOptions } from '../config/store-settings.ts'
+import { InheritedFormats } from '../topics/inherited-formats.ts'
+import { inheritedSettingsMark, warnOfAbsentRetention } from '../topics/inherited-settings.ts'
 import { publishedHistory } from '../topics/published-topics.ts'
 import { logConfigOf, logConfigOfTopic } from '../topics/topic-log-config.ts'
 import type { LoadedConfig } from '../config/load.ts'
@@ -159,6 +161,8 @@ export async function openStorage(
     for (const written of lanes.own === null ? [store] : [store, lanes.own])
       for (const { message, advice } of await checkFolderSync(written)) log.warn(`${message} ${advice}`)
     const options = engineOptions(config, budget, origins)
+    const formats = new InheritedFormats(config, origins, journal, log)
+    warnOfAbsentRetention(journal.state, config, origins, log)
     const deps: EngineDependencies = {
       env,
       store,
@@ -173,7 +177,7 @@ export async function openStorage(
         tableReads = new TableReads({ store: store.for('reads'), parquet: workers, clock: env.clock, tableOf, options: reading })
         return tableReads
       },
-      configOf: topic => withHistory(topic, logConfigOfTopic(topic, config)),
+      configOf: (topic, shard) => withHistory(topic, logConfigOfTopic(shard ? formats.forShard(topic, shard) : topic, config)),
       options: { ...options, lane: { ...options.lane, refusedBytes: refusedSegmentBytes ?? Infinity } },
       registration: { ...registration, key: identity.key, ...(laneStore !== undefined && { laneStore }) },
       observer,
@@ -184,6 +188,7 @@ export async function openStorage(
     // `store` includes the host name, because the same path on another machine may be a copy of the volume.
     const host = {
       ...frontsMark,
+      ...inheritedSettingsMark(config),
       host: hostname(),
       pid: String(process.pid),
       store: `${store.url} at ${store.endpoint ?? hostname()}`,

@@ -1,4 +1,5 @@
 /** What a `DeltaTable` is given: its settings, and the owner that it asks and reports to. */
+import type { SnapshotView } from './snapshot.ts'
 import type { PartitionRange } from '../types.ts'
 import type { Txn } from './actions.ts'
 import type { CheckpointEngine } from './checkpoint-engine.ts'
@@ -32,6 +33,9 @@ export interface TableOwner {
   operate?<T>(operation: () => Promise<T>): Promise<T>
   /** Awaited before a load that will take long (`isLargeLog`), with the newest version of the log. */
   beforeLargeLog?(version: number): Promise<void>
+
+  /** The table has been read for the first time. It may be that of another program. */
+  loaded?(table: SnapshotView): void
 
   /** Another writer may have deleted or changed rows, so that cached rows are no longer valid. */
   rowsChanged?(): void

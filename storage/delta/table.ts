@@ -510,6 +510,7 @@ export class DeltaTable {
     this.#snapshot = loaded.snapshot
     this.#reportDamage(loaded.snapshot)
     if (isKnown) this.#noteVacuum()
+    else this.#owner.loaded?.(loaded.snapshot)
     this.#stale = false
     this.#watch(loaded.snapshot.metadata)
     this.#confirmedAt = this.#env.clock.monotonic()

@@ -6,6 +6,7 @@ import type { Env } from '../env.ts'
 import type { FlushObserver } from '../flush/flush-observer.ts'
 import type { FlushOptions } from '../flush/flush-schedule.ts'
 import type { Registration } from '../journal/cluster-changes.ts'
+import type { ShardFacts } from '../shard/shard-services.ts'
 import type { TopicRecord } from '../journal/entries.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { JournalTrimOptions } from '../journal/trimmer.ts'
@@ -108,7 +109,7 @@ export interface EngineDependencies {
   readonly recordJobs: RecordJobs
   /** Schema lookup. If absent, no schema is known. */
   readonly schemas?: SchemaLookup
-  readonly configOf: (topic: TopicRecord) => TopicLogConfig
+  readonly configOf: (topic: TopicRecord, shard?: ShardFacts) => TopicLogConfig
   readonly options: EngineOptions
   /** Absent if no client connects to the process. */
   readonly registration?: Registration

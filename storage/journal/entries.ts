@@ -54,11 +54,12 @@ export type JournalChange =
    * record.
    */
   | { readonly type: 'topic-moved'; readonly id: TopicId; readonly location: string }
-  /** Replaces all configs that differ from the defaults. */
+  /** Replaces all configs that differ from the defaults, and the inherited ones if it has that field. */
   | {
       readonly type: 'topic-configs-set'
       readonly id: TopicId
       readonly configs: Readonly<Record<string, string>>
+      readonly inherited?: Readonly<Record<string, string>>
       readonly owner?: string
     }
   /**
@@ -114,6 +115,8 @@ export interface TopicRecord extends DerivedFields {
   readonly replicas?: readonly number[]
   /** Configs that differ from the defaults, by Kafka's names. */
   readonly configs: Readonly<Record<string, string>>
+  /** Values for configs that the topic lacks, which it has from the settings of a broker. Releases before 0.7.0 drop this field. */
+  readonly inherited?: Readonly<Record<string, string>>
   /** Folder of the Delta table, e.g. `topics/orders`; never used by two topics. */
   readonly location: string
   readonly createdMs: number
@@ -185,7 +188,7 @@ function changeOf(fields: JsonFields, where: string): JournalChange {
     case 'topic-moved':
       return { type, id: fields.topicId('id'), location: fields.string('location') }
     case 'topic-configs-set':
-      return { type, id: fields.topicId('id'), configs: fields.strings('configs'), ...ownerIn(fields) }
+      return { type, id: fields.topicId('id'), configs: fields.strings('configs'), ...inheritedIn(fields), ...ownerIn(fields) }
     case 'partitions-created':
       return { type, id: fields.topicId('id'), partitions: fields.count('partitions'), ...shardLeadersIn(fields), ...ownerIn(fields) }
     case 'replication-factor-set':
@@ -218,6 +221,10 @@ export function ownerIn(fields: JsonFields): { readonly owner?: string } {
   return fields.has('owner') ? { owner: fields.string('owner') } : {}
 }
 
+function inheritedIn(fields: JsonFields): Pick<TopicRecord, 'inherited'> {
+  return fields.has('inherited') ? { inherited: fields.strings('inherited') } : {}
+}
+
 function shardLeadersIn(fields: JsonFields): { readonly shardLeaders?: readonly Incarnation[] } {
   return fields.has('shardLeaders') ? { shardLeaders: fields.countList('shardLeaders') } : {}
 }
@@ -234,6 +241,7 @@ export function decodeTopic(fields: JsonFields): TopicRecord {
     ...(fields.has('replicationFactor') ? { replicationFactor: fields.count('replicationFactor') } : {}),
     ...replicasIn(fields),
     configs: fields.strings('configs'),
+    ...inheritedIn(fields),
     location: fields.string('location'),
     createdMs: fields.count('createdMs'),
     internal: fields.boolean('internal'),

@@ -229,7 +229,8 @@ export class JournalFold {
       case 'topic-configs-set': {
         const topic = state.topics.get(change.id)
         const owned = change.owner === undefined ? {} : { configsOwner: change.owner }
-        if (topic === undefined || !this.#reshape(topic, { ...withConfigs(topic, change.configs), ...owned })) return false
+        const inherited = change.inherited === undefined ? {} : { inherited: change.inherited }
+        if (topic === undefined || !this.#reshape(topic, { ...withConfigs(topic, change.configs), ...owned, ...inherited })) return false
         this.#count(0, lengthOf(change.configs) - lengthOf(topic.configs))
         return true
       }

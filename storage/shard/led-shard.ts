@@ -8,7 +8,9 @@
  */
 import { AppendedRows, hasAppendedWork } from '../appended/appended-rows.ts'
 import type { AppendedShard } from '../appended/types.ts'
+import { isTableOf } from '../delta/schema.ts'
 import type { TableConfig } from '../delta/schema.ts'
+import type { SnapshotView } from '../delta/snapshot.ts'
 import { DeltaTable } from '../delta/table.ts'
 import type { CurrentMaintainer } from '../erasure/current-table.ts'
 import { ShardErasures } from '../erasure/shard-erasures.ts'
@@ -50,12 +52,14 @@ import type { ShardCalls } from './shared-tables.ts'
 import { provideTable } from './table-creation.ts'
 import { TableOwnership } from './table-ownership.ts'
 import type { OwningShard } from './table-ownership.ts'
-import type { ShardServices } from './shard-services.ts'
+import type { ShardFacts, ShardServices } from './shard-services.ts'
 
 /** Longest time that a reader waits for a backfill. */
 const BACKFILL_WAIT_MAX_MS = 8000
 /** In a recovery, a large log is read this much later, so that the clients that have waited get the processor first. */
 const LARGE_LOG_DELAY_MS = 1000
+
+type ConfigSource = (topic: TopicRecord, shard: ShardFacts) => TopicLogConfig
 
 export class LedShard implements OwningShard, RetainedShard {
   /** The id of the shard. The first shard of a topic has the topic's id. */
@@ -93,6 +97,7 @@ export class LedShard implements OwningShard, RetainedShard {
   /** Resolves when the table of a new topic is no longer being created. */
   creation: Promise<void> | undefined
   readonly #services: ShardServices
+  readonly #configOf: ConfigSource
   readonly #byNumber: (StoredPartitionLog | undefined)[] = []
   readonly #providing = new SingleFlight()
   /** The transactions that the table lacked when a split was first prepared. */
@@ -113,14 +118,15 @@ export class LedShard implements OwningShard, RetainedShard {
   #inheritedFiles: InheritedFiles | undefined
   #erasures: ShardErasures | undefined
 
-  constructor(services: ShardServices, id: ShardId, record: TopicRecord, config: TopicLogConfig, leaderEpoch: number) {
+  constructor(services: ShardServices, id: ShardId, record: TopicRecord, configOf: ConfigSource, leaderEpoch: number) {
     this.id = id
     this.scope = services.scope.child()
     this.#partitions = partitionsOf(record, id)
     this.leaderEpoch = leaderEpoch
     this.#services = services
     this.#record = record
-    this.config = config
+    this.#configOf = configOf
+    this.config = configOf(record, { isFirst: isFirstShard(this) })
     this.#table = this.#newTable()
   }
 
@@ -212,7 +218,8 @@ export class LedShard implements OwningShard, RetainedShard {
     return closed
   }
 
-  reconfigure(record: TopicRecord, config: TopicLogConfig): void {
+  reconfigure(record: TopicRecord): void {
+    const config = this.#configOf(record, { isFirst: isFirstShard(this) })
     const before = this.config
     this.record = record
     this.config = config
@@ -271,6 +278,13 @@ export class LedShard implements OwningShard, RetainedShard {
     if (this.#table.isLoaded) return
     if (this.#hasLargeLog) this.heldBack(Infinity)
     await this.#providing.run(() => this.scope.run(() => provideTable(this, this.#services)))
+  }
+
+  /** The formats of values can depend on the table, and must be known before anything is written to it. */
+  tableLoaded(table: SnapshotView): void {
+    if (!isTableOf(table.metadata, this.topicId)) return
+    const config = this.#configOf(this.#record, { isFirst: isFirstShard(this), table })
+    if (formatHash(config.values) !== formatHash(this.config.values)) this.config = config
   }
 
   /** Resolves to the newest version of the table if its first load turns out to take long. Otherwise it never settles. */

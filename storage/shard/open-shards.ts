@@ -18,14 +18,14 @@ import type { LogVersion, ShardId } from '../types.ts'
 import { LedShard } from './led-shard.ts'
 import { purgeTopic } from './purge.ts'
 import { createQueued, hasLog } from './table-creation.ts'
-import type { ShardServices } from './shard-services.ts'
+import type { ShardFacts, ShardServices } from './shard-services.ts'
 
 export interface OpenShardsConfig {
   /** The leader epoch of a bundle that this process serves, else null. */
   readonly epochOf: (bundle: BundleId) => number | null
   /** The bundles that the journal assigns to this process. */
   readonly bundles: () => Iterable<BundleId>
-  readonly configOf: (topic: TopicRecord) => TopicLogConfig
+  readonly configOf: (topic: TopicRecord, shard: ShardFacts) => TopicLogConfig
   /** Called when a shard was deleted or has moved. */
   readonly dropped: (shard: LedShard) => void
 }
@@ -133,7 +133,7 @@ export class OpenShards {
   }
 
   #open(id: ShardId, record: TopicRecord, epoch: number): LedShard {
-    const shard = new LedShard(this.#services, id, record, this.#deps.configOf(record), epoch)
+    const shard = new LedShard(this.#services, id, record, this.#deps.configOf, epoch)
     this.#shards.set(id, { shard, resources: this.#services.journal.state.resources })
     return shard
   }
@@ -154,7 +154,7 @@ export class OpenShards {
     if (record === undefined || (known.shard.record === record && known.resources === resources)) return
     if (!shardIdsOf(record).includes(known.shard.id)) return
     known.resources = resources
-    known.shard.reconfigure(record, this.#deps.configOf(record))
+    known.shard.reconfigure(record)
   }
 
   /** Forgets a shard and frees its logs. Resolves when the work on its table has ended, which takes many seconds if a merge has begun. */

@@ -1,4 +1,5 @@
 /** What the shards of a process share: services and budgets. None of it keeps the state of a shard beyond its term. */
+import type { SnapshotView } from '../delta/snapshot.ts'
 import type { EndRefreshes } from '../appended/end-refreshes.ts'
 import type { TablePolls } from '../appended/table-polls.ts'
 import type { AppendedDependencies } from '../appended/types.ts'
@@ -62,4 +63,11 @@ export interface ShardServices {
   readonly maintenance: MaintenanceDependencies
   readonly appended: AppendedDependencies
   readonly repair: RepairDependencies
+}
+
+/** What a shard tells when it asks for the config of its topic. */
+export interface ShardFacts {
+  readonly isFirst: boolean
+  /** Set once in a term, when the table has been read. */
+  readonly table?: SnapshotView
 }

@@ -9,6 +9,7 @@ import type { RemainingFiles } from '../delta/lost-log.ts'
 import type { CommitCopy } from '../delta/recent-commits.ts'
 import { partitionOfTxn } from '../delta/shard-commits.ts'
 import type { ShardRemains } from '../delta/shard-remains.ts'
+import type { SnapshotView } from '../delta/snapshot.ts'
 import type { TableOwner } from '../delta/table-options.ts'
 import type { CommittedFiles } from '../flush/committed-files.ts'
 import { assertLed } from '../flush/table-position.ts'
@@ -34,6 +35,7 @@ export interface OwningShard extends RepairedShard {
   /** Returns the shard's `AppendedRows` if it exists, or creates it if `isNeeded` returns true. */
   appendedIf(isNeeded: (shard: AppendedShard) => boolean): AppendedRows | undefined
   beforeLargeLog(version: number): Promise<void>
+  tableLoaded(table: SnapshotView): void
   rowsChanged(): void
   isStillLed(): Promise<boolean>
 }
@@ -64,6 +66,10 @@ export class TableOwnership implements TableOwner {
 
   beforeLargeLog(version: number): Promise<void> {
     return this.#shard.beforeLargeLog(version)
+  }
+
+  loaded(table: SnapshotView): void {
+    this.#shard.tableLoaded(table)
   }
 
   rowsChanged(): void {

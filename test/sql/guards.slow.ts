@@ -138,7 +138,7 @@ describe('the process of a query', { concurrency: 2 }, () => {
     const over = (tables: Table[]) =>
       run(job =>
         runQuery(job, query, {
-          formatsOf: () => formatsOf({}, defaultConfig()),
+          formatsOf: () => formatsOf({ configs: {} }, defaultConfig()),
           find: async () => topic,
           open: async () => async () => tables.shift()!,
         }),

@@ -86,7 +86,7 @@ export class SourceSchemas {
 
 /** How the values of a topic with these configs are typed for a query. */
 export function valuesConfigOf(configs: SourcePlan['configs'], config: Config): ValuesConfig {
-  const { keyFormat: _, ...values } = formatsOf(configs, config).auto
+  const { keyFormat: _, ...values } = formatsOf({ configs }, config).auto
   return values
 }
 

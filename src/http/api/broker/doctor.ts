@@ -4,6 +4,7 @@ import { checkClients } from '../../../doctor/clients.ts'
 import { ok, orFine, ordered, sentence } from '../../../doctor/finding.ts'
 import type { Finding } from '../../../doctor/finding.ts'
 import { checkLinks } from '../../../doctor/links.ts'
+import { checkSettings } from '../../../doctor/settings.ts'
 import { checkTableCredentials } from '../../../doctor/table-credentials.ts'
 import { onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from './context.ts'
@@ -39,6 +40,7 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
   const clients = [...about('client'), ...checkClients(reports.flatMap(report => report.clients))]
   return ordered([
     ...orFine([...about('cluster'), ...cluster], ok('cluster.health', 'cluster', 'All brokers are ready.')),
+    ...checkSettings(parts.broker.journal.state),
     ...store,
     ...about('store'),
     ...about('address'),

@@ -37,7 +37,7 @@ const TABLE_KNOWN_MS = 10_000
 
 export async function previewOf(topic: TopicRecord, context: BrokerContext): Promise<TablePreview> {
   const { config, engine, schemas } = context.parts.broker
-  const { values, auto } = formatsOf(topic.configs, config)
+  const { values, auto } = formatsOf(topic, config)
   const nothing = { format: values?.format ?? 'bytes', records: 0, formats: [], columns: [], configs: {} }
   if (topic.internal || isAttached(topic)) return nothing
   const { batch, records, formats } = await sampleOf(topic.name, { recordsMax: PREVIEW_RECORDS, subject: auto.subject }, schemas, context)
@@ -93,7 +93,7 @@ export async function formatFindings(context: BrokerContext): Promise<Finding[]>
     const current = (await parts.tables.reader.openCurrent(topic)?.readIfExists()) ?? null
     note({ flaws: current === null ? [] : storedFlawsOf(current) })
     if (isSampled(topic)) return
-    const { auto } = formatsOf(topic.configs, config)
+    const { auto } = formatsOf(topic, config)
     const { messages, formats } = await sampleOf(topic.name, { recordsMax: DOCTOR_RECORDS, subject: auto.subject }, schemas, own)
     if (messages.length > 0) note({ formats, changes: await changeSignsOf(messages, schemas), sampledMs: clock.monotonic() })
   }
@@ -112,7 +112,7 @@ export async function formatFindings(context: BrokerContext): Promise<Finding[]>
   return topics.flatMap(topic => {
     const { formats, changes, flaws = [] } = parts.seenFormats.get(topic) ?? {}
     return [
-      ...checkFormat(topic.name, formatsOf(topic.configs, config).values?.format ?? 'bytes', formats ?? []),
+      ...checkFormat(topic.name, formatsOf(topic, config).values?.format ?? 'bytes', formats ?? []),
       ...(changes ? checkChanges(topic.name, changes, currentTableOf(topic) !== null) : []),
       ...checkCurrentTable(topic.name, currentTableOf(topic) === null ? (parts.currentRows.flaws.get(topic.location) ?? []) : flaws),
     ]

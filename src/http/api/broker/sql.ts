@@ -107,7 +107,7 @@ export async function answerQuery(query: Query, context: BrokerContext, checked?
     typing: broker.engine.typing,
     layouts: broker.engine.layouts,
     schemas: broker.schemas,
-    formatsOf: topic => formatsOf(topic.configs, broker.config),
+    formatsOf: topic => formatsOf(topic, broker.config),
     async find(name, view) {
       const topic = await findTopic(name, 'READ', context)
       const warning = view.check?.(topic, broker.config) ?? null

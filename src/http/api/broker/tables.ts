@@ -52,8 +52,7 @@ export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST
     const { unflushedRecords, lagMs, flushIntervalMs, trouble, fieldsWithoutColumn = [], notices = [] } = flushes
     const waits = unflushedRecords === 0 ? [] : transactionWarnings(record.name, await longTransactions(context), context)
     const endpoint = endpointForReaders(parts.broker.config, store.url, store.endpoint)
-    const progress =
-      state === null || isAttached(record) ? null : typingProgress(state, formatsOf(record.configs, parts.broker.config).values)
+    const progress = state === null || isAttached(record) ? null : typingProgress(state, formatsOf(record, parts.broker.config).values)
     const bytes = state?.files.reduce((sum, { objectBytes }) => sum + objectBytes, 0) ?? 0
     return {
       location: `${store.url}/${location}`,

@@ -14,6 +14,7 @@ import { messageLayout } from '../../../../storage/values/layout/layout.ts'
 import { ValueSchema } from '../../../../storage/values/schema-growth.ts'
 import type { KnownSchema } from '../../../../storage/values/schema/schema-readers.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
+import { configsOf } from '../../../topics/topic-configs.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import type { Findings } from '../../../sql/derive/calls.ts'
 import { formWarnings } from '../../../sql/derive/forms.ts'
@@ -148,8 +149,8 @@ async function typedSource(topic: TopicRecord, context: BrokerContext): Promise<
   const { broker, tables } = context.parts
   const { typing, layouts } = broker.engine
   const configs = Object.fromEntries(Object.entries(topic.configs).filter(([name]) => READING_CONFIGS.includes(name)))
-  const config = valuesConfigOf(topic.configs, broker.config)
-  const isAuto = !isAttached(topic) && formatsOf(topic.configs, broker.config).values?.format === 'auto'
+  const config = valuesConfigOf(configsOf(topic), broker.config)
+  const isAuto = !isAttached(topic) && formatsOf(topic, broker.config).values?.format === 'auto'
   const state = isAuto ? await (await tables.reader.open(topic, { flush: true, signal: context.signal })).readIfExists() : null
   const sample = await sampleOf(
     topic.name,

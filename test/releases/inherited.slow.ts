@@ -1,0 +1,46 @@
+/** Tables that an earlier release has typed by a setting keep their columns without it. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { httpClient } from '../../src/http/api/contract/http-client.ts'
+import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
+import type { TestBroker } from '../support/broker.ts'
+import { programOf, testedReleases } from './releases.ts'
+
+for (const release of testedReleases.filter(({ format }) => format >= 4)) {
+  test(`a table that ${release.commit} has typed keeps its columns without the setting, and a rollback works`, async t => {
+    const store = await freshStore()
+    const brokers: TestBroker[] = []
+    t.after(async () => {
+      await Promise.all(brokers.map(broker => broker.kill()))
+      await removeStore(store)
+    })
+    const start = async (nodeId: number, isOld: boolean) => {
+      const args = [`--node-id=${nodeId}`, '--sql-timeout-ms=150000', '--auto-leader-rebalance-enable=false']
+      const old = { program: programOf(release), args: [...args, '--table-value-format=auto', '--log-retention-ms=-1'] }
+      brokers.push(await startTestBroker({ store, args, ...(isOld && old) }))
+      return { ...brokers.at(-1)!, api: httpClient({ url: brokers.at(-1)!.http }) }
+    }
+    const topic = 'payments'
+    const sumAfter = async ({ api }: Awaited<ReturnType<typeof start>>, amount: number) => {
+      await api.call('POST /topics/:topic/records', { topic, records: [{ value: JSON.stringify({ amount }) }] })
+      const { rows, warnings } = await api.call('POST /sql', { sql: `SELECT sum(amount) FROM ${topic}` })
+      return [Number(rows[0]![0]), ...warnings]
+    }
+    const old = await start(0, true)
+    await old.api.call('POST /topics', { name: topic, partitions: 1 })
+    assert.deepEqual(await sumAfter(old, 3.5), [3.5])
+
+    const fresh = await start(1, false)
+    const { findings } = await fresh.api.call('GET /doctor', {})
+    assert.ok(!findings.some(({ id }) => id === 'cluster.settings'))
+    await old.stop()
+    await eventually('the format', async () =>
+      JSON.stringify(await fresh.api.call('GET /topics/:topic/table/preview', { topic })).includes('"format":"auto"'),
+    )
+    assert.deepEqual(await sumAfter(fresh, 10), [13.5])
+    assert.ok(!fresh.log.some(({ msg }) => /disagree|are absent/.test(String(msg))))
+    await fresh.stop()
+
+    assert.deepEqual(await sumAfter(await start(0, true), 100), [113.5])
+  })
+}
