@@ -2,6 +2,7 @@
  * Estimates the requests and the stored bytes of a cluster with the profile `balanced` that `sizing.ts` has sized for a load
  * (bench/README.md).
  */
+import { laneShareMin } from '../../storage/lane/pacer.ts'
 import { defaultConfig, presets } from '../config/settings.ts'
 import { monthSeconds } from './bill.ts'
 import type { Usage } from './bill.ts'
@@ -13,7 +14,6 @@ import type { Load, Sizing } from './sizing.ts'
 const config = defaultConfig(presets.balanced)
 /** The default of `lane.retention.bytes` in a bucket. */
 const LANE_RETAINED_BYTES = 4 * 1024 ** 3
-const LANE_BUDGET_SHARE_MIN = 1 / 4
 const READS_PER_HEARTBEAT = 4
 
 /** Returns the usage of one second. It depends on the prices, because the budget buys more writes where they are cheaper. */
@@ -26,11 +26,7 @@ export function sizedUsage(load: Load, sizing: Sizing, prices: StorePrices): Usa
   )
   const heartbeats = brokers === 1 ? 0 : (brokers * 1000) / config['broker.heartbeat.interval.ms']
   const budgetWrites = (brokers * config['cost.budget.dollars'] * 1e6) / prices.writes / monthSeconds
-  const segments = Math.max(
-    bytes / config['lane.segment.bytes'],
-    budgetWrites - tableWrites - heartbeats,
-    budgetWrites * LANE_BUDGET_SHARE_MIN,
-  )
+  const segments = Math.max(bytes / config['lane.segment.bytes'], budgetWrites - tableWrites - heartbeats, budgetWrites * laneShareMin)
   const inLanes = Math.min(brokers * LANE_RETAINED_BYTES, (bytes * config['lane.retention.ms']) / 1000)
   return {
     seconds: 1,
