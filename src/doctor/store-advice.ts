@@ -1,6 +1,6 @@
 /** What the operator of each kind of bucket has to check, as parts of sentences. */
 import type { BucketScheme } from '../../storage/objects/bucket/address.ts'
-import { OpenError, ResponseError } from '../../storage/objects/bucket/bucket-errors.ts'
+import { ForeignAnswerError, OpenError } from '../../storage/objects/bucket/bucket-errors.ts'
 import { ClosedError } from '../../storage/objects/http/http-response.ts'
 import type { StoreError } from '../../storage/objects/object-store.ts'
 import { findCause } from '../../storage/tasks/find-cause.ts'
@@ -57,12 +57,13 @@ export function endpointRemedy(error: StoreError, scheme: BucketScheme): string 
   const opening = findCause(error, OpenError)
   if (opening === null) return null
   // A TLS port answers plain HTTP with an error that lacks the store's error document, or closes the connection.
-  const response = findCause(error, ResponseError)
-  const isRefused = response !== null && !response.hasDetails && [301, 302, 307, 308, 400].includes(response.status)
+  const response = findCause(error, ForeignAnswerError)
+  const isRefused = response !== null && [301, 302, 307, 308, 400].includes(response.status)
   const isClosed = findCause(error, ClosedError) !== null || /^(ECONNRESET|EPIPE)$/.test(code)
   if (opening.endpoint.startsWith('http://') && (isRefused || isClosed))
     return `If this port has TLS, begin ${endpoint} with https://. Otherwise check that it is the port of the store`
-  if (scheme === 's3' && ['invalid', 'missing-bucket'].includes(error.kind) && (opening.hasPath || error.message.includes('NoSuchKey')))
+  const isWrongPlace = response !== null || ['invalid', 'missing-bucket'].includes(error.kind)
+  if (scheme === 's3' && isWrongPlace && (opening.hasPath || error.message.includes('NoSuchKey')))
     return `Leave the bucket and any path out of ${endpoint}: the bucket belongs only in s3://bucket/prefix`
   return null
 }

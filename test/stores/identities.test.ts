@@ -182,7 +182,7 @@ test('both tell a missing bucket, a refusal and an unknown outcome apart, and ta
     const store = await closing(t, openOn({ url: `${scheme}://bayou`, env: variables }, 'p'))
     mock.rule = () => busy
     assert.partialDeepStrictEqual(await store.putIfAbsent('a', []), { kind: 'unknown' })
-    mock.rule = () => [403]
+    mock.rule = () => (scheme === 'gs' ? gcsError(403, 'forbidden') : [403])
     await assert.rejects(store.putIfAbsent('a', []), { kind: 'denied' })
     mock.rule = () => gone
     for (const call of [() => store.get('a'), () => store.head('a'), () => store.delete(['a'])])

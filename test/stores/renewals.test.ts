@@ -17,7 +17,10 @@ for (const variable of ['AWS_CA_BUNDLE', 'NODE_EXTRA_CA_CERTS'])
     t.after(() => server.close())
     const file = join(await folderWith(t, { 'ca.crt': old.cert }), 'ca.crt')
     const env = { ...testEnv(), variables: { [variable]: file } }
-    const client = new BucketClient(new URL(server.endpoint), env, { authorities: trustedAuthorities(env.variables) })
+    const client = new BucketClient(new URL(server.endpoint), env, {
+      authorities: trustedAuthorities(env.variables),
+      isServiceError: () => true,
+    })
     t.after(() => client.close())
     const credentials = new CredentialCache(async () => ({}), env.clock, 60_000)
     const statusWith = async (bundle: string): Promise<number> => {

@@ -67,7 +67,7 @@ const azureMock = (isHierarchical: boolean): ServerKind => ({
 export const mocks: Readonly<Record<string, ServerKind>> = {
   'mock-s3-lock': s3Mock({ hasLock: true }),
   'mock-s3-express': s3Mock({ isExpress: true }),
-  'mock-r2': s3Mock({ limitsWrites: true }),
+  'mock-r2': s3Mock({ limitsWrites: true, lacksRequestIds: true }),
   'mock-gcs': {
     async start() {
       const mock = await startGcsMock()
@@ -149,7 +149,7 @@ async function run(command: readonly string[], env: Record<string, string>, addr
 
 async function createContainer(variables: Record<string, string>): Promise<void> {
   const account = findAccount(variables)
-  const client = new BucketClient(account.endpoint, realEnv, {})
+  const client = new BucketClient(account.endpoint, realEnv, { isServiceError: () => true })
   const request = { doing: 'create the container', method: 'PUT', path: '/bayou/bayou', query: { restype: 'container' } } as const
   const { status, body } = await client.send(request, await authenticationOf(account, realEnv, 10_000)).finally(() => client.close())
   if (status !== 201) throw new Error(`the container was not created: status ${status} ${Buffer.from(body).toString()}`)

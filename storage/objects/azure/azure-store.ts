@@ -3,13 +3,13 @@ import { unescape } from 'node:querystring'
 import { atOnce } from '../../tasks/at-once.ts'
 import { BucketClient, encodePath, kindOfStatus, usualDeadlineMs } from '../bucket/bucket-client.ts'
 import type { Authentication, BucketEnv, BucketOptions, BucketRequest, Sending } from '../bucket/bucket-client.ts'
-import { ResponseError } from '../bucket/bucket-errors.ts'
+import { responseError } from '../bucket/bucket-errors.ts'
 import { metaOfHeaders, openBucketStore } from '../bucket/bucket-store.ts'
 import type { BucketService, BucketStore } from '../bucket/bucket-store.ts'
 import type { Token } from '../bucket/credential-cache.ts'
 import { collectPages, PAGE_OBJECTS, showsVersions } from '../bucket/listing.ts'
 import type { Listing } from '../bucket/listing.ts'
-import { documentOf, elementsOf, rootOf, textOf } from '../bucket/xml.ts'
+import { documentOf, elementsOf, rootOf, textOf, wholeDocumentOf } from '../bucket/xml.ts'
 import type { BucketRules } from '../deletion-rules.ts'
 import type { HttpResponse } from '../http/http-response.ts'
 import { compareKeys } from '../keys.ts'
@@ -40,7 +40,8 @@ export async function openAzureStore(container: string, prefix: string, env: Buc
   const account = findAccount(env.variables)
   const { endpoint } = account
   const authentication = await authenticationOf(account, env, options.deadlineMs ?? usualDeadlineMs)
-  const service = new AzureService(account, container, new BucketClient(endpoint, env, options), authentication)
+  const client = new BucketClient(endpoint, env, { ...options, isServiceError: response => codeOf(response) !== '' })
+  const service = new AzureService(account, container, client, authentication)
   return await openBucketStore(
     service,
     prefix,
@@ -116,7 +117,7 @@ class AzureService implements BucketService {
     }
     // The other lines of the message have only the id and the time of the request.
     const [message = ''] = (textOf(documentOf(response), 'Message') ?? '').slice(0, 1000).split('\n')
-    return new ResponseError(kindByCode.get(code) ?? kindOfStatus(response.status), doing, response.status, `${code} ${message}`)
+    return responseError(kindByCode.get(code) ?? kindOfStatus(response.status), doing, response.status, `${code} ${message}`)
   }
 
   async list(listing: Listing): Promise<ObjectMeta[]> {
@@ -149,7 +150,7 @@ class AzureService implements BucketService {
       // A blob with snapshots, such as those of a backup, is not deleted without them.
       const headers = { 'x-ms-delete-snapshots': 'include' }
       const response = await this.#send({ doing, method: 'DELETE', path: this.#path + encodePath(name), headers })
-      if (response.status >= 300 && !noBlobCodes.has(codeOf(response))) throw this.errorOf(response, doing)
+      if (response.status !== 202 && !noBlobCodes.has(codeOf(response))) throw this.errorOf(response, doing)
     })
   }
 
@@ -160,7 +161,7 @@ class AzureService implements BucketService {
     const ask = async (doing: string, path: string, query: Record<string, string>): Promise<string> => {
       const response = await this.#send({ doing, method: 'GET', path, query })
       if (response.status !== 200) throw this.errorOf(response, doing)
-      return documentOf(response)
+      return wholeDocumentOf(response, doing)
     }
     const account = this.#path.slice(0, -this.#container.length)
     const properties = await ask('read the properties of the account', account, { restype: 'service', comp: 'properties' })

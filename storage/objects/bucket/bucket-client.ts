@@ -12,6 +12,7 @@ import { SilenceWatch } from '../http/silence-watch.ts'
 import { bodyBytes, joinBody } from '../keys.ts'
 import { StoreError } from '../object-store.ts'
 import type { StoreErrorKind } from '../object-store.ts'
+import { assertFromStore } from './answers.ts'
 import type { CredentialCache, Credentials } from './credential-cache.ts'
 
 export type BucketEnv = Pick<Env, 'clock' | 'random' | 'variables'>
@@ -21,6 +22,11 @@ export interface BucketOptions {
   readonly connectionsMax?: number
   /** Milliseconds for which an attempt may make no progress. Uploads get extra time for bytes that may be buffered. Default 10,000. */
   readonly deadlineMs?: number
+}
+
+interface ClientOptions extends BucketOptions, Pick<Route, 'authorities'> {
+  /** Whether a response has an error in the format of the service. */
+  readonly isServiceError: (response: HttpResponse) => boolean
 }
 
 export const usualDeadlineMs = 10_000
@@ -71,16 +77,18 @@ const JOIN_BYTES_MAX = 128 * 1024
 
 export class BucketClient {
   readonly #pools: Readonly<Record<Queue, HttpPool>>
+  readonly #isServiceError: ClientOptions['isServiceError']
 
   /** Throws StoreError `invalid` if the environment names a proxy that cannot be used. */
-  constructor(server: URL, { clock, variables }: BucketEnv, options: BucketOptions & Pick<Route, 'authorities'>) {
+  constructor(server: URL, { clock, variables }: BucketEnv, options: ClientOptions) {
+    this.#isServiceError = options.isServiceError
     const { connectionsMax = 128, deadlineMs = usualDeadlineMs, authorities = extraAuthorities(variables) } = options
     const shared = { patience: new Patience(deadlineMs), addresses: new Addresses(), silence: new SilenceWatch(clock) }
     const pool = { origin: server.origin, clock, connectionsMax, ...shared, authorities, proxy: proxyFor(server, variables) }
     this.#pools = { urgent: new HttpPool(pool), objects: new HttpPool(pool), bucket: new HttpPool({ ...pool, hasSlowRequests: true }) }
   }
 
-  /** Throws StoreError if there is no response, or if the store has refused credentials that have been replaced since. */
+  /** Throws StoreError if the store has not answered, or has refused credentials that have been replaced since. */
   async send<C extends Credentials>(request: BucketRequest, authentication: Authentication<C>): Promise<HttpResponse> {
     const { method, doing, body = [], bytes, signal } = request
     const credentials = await authentication.credentials.get()
@@ -94,6 +102,7 @@ export class BucketClient {
     }
     if (response.status >= 400 && authentication.isRefused(response, request) && (await authentication.credentials.replace(credentials)))
       throw new StoreError('unavailable', `${doing}: status ${response.status}; the credentials were renewed`)
+    assertFromStore(response, doing, this.#isServiceError)
     return response
   }
 
@@ -116,8 +125,9 @@ export function kindOfStatus(status: number): StoreErrorKind {
   if (status === 501) return 'unsupported'
   if (status === 401 || status === 403) return 'denied'
   if (status === 408) return 'timeout'
-  // 409 is a conflict between writers that does not say which of them won; S3 asks for another try.
-  return status >= 500 || status === 409 ? 'unavailable' : 'invalid'
+  // 409 is a conflict between writers that does not say which of them won; S3 asks for another try. A success of another kind than the
+  // request has is that of a proxy.
+  return status >= 500 || status === 409 || status < 300 ? 'unavailable' : 'invalid'
 }
 
 /** `source` names the variable or option. Throws StoreError `invalid`. */

@@ -2,16 +2,18 @@
 import { StoreError } from '../object-store.ts'
 import type { StoreErrorKind } from '../object-store.ts'
 
-/** The server has answered with an error. */
-export class ResponseError extends StoreError {
-  readonly status: number
-  /** False if the response has only a status, as from a server that is not the store. */
-  readonly hasDetails: boolean
+/** The error for a response with the status of a failure. */
+export function responseError(kind: StoreErrorKind, doing: string, status: number, details: string): StoreError {
+  return new StoreError(kind, `${doing}: status ${status} ${details}`.trim())
+}
 
-  constructor(kind: StoreErrorKind, doing: string, status: number, details: string) {
-    super(kind, `${doing}: status ${status} ${details}`.trim())
+/** The answer lacks the form of the store's answers (`answers.ts`). */
+export class ForeignAnswerError extends StoreError {
+  readonly status: number
+
+  constructor(doing: string, status: number) {
+    super('unavailable', `${doing}: status ${status}, but not in the form of the store; a proxy or another server has answered`)
     this.status = status
-    this.hasDetails = details.trim() !== ''
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * An object store below a prefix of a bucket, for all services. One call is one attempt: nothing here retries. The HTTP status is the
  * outcome of a conditional write; timeouts, broken connections and transient errors are `unknown`, because the write may have happened or
- * may still happen. On MinIO, a read that finds nothing may take a listing too (`false-absence.ts`).
+ * may still happen.
  */
 import type { Clock } from '../../env.ts'
 import { isLaneMessage, isOverwritten, journalBasePrefix, keepsSession } from '../../paths.ts'
@@ -13,10 +13,10 @@ import { bodyOf } from '../multipart.ts'
 import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome } from '../object-store.ts'
 import { StoreError } from '../object-store.ts'
 import { RetryingStore, startRetries } from '../retrying-store.ts'
+import { ObjectAnswers } from './answers.ts'
 import type { BucketEnv, Sending } from './bucket-client.ts'
-import { OpenError } from './bucket-errors.ts'
+import { ForeignAnswerError, OpenError } from './bucket-errors.ts'
 import { NoCredentialsError } from './credential-cache.ts'
-import { FalseAbsence } from './false-absence.ts'
 import { PAGE_OBJECTS } from './listing.ts'
 import type { Listing } from './listing.ts'
 import { ServerSigns } from './server-signs.ts'
@@ -106,7 +106,7 @@ export class BucketStore implements ObjectStore {
   readonly signs: ServerSigns
   readonly #service: BucketService
   readonly #versions: Versions | null
-  readonly #falseAbsence: FalseAbsence
+  readonly #answers = new ObjectAnswers()
   readonly #prefix: string
   readonly #clock: Clock
   /** Monotonic time at which the store last accepted a write. */
@@ -120,7 +120,6 @@ export class BucketStore implements ObjectStore {
     this.signs = new ServerSigns(clock)
     this.#service = service
     this.#versions = service.versions === undefined ? null : new Versions(service.versions, env)
-    this.#falseAbsence = new FalseAbsence(clock)
     this.#prefix = prefix
     this.#clock = clock
   }
@@ -128,29 +127,26 @@ export class BucketStore implements ObjectStore {
   async get(key: string, bytesMax?: number): Promise<Uint8Array | null> {
     if (bytesMax !== undefined) return await this.getRange(key, 0, bytesMax)
     const sending = reading('get', key)
-    const response = await this.signs.watch(key, this.#service.get(this.#prefix + key, sending))
-    if (response.status !== 200) return await this.#absent(key, response, sending)
-    this.#falseAbsence.exists(key)
-    return response.body
+    const response = await this.signs.watch(key, this.#read('get', key, sending))
+    return response.status === 200 ? response.body : this.#absent(response, sending)
   }
 
   async getRange(key: string, start: number, endExclusive: number): Promise<Uint8Array | null> {
     const sending = { ...reading('read', key), headers: { range: `bytes=${start}-${endExclusive - 1}` } }
     assertRange(start, endExclusive)
     if (start === endExclusive) return (await this.head(key)) === null ? null : new Uint8Array(0)
-    const response = await this.#service.get(this.#prefix + key, sending)
-    if (response.status < 300) this.#falseAbsence.exists(key)
+    const response = await this.#read('get', key, sending)
     // 416: the object ends before the range begins. 200: the store ignores ranges of empty objects, or all of them.
     if (response.status === 206) return response.body
     if (response.status === 416) return new Uint8Array(0)
     if (response.status === 200) return response.body.subarray(start, endExclusive)
-    return await this.#absent(key, response, sending)
+    return this.#absent(response, sending)
   }
 
   async head(key: string): Promise<ObjectMeta | null> {
     const sending = reading('head', key)
-    const response = await this.signs.watch(key, this.#service.head(this.#prefix + key, sending))
-    return response.status === 200 ? { key, ...this.#service.metaOf(response) } : await this.#absent(key, response, sending)
+    const response = await this.signs.watch(key, this.#read('head', key, sending))
+    return response.status === 200 ? { key, ...this.#service.metaOf(response) } : this.#absent(response, sending)
   }
 
   async putIfAbsent(key: string, body: readonly Uint8Array[], signal?: AbortSignal): Promise<PutOutcome> {
@@ -159,7 +155,6 @@ export class BucketStore implements ObjectStore {
       const response = await this.signs.watch(key, this.#service.put(this.#prefix + key, sending, true), signal)
       if (this.#service.isTaken(response)) return { kind: 'exists' }
       this.#checkWritten(response, sending)
-      this.#falseAbsence.exists(key)
       return { kind: 'created' }
     } catch (error) {
       if (error instanceof StoreError && error.retriable) return { kind: 'unknown', cause: error }
@@ -201,7 +196,6 @@ export class BucketStore implements ObjectStore {
       for (const object of listed) {
         const key = object.key.slice(root.length)
         if (isKey(key)) found.push({ ...object, key })
-        this.#falseAbsence.exists(key)
       }
       // Callers take a short result for the end of the listing, so keep listing to make up for names that were filtered out.
       if (found.length >= limit || listed.length < listing.limit) return takesMore ? found : found.slice(0, limit)
@@ -260,22 +254,37 @@ export class BucketStore implements ObjectStore {
     this.#service.close()
   }
 
+  /**
+   * Without a request id, the refusal of a HEAD looks like that of a proxy, and so does that of a download from an emulator of GCS. The
+   * other kind of read then gets the store's error document.
+   */
+  async #read(kind: 'get' | 'head', key: string, sending: Sending): Promise<HttpResponse> {
+    const name = this.#prefix + key
+    let response: HttpResponse
+    try {
+      response = await this.#service[kind](name, sending)
+    } catch (error) {
+      if (!(error instanceof ForeignAnswerError) || error.status < 400) throw error
+      response = await (kind === 'head'
+        ? this.#service.get(name, { ...sending, headers: { range: 'bytes=0-0' } })
+        : this.#service.head(name, { ...sending, headers: {} }))
+      if (response.status < 400 || response.status === 416) throw error
+    }
+    if (response.status < 300) this.#answers.check(kind, response, sending.doing)
+    return response
+  }
+
   /** Returns null if the object does not exist; throws for every other response. */
-  async #absent(key: string, response: HttpResponse, { doing }: Sending): Promise<null> {
+  #absent(response: HttpResponse, { doing }: Sending): null {
     const error = this.#service.errorOf(response, doing)
     if (response.status !== 404 || error.kind === 'missing-bucket') throw error
-    if (!this.#falseAbsence.needsCheck(key, response)) return null
-    // With a limit of 1, MinIO would first try to read the object.
-    if ((await this.list(key, { limit: 2 }))[0]?.key === key)
-      throw new StoreError('unavailable', `${doing}: the store lists the object, but does not find it`)
-    this.#falseAbsence.missing(key)
     return null
   }
 
   #checkWritten(response: HttpResponse, sending: Sending): void {
     if (response.status !== 200 && response.status !== 201) throw this.#writeErrorOf(response, sending)
+    this.#answers.check('put', response, sending.doing)
     this.#writtenAtMs = this.#clock.monotonic()
-    this.#falseAbsence.written(response)
   }
 
   /**

@@ -3,6 +3,7 @@ import type { HttpResponse } from '../http/http-response.ts'
 import { StoreError } from '../object-store.ts'
 import type { MultipartStep } from '../object-store.ts'
 import type { BucketRequest, Sending } from './bucket-client.ts'
+import { ForeignAnswerError } from './bucket-errors.ts'
 import { documentOf, escapeXml, rootOf, textOf } from './xml.ts'
 
 /** Sends one step, and returns what `ObjectStore.multipart` does. Throws StoreError. */
@@ -14,7 +15,7 @@ export async function xmlMultipart(
 ): Promise<string> {
   const response = await send({ ...sending, ...requestOf(step) })
   const xml = documentOf(response)
-  if (step.kind === 'abort' && (response.status < 300 || response.status === 404)) return ''
+  if (step.kind === 'abort' && (response.status === 204 || response.status === 404)) return ''
   if (response.status !== 200) throw errorOf(response)
   if (step.kind === 'complete') {
     // S3 sends the status before it joins the parts, and then reports a failure in the body.
@@ -22,7 +23,7 @@ export async function xmlMultipart(
     throw new StoreError('unavailable', `${sending.doing}: ${textOf(xml, 'Code') ?? 'the response is incomplete'}`)
   }
   const result = step.kind === 'begin' ? textOf(xml, 'UploadId') : response.header('etag')
-  if (!result) throw new StoreError('unsupported', `${sending.doing}: the response has no ${step.kind === 'begin' ? 'UploadId' : 'ETag'}`)
+  if (!result) throw new ForeignAnswerError(sending.doing, response.status)
   return result
 }
 

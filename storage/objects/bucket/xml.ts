@@ -3,6 +3,7 @@
  * in one pass, without a tree.
  */
 import type { HttpResponse } from '../http/http-response.ts'
+import { ForeignAnswerError } from './bucket-errors.ts'
 
 /** Larger responses are not read as documents. A page of a listing has at most 7 MB, if all its keys are long and escaped. */
 const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024
@@ -13,10 +14,23 @@ export function documentOf({ body }: HttpResponse): string {
   return body.byteLength > DOCUMENT_BYTES_MAX ? '' : new TextDecoder().decode(body)
 }
 
-/** The name of the root element, or null if the document does not end with its end tag. */
+/** The name of the root element, or null if that element does not end with the document. */
 export function rootOf(xml: string): string | null {
-  const name = /<([A-Za-z]\w*)/.exec(xml)?.[1]
-  return name !== undefined && xml.trimEnd().endsWith(`</${name}>`) ? name : null
+  const [, name, emptyEnd] = /<([A-Za-z]\w*)([^<>]*\/>\s*$)?/.exec(xml) ?? []
+  return name !== undefined && (emptyEnd !== undefined || xml.trimEnd().endsWith(`</${name}>`)) ? name : null
+}
+
+/** The complete XML document in the body. Throws ForeignAnswerError if the body is anything else. */
+export function wholeDocumentOf(response: HttpResponse, doing: string): string {
+  const xml = documentOf(response)
+  if (/^(html)?$/i.test(rootOf(xml) ?? '')) throw new ForeignAnswerError(doing, response.status)
+  return xml
+}
+
+/** Whether the body is the error document of S3, of Azure Blob, or of the XML API of GCS. */
+export function hasErrorDocument(response: HttpResponse): boolean {
+  const xml = documentOf(response)
+  return rootOf(xml) === 'Error' && textOf(xml, 'Code') !== null
 }
 
 /** The contents of all elements of a name, as XML. */

@@ -2,14 +2,14 @@
 import { atOnce } from '../../tasks/at-once.ts'
 import { BucketClient, encodeName, encodePath, encodeQuery, kindOfStatus, parseEndpoint, usualDeadlineMs } from '../bucket/bucket-client.ts'
 import type { Authentication, BucketEnv, BucketOptions, BucketRequest, Sending } from '../bucket/bucket-client.ts'
-import { ResponseError } from '../bucket/bucket-errors.ts'
+import { ForeignAnswerError, responseError } from '../bucket/bucket-errors.ts'
 import { openBucketStore } from '../bucket/bucket-store.ts'
 import type { BucketService, BucketStore, LifeCycleAction } from '../bucket/bucket-store.ts'
 import { CredentialCache } from '../bucket/credential-cache.ts'
 import type { Token } from '../bucket/credential-cache.ts'
 import { collectPages, PAGE_OBJECTS, showsVersions } from '../bucket/listing.ts'
 import type { Listing } from '../bucket/listing.ts'
-import { documentOf } from '../bucket/xml.ts'
+import { documentOf, hasErrorDocument } from '../bucket/xml.ts'
 import { xmlMultipart } from '../bucket/xml-multipart.ts'
 import { SUGGESTED_DAYS } from '../deletion-rules.ts'
 import type { BucketRules, VersionExpiry } from '../deletion-rules.ts'
@@ -42,7 +42,7 @@ export async function openGcsStore(bucket: string, prefix: string, env: BucketEn
     }),
     isRefused: ({ status }) => status === 401,
   }
-  const service = new GcsService(bucket, new BucketClient(server, env, options), authentication)
+  const service = new GcsService(bucket, new BucketClient(server, env, { ...options, isServiceError }), authentication)
   return await openBucketStore(service, prefix, { root: `gs://${bucket}/${prefix}`, endpoint: server.origin }, env)
 }
 
@@ -72,10 +72,12 @@ class GcsService implements BucketService {
     return { bytes, modifiedMs }
   }
 
-  put(name: string, sending: Sending, ifAbsent: boolean): Promise<HttpResponse> {
+  async put(name: string, sending: Sending, ifAbsent: boolean): Promise<HttpResponse> {
     const query = { uploadType: 'media', name, fields: 'name', ifGenerationMatch: ifAbsent ? '0' : undefined }
     const headers = { 'content-type': 'application/octet-stream' }
-    return this.#send({ ...sending, method: 'POST', path: `/upload${this.#objects}`, query, headers })
+    const response = await this.#send({ ...sending, method: 'POST', path: `/upload${this.#objects}`, query, headers })
+    if (response.status < 300 && jsonOf(response)['name'] === undefined) throw new ForeignAnswerError(sending.doing, response.status)
+    return response
   }
 
   /** Only the XML API takes parts side by side. It has the same host and tokens. */
@@ -93,7 +95,7 @@ class GcsService implements BucketService {
     const message = (typeof stated === 'string' ? stated : documentOf(response)).slice(0, 1000)
     if (response.status === 404 && message.startsWith('The specified bucket does not exist')) return this.#missingBucket()
     const kind = violatesPolicy(response) ? 'denied' : kindOfStatus(response.status)
-    return new ResponseError(kind, doing, response.status, message)
+    return responseError(kind, doing, response.status, message)
   }
 
   list(listing: Listing): Promise<ObjectMeta[]> {
@@ -112,7 +114,8 @@ class GcsService implements BucketService {
     await atOnce(DELETES_AT_ONCE, names, async name => {
       const doing = `delete ${name}`
       const response = await this.#send({ doing, method: 'DELETE', path: `${this.#objects}/${encodeName(name)}` })
-      if (response.status < 300) return
+      // Emulators answer 200 with JSON.
+      if (response.status === 204 || (response.status === 200 && /^(null|\{\})\s*$/.test(documentOf(response)))) return
       const error = this.errorOf(response, doing)
       if (response.status !== 404 || error.kind === 'missing-bucket') throw error
     })
@@ -187,6 +190,11 @@ function jsonOf(response: HttpResponse): Fields {
   } catch {
     return {}
   }
+}
+
+function isServiceError(response: HttpResponse): boolean {
+  const isOfDownload = /^(No such object|The specified bucket does not exist)/.test(documentOf(response))
+  return isOfDownload || fieldsOf(jsonOf(response)['error'])['code'] === response.status || hasErrorDocument(response)
 }
 
 /**

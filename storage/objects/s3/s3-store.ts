@@ -7,14 +7,14 @@ import { atOnce } from '../../tasks/at-once.ts'
 import type { Clock } from '../../env.ts'
 import { BucketClient, encodePath, usualDeadlineMs } from '../bucket/bucket-client.ts'
 import type { Authentication, BucketEnv, BucketOptions, BucketRequest, Query, Sending } from '../bucket/bucket-client.ts'
-import { ResponseError } from '../bucket/bucket-errors.ts'
+import { responseError } from '../bucket/bucket-errors.ts'
 import { metaOfHeaders, openBucketStore } from '../bucket/bucket-store.ts'
 import type { BucketService, BucketStore, LifeCycleAction } from '../bucket/bucket-store.ts'
 import { CredentialCache } from '../bucket/credential-cache.ts'
 import { collectPages, walkFolders } from '../bucket/listing.ts'
 import type { Listing, Page } from '../bucket/listing.ts'
 import type { ObjectVersion, VersionService } from '../bucket/versions.ts'
-import { documentOf, elementsOf, escapeXml, textOf } from '../bucket/xml.ts'
+import { elementsOf, escapeXml, hasErrorDocument, textOf, wholeDocumentOf } from '../bucket/xml.ts'
 import { xmlMultipart } from '../bucket/xml-multipart.ts'
 import { SUGGESTED_DAYS } from '../deletion-rules.ts'
 import type { BucketRules, VersionLock } from '../deletion-rules.ts'
@@ -83,7 +83,7 @@ class S3Service implements BucketService {
     this.#endpoint = endpoint
     this.#isDirectoryBucket = /--xa?-s3$/.test(bucket)
     this.#clock = clock
-    this.#client = new BucketClient(server, env, { ...options, authorities })
+    this.#client = new BucketClient(server, env, { ...options, authorities, isServiceError: hasErrorDocument })
     this.#tornWrites = new TornWrites(clock)
     this.#signer = new S3Signer({ host: server.host, region, service: this.#isDirectoryBucket ? 's3express' : 's3', clock })
     const signedWith = (lookUp: () => Promise<S3Credentials>, tokenHeader?: string): Authentication<S3Credentials> => ({
@@ -143,7 +143,7 @@ class S3Service implements BucketService {
 
   errorOf(response: HttpResponse, doing: string): StoreError {
     const kind = kindOf(codeOf(response), response.status)
-    if (kind !== 'missing-bucket') return new ResponseError(kind, doing, response.status, describeError(response, this.#endpoint.region))
+    if (kind !== 'missing-bucket') return responseError(kind, doing, response.status, describeError(response, this.#endpoint.region))
     const create = this.#isDirectoryBucket ? 'aws s3api create-bucket' : `aws s3 mb s3://${this.#bucket}`
     return new StoreError(kind, `there is no bucket ${this.#bucket} at ${this.#description}; create it with \`${create}\``)
   }
@@ -198,7 +198,7 @@ class S3Service implements BucketService {
     const doing = 'read the life-cycle rules of the bucket'
     const response = await this.#send({ doing, method: 'GET', path: this.#pathOf(''), query: { lifecycle: '' } })
     if (response.status !== 200 && response.status !== 404) throw this.errorOf(response, doing)
-    return documentOf(response)
+    return response.status === 404 ? '' : wholeDocumentOf(response, doing)
   }
 
   /** Null if the bucket or its server has no Object Lock. */
@@ -207,7 +207,7 @@ class S3Service implements BucketService {
     const response = await this.#send({ doing, method: 'GET', path: this.#pathOf(''), query: { 'object-lock': '' } })
     if (response.status === 404 || response.status === 501) return null
     return response.status === 200
-      ? lockOf(documentOf(response))
+      ? lockOf(wholeDocumentOf(response, doing))
       : { problem: this.errorOf(response, doing).message.replace(/[.\s]+$/, '') }
   }
 
@@ -260,7 +260,7 @@ class S3Service implements BucketService {
   async #ask(request: Sending & Partial<BucketRequest>, authentication = this.#authentication): Promise<string> {
     const response = await this.#send({ method: 'GET', path: this.#pathOf(''), ...request }, authentication)
     if (response.status !== 200) throw this.errorOf(response, request.doing)
-    return documentOf(response)
+    return wholeDocumentOf(response, request.doing)
   }
 
   async #send(request: BucketRequest, authentication = this.#authentication): Promise<HttpResponse> {

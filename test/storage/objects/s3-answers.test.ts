@@ -68,7 +68,10 @@ describe('s3 answers', () => {
     answer = emptyList
     const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
     const narrow = await openS3Store('bucket', 'p/', env, { endpoint, credentials, region: 'eu-central-1', connectionsMax: 1 })
-    answer = (request, response) => (request.method === 'GET' && request.url!.includes('lanes') ? undefined : response.end())
+    answer = (request, response) =>
+      request.method === 'GET' && request.url!.includes('lanes')
+        ? undefined
+        : response.end(request.method === 'POST' ? '<DeleteResult/>' : '')
     const read = narrow.get(laneSegmentKey(0, 1, 0)).catch(() => 'late')
     const urgent = [narrow.put(heartbeatKey(1), []), narrow.get(journalKey(1)), narrow.putIfAbsent(laneSegmentKey(0, 1, 1), [])]
     urgent.push(narrow.delete(['a']))
@@ -210,7 +213,7 @@ describe('s3 answers', () => {
     answer = status(404, 'NoSuchKey')
     assert.equal(await store.get('a'), null)
     assert.equal(await store.getRange('a', 0, 5), null)
-    answer = status(404)
+    answer = status(404, '', { 'x-amz-request-id': '1' })
     assert.equal(await store.head('a'), null)
     answer = status(416, 'InvalidRange')
     assert.equal((await store.getRange('a', 100, 200))?.byteLength, 0)

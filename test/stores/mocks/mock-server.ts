@@ -25,16 +25,24 @@ export interface MockServer {
   readonly endpoint: string
   /** Is asked first. */
   rule: (call: Call) => Reply | undefined | void
+  /** While it is set, a proxy gives this reply to every request. */
+  proxyReply: Reply | null
   close(): void
 }
 
-export async function serve(answer: (call: Call) => Reply | Promise<Reply>, tls?: { cert: string; key: string }): Promise<MockServer> {
+/** `ownHeaders` are added to all replies but those of a proxy. */
+export async function serve(
+  answer: (call: Call) => Reply | Promise<Reply>,
+  tls?: { cert: string; key: string },
+  ownHeaders: Readonly<Record<string, string>> = {},
+): Promise<MockServer> {
   const handle = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const body = Buffer.concat(await request.toArray())
     const [path, search] = request.url!.split('?') as [string, string?]
     const call = { method: request.method!, path, query: new URLSearchParams(search), headers: request.headers, body }
-    const [status, content = '', headers] = mock.rule(call) ?? (await answer(call))
-    response.writeHead(status, { 'content-length': Buffer.byteLength(content), ...headers }).end(content)
+    const [status, content = '', headers] = mock.proxyReply ?? mock.rule(call) ?? (await answer(call))
+    const own = mock.proxyReply === null ? ownHeaders : {}
+    response.writeHead(status, { 'content-length': Buffer.byteLength(content), ...own, ...headers }).end(content)
   }
   const listener = (request: IncomingMessage, response: ServerResponse): void =>
     void handle(request, response).catch((error: unknown) => response.writeHead(500).end(String(error)))
@@ -43,6 +51,7 @@ export async function serve(answer: (call: Call) => Reply | Promise<Reply>, tls?
   const mock: MockServer = {
     endpoint: `${tls === undefined ? 'http' : 'https'}://127.0.0.1:${(server.address() as AddressInfo).port}`,
     rule: () => undefined,
+    proxyReply: null,
     close: () => server.close().closeAllConnections(),
   }
   return mock
@@ -51,8 +60,12 @@ export async function serve(answer: (call: Call) => Reply | Promise<Reply>, tls?
 /** The reply to a GET or HEAD of an object. */
 export function contentOf({ body, at }: StoredObject, { headers }: Call): Reply {
   const [, first, last] = /^bytes=(\d+)-(\d+)$/.exec(headers.range ?? '') ?? []
-  if (first === undefined) return [200, body, { 'last-modified': at.toUTCString() }]
-  return Number(first) >= body.length ? [416] : [206, body.subarray(Number(first), Number(last) + 1)]
+  const meta = { 'last-modified': at.toUTCString() }
+  if (first === undefined) return [200, body, meta]
+  const part = body.subarray(Number(first), Number(last) + 1)
+  return part.length === 0
+    ? [416]
+    : [206, part, { ...meta, 'content-range': `bytes ${first}-${Number(first) + part.length - 1}/${body.length}` }]
 }
 
 export const byBytes = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b))

@@ -12,6 +12,8 @@ export interface S3MockOptions {
   readonly isExpress?: boolean
   /** As R2: one write a second to a key. Within that second, a write whose condition would fail gets 429, too. */
   readonly limitsWrites?: boolean
+  /** As R2. */
+  readonly lacksRequestIds?: boolean
   /** Object Lock with a default retention: each PUT needs a checksum. */
   readonly hasLock?: boolean
   readonly tls?: { cert: string; key: string }
@@ -30,7 +32,7 @@ export const s3Error = (status: number, code: string, message = code, headers: R
   headers,
 ]
 
-export async function startS3Mock({ isExpress = false, limitsWrites, hasLock, tls }: S3MockOptions = {}): Promise<S3Mock> {
+export async function startS3Mock({ isExpress = false, limitsWrites, lacksRequestIds, hasLock, tls }: S3MockOptions = {}): Promise<S3Mock> {
   const bucket = isExpress ? 'bayou--use1-az4--x-s3' : 'bayou'
   const objects = new Map<string, StoredObject>()
   const upload = multipartUploads(objects)
@@ -81,27 +83,32 @@ export async function startS3Mock({ isExpress = false, limitsWrites, hasLock, tl
     if (headers['if-none-match'] === '*' && objects.has(key)) return s3Error(412, 'PreconditionFailed')
     writtenMs.set(key, performance.now())
     objects.set(key, { body, at: new Date() })
-    return [200]
+    return [200, '', { etag: `"${body.length}"` }]
   }
 
-  const server = await serve(async call => {
-    const { method, query, headers } = call
-    const secret = isExpress && !query.has('session') ? sessions.get(String(headers['x-amz-s3session-token'])) : credentials.secretAccessKey
-    if (secret === undefined) return s3Error(400, 'ExpiredToken')
-    if (headers.authorization !== (await signatureOf(call, isExpress ? 's3express' : 's3', secret)))
-      return s3Error(403, 'SignatureDoesNotMatch')
-    const isVirtual = headers.host!.startsWith(`${bucket}.`)
-    const [, name, ...names] = decodeURIComponent(isVirtual ? `/${bucket}${call.path}` : call.path).split('/')
-    const key = names.join('/')
-    if (name !== bucket) return s3Error(404, 'NoSuchBucket')
-    if (query.has('session')) return createSession()
-    if (query.has('versioning')) return [200, '<VersioningConfiguration/>']
-    if (query.has('list-type')) return list(call)
-    if (query.has('delete')) return checksumProblem(call, true) ?? remove(call)
-    if (isMultipart(call)) return checksumProblem(call, hasLock === true && method === 'PUT') ?? upload(key, call)
-    if (method === 'PUT') return checksumProblem(call, hasLock === true) ?? put(key, call)
-    return objects.has(key) ? contentOf(objects.get(key)!, call) : s3Error(404, 'NoSuchKey')
-  }, tls)
+  const server = await serve(
+    async call => {
+      const { method, query, headers } = call
+      const secret =
+        isExpress && !query.has('session') ? sessions.get(String(headers['x-amz-s3session-token'])) : credentials.secretAccessKey
+      if (secret === undefined) return s3Error(400, 'ExpiredToken')
+      if (headers.authorization !== (await signatureOf(call, isExpress ? 's3express' : 's3', secret)))
+        return s3Error(403, 'SignatureDoesNotMatch')
+      const isVirtual = headers.host!.startsWith(`${bucket}.`)
+      const [, name, ...names] = decodeURIComponent(isVirtual ? `/${bucket}${call.path}` : call.path).split('/')
+      const key = names.join('/')
+      if (name !== bucket) return s3Error(404, 'NoSuchBucket')
+      if (query.has('session')) return createSession()
+      if (query.has('versioning')) return [200, '<VersioningConfiguration/>']
+      if (query.has('list-type')) return list(call)
+      if (query.has('delete')) return checksumProblem(call, true) ?? remove(call)
+      if (isMultipart(call)) return checksumProblem(call, hasLock === true && method === 'PUT') ?? upload(key, call)
+      if (method === 'PUT') return checksumProblem(call, hasLock === true) ?? put(key, call)
+      return objects.has(key) ? contentOf(objects.get(key)!, call) : s3Error(404, 'NoSuchKey')
+    },
+    tls,
+    lacksRequestIds === true ? {} : { 'x-amz-request-id': '1' },
+  )
   return Object.assign(server, { bucket, objects, sessions })
 }
 
