@@ -82,6 +82,7 @@ function simulation(): Stage {
     clusterReshards: 8,
     clusterCrashes: 8,
     clusterLocks: 6,
+    clusterDenials: 8,
     laneStores: 15,
   }
   const runs = Object.entries(seeds).map(
@@ -212,6 +213,7 @@ export const suites: readonly Suite[] = [
       stage('balancer-moves', 150, failover('moves|rolling|splits', '--balancer')),
       stage('failover-zones', 55, failover('and restart: other', '--zones')),
       stage('upgrade-splits', 100, failover('rolling|splits', '--upgrade')),
+      stage('failover-ingress', 150, failover('no route|scaling|without restart: coordinator', '--ingress', '--defaults')),
       stage('balancer-parcels', 80, failover('and restart: coordinator', '--balancer', '--parcels')),
     ],
   },

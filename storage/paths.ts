@@ -104,16 +104,6 @@ export function isOverwritten(key: string): boolean {
   return /^(meta\/(brokers|state|pins|followers)|running)\/|^meta\/tables$|\/(_delta_log\/_last_checkpoint|transfers\/mark)$/.test(key)
 }
 
-/** Whether it is a numbered entry of the journal, the schema registry, the offsets of an attached topic, or a Delta log. */
-export function isLogEntry(key: string): boolean {
-  return key.endsWith('.json') && /(^meta\/journal|\/log|(^|\/)_delta_log)\/\d{20}\.json$/.test(key)
-}
-
-/** Whether the object is often missing, and its reader then asks again or does without it. */
-export function isOftenMissing(key: string): boolean {
-  return key.startsWith(heartbeatPrefix) || isLaneMessage(key) || key.endsWith('/_last_checkpoint')
-}
-
 /** Overwritten while its broker process lives; a hint. */
 export function heartbeatKey(incarnation: Incarnation): string {
   return `${heartbeatPrefix}${incarnation}`

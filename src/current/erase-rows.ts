@@ -15,6 +15,7 @@ import { increment } from '../../storage/erasure/current-table.ts'
 import type { CurrentMaintainer } from '../../storage/erasure/current-table.ts'
 import type { ErasureOrder } from '../../storage/erasure/documents.ts'
 import { removalOf } from '../../storage/maintenance/rewriting.ts'
+import { provingAbsence } from '../../storage/objects/absence.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { KeyRule } from '../../storage/current/debezium/database-keys.ts'
 import type { HashedKeys } from '../../storage/erasure/find-rows.ts'
@@ -56,7 +57,7 @@ export async function eraseRows(parts: EraseParts, order: ErasureOrder): Promise
   }
   const from = state.txns.get(appIds.notes) ?? null
   const to = Math.max((from ?? 0) + 1, Math.floor(env.clock.now()) * 1000) + Math.floor(env.random() * 1000)
-  const before = stored.notes === null ? null : await place.store.get(stored.notes)
+  const before = stored.notes === null ? null : await provingAbsence(place.store).get(stored.notes)
   const notes = before === null ? null : await withRuns(job => rewriteNotes(job, before, order))
   if (notes !== null) await place.store.put(notesKey(state.location, to), [notes])
   else if (replaced.size === 0) return false

@@ -2,6 +2,7 @@
  * Finds the data files of a table that are missing or damaged, reports what was lost with them, and on repair removes them from the table.
  */
 import { isDeepStrictEqual } from 'node:util'
+import { provingAbsence } from '../../storage/objects/absence.ts'
 import { atOnce } from '../../storage/tasks/at-once.ts'
 import { decodePath, encodeCommit, isAbsolutePath } from '../../storage/delta/actions.ts'
 import { deletionVectorKey, readDeletionVector } from '../../storage/delta/deletion-vector.ts'
@@ -86,7 +87,7 @@ export async function findLostFiles(
  * StoreError.
  */
 export async function defectOf(check: FileCheck, key: string, bytes?: number): Promise<string | null> {
-  const size = bytes ?? (await check.store.head(key))?.bytes
+  const size = bytes ?? (await provingAbsence(check.store).head(key))?.bytes
   const verdict = size === undefined ? { how: 'is missing' } : await verdictOfObject(check, key, size, false)
   return typeof verdict === 'object' ? verdict.how : null
 }
@@ -124,7 +125,7 @@ function keyOf({ location }: { readonly location: string }, { path }: TableFile)
 
 function readerOf(store: ObjectStore, key: string, size: number): RangeReader {
   // A file that is deleted during the check appears to be truncated.
-  return { size, read: async (start, end) => (await store.getRange(key, start, end)) ?? new Uint8Array() }
+  return { size, read: async (start, end) => (await provingAbsence(store).getRange(key, start, end)) ?? new Uint8Array() }
 }
 
 async function verdictOf(check: FileCheck, table: CheckedTable, file: TableFile): Promise<Verdict> {
@@ -145,7 +146,7 @@ async function verdictOf(check: FileCheck, table: CheckedTable, file: TableFile)
 }
 
 async function verdictOfObject({ store, parquet }: FileCheck, key: string, bytes: number, isOwn: boolean): Promise<Verdict> {
-  const end = await store.getRange(key, Math.max(0, bytes - PARQUET_MAGIC.length), bytes + 1)
+  const end = await provingAbsence(store).getRange(key, Math.max(0, bytes - PARQUET_MAGIC.length), bytes + 1)
   if (end === null) return { how: 'is missing' }
   if (!PARQUET_MAGIC.equals(end)) return { how: `is no Parquet file of ${bytes} bytes` }
   try {

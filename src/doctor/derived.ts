@@ -2,6 +2,7 @@
  * Verifies what is derived from a topic's table: its change data, its Iceberg metadata and its current-state table. Damage to these loses
  * no records.
  */
+import { provingAbsence } from '../../storage/objects/absence.ts'
 import { atOnce } from '../../storage/tasks/at-once.ts'
 import { listAll } from '../../storage/backup/objects.ts'
 import { notesKeyOf } from '../../storage/current/table-format.ts'
@@ -65,7 +66,7 @@ async function icebergProblems({ store, env }: FileCheck, folder: string): Promi
   try {
     const newest = await new Publications(store, env, folder).newest()
     await atOnce(OBJECTS_AT_ONCE, Object.values(newest?.publication.bayou.parts ?? {}), async ({ name, bytes }) => {
-      const found = await store.head(`${folder}/${name}`)
+      const found = await provingAbsence(store).head(`${folder}/${name}`)
       if (found?.bytes !== bytes) problems.push(`${folder}/${name} ${found === null ? 'is missing' : `does not have ${bytes} bytes`}`)
     })
   } catch (error) {

@@ -3,6 +3,7 @@ import { parseChecked } from '../../storage/json/checked-json.ts'
 import { DeltaError } from '../../storage/delta/errors.ts'
 import { parseCommit } from '../../storage/delta/actions.ts'
 import { readInOrder } from '../../storage/delta/load.ts'
+import { provingAbsence } from '../../storage/objects/absence.ts'
 import { listPages } from '../../storage/objects/list-pages.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { digits20 } from '../../storage/paths.ts'
@@ -35,7 +36,12 @@ export async function checkEntries(store: ObjectStore, { id, subject, prefix, fo
   for (const [at, version] of hasGaps === true ? [] : versions.entries()) {
     const first = Math.max(lowest, (versions[at - 1] ?? version) + 1)
     // Confirms the gap first: the listing may have missed an entry that was written meanwhile, or a trim may have overtaken the listing.
-    if (first >= version || (await store.head(keyOf(first))) !== null || (await store.head(keyOf(versions[at - 1]!))) === null) continue
+    if (
+      first >= version ||
+      (await provingAbsence(store).head(keyOf(first))) !== null ||
+      (await store.head(keyOf(versions[at - 1]!))) === null
+    )
+      continue
     problems.push(`${keyOf(first)} is missing${version - first > 1 ? `, and the ${version - first - 1} after it` : ''}`)
   }
   const cost = format === 'delta' ? 'but versions before the next checkpoint cannot be read' : 'while the snapshot after it is intact'

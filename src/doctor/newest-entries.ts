@@ -10,6 +10,7 @@ import { decodeEntry } from '../../storage/journal/entries.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import { storedTopic } from '../../storage/journal/soft-deleted-topics.ts'
 import { ownLocation } from '../../storage/journal/locations.ts'
+import { provingAbsence } from '../../storage/objects/absence.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { heartbeatPrefix, journalBasePrefix, journalKey, journalSnapshotPrefix, schemaLogKey } from '../../storage/paths.ts'
 import { schemaSnapshotPrefix, topicsFolder } from '../../storage/paths.ts'
@@ -67,7 +68,7 @@ async function unknownTables({ store, journal, load }: EntryCheck): Promise<Find
 
 async function ofSchemas({ store }: EntryCheck): Promise<Finding[]> {
   const newest = (await numbered(store, schemaSnapshotPrefix)).at(-1)
-  if (newest === undefined || (await store.head(schemaLogKey(newest.version))) !== null) return []
+  if (newest === undefined || (await provingAbsence(store).head(schemaLogKey(newest.version))) !== null) return []
   const message = `${schemaLogKey(newest.version)} is missing, although ${newest.key} was written after it. Ids of schemas may be used again.`
   return [{ id: 'store.schemas', severity: 'error', subject: 'store', message, advice }]
 }

@@ -8,6 +8,7 @@ import { isAbsolutePath } from '../../storage/delta/actions.ts'
 import { readDeletionVector } from '../../storage/delta/deletion-vector.ts'
 import { DeltaError } from '../../storage/delta/errors.ts'
 import type { TableFile } from '../../storage/delta/table-file.ts'
+import { provingAbsence } from '../../storage/objects/absence.ts'
 import { FileGoneError } from '../../storage/partition/fetch-ahead.ts'
 import { allEnded } from '../../storage/tasks/all-ended.ts'
 import { Slots } from '../../storage/tasks/slots.ts'
@@ -110,7 +111,7 @@ export class TableCopy {
   async #read({ key, start, end }: Write['pieces'][number]): Promise<Uint8Array> {
     const { store, location } = this.table
     this.#target.signal.throwIfAborted()
-    const bytes = await this.#target.unlessEnded(store.getRange(`${location}/${key}`, start, end))
+    const bytes = await this.#target.unlessEnded(provingAbsence(store).getRange(`${location}/${key}`, start, end))
     if (bytes === null) throw new FileGoneError(`the file ${key} is gone`)
     this.bytes += bytes.length
     this.keys.add(key)

@@ -7,6 +7,7 @@ import type { Env } from '../env.ts'
 import { jsonFields } from '../journal/json-fields.ts'
 import { PutIfAbsentLog, parseStored } from '../log/put-if-absent-log.ts'
 import type { LogEntry } from '../log/put-if-absent-log.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { listPages } from '../objects/list-pages.ts'
 import { NewerFormatError, StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
@@ -71,7 +72,7 @@ export class OffsetLog {
     let map = new OffsetMap(this.#map.rewrites + 1)
     let version = 0
     if (newest !== undefined) {
-      const bytes = await this.#store.get(newest.key)
+      const bytes = await provingAbsence(this.#store).get(newest.key)
       // The snapshot was deleted because a newer one has been written.
       if (bytes === null) return await this.load()
       const snapshot: unknown = parseStored(bytes, newest.key)
@@ -158,7 +159,7 @@ export class OffsetLog {
   async #assertEnd(version: LogVersion): Promise<void> {
     const key = offsetLogKey(this.#location, version + 1)
     const [later] = await this.#store.list(`${this.#location}/log/`, { after: key, limit: 1 })
-    if (later !== undefined && (await this.#store.head(key)) === null)
+    if (later !== undefined && (await provingAbsence(this.#store).head(key)) === null)
       throw new StoreError('invalid', `${key} is missing: it was deleted, restore it from a copy`)
   }
 

@@ -1,5 +1,6 @@
 /** Opens data files of attached tables, and the objects that the broker keeps beside them. */
 import { readDeletionVector } from '../delta/deletion-vector.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { rangeReaderOf } from '../parquet/byte-source.ts'
 import type { ParquetInput, RangeReader } from '../parquet/byte-source.ts'
@@ -30,7 +31,7 @@ export class SourceFiles {
 
   /** As `open`, but returns null if the file was deleted from the store. */
   async openIfPresent(place: TablePlace, file: SourceFile, among: number): Promise<ParquetInput | null> {
-    if (!isReadWhole(file, among) && (await place.store.head(`${place.location}/${file.key}`)) === null) return null
+    if (!isReadWhole(file, among) && (await provingAbsence(place.store).head(`${place.location}/${file.key}`)) === null) return null
     try {
       return await this.open(place, file, among)
     } catch (error) {
@@ -54,7 +55,7 @@ export async function offsetsOf(store: ObjectStore, topicLocation: string, { off
 /** An object with offsets or with keys of tombstones. Throws FileGoneError, StoreError. */
 export async function objectOf(store: ObjectStore, topicLocation: string, id: string): Promise<Uint8Array> {
   const key = rowOffsetsKey(topicLocation, id)
-  return present(key, await store.get(key))
+  return present(key, await provingAbsence(store).get(key))
 }
 
 /**
@@ -74,7 +75,7 @@ function isReadWhole({ bytes }: SourceFile, among: number): boolean {
 
 /** Uses a range request, because the object may be far larger than the Delta log says. */
 async function whole(store: ObjectStore, key: string, bytes: number): Promise<Uint8Array> {
-  return present(key, await store.getRange(key, 0, bytes))
+  return present(key, await provingAbsence(store).getRange(key, 0, bytes))
 }
 
 function present(key: string, bytes: Uint8Array | null): Uint8Array {

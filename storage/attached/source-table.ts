@@ -13,6 +13,7 @@ import { DeltaError } from '../delta/errors.ts'
 import { loadTable, withoutColumnStats } from '../delta/load.ts'
 import { parseStats } from '../delta/stats.ts'
 import type { Env } from '../env.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { FileGoneError } from '../partition/fetch-ahead.ts'
 import { deltaCommitKey } from '../paths.ts'
@@ -77,7 +78,7 @@ export class SourceTable {
     const nowMs = this.#env.clock.monotonic()
     const first = await this.#read(map.tableVersion + 1)
     if (first === null && nowMs - this.#verifiedAt < VERIFY_MS) return null
-    const [known, change] = await Promise.all([this.#read(map.tableVersion), first === null ? null : this.#commitsFrom(map, first)])
+    const [known, change] = await Promise.all([this.#readKnown(map.tableVersion), first === null ? null : this.#commitsFrom(map, first)])
     const isContinued = crcOf(known) === map.commitCrc
     this.#verifiedAt = isContinued ? nowMs : -Infinity
     return isContinued ? change : await this.difference(map)
@@ -108,7 +109,7 @@ export class SourceTable {
     await runInSlices(this.#env.clock, comparing)
     // A checkpoint does not say which version added a file.
     added.sort((a, b) => a.version - b.version || (a.version === checkpointVersion ? a.modifiedMs - b.modifiedMs : 0))
-    const commitCrc = crcOf(await this.#read(version))
+    const commitCrc = crcOf(await this.#readKnown(version))
     return { version, commitCrc, metadata, added, removed: [...removed.values()], effect: 'changed', hasMore: true }
   }
 
@@ -121,7 +122,7 @@ export class SourceTable {
     const empty = new Set(entry.added.filter(({ rows }) => rows === 0).map(({ key }) => key))
     const gone = new Set<string>()
     for (const { key, rows } of added)
-      if (rows === null && empty.has(key) && (await store.head(`${location}/${key}`)) === null) gone.add(key)
+      if (rows === null && empty.has(key) && (await provingAbsence(store).head(`${location}/${key}`)) === null) gone.add(key)
     if (gone.size === 0) return
     const { snapshot } = await loadTable(store, this.#env.clock, location, this.#checkpoints, withoutColumnStats)
     for (const { key } of snapshot.allFiles())
@@ -157,6 +158,10 @@ export class SourceTable {
 
   #read(version: TableVersion): Promise<Uint8Array | null> {
     return this.place.store.get(deltaCommitKey(this.place.location, version), logFileBytesLimit)
+  }
+
+  #readKnown(version: TableVersion): Promise<Uint8Array | null> {
+    return provingAbsence(this.place.store).get(deltaCommitKey(this.place.location, version), logFileBytesLimit)
   }
 }
 

@@ -2,6 +2,7 @@
  * Takes a consistent cut of a cluster by reading its store, in an order in which each effect is read before its cause
  * (docs/internals/adr/0057-a-backup-reads-the-store.md). Brokers take no part.
  */
+import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import { notesKeyOf } from '../current/table-format.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
@@ -246,7 +247,7 @@ async function readDerivedTables({ store, env, checkpoints }: CutSource, state: 
     const table = await readTable(store, env.clock, location, checkpoints)
     if (table === null) return
     const key = notesKeyOf(location, table.snapshot.txns)
-    const body = key === null ? null : await store.get(key)
+    const body = key === null ? null : await provingAbsence(store).get(key)
     // The notes are an object beside the log, with recent deletes and changes that wait. If they are missing and the table has a newer
     // commit, it has newer notes and the cut is stale. A table that has lost its notes is copied without them.
     if (key !== null && body === null && (await store.head(deltaCommitKey(location, table.snapshot.version + 1))) !== null)

@@ -5,6 +5,7 @@
  * An *order* is the stored object that says what an erasure must remove, and its *receipt* records that it has ended. Topics that were
  * restored from one another are *relatives*. They form a *family*, which has the id of the original topic.
  */
+import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import type { Env } from '../env.ts'
 import { Ancestry, encodeNote } from '../erasure/ancestry.ts'
@@ -170,7 +171,7 @@ class KnownErasures {
   async read(newest: Contents | undefined, state: JournalState, topics: readonly TopicRecord[]): Promise<void> {
     const { target, erasuresFrom } = this.#restore
     for (const { store } of erasuresFrom)
-      for (const { key } of await listAll(store, erasuresPrefix)) this.#sources.set(key, () => store.get(key))
+      for (const { key } of await listAll(store, erasuresPrefix)) this.#sources.set(key, () => provingAbsence(store).get(key))
     // Copies in a backup take precedence: they have checksums, and are not deleted meanwhile.
     for (const copy of [...(newest?.objects ?? []), ...this.#contents.objects])
       if (copy.key.startsWith(erasuresPrefix)) this.#sources.set(copy.key, async () => Buffer.concat(await target.read(copy)))

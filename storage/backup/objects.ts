@@ -1,5 +1,6 @@
 /** Reads many objects, and large ones, within a budget of memory. */
 import { crc32c } from '../../protocol/records/crc32c.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import { compareKeys } from '../objects/keys.ts'
 import { listPages } from '../objects/list-pages.ts'
@@ -40,7 +41,7 @@ export async function sizesOf(store: ObjectStore, prefix: string, keys: readonly
   // Azure with a hierarchical namespace lists in another order, so the listing may have skipped keys that exist.
   const unseen = [...wanted].filter(key => !sizes.has(key))
   await atOnce(OBJECTS_AT_ONCE, unseen, async key => {
-    const found = await store.head(key)
+    const found = await provingAbsence(store).head(key)
     if (found !== null) sizes.set(key, found.bytes)
   })
   return sizes
@@ -51,7 +52,7 @@ export async function readObject(store: ObjectStore, key: string, bytes: number)
   const parts: Uint8Array[] = []
   for (let start = 0; start === 0 || start < bytes; start += PART_BYTES) {
     const end = start + PART_BYTES < bytes ? start + PART_BYTES : bytes + 1
-    const part = bytes <= PART_BYTES ? await store.get(key, end) : await store.getRange(key, start, end)
+    const part = bytes <= PART_BYTES ? await provingAbsence(store).get(key, end) : await provingAbsence(store).getRange(key, start, end)
     if (part === null) return null
     parts.push(part)
   }

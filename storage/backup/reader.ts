@@ -8,6 +8,7 @@ import type { TopicRecord } from '../journal/entries.ts'
 import { shardIdsOf } from '../journal/shards.ts'
 import { decodeSnapshot } from '../journal/state.ts'
 import type { JournalState } from '../journal/state.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { compareKeys } from '../objects/keys.ts'
 import type { ObjectMeta, ObjectStore } from '../objects/object-store.ts'
 import { ParquetFormatError, UnsupportedColumnError } from '../parquet/errors.ts'
@@ -79,7 +80,7 @@ export class BackupReader {
     for (const file of files) {
       onProgress({ ...progress })
       const key = dataFileKey(topic.location, file)!
-      const body = await this.store.get(key)
+      const body = await provingAbsence(this.store).get(key)
       // The store had already lost this file when the backup was taken; the backup's warnings report that.
       if (body === null) continue
       const slices = table.fileSlices(file).map(({ partition }) => partition)

@@ -1,5 +1,6 @@
 /** Restores a backup. Its batches become the lane of a stopped broker, which the store's brokers then take over like any other lane. */
 import { NO_LEADER_EPOCH, patchBatch } from '../../protocol/records/batch.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import { encodeChecked } from '../json/checked-json.ts'
 import { encodeCommit } from '../delta/actions.ts'
@@ -94,7 +95,7 @@ export async function restoreCluster(restore: Restore): Promise<RestoredErasures
   const begun = mark === null ? null : Buffer.from(mark).toString()
   if (begun !== null && begun !== backup.id)
     throw new BackupError(`${store.url} has a part of the backup ${begun}`, `Go on with --id ${begun}, or empty the store.`)
-  const isResumed = begun !== null && (await store.head(journalKey(version))) === null
+  const isResumed = begun !== null && (await provingAbsence(store).head(journalKey(version))) === null
   if (!isResumed && (await store.list('', { limit: 1 })).length > 0)
     throw new BackupError(
       `${store.url} is not empty`,

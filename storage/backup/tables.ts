@@ -10,6 +10,7 @@ import type { LoadedTable } from '../delta/load.ts'
 import { lastCheckpointKey } from '../delta/log-files.ts'
 import { dataFileKey } from '../delta/snapshot.ts'
 import type { Clock } from '../env.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectMeta, ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey } from '../paths.ts'
 import { BackupError } from './errors.ts'
@@ -67,7 +68,7 @@ export async function readTable(
 
 /** The log does not tell the size of a file of deletion vectors, so it is read at once. */
 async function vectorFile(store: ObjectStore, key: string): Promise<SourceObject> {
-  const body = await store.get(key)
+  const body = await provingAbsence(store).get(key)
   return body === null ? { key, bytes: 0, stamp: 0 } : { key, bytes: body.length, stamp: 0, body }
 }
 

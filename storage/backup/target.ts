@@ -7,6 +7,7 @@
  * read it from the store.
  */
 import { gunzipSync, gzipSync } from 'node:zlib'
+import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import type { Env } from '../env.ts'
 import { removeTemps } from '../objects/directory-store.ts'
@@ -143,7 +144,7 @@ export class BackupTarget {
   static async open(store: ObjectStore, env: Env, owner?: Owner): Promise<BackupTarget> {
     const target = new BackupTarget(store, env)
     const isEmpty = (await store.list('', { limit: 100 })).every(({ key }) => key.startsWith(`${LEASES}probe-`))
-    const bytes = await store.get(LABEL_KEY)
+    const bytes = await provingAbsence(store).get(LABEL_KEY)
     if (bytes === null && (await store.list(MANIFESTS, { limit: 1 })).length === 0) {
       if (owner === undefined) throw new BackupError(`${store.url} has no backups`)
       if (!isEmpty) throw new BackupError(`${store.url} is not empty, and holds no backups`, 'Choose an empty folder or prefix.')
@@ -335,7 +336,7 @@ export class BackupTarget {
     const [backups, damaged]: [Manifest[], UnknownBackup[]] = [[], []]
     await atOnce(16, ids, async id => {
       const key = manifestKey(id)
-      const bytes = await this.store.get(key)
+      const bytes = await provingAbsence(this.store).get(key)
       try {
         if (bytes !== null) backups.push(decode(bytes, key) as Manifest)
       } catch (error) {

@@ -1,4 +1,5 @@
 /** Which rows of a table are `current.<topic>`, for SQL and the Iceberg catalog alike (docs/internals/adr/0042-current-state-is-a-set-of-positions.md). */
+import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import { isCleanAppId } from '../delta/app-ids.ts'
 import { readDeletionVector } from '../delta/deletion-vector.ts'
@@ -187,7 +188,7 @@ export class CurrentRows {
       size: file.objectBytes,
       // A copy, because a view would take its whole buffer to the thread.
       deletionVector: vector && Uint8Array.from(vector),
-      read: async (start, end) => (await store.getRange(key, start, end)) ?? gone(),
+      read: async (start, end) => (await provingAbsence(store).getRange(key, start, end)) ?? gone(),
     }
   }
 }

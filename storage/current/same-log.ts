@@ -2,6 +2,7 @@
  * Detects that a current-state table was rebuilt after its folder was deleted. Polling the old log would miss that, or mix the two logs.
  */
 import type { DeltaTable } from '../delta/table.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey } from '../paths.ts'
 
@@ -23,6 +24,6 @@ export async function noteLog(store: ObjectStore, table: DeltaTable): Promise<vo
 }
 
 async function startOf(store: ObjectStore, { location }: DeltaTable, version: number): Promise<string | null> {
-  const bytes = await store.get(deltaCommitKey(location, version), START_BYTES)
+  const bytes = await provingAbsence(store).get(deltaCommitKey(location, version), START_BYTES)
   return bytes && Buffer.from(bytes).toString('latin1')
 }

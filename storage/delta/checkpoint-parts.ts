@@ -2,6 +2,7 @@
  * Reads all files of a checkpoint. The content decides which files these are, never the name: a v2 checkpoint may have the classic name too
  * (Delta PROTOCOL, "Checkpoint Naming Scheme").
  */
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaLogPrefix } from '../paths.ts'
 import { decodePath } from './actions.ts'
@@ -32,7 +33,7 @@ export async function readCheckpoint(
   const unknownActions = new Set<string>()
   let room = heldBytesMax
   const read = async (key: string, partFormat: CheckpointPart['format']): Promise<PartOutline> => {
-    const bytes = await store.get(key, room)
+    const bytes = await provingAbsence(store).get(key, room)
     if (bytes === null) throw new DeltaError('corrupt', `${key} is gone`)
     room -= bytes.length
     if (room <= 0) throw new DeltaError('corrupt', `${key}: the checkpoint has ${heldBytesMax} bytes or more`)

@@ -5,6 +5,7 @@
  * Source: Delta PROTOCOL, "Deletion Vectors", "Deletion Vector File Storage Format"; ZeroMQ RFC 32 (Z85).
  */
 import { crc32 } from 'node:zlib'
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { DeletionVector } from './actions.ts'
 import { decodePath } from './actions.ts'
@@ -33,7 +34,7 @@ export async function readDeletionVector(store: ObjectStore, location: string, v
   // With `..`, the writer of one table could make the broker read the files of another.
   if (key === null || key.includes('/../'))
     throw new DeltaError('unsupported', `the deletion vector ${pathOrInlineDv} is not stored with its table`)
-  const bytes = await store.getRange(key, offset, offset + LENGTH_BYTES + sizeInBytes + CHECKSUM_BYTES)
+  const bytes = await provingAbsence(store).getRange(key, offset, offset + LENGTH_BYTES + sizeInBytes + CHECKSUM_BYTES)
   if (bytes === null) return null
   if (bytes.length !== LENGTH_BYTES + sizeInBytes + CHECKSUM_BYTES) throw new DeltaError('corrupt', `${key}: a deletion vector is cut off`)
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)

@@ -5,6 +5,8 @@
  * searched, and older checkpoints are tried.
  */
 import type { Clock } from '../env.ts'
+import { provingAbsence } from '../objects/absence.ts'
+import type { ObjectReads } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey } from '../paths.ts'
 import { allEnded } from '../tasks/all-ended.ts'
@@ -164,7 +166,7 @@ export async function loadTable(
     const versions = listing.commits.filter(version => version > snapshot.version)
     let bytesInTurn = 0
     for await (const { index, key, bytes } of readInOrder(
-      store,
+      provingAbsence(store),
       versions.map(version => deltaCommitKey(location, version)),
     )) {
       const version = versions[index] as number
@@ -197,7 +199,7 @@ function missing(location: string): DeltaError {
 }
 
 /** Reads files of a log, many at once if they are small. `bytes` is null for one that is gone. */
-export async function* readInOrder(store: ObjectStore, keys: readonly string[]) {
+export async function* readInOrder(store: ObjectReads, keys: readonly string[]) {
   for (let at = 0; at < keys.length; at += parallelGets) {
     const window = keys.slice(at, at + parallelGets)
     const starts = await allEnded(window.map(key => store.get(key, parallelBytesLimit)))
@@ -210,7 +212,7 @@ export async function* readInOrder(store: ObjectStore, keys: readonly string[]) 
 
 /** The commit of a version, or null if there is none. With a clock, a large one is parsed in time slices. */
 export async function readCommit(
-  store: ObjectStore,
+  store: ObjectReads,
   location: string,
   version: number,
   clock?: Pick<Clock, 'sleep'>,
@@ -221,6 +223,14 @@ export async function readCommit(
   return clock === undefined ? parseCommit(bytes, key) : await parseCommitInSlices(bytes, key, clock)
 }
 
+/**
+ * For callers that delete files because no commit up to `version` has them. Throws StoreError if the store hides the next commit, which a
+ * poll would have taken for the end of the log.
+ */
+export async function assertNoHiddenCommit(store: ObjectStore, location: string, version: number): Promise<void> {
+  await provingAbsence(store).head(deltaCommitKey(location, version + 1))
+}
+
 /** Yields the commits from version `from` to `to`. Forwards, it skips missing versions; backwards, it stops at the first missing one. */
 export async function* readCommits(
   { store, env }: { readonly store: ObjectStore; readonly env: { readonly clock: Clock } },
@@ -229,9 +239,13 @@ export async function* readCommits(
   to: number,
 ): AsyncGenerator<VersionedCommit> {
   const step = to < from ? -1 : 1
+  let isInGap = false
   for (let at = from; (to - at) * step >= 0; at += step * parallelGets) {
     const versions = Array.from({ length: Math.min(parallelGets, Math.abs(to - at) + 1) }, (_, i) => at + i * step)
-    for (const [i, found] of (await Promise.all(versions.map(version => readCommit(store, location, version, env.clock)))).entries()) {
+    for (const [i, read] of (await Promise.all(versions.map(version => readCommit(store, location, version, env.clock)))).entries()) {
+      // A clean-up may have deleted thousands of commits, so only the first of a gap is proved to be missing.
+      const found: Commit | null = read ?? (isInGap ? null : await readCommit(provingAbsence(store), location, versions[i]!, env.clock))
+      isInGap = found === null
       if (found !== null) yield { version: versions[i]!, commit: found }
       else if (step < 0) return
     }
@@ -293,7 +307,7 @@ async function readCommitBytes(
   const plain: Uint8Array[] = []
   const keys = Array.from({ length: version - after }, (_, index) => deltaCommitKey(location, after + 1 + index))
   let [room, plainBytes] = [heldBytesMax, 0]
-  for await (const { key, bytes } of readInOrder(store, keys)) {
+  for await (const { key, bytes } of readInOrder(provingAbsence(store), keys)) {
     if (bytes === null) throw new DeltaError('corrupt', `${key} is missing from the log`)
     room -= bytes.length
     if (room <= 0) throw new DeltaError('corrupt', `${key}: the commits since the last checkpoint have ${heldBytesMax} bytes or more`)

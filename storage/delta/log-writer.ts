@@ -1,6 +1,7 @@
 /** Writes versions of a table's log, each of which exactly one writer can create (P4). */
 import type { Env } from '../env.ts'
 import { createOnce } from '../log/create-once.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey } from '../paths.ts'
@@ -90,9 +91,9 @@ export class LogWriter {
 
   /** Whether a version that was written late belongs to the log that readers see: no version is missing before it or after it. */
   async #isInHistory(version: number, commitId: string): Promise<boolean> {
-    const commit = await readCommit(this.#store, this.#location, version, this.#env.clock)
+    const commit = await readCommit(provingAbsence(this.#store), this.#location, version, this.#env.clock)
     if (commit?.commitInfo?.bayouCommitId !== commitId) return false
-    if (version > 0 && (await this.#store.head(deltaCommitKey(this.#location, version - 1))) === null) return false
+    if (version > 0 && (await provingAbsence(this.#store).head(deltaCommitKey(this.#location, version - 1))) === null) return false
     const { commits, checkpoints } = await listLog(this.#store, this.#location, version)
     const isFollowedByCheckpoint = checkpoints.some(checkpoint => checkpoint.version > version)
     return (!isFollowedByCheckpoint && commits.length <= 1) || commits.includes(version + 1)

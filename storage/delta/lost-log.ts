@@ -3,6 +3,7 @@
  * lifecycle rule of the store. No reader can read such a table. The files that are still in the store and the flushed offsets become
  * version 0 of a new log.
  */
+import { provingAbsence } from '../objects/absence.ts'
 import { listPages } from '../objects/list-pages.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { allLayouts } from '../old-formats/partitioned-tables.ts'
@@ -79,7 +80,7 @@ export async function findRemains(
 }
 
 async function readable(store: ObjectStore, key: string) {
-  const bytes = await store.get(key, logFileBytesLimit)
+  const bytes = await provingAbsence(store).get(key, logFileBytesLimit)
   try {
     return bytes === null ? null : parseCommit(bytes, key)
   } catch (error) {

@@ -14,6 +14,7 @@
  * Cost: two small reads per commit, one when the next commit is made and one at the end, and nothing for a table at rest.
  */
 import { zstdCompressSync, zstdDecompressSync } from 'node:zlib'
+import { provingAbsence } from '../objects/absence.ts'
 import { allEnded } from '../tasks/all-ended.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import type { Clock } from '../env.ts'
@@ -306,7 +307,7 @@ export class RecentCommits {
   }
 
   async #check({ version, commitId }: CommitCopy): Promise<'in place' | 'replaced' | 'gone'> {
-    const bytes = await this.#store.getRange(deltaCommitKey(this.#location, version), 0, COMMIT_INFO_BYTES)
+    const bytes = await provingAbsence(this.#store).getRange(deltaCommitKey(this.#location, version), 0, COMMIT_INFO_BYTES)
     if (bytes === null) return 'gone'
     return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).includes(`"${commitId}"`) ? 'in place' : 'replaced'
   }

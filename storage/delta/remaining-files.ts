@@ -2,6 +2,7 @@
  * Finds the data files of a table whose log is gone, by their names and footers. The folder also has files that are no longer in the table:
  * inputs of merges, and files that were never committed. So if files overlap in offsets, only the one that covers the most is taken.
  */
+import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import { listPages } from '../objects/list-pages.ts'
 import type { ObjectMeta, ObjectStore } from '../objects/object-store.ts'
@@ -100,7 +101,8 @@ async function readFile(
   parquet: Pick<ParquetCodec, 'offsetRange'>,
 ): Promise<FoundFile | null> {
   const partition = /^partition=(\d+)\//.exec(path)?.[1]
-  const read = async (start: number, end: number): Promise<Uint8Array> => (await store.getRange(key, start, end)) ?? new Uint8Array(0)
+  const read = async (start: number, end: number): Promise<Uint8Array> =>
+    (await provingAbsence(store).getRange(key, start, end)) ?? new Uint8Array(0)
   let range: FileRange
   try {
     range = await parquet.offsetRange({ file: { size: bytes, read }, withSlices: partition === undefined })

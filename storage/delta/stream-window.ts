@@ -6,6 +6,7 @@
  * appended them. Those are deleted when that commit leaves the window, so checkpoints need no tombstones for them.
  */
 import type { Env } from '../env.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { StoreError, isFull } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey, windowIndexKey } from '../paths.ts'
@@ -179,7 +180,7 @@ export class StreamWindow {
   /** Drops the periods that have lost commits or files to the clean-up of another program, or of an earlier release. */
   async #dropBroken(index: WindowIndex): Promise<void> {
     const [{ periods }, { location }] = [index, this.#table]
-    const isGone = async (key: string): Promise<boolean> => (await this.#store.head(key)) === null
+    const isGone = async (key: string): Promise<boolean> => (await provingAbsence(this.#store).head(key)) === null
     while (periods.length > 0 && (await isGone(deltaCommitKey(location, periods[0]!.first)))) dropPeriods(index, 1)
     for (const period of periods.filter(({ sample }) => sample !== undefined && isDataPath(sample))) {
       if (!(await isGone(`${location}/${period.sample}`))) return
@@ -239,7 +240,7 @@ export class StreamWindow {
     const commits = files.filter(({ kind }) => kind === 'commit')
     const keys = commits.map(({ key }) => key)
     const timeSlice = new TimeSlice(clock)
-    for await (const { index, key, bytes } of readInOrder(this.#store, keys)) {
+    for await (const { index, key, bytes } of readInOrder(provingAbsence(this.#store), keys)) {
       if (timeSlice.isOver) await timeSlice.next()
       const commit = bytes && (await parseCommitInSlices(bytes, key, clock).catch(nullIfDamaged))
       if (commit === null) continue
@@ -257,7 +258,7 @@ export class StreamWindow {
     const { snapshot, location } = this.#table
     // Those that have left again wait for the commit of that removal.
     const { restoredAt } = snapshot.foreign
-    const restore = restoredAt >= next ? await readCommit(this.#store, location, restoredAt, this.#env.clock) : null
+    const restore = restoredAt >= next ? await readCommit(provingAbsence(this.#store), location, restoredAt, this.#env.clock) : null
     const restored = new Set(restore?.adds.map(({ path }) => decodePath(path)))
     const unused = paths.filter(path => snapshot.fileByKey(path) === undefined && !restored.has(path))
     await deleteDataFiles(this.#store, location, unused)

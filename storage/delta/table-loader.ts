@@ -3,6 +3,7 @@
  * replaced by a new one. The table is not available before that, because readers would skip the missing records.
  */
 import type { Env } from '../env.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { isOwnDataFile } from '../paths.ts'
@@ -198,7 +199,7 @@ export class TableLoader {
     for (const one of replaced) {
       await this.#recreate(snapshot, one.commit)
       for (let version = (commits.at(-1)?.version ?? one.version - 1) + 1; version <= Math.max(one.version, snapshot.version); version++) {
-        const commit = await readCommit(this.#store, this.#location, version, this.#env.clock)
+        const commit = await readCommit(provingAbsence(this.#store), this.#location, version, this.#env.clock)
         // The snapshot may have a repair by another shard that is no longer in the log.
         if (commit !== null && idsByVersion.has(version) && idsByVersion.get(version) !== commit.commitInfo?.bayouCommitId)
           throw new StoreError('unavailable', `${this.#location}: commit ${version} was replaced while the log was read`)
@@ -313,7 +314,7 @@ export class TableLoader {
     if (change === null || missing.size === 0) return change
     const found = new Map<string, AddFile>()
     for (let at = version - 1; at >= Math.max(0, version - STATISTICS_COMMITS_MAX) && found.size < missing.size; at--) {
-      const commit = await readCommit(this.#store, this.#location, at, this.#env.clock)
+      const commit = await readCommit(provingAbsence(this.#store), this.#location, at, this.#env.clock)
       if (commit === null) break
       for (const add of commit.adds) if (missing.has(fileKey(add)) && !found.has(fileKey(add))) found.set(fileKey(add), add)
     }

@@ -19,7 +19,7 @@ import type { CheckpointHint } from './checkpoint-hint.ts'
 import { readCheckpoint } from './checkpoint-parts.ts'
 import { deleteDataFiles, isSweepable } from './data-paths.ts'
 import { DeltaError } from './errors.ts'
-import { readLogBytes } from './load.ts'
+import { assertNoHiddenCommit, readLogBytes } from './load.ts'
 import { checkpointKey, completeCheckpoints, listLogFiles } from './log-files.ts'
 import type { CheckpointFiles, LogFile } from './log-files.ts'
 import { pinnedSinceMs } from './pins.ts'
@@ -316,6 +316,7 @@ export class TableUpkeep {
       if (old.length > 0) await this.#catchUp()
       const candidates = old.filter(path => !table.snapshot.hasFile(encodePath(path)))
       if (candidates.length === 0) return { deleted: 0, after: cursor }
+      await assertNoHiddenCommit(this.#store, table.location, table.snapshot.version)
       const log = await this.#readLog(table.snapshot.version)
       const answer = await this.#engine.run({ kind: 'unreferenced', log, paths: candidates, removedSinceMs: beforeMs })
       if (answer.kind !== 'unreferenced') throw unexpected(answer.kind)

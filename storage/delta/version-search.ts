@@ -3,6 +3,7 @@
  * as far back as it does.
  */
 import type { Clock } from '../env.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { deltaCommitKey, deltaLogPrefix } from '../paths.ts'
 import type { Offset, TableVersion, TopicId } from '../types.ts'
@@ -65,7 +66,7 @@ export async function oldestCommit(store: ObjectStore, location: string): Promis
 
 /** The time in the commit, or else that of its object; Unix milliseconds. Throws DeltaError `truncated` if it was cleaned up; StoreError. */
 export async function commitTime(store: ObjectStore, location: string, version: TableVersion, clock: Clock): Promise<number> {
-  const time = (await readCommit(store, location, version, clock))?.commitInfo?.timestamp
+  const time = (await readCommit(provingAbsence(store), location, version, clock))?.commitInfo?.timestamp
   if (typeof time === 'number') return time
   const object = await store.head(deltaCommitKey(location, version))
   if (object === null) throw new DeltaError('truncated', `the log of ${location} no longer has version ${version}`)

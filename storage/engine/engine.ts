@@ -549,11 +549,12 @@ export class StorageEngine implements PartitionHost {
 
   /**
    * Returns false if this process is fenced or only reads. If it returns true, a log that is still open knew everything that was acknowledged
-   * before the call. Reads the journal. Throws StoreErrors.
+   * before the call. Reads the journal, and with `provesEnd` lists it. Throws StoreErrors.
    */
-  async confirmLeadership(): Promise<boolean> {
+  async confirmLeadership({ provesEnd } = { provesEnd: true }): Promise<boolean> {
     if (this.isReadOnly) return false
-    if (!this.#fenced) await this.#deps.journal.poll()
+    const { journal } = this.#deps
+    if (!this.#fenced) await (provesEnd ? journal.pollToProvenEnd() : journal.poll())
     return !this.#fenced
   }
 

@@ -3,6 +3,7 @@ import { isDerived } from '../journal/derivations.ts'
 import type { TopicRecord } from '../journal/entries.ts'
 import { storedTopic, storedTopics } from '../journal/soft-deleted-topics.ts'
 import type { JournalState } from '../journal/state.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { ancestryKey } from '../paths.ts'
@@ -51,7 +52,7 @@ function decodeNote(bytes: Uint8Array | null, key: string): Note | null {
 export function readAncestry(store: ObjectStore, state: JournalState): Promise<Ancestry> {
   return Ancestry.of(
     state,
-    key => store.get(key),
+    key => provingAbsence(store).get(key),
     () => readLineage(store),
   )
 }

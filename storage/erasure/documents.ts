@@ -5,6 +5,7 @@
  */
 import { jsonFields } from '../journal/json-fields.ts'
 import type { JsonFields } from '../journal/json-fields.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { listPages } from '../objects/list-pages.ts'
 import { NewerFormatError, StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
@@ -123,10 +124,10 @@ export async function writeFound(store: ObjectStore, found: ErasureOrder): Promi
 /** The returned order has `searches` only until their result is stored. Throws StoreError, also if there is no such order. */
 export async function readOrder(store: ObjectStore, name: ErasureName): Promise<ErasureOrder> {
   const [key, foundKey] = [erasureKey(name, 'order'), erasureKey(name, 'found')]
-  const bytes = await store.get(key)
+  const bytes = await provingAbsence(store).get(key)
   if (bytes === null) throw new StoreError('invalid', `${key} is gone`)
   const order = decodeOrder(bytes, key)
-  const found = order.searches === undefined ? null : await store.get(foundKey)
+  const found = order.searches === undefined ? null : await provingAbsence(store).get(foundKey)
   return found === null ? order : decodeOrder(found, foundKey)
 }
 
@@ -190,7 +191,7 @@ export async function writeReceipt(store: ObjectStore, receipt: ErasureReceipt):
 /** Returns null if there is none. Throws StoreError. */
 export async function readReceipt(store: ObjectStore, name: ErasureName): Promise<ErasureReceipt | null> {
   const key = erasureKey(name, 'receipt')
-  const bytes = await store.get(key)
+  const bytes = await provingAbsence(store).get(key)
   return bytes === null ? null : decodeReceipt(bytes, key)
 }
 

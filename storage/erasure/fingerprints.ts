@@ -2,6 +2,7 @@
 import { appendedAppId } from '../delta/app-ids.ts'
 import type { TableState } from '../delta/table-state.ts'
 import type { Env } from '../env.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { identityOf } from '../current/debezium/database-keys.ts'
 import { keyFingerprint, keyPrefix, keyRules } from './keyed-hashes.ts'
@@ -92,7 +93,7 @@ async function secretOf(store: ObjectStore, topicId: TopicId): Promise<string | 
 }
 
 async function fingerprintsAt(store: ObjectStore, key: string): Promise<Fingerprints | null> {
-  const bytes = await store.get(key)
+  const bytes = await provingAbsence(store).get(key)
   if (bytes === null) return null
   const fields = fieldsOf(bytes, key)
   const keys = fields.object('keys')

@@ -1,5 +1,6 @@
 /** Tracks followers: links in other clusters that mirror topics of this cluster. Records which erasures each has repeated (ADR 71). */
 import { createHash } from 'node:crypto'
+import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import type { JournalState } from '../journal/state.ts'
 import { listPages } from '../objects/list-pages.ts'
@@ -74,7 +75,7 @@ function keyOf({ clusterId, link, principal }: FollowerName): string {
 }
 
 async function readAt(store: ObjectStore, key: string): Promise<Follower | null> {
-  const bytes = await store.get(key)
+  const bytes = await provingAbsence(store).get(key)
   if (bytes === null) return null
   const fields = fieldsOf(bytes, key)
   return {

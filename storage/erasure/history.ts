@@ -9,7 +9,7 @@ import { decodePath } from '../delta/actions.ts'
 import type { CheckpointEngine } from '../delta/checkpoint-engine.ts'
 import { readHint } from '../delta/checkpoint-hint.ts'
 import { readCheckpoint } from '../delta/checkpoint-parts.ts'
-import { readCommits, readLogBytes } from '../delta/load.ts'
+import { assertNoHiddenCommit, readCommits, readLogBytes } from '../delta/load.ts'
 import { lastCheckpointKey, listLog, parseLogFile } from '../delta/log-files.ts'
 import type { DeltaTable } from '../delta/table.ts'
 import type { TableUpkeep } from '../delta/upkeep.ts'
@@ -79,6 +79,7 @@ export async function deleteHistory(
   // Poll after the listing, so that the commit of each listed file is known.
   await table.poll()
   const { version: newest } = table.snapshot
+  await assertNoHiddenCommit(store, location, newest)
   const unused = new Map(listed.flatMap(file => (table.snapshot.fileByKey(file.path) === undefined ? [[file.path, file] as const] : [])))
   for await (const { commit } of readCommits(deps, location, version, newest))
     for (const { path } of [...commit.removes, ...(commit.cdc ?? [])]) unused.delete(decodePath(path))

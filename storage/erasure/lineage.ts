@@ -2,6 +2,7 @@
  * Records which topics were restored from which. Topics connected by restores are relatives, and an erasure also applies to the earlier
  * backups of all relatives of its topic (ADR 68).
  */
+import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import { listPages } from '../objects/list-pages.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
@@ -61,7 +62,7 @@ export async function readLineage(store: ObjectStore): Promise<Lineage> {
   const notes: RestoreNote[] = []
   for await (const page of listPages(store, restoreNotePrefix))
     await atOnce(8, page, async ({ key }) => {
-      const bytes = await store.get(key)
+      const bytes = await provingAbsence(store).get(key)
       if (bytes !== null) notes.push(decodeRestoreNote(bytes, key))
     })
   return new Lineage(notes)

@@ -10,6 +10,7 @@ import type { Rewrite, JobSteps } from '../maintenance/rewriter/step.ts'
 import { rangesOf, withDeletionVector } from '../maintenance/rewriting.ts'
 import type { RewrittenShard } from '../maintenance/rewriting.ts'
 import type { TableMaintenance } from '../maintenance/table-maintenance.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import type { ParquetInput } from '../parquet/byte-source.ts'
@@ -27,7 +28,7 @@ export async function visibleRows(store: ObjectStore, location: string, file: Ta
   const key = dataFileKey(location, file)
   if (key === null) throw new NotMergeableError(`${file.path} lies outside of its table`)
   const read = async (start: number, end: number): Promise<Uint8Array> => {
-    const range = await store.getRange(key, start, end)
+    const range = await provingAbsence(store).getRange(key, start, end)
     if (range === null) throw new FileGoneError(`${key} is gone`)
     return range
   }

@@ -12,6 +12,7 @@ import { deleteErasedPublications } from '../iceberg/publications.ts'
 import type { ErasureProgress } from '../journal/erasures.ts'
 import type { MaintenanceDependencies } from '../maintenance/job.ts'
 import { noteEdits } from '../maintenance/jobs/checkpoint.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { listPages } from '../objects/list-pages.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { Positions } from '../parquet/positions.ts'
@@ -181,7 +182,7 @@ export class ShardErasures {
     const { store, parquet } = this.#deps
     let isGone = false
     const read = async (start: number, end: number): Promise<Uint8Array> => {
-      const range = await store.getRange(key, start, end)
+      const range = await provingAbsence(store).getRange(key, start, end)
       if (range !== null) return range
       isGone = true
       throw new FileGoneError(`${key} is gone`)

@@ -10,6 +10,7 @@
  * Memory and time are bounded. A file is lost if a VACUUM deletes it after it has left the cache, if it is too large to be cached, or if
  * this process dies at the same time.
  */
+import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import type { DeltaTable } from '../delta/table.ts'
 import type { Env } from '../env.ts'
@@ -236,7 +237,8 @@ export class CommittedFiles {
   /** Writes a file again if the table refers to it and the store does not have it. Throws StoreError. */
   async #writeIfGone(file: CommittedFile): Promise<void> {
     const { table } = this.#shard
-    if (!table.snapshot.hasFile(file.path) || (await this.#deps.store.head(`${table.location}/${file.path}`)) !== null) return
+    if (!table.snapshot.hasFile(file.path) || (await provingAbsence(this.#deps.store).head(`${table.location}/${file.path}`)) !== null)
+      return
     await this.#write(file)
     this.#trouble(`a VACUUM without retention deleted a data file that the table needs; it was written again: ${file.path}`)
   }

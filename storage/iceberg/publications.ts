@@ -6,6 +6,7 @@
  */
 import type { Env } from '../env.ts'
 import { PutIfAbsentLog } from '../log/put-if-absent-log.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { listPages } from '../objects/list-pages.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectMeta, ObjectStore } from '../objects/object-store.ts'
@@ -129,7 +130,7 @@ export async function deleteErasedPublications(
   for await (const page of listPages(store, `${folder}/`)) objects.push(...page)
   const later = new Set<number | null>()
   for (const object of objects.filter(({ key }) => key.endsWith('.metadata.json')).toReversed()) {
-    const bytes = await store.get(object.key)
+    const bytes = await provingAbsence(store).get(object.key)
     if (bytes === null) continue
     if (((JSON.parse(new TextDecoder().decode(bytes)) as Partial<Publication>).bayou?.erasures ?? 0) < erasures) break
     later.add(numberOf(object))

@@ -6,6 +6,7 @@
  * the table, divided into groups with one data manifest each.
  */
 import { createHash } from 'node:crypto'
+import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import { areAllCurrent } from '../current/current-rows.ts'
 import type { CurrentFiles, FileRows } from '../current/current-rows.ts'
@@ -281,7 +282,8 @@ export class SnapshotWriter {
   async #countRows(file: TableFile): Promise<number> {
     const { store, parquet } = this.#deps
     const key = `${this.#plan.state.location}/${file.key}`
-    const read = async (start: number, end: number): Promise<Uint8Array> => (await store.getRange(key, start, end)) ?? gone(file)
+    const read = async (start: number, end: number): Promise<Uint8Array> =>
+      (await provingAbsence(store).getRange(key, start, end)) ?? gone(file)
     try {
       if (!countedRows.has(file)) countedRows.set(file, await parquet.countRows({ file: { size: file.objectBytes, read } }))
       return countedRows.get(file)!

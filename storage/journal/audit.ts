@@ -5,6 +5,7 @@
 import type { Env } from '../env.ts'
 import { encodeChecked } from '../json/checked-json.ts'
 import { PutIfAbsentLog } from '../log/put-if-absent-log.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { StoreError } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { journalKey, journalPrefix, journalSnapshotKey, quarantinePrefix } from '../paths.ts'
@@ -156,9 +157,9 @@ export class JournalAudit {
     const loaded = await this.#load()
     const versions = [...new Set([...known.keys(), state.version, state.version + 1])]
     const stored = new Map(await Promise.all(versions.map(async version => [version, await this.#log.read(version)] as const)))
-    // A proxy without a server may answer 404 to each read. Only a listing proves that an entry is absent.
-    const listed = (await store.list(journalPrefix, { after: journalKey(state.version - 1), limit: 2 })).map(({ key }) => key)
-    const has = (version: LogVersion): boolean => stored.get(version) !== null || listed.includes(journalKey(version))
+    const has = async (version: LogVersion): Promise<boolean> =>
+      stored.get(version) !== null || (await provingAbsence(store).head(journalKey(version))) !== null
+    const [hasNewest, hasNext] = await Promise.all([has(state.version), has(state.version + 1)])
     // The floor is read last: what was read below it proves nothing.
     const floor = await this.#floor.read()
     if (state.version < floor && typeof loaded === 'string') return { kind: 'unreadable', reason: loaded }
@@ -170,17 +171,17 @@ export class JournalAudit {
     if (typeof loaded !== 'string') {
       const { version, clusterId } = loaded.state
       if (clusterId !== null && clusterId !== state.clusterId) return untrusted('the store has the journal of another cluster')
-      if (version > state.version && !has(state.version + 1) && journal.state.version === state.version)
+      if (version > state.version && !hasNext && journal.state.version === state.version)
         return untrusted(`${journalKey(state.version + 1)} was deleted before this broker read it`)
       if (version >= state.version) {
         this.#roots = loaded.roots
         this.#thoroughChecksLeft = Math.max(0, this.#thoroughChecksLeft - 1)
         return { kind: 'intact' }
       }
-      if (has(state.version)) throw new StoreError('unavailable', 'the journal has changed while it was checked')
+      if (hasNewest) throw new StoreError('unavailable', 'the journal has changed while it was checked')
     }
     this.#roots = null
-    return (has(state.version) ? null : await this.#doubt(state, known)) ?? (await this.#rewrite(state, known))
+    return (hasNewest ? null : await this.#doubt(state, known)) ?? (await this.#rewrite(state, known))
   }
 
   /** The newest entry of this process is gone, so later ones may be gone with it. Returns null if nothing suggests that. */

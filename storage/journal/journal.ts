@@ -10,6 +10,7 @@ import type { Env } from '../env.ts'
 import type { CreateOnceOptions } from '../log/create-once.ts'
 import type { LogAppendOutcome } from '../log/put-if-absent-log.ts'
 import { PutIfAbsentLog } from '../log/put-if-absent-log.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { StoreError, isFull } from '../objects/object-store.ts'
 import { journalKey } from '../paths.ts'
@@ -97,6 +98,7 @@ export class Journal {
   readonly #closing = new AbortController()
   readonly #listeners = new Set<() => void>()
   readonly #polling = new SingleFlight()
+  readonly #proving = new SingleFlight()
   readonly #snapshot = new SingleFlight()
   #state: JournalState
   #newestEntries: readonly NumberedEntry[] = []
@@ -207,6 +209,20 @@ export class Journal {
     await this.#polling.run(() => this.#poll())
     this.#polledMs = Math.max(this.#polledMs, beganMs)
     return this.#state.version - version
+  }
+
+  /** As `poll`, for a caller that gives data up unless a newer entry exists. A listing proves the end of the journal. */
+  async pollToProvenEnd(): Promise<void> {
+    await this.#proving.running?.catch(() => undefined)
+    await this.#proving.run(async () => {
+      await this.poll()
+      for (;;) {
+        const { version } = this.#state
+        if ((await provingAbsence(this.#store).head(journalKey(version + 1))) === null) return
+        await this.poll()
+        if (this.#state.version === version) throw new StoreError('unavailable', `the store hides ${journalKey(version + 1)}`)
+      }
+    })
   }
 
   /** Ends pending appends as `aborted` or `unknown`, and waits for writes that are under way. */

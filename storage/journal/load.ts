@@ -1,5 +1,6 @@
 /** Reads the whole journal: a snapshot, and the entries after it. */
 import type { PutIfAbsentLog } from '../log/put-if-absent-log.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { journalBasePrefix, journalKey, journalPrefix, journalSnapshotPrefix, laneStoreLabelKey, restoreMarkKey } from '../paths.ts'
@@ -60,7 +61,7 @@ async function findGap(store: ObjectStore, version: LogVersion): Promise<StoreEr
   const hasLanes = version === 0 && (await store.list('lanes/', { limit: 1 })).length > 0
   const [later] = await store.list(journalPrefix, { after: journalKey(version), limit: 1 })
   // The next entry itself may have been appended meanwhile, also during the listing.
-  if (later !== undefined && later.key > journalKey(version + 1) && (await store.head(journalKey(version + 1))) === null)
+  if (later !== undefined && (await provingAbsence(store).head(journalKey(version + 1))) === null && later.key > journalKey(version + 1))
     return new JournalLostError('invalid', `${journalKey(version + 1)} is missing: it was deleted, restore it from a copy`)
   if (!hasLanes || later !== undefined) return null
   if ((await store.head(laneStoreLabelKey)) !== null)

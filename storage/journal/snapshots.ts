@@ -1,4 +1,5 @@
 /** Writes snapshots of the journal's state to the store, and finds the newest usable one. */
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { journalKey, journalSnapshotKey, journalSnapshotPrefix } from '../paths.ts'
@@ -18,11 +19,11 @@ export interface JournalStart {
 /** The last of these snapshots that can be read and that belongs to this journal; the empty state when there is none. */
 export async function newestUsable(store: ObjectStore, snapshots: readonly { readonly key: string }[]): Promise<JournalStart> {
   for (const { key } of snapshots.toReversed()) {
-    const bytes = await store.get(key)
+    const bytes = await provingAbsence(store).get(key)
     if (bytes === null) continue
     const state = readable(bytes)
     if (state === null) continue
-    const entry = await store.get(journalKey(state.version))
+    const entry = await provingAbsence(store).get(journalKey(state.version))
     if (entry !== null && readableCommitId(entry, state.version) === state.commitId)
       return { state, roots: [journalKey(state.version), key] }
   }

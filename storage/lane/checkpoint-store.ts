@@ -22,6 +22,7 @@ import { readInt16, readInt32, readInt64, readUint32, writeInt16, writeInt32, wr
 import type { Env } from '../env.ts'
 import { createOnce } from '../log/create-once.ts'
 import type { CreateOnceOptions } from '../log/create-once.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { listPages } from '../objects/list-pages.ts'
 import type { ListOptions, ObjectStore } from '../objects/object-store.ts'
 import { NewerFormatError } from '../objects/object-store.ts'
@@ -95,7 +96,7 @@ export async function newestCheckpoint(
   let damaged: string | null = null
   for (const seq of (listed ?? (await checkpointSeqs(store, lane))).toReversed()) {
     const key = laneCheckpointKey(lane.brokerId, lane.incarnation, seq)
-    const bytes = await store.get(key)
+    const bytes = await provingAbsence(store).get(key)
     if (bytes === null) continue
     const result = decodeCheckpoint(bytes, lane, seq)
     if (typeof result !== 'string') return { seq, createdAtMs: readInt64(bytes, 48), body: result }
@@ -112,7 +113,7 @@ export async function damagedCheckpoints(store: ObjectStore, lane: LaneId): Prom
   const damaged: string[] = []
   for (const seq of await checkpointSeqs(store, lane)) {
     const key = laneCheckpointKey(lane.brokerId, lane.incarnation, seq)
-    const bytes = await store.get(key)
+    const bytes = await provingAbsence(store).get(key)
     if (bytes !== null && typeof decodeCheckpoint(bytes, lane, seq) === 'string') damaged.push(key)
   }
   return damaged
@@ -127,7 +128,7 @@ export async function writeTransfer(store: ObjectStore, lane: LaneId, number: nu
 /** Returns the body of a transfer, or the reason why there is none. Throws StoreErrors. */
 export async function readTransfer(store: ObjectStore, lane: LaneId, number: number): Promise<Uint8Array | string> {
   const key = laneTransferKey(lane.brokerId, lane.incarnation, number)
-  const bytes = await store.get(key)
+  const bytes = await provingAbsence(store).get(key)
   if (bytes === null) return `${key} is missing`
   const result = decodeCheckpoint(bytes, lane, number)
   return typeof result === 'string' ? `${key} is damaged (${result})` : result

@@ -1,5 +1,6 @@
 /** Reads batches from lane objects by ranged GETs: the read path between the memory cache and the table. */
 import { baseOffset, batchSize, BATCH_HEADER_SIZE, computeCrc, crc, magic, MAGIC_V2 } from '../../protocol/records/batch.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { laneSegmentKey } from '../paths.ts'
@@ -61,7 +62,7 @@ export interface DamagedBatch {
 export async function readDamagedBatches(store: ObjectStore, refs: readonly BatchRef[]): Promise<(Uint8Array | DamagedBatch)[]> {
   const batches: (Uint8Array | DamagedBatch)[] = Array.from({ length: refs.length }, () => noBytes)
   for (const { key, start, end, indexes } of planSpans(refs, 64 * 1024, 8 * 1024 * 1024)) {
-    const bytes = await store.getRange(key, start, end)
+    const bytes = await provingAbsence(store).getRange(key, start, end)
     for (const i of indexes) {
       const ref = refs[i]!
       // A copy, so that no batch keeps the bytes of the others in memory.

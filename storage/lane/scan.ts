@@ -2,6 +2,7 @@
  * Reads the headers and indexes of the segments of a lane in order, for recovery. It takes one or two ranged GETs per segment and reads no
  * batch.
  */
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { laneSegmentKey } from '../paths.ts'
 import type { LogVersion } from '../types.ts'
@@ -80,12 +81,12 @@ export async function* scanSegments(
 export async function readSegmentHead(store: ObjectStore, lane: LaneId, seq: LogVersion): Promise<SegmentIndex | null> {
   const key = laneSegmentKey(lane.brokerId, lane.incarnation, seq)
   try {
-    let bytes = await store.getRange(key, 0, segmentProbeBytes)
+    let bytes = await provingAbsence(store).getRange(key, 0, segmentProbeBytes)
     if (bytes === null) return null
     const isWhole = bytes.byteLength < segmentProbeBytes
     const headBytes = segmentHeadBytes(bytes)
     if (headBytes > bytes.byteLength && !isWhole) {
-      const rest = await store.getRange(key, bytes.byteLength, headBytes)
+      const rest = await provingAbsence(store).getRange(key, bytes.byteLength, headBytes)
       bytes = Buffer.concat(rest === null ? [bytes] : [bytes, rest])
     }
     // The batches themselves are checked when they are read.

@@ -13,6 +13,7 @@ import type { Env } from '../env.ts'
 import type { CommittedFiles } from '../flush/committed-files.ts'
 import { addOfFile } from '../flush/file-stats.ts'
 import { assertLed } from '../flush/table-position.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import { bodyBytes } from '../objects/keys.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { rangeReaderOf } from '../parquet/byte-source.ts'
@@ -103,7 +104,7 @@ export function inputsOf(
     files.map(async file => {
       if (file.objectBytes > wholeBytesMax) return rangesOf(table, file, store, cached)
       const key = keyOf(table, file)
-      return cached?.(file, 0, file.objectBytes) ?? found(key, await store.get(key, Math.floor(wholeBytesMax)))
+      return cached?.(file, 0, file.objectBytes) ?? found(key, await provingAbsence(store).get(key, Math.floor(wholeBytesMax)))
     }),
   )
 }
@@ -113,7 +114,7 @@ export function rangesOf(table: DeltaTable, file: TableFile, store: ObjectStore,
   const key = keyOf(table, file)
   return {
     size: file.objectBytes,
-    read: async (start, end) => cached?.(file, start, end) ?? found(key, await store.getRange(key, start, end)),
+    read: async (start, end) => cached?.(file, start, end) ?? found(key, await provingAbsence(store).getRange(key, start, end)),
   }
 }
 

@@ -24,6 +24,8 @@ export interface FaultRule {
   readonly loseReply?: number
   /** Chance that a write's reply is lost and its effect comes after `lateMs`, whatever has happened to the key by then. */
   readonly landLate?: number
+  /** Chance that a read finds nothing, although the object may exist. Listings stay right. */
+  readonly denyObject?: number
   /** Delay before the effect, drawn uniformly from [min, max]; half of it again before the reply. */
   readonly delayMs?: readonly [min: number, max: number]
   /** Delay of a late effect after the lost reply. Default [10, 10_000]. */
@@ -44,7 +46,7 @@ export class FaultyStore implements ObjectStore {
   /** May be replaced at any time; operations that have begun keep the rule they began with. */
   rules: readonly FaultRule[]
   /** Number of faults so far, so that a test can assert that there were some. */
-  readonly counts = { failBefore: 0, loseReply: 0, landLate: 0 }
+  readonly counts = { failBefore: 0, loseReply: 0, landLate: 0, denyObject: 0 }
   readonly #inner: ObjectStore
   readonly #env: Pick<Env, 'clock' | 'random'>
   readonly #late = new Set<Promise<unknown>>()
@@ -145,6 +147,10 @@ export class FaultyStore implements ObjectStore {
         this.counts.loseReply++
         await effect()
         return reply()
+      case 'denyObject':
+        this.counts.denyObject++
+        // Only reads have this fate, and their result may be null.
+        return this.#dead ? never() : (null as T)
       case 'well': {
         const result = await effect()
         await this.#sleep(delayMs / 2)
@@ -166,13 +172,14 @@ export class FaultyStore implements ObjectStore {
     return null
   }
 
-  #drawFate(rule: FaultRule, operation: StoreOperation): 'well' | 'failBefore' | 'loseReply' | 'landLate' {
+  #drawFate(rule: FaultRule, operation: StoreOperation): 'well' | 'failBefore' | 'loseReply' | 'landLate' | 'denyObject' {
     const writes = operation === 'putIfAbsent' || operation === 'put' || operation === 'delete'
     let drawn = this.#env.random()
     if ((drawn -= rule.failBefore ?? 0) < 0) return 'failBefore'
     if ((drawn -= rule.loseReply ?? 0) < 0) return 'loseReply'
     if ((drawn -= rule.landLate ?? 0) < 0) return writes ? 'landLate' : 'loseReply'
-    return 'well'
+    const reads = operation === 'get' || operation === 'getRange' || operation === 'head'
+    return reads && drawn < (rule.denyObject ?? 0) ? 'denyObject' : 'well'
   }
 
   #land(ms: number, effect: () => Promise<unknown>): void {

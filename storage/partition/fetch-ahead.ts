@@ -3,6 +3,7 @@
  * footer of a file, which is needed to decode any of its rows, is fetched once. Data files never change, so fetched bytes stay valid. What
  * a reader returns belongs to its caller.
  */
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { tailBytes, tailBytesOf } from '../parquet/byte-source.ts'
 import type { RangeReader } from '../parquet/byte-source.ts'
@@ -127,7 +128,7 @@ export class FetchAhead {
   }
 
   async #get(key: string, start: number, end: number): Promise<Uint8Array> {
-    const bytes = await this.#store.getRange(key, start, end)
+    const bytes = await provingAbsence(this.#store).getRange(key, start, end)
     if (bytes === null) throw new FileGoneError(`${key} is gone`)
     return bytes
   }

@@ -2,6 +2,7 @@
  * Caches bytes of data files for all partitions and readers, within a byte budget. Ranges that are cached or being fetched are not fetched
  * again. Data files never change, so the bytes stay valid. What a read returns belongs to its caller.
  */
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { tailBytes } from '../parquet/byte-source.ts'
 import type { RangeReader } from '../parquet/byte-source.ts'
@@ -44,7 +45,7 @@ export class FileCache {
   /** Rejects with FileGoneError, StoreError. The result is shorter if the object is. */
   async read(file: DataFile, start: number, end: number): Promise<Uint8Array> {
     // Bypass the cache: a range this large would evict what all other readers need.
-    if (end - start > this.bytesMax / 2) return present(file.key, await this.#store.getRange(file.key, start, end))
+    if (end - start > this.bytesMax / 2) return present(file.key, await provingAbsence(this.#store).getRange(file.key, start, end))
     const pieces = this.#cover(file, start, end)
     for (const piece of pieces) piece.holders++
     this.#trim()
@@ -131,7 +132,8 @@ export class FileCache {
   }
 
   #fetch({ key, size }: DataFile, start: number, end: number): Piece {
-    const fetched = end - start === size ? this.#store.get(key, PIECE_BYTES) : this.#store.getRange(key, start, end)
+    const fetched =
+      end - start === size ? provingAbsence(this.#store).get(key, PIECE_BYTES) : provingAbsence(this.#store).getRange(key, start, end)
     const piece = { key, start, end, bytes: fetched.then(bytes => present(key, bytes)), holders: 1 }
     piece.bytes.catch(() => this.#drop(piece))
     this.#bytes += end - start + PIECE_OVERHEAD_BYTES

@@ -8,6 +8,7 @@ import { CheckpointsDamagedError, newestCheckpoint, readTransfer } from '../lane
 import type { LaneCheckpoint } from '../lane/checkpoint-store.ts'
 import { listSegments } from '../lane/listing.ts'
 import type { LaneId } from '../lane/types.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { laneSegmentKey, quarantinedSegmentKey } from '../paths.ts'
 import type { Incarnation, LogVersion } from '../types.ts'
@@ -76,7 +77,7 @@ export function followsLosses({ lost }: HopSource, { ref }: RecoveredBatch): boo
 export async function quarantine(store: ObjectStore, object: LostObject): Promise<LostObject> {
   const { lane, seq } = object
   if (lane === null || seq === null) return object
-  const bytes = await store.get(laneSegmentKey(lane.brokerId, lane.incarnation, seq))
+  const bytes = await provingAbsence(store).get(laneSegmentKey(lane.brokerId, lane.incarnation, seq))
   if (bytes === null) return object
   const key = quarantinedSegmentKey(lane.brokerId, lane.incarnation, seq)
   await store.put(key, [bytes])

@@ -3,6 +3,7 @@ import type { Env } from '../env.ts'
 import type { LaneStoreAddress } from '../journal/cluster-changes.ts'
 import { jsonFields } from '../journal/json-fields.ts'
 import { createOnce } from '../log/create-once.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { journalPrefix, laneStoreLabelKey } from '../paths.ts'
 
@@ -22,7 +23,7 @@ const MAIN_FOLDER = /^(attached|lanes|meta|parcels|quarantine|topics)(?:\/|$)/
 
 /** Returns null if there is no label. Throws LaneStoreError and StoreErrors. */
 export async function readLabel(store: ObjectStore): Promise<LaneStoreLabel | null> {
-  const bytes = await store.get(laneStoreLabelKey, LABEL_BYTES_MAX)
+  const bytes = await provingAbsence(store).get(laneStoreLabelKey, LABEL_BYTES_MAX)
   if (bytes === null) return null
   const where = `${laneStoreLabelKey} in ${store.description}`
   try {

@@ -4,6 +4,7 @@
  */
 import type { Env } from '../env.ts'
 import { PutIfAbsentLog } from '../log/put-if-absent-log.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { StoreError } from '../objects/object-store.ts'
 import { schemaLogKey, schemaLogPrefix } from '../paths.ts'
@@ -133,9 +134,7 @@ export class SchemaLog {
     const state = this.#state
     if (state === null || state.version === 0) return false
     if (this.#env.clock.monotonic() - this.#readAtMs > OUTDATED_MS) this.recent()
-    if (!isForced && (await this.#store.head(schemaLogKey(state.version))) !== null) return false
-    // Only a listing proves that an entry is absent.
-    if (!isForced && (await this.#store.list(schemaLogKey(state.version), { limit: 1 })).length > 0) return false
+    if (!isForced && (await provingAbsence(this.#store).head(schemaLogKey(state.version))) !== null) return false
     // The snapshot comes first, so that the next call still finds the loss if this one fails.
     await writeSnapshot(this.#store, this.#env.clock, state, this.#newest.get(state.version)!.commitId)
     for (const [version, entry] of [...this.#newest].sort(([a], [b]) => b - a))
@@ -193,7 +192,7 @@ export class SchemaLog {
   async #assertWhole(next: number): Promise<void> {
     const key = schemaLogKey(next)
     const [later] = await this.#store.list(schemaLogPrefix, { after: key, limit: 1 })
-    if (later !== undefined && (await this.#store.head(key)) === null)
+    if (later !== undefined && (await provingAbsence(this.#store).head(key)) === null)
       throw new StoreError('invalid', `${key} is missing: it was deleted, restore it from a copy`)
   }
 

@@ -5,6 +5,7 @@
 import { z } from 'zod'
 import { encodeChecked, parseChecked } from '../json/checked-json.ts'
 import type { Clock } from '../env.ts'
+import { provingAbsence } from '../objects/absence.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
 import { schemaSnapshotKey, schemaSnapshotPrefix } from '../paths.ts'
 import { TimeSlice } from '../tasks/time-slices.ts'
@@ -41,7 +42,7 @@ export async function readSnapshot(
   commitIdAt: (version: number) => Promise<string | undefined>,
 ): Promise<RegistryState> {
   for (const { key } of (await store.list(schemaSnapshotPrefix)).toReversed()) {
-    const bytes = await store.get(key)
+    const bytes = await provingAbsence(store).get(key)
     const found = bytes === null ? null : await decodeSnapshot(bytes, clock)
     if (found !== null && found.commitId === (await commitIdAt(found.state.version))) return found.state
   }

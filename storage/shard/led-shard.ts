@@ -515,7 +515,7 @@ export class LedShard implements OwningShard, RetainedShard {
   async isStillLed(): Promise<boolean> {
     const { journal, incarnation, host } = this.#services
     if (host.isReadOnly) return false
-    await journal.poll()
+    await journal.pollToProvenEnd()
     return isLive(journal.state, incarnation) && storedTopic(journal.state, this.topicId) !== undefined && !this.isClosed
   }
 }

@@ -1,5 +1,5 @@
 /** The kinds of runs by name, and the command that replays one. */
-import { crashesScript, locksScript, longScript, reshardsScript, roundsScript, shortScript } from './cluster/random-run.ts'
+import { crashesScript, denialsScript, locksScript, longScript, reshardsScript, roundsScript, shortScript } from './cluster/random-run.ts'
 import { handOverModes, handOverScript } from './cluster/systematic-run.ts'
 import { ClusterWorld } from './cluster/world.ts'
 import { damagedRun } from './damaged-run.ts'
@@ -18,6 +18,7 @@ const randomModes = [
   'clusterReshards',
   'clusterCrashes',
   'clusterLocks',
+  'clusterDenials',
   'laneStores',
 ] as const
 export const modes = [...randomModes, ...systematicModes, ...handOverModes] as const
@@ -34,6 +35,7 @@ export async function runOne(mode: Mode, seed: number, onTrace?: (line: string) 
     if (mode === 'clusterReshards') return await play(new ClusterWorld(seed, onTrace, true), reshardsScript)
     if (mode === 'clusterCrashes') return await play(new ClusterWorld(seed, onTrace, true), crashesScript)
     if (mode === 'clusterLocks') return await play(new ClusterWorld(seed, onTrace, true), locksScript)
+    if (mode === 'clusterDenials') return await play(new ClusterWorld(seed, onTrace, true), denialsScript)
     if (mode === 'laneStores') return await play(withLanePlaces(new ClusterWorld(seed, onTrace, true)), shortScript)
     if (isOneOf(systematicModes, mode)) return await systematicRun(mode, seed, onTrace)
     return await play(new ClusterWorld(1, onTrace, true), world => handOverScript(world, mode, seed))

@@ -338,7 +338,7 @@ export class SimBroker {
       const outcome = log.append(batch, { origin: 'client', refusedBatches })
       if (outcome.kind === 'outOfOrderSequence') {
         // As src/api/routing/verdicts.ts does it.
-        void this.engine!.confirmLeadership().then(
+        void this.engine!.confirmLeadership({ provesEnd: false }).then(
           isLeader => answer(isLeader ? { kind: 'refused', outcome } : { kind: 'failed', why: 'notLeader' }),
           () => answer({ kind: 'failed', why: 'notLeader' }),
         )

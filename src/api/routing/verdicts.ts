@@ -39,7 +39,8 @@ export function verdictsOf(engine: Pick<StorageEngine, 'confirmLeadership' | 'is
       // A read-only broker has no other broker to send the client to.
       if (engine.isReadOnly) return KafkaError.NONE
       try {
-        if (await engine.confirmLeadership()) return KafkaError.NONE
+        // Monitors of lag ask for offsets all the time, and a listing costs as much as twelve reads.
+        if (await engine.confirmLeadership({ provesEnd: false })) return KafkaError.NONE
       } catch (error) {
         // The store does not answer, so leadership cannot be confirmed. Clients retry after the errors below.
         if (!(error instanceof StoreError)) throw error

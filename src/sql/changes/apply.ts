@@ -15,6 +15,7 @@ import type { Facts } from '../../../storage/current/table-format.ts'
 import { DeltaError } from '../../../storage/delta/errors.ts'
 import type { TableFile } from '../../../storage/delta/table-file.ts'
 import type { TableState } from '../../../storage/delta/table-state.ts'
+import { provingAbsence } from '../../../storage/objects/absence.ts'
 import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
 import type { TopicLogConfig } from '../../../storage/partition/types.ts'
 import type { Config } from '../../config/settings.ts'
@@ -227,7 +228,7 @@ function recordsOf(
 }
 
 async function notesOf(job: Job, id: string, { store }: Source, stored: Stored, columns: readonly NextColumn[]): Promise<string | null> {
-  const bytes = stored.notes === null ? null : await job.unlessEnded(store.get(stored.notes))
+  const bytes = stored.notes === null ? null : await job.unlessEnded(provingAbsence(store).get(stored.notes))
   if (bytes === null) return null
   const path = `${id} notes.parquet`
   await writeFile(join(job.folder, path), bytes)

@@ -7,6 +7,7 @@ import type { AddFile } from '../../delta/actions.ts'
 import type { TableFile } from '../../delta/snapshot.ts'
 import { marksOfAdd } from '../../delta/typing.ts'
 import { GrowingColumns } from '../../flush/growing-columns.ts'
+import { provingAbsence } from '../../objects/absence.ts'
 import { stagedNoteKey, stagedNotePrefix } from '../../paths.ts'
 import type { ColumnPath, ValueField } from '../../values/value-fields.ts'
 import type { MaintainedShard, MaintenanceDependencies } from '../job.ts'
@@ -69,7 +70,7 @@ export class Swap {
     const keys = await noteKeys(shard, deps)
     const notes: Note[] = []
     for (const key of keys) {
-      const note = parsedNote(await deps.store.get(key, NOTE_BYTES_MAX))
+      const note = parsedNote(await provingAbsence(deps.store).get(key, NOTE_BYTES_MAX))
       if (note?.format === target.format && note.epoch === target.epoch) notes.push(note)
     }
     const last = notes.at(-1)

@@ -86,6 +86,20 @@ export function lockSegments(world: ClusterWorld, { engine }: SimBroker, ms: num
   for (const holder of [world, ...world.brokers.map(({ door }) => door)]) holder.rules = [...locks, ...holder.rules]
 }
 
+/**
+ * Until `untilMs`, reads of all brokers find nothing: all reads or some, for all keys or one folder. Either the other requests fail, as behind a
+ * proxy without a route, or they work, as with several hosts of MinIO.
+ */
+export function denyObjects(world: ClusterWorld, untilMs: number): void {
+  const { env } = world
+  const where = { prefix: world.pick(['', '', 'lanes/', 'lanes/', 'topics/'])!, untilMs, delayMs: [0.1, 5] } as const
+  const denials = [
+    { ...where, operations: ['get', 'getRange', 'head'], denyObject: env.oneIn(2) ? 1 : env.random() } as const,
+    ...(env.oneIn(3) ? [{ ...where, failBefore: 1 }] : []),
+  ]
+  for (const holder of [world, ...world.brokers.map(({ door }) => door)]) holder.rules = [...denials, ...holder.rules]
+}
+
 /** One broker declares another one dead, whether it is or not. */
 export async function accuse(accuser: SimBroker, accused: SimBroker, successors: readonly SimBroker[] = []): Promise<void> {
   const [by, incarnation] = [accuser.engine!.incarnation, accused.engine!.incarnation]

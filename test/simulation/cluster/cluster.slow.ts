@@ -39,6 +39,15 @@ test('brokers that skip locked segments keep every promise', async () => {
   }
 })
 
+test('brokers give nothing up while the store denies objects that it has', async () => {
+  // With 115, a deposed leader misses the entry that fenced it, while a consumer asks it for offsets of its successor.
+  for (const seed of [1, 2, 3, 4, 5, 6, 7, 8, 115]) {
+    const { violations, counts } = await runOne('clusterDenials', seed)
+    assert.deepEqual(violations, [], replayCommand('clusterDenials', seed))
+    assert.ok(counts['denied reads'] > 0)
+  }
+})
+
 for (const mode of handOverModes) {
   test(`an accident at an await point breaks no promise: ${mode}`, async () => {
     const { violations, counts } = await runOne(mode, 32)

@@ -5,7 +5,7 @@ import type { TopicLedger } from '../ledger.ts'
 import { compacted, faults, settingsOf } from '../random-run.ts'
 import type { BrokerSettings } from '../sim-broker.ts'
 import { skewOf } from '../skewed-store.ts'
-import { accidents, accuseUnnoticed, anyAccident, lockSegments } from './accidents.ts'
+import { accidents, accuseUnnoticed, anyAccident, denyObjects, lockSegments } from './accidents.ts'
 import { clusterFinale } from './finale.ts'
 import { VirtualNetwork, cuts } from './lifelines.ts'
 import { plainTopic, transactionalTopic } from './load.ts'
@@ -200,6 +200,30 @@ export async function locksScript(world: ClusterWorld): Promise<void> {
   const { restart, damage, wrongVerdict, move, stop } = accidents
   if (owner.serving) void world.pick([restart, damage, wrongVerdict, wrongVerdict, move, stop])!(world, owner, other)
   await strike(world, env.below(3), 1000)
+  await clusterFinale(world, false)
+}
+
+/** Again and again, the store denies objects that it has. Flushes read their batches back from the lanes, and brokers have accidents. */
+export async function denialsScript(world: ClusterWorld): Promise<void> {
+  const { env } = world
+  const short = shortSettings(world)
+  const topic = { flushIntervalMs: 100 + env.below(300), flushBytes: 10_000 }
+  world.settings = { ...short, topic, engine: { ...short.engine, cacheBytes: env.below(600) }, sessionTimeoutMs: 1500 }
+  await startBrokers(world, 3)
+  const load = { partitions: 2, batchesMax: 25, pauseMs: 200 }
+  await Promise.all([plainTopic(world, 'plain', load), transactionalTopic(world, 'transactional', split(world, load, 200))])
+  beginFaults(world)
+  for (let rounds = 2 + env.below(3); rounds > 0; rounds--) {
+    await env.clock.sleep(env.below(500))
+    const endMs = env.nowMs + 200 + env.below(4000)
+    denyObjects(world, endMs)
+    await strike(world, env.below(3), 300)
+    await env.clock.sleep(Math.max(0, endMs - env.nowMs))
+  }
+  world.count(
+    'denied reads',
+    world.brokers.reduce((sum, { door }) => sum + door.counts.denyObject, 0),
+  )
   await clusterFinale(world, false)
 }
 
