@@ -12,6 +12,7 @@ test/support/conda.sh kubernetes kubernetes-server etcd
 test/support/conda.sh mc minio-client
 test/support/conda.sh compose docker-compose
 test/support/conda.sh actionlint actionlint
+test/support/conda.sh traefik traefik
 examples/debezium/install.sh
 test/debezium/mongodb/install.sh
 

@@ -4,7 +4,7 @@
  */
 export const rounds: readonly (readonly string[])[] = [
   ['chaos'],
-  ['librdkafka-consumer', 'debezium-untold', 'link-followers'],
+  ['librdkafka-consumer', 'debezium-untold', 'link-followers', 'failover-ingress'],
   ['debezium-postgresql', 'public-tables', 'release-f8bfe548', 'examples'],
   ['large-fields', 'installs', 'minio-1'],
   ['reference-starved'],

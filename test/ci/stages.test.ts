@@ -6,7 +6,7 @@ import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { everything } from '../../.ci/plan.ts'
 import { notInCi, root, suites } from '../../.ci/stages.ts'
-import { bayouFaults, processFaults } from '../failover/faults.ts'
+import { bayouFaults, ingressFaults, processFaults } from '../failover/faults.ts'
 import { cases, isAppendVariant } from '../living/cases.ts'
 import { scenes } from '../reference/scenes.ts'
 import { isSystematic, modes } from '../simulation/runs.ts'
@@ -77,7 +77,7 @@ test('suites of clients', () => {
 test('faults', () => {
   const patterns = patternsOf('test/failover/main.ts')
   assertCovered(
-    [...processFaults, ...bayouFaults].map(({ name }) => name),
+    [...processFaults, ...bayouFaults, ...ingressFaults].map(({ name }) => name),
     name => patterns.some(pattern => pattern.test(name)),
   )
 })

@@ -9,6 +9,7 @@ import { newestKafkaClassPath } from '../conformance/newest-kafka.ts'
 import { lastRelease, programOf } from '../releases/releases.ts'
 import { startBalancer } from './balancer.ts'
 import type { Backend } from './balancer.ts'
+import type { Ingress } from './ingress.ts'
 import { StoreLink } from './store-link.ts'
 import { SupervisedBroker } from './supervised-broker.ts'
 
@@ -32,6 +33,8 @@ export function zoneOf(id: number): string {
 export interface BayouOptions {
   /** A balancer is started there, which leads to a second listener of each broker. */
   readonly oneAddress: string | null
+  /** If there is one, they reach the store through it. */
+  readonly ingress: Ingress | null
   /** Whether each runs the last release until its first restart. */
   readonly isUpgrade: boolean
   /** Whether each is in a zone of its own, and hands even the smallest Produce request over in a parcel. */
@@ -44,12 +47,12 @@ export interface BayouOptions {
 export async function bayouBrokers(
   minio: RunningMinio,
   folder: string,
-  { oneAddress, isUpgrade, hasParcels, hasZones }: BayouOptions,
+  { oneAddress, ingress, isUpgrade, hasParcels, hasZones }: BayouOptions,
 ): Promise<SupervisedBroker[]> {
   const backends: Backend[] = []
   const brokers = [...IDS, IDS.length].map(async id => {
     const link = new StoreLink()
-    const env = { ...minio.env, AWS_ENDPOINT_URL: await link.listen(minio.endpoint) }
+    const env = { ...minio.env, AWS_ENDPOINT_URL: await link.listen((ingress ?? minio).endpoint) }
     const [address, outer, http] = [await lowAddress(), await lowAddress(), await lowAddress()]
     backends[id] = { address: outer, httpPort: Number(http.split(':')[1]) }
     const listeners = oneAddress === null ? ['--listen', address] : behindBalancer(address, outer, oneAddress)
@@ -57,6 +60,7 @@ export async function bayouBrokers(
     if (hasParcels || hasZones) own.push('--broker-rack', zoneOf(id))
     if (hasZones) own.push(...lowCost, '--lane-store', `${storeIn(minio)}-lanes`)
     if (hasParcels || hasZones) own.push('--parcel-min-bytes', '0')
+    if (ingress !== null) own.push('--cache-bytes', '0')
     if (hasParcels) own.push('--parcel-interval-ms', '20')
     const args = ['serve', '--store', storeIn(minio), ...own, ...settings]
     const command = [process.execPath, program, ...args]

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster } from './cluster.ts'
+import type { Ingress } from './ingress.ts'
 import type { LinkState } from './store-link.ts'
 import type { SupervisedBroker } from './supervised-broker.ts'
 import { until } from './until.ts'
@@ -11,6 +12,7 @@ export type Mute = 'coordinator' | 'other'
 
 export interface Stage {
   readonly cluster: Cluster
+  readonly ingress: Ingress | null
   /** The least duration of a pause or an outage. */
   readonly faultMs: number
   /** Resolves when new records have gone through all roles of all applications whose clients can go on. */
@@ -55,6 +57,16 @@ export const bayouFaults: readonly Fault[] = [
   { name: 'the store hangs: all', symptoms: ['silence'], run: stage => outage(stage, 'hangs') },
   { name: 'the store hangs: coordinator', symptoms: ['silence', 'crash', 'fence'], run: stage => cutOff(stage, 'coordinator', 'hangs') },
   { name: 'the store resets: other', symptoms: ['silence', 'crash', 'fence'], run: stage => cutOff(stage, 'other', 'resets') },
+]
+
+/** These need `--ingress`. */
+export const ingressFaults: readonly Fault[] = [
+  { name: 'no route to the store', symptoms: ['silence'], run: stage => withoutRoute(stage, null) },
+  {
+    name: 'no route in a failover',
+    symptoms: ['silence', 'crash', 'fence'],
+    run: async stage => withoutRoute(stage, await stage.cluster.coordinator()),
+  },
 ]
 
 function ofOne(name: string, symptoms: readonly Symptom[], run: (stage: Stage, broker: SupervisedBroker) => Promise<void>): Fault[] {
@@ -130,6 +142,19 @@ async function cutOff({ cluster, progress }: Stage, who: 'coordinator' | 'other'
   await progress()
   broker.link!.set('works')
   await until(`broker ${broker.id} notices that it was fenced`, () => broker.fenced > fenced)
+}
+
+/** The route goes twice, so that requests meet both its end and its return. `victim` dies as it goes for the first time. */
+async function withoutRoute({ ingress, faultMs, progress }: Stage, victim: SupervisedBroker | null): Promise<void> {
+  await Promise.all([victim?.end('SIGKILL'), ingress!.setRoute(false)])
+  await sleep(faultMs / 2)
+  await ingress!.setRoute(true)
+  await sleep(Math.random() * 2000)
+  await ingress!.setRoute(false)
+  await sleep(faultMs / 2)
+  await ingress!.setRoute(true)
+  await progress()
+  victim?.start()
 }
 
 async function outage({ cluster, faultMs, progress }: Stage, state: LinkState): Promise<void> {

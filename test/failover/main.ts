@@ -3,12 +3,13 @@
  * (docs/internals/TESTING.md, "Real processes"). Needs Python, Go, a JDK and Maven, and brings the libraries itself.
  *
  *   node test/failover/main.ts [--fault-seconds 60] [--only 'SIGSTOP|rolling'] [--clients 'java|franz'] [--rounds 1] [--keep]
- *                              [--balancer [--parcels] | --upgrade | --kafka] [--zones] [--defaults]
+ *                              [--balancer [--parcels] | --upgrade | --kafka] [--zones] [--defaults] [--ingress]
  *
  * With --defaults, the applications change no timeout and no number of retries. That suits all faults in which nothing hangs.
  * With --balancer, they reach the brokers only through HAProxy, with `one.address`.
  * With --parcels, the brokers are in three zones, between which Produce requests go through the store.
  * With --zones, brokers and clients are in three zones, with the profile `low-cost` and a lane store.
+ * With --ingress, the store is behind Traefik, and the brokers' caches are so small that flushes read from the store.
  * With --upgrade, each broker is of the last release until its first restart.
  * With --kafka, they run against Apache Kafka, and their errors are only printed.
  * After a failure, or with --keep, the folder with the store and all logs is kept.
@@ -23,8 +24,9 @@ import { Application } from './application.ts'
 import { bayouBrokers, kafkaBrokers, lowAddress, storeIn, zoneOf } from './brokers.ts'
 import { Cluster } from './cluster.ts'
 import { Copies } from './copies.ts'
-import { bayouFaults, processFaults } from './faults.ts'
+import { bayouFaults, ingressFaults, processFaults } from './faults.ts'
 import type { Fault, Mute, Symptom } from './faults.ts'
+import { Ingress } from './ingress.ts'
 import { audit, clients } from './programs.ts'
 import { until } from './until.ts'
 
@@ -40,6 +42,7 @@ const { values: options } = parseArgs({
     parcels: { type: 'boolean', default: false },
     zones: { type: 'boolean', default: false },
     defaults: { type: 'boolean', default: false },
+    ingress: { type: 'boolean', default: false },
     upgrade: { type: 'boolean', default: false },
     kafka: { type: 'boolean', default: false },
     keep: { type: 'boolean', default: false },
@@ -47,7 +50,8 @@ const { values: options } = parseArgs({
 })
 if ([options.balancer, options.upgrade, options.kafka].filter(Boolean).length > 1)
   throw new Error('--balancer, --upgrade or --kafka: choose one')
-const chosenFaults = matching(options.kafka ? processFaults : [...processFaults, ...bayouFaults], options.only)
+const ownFaults = options.ingress ? [...ingressFaults, ...bayouFaults] : bayouFaults
+const chosenFaults = matching(options.kafka ? processFaults : [...processFaults, ...ownFaults], options.only)
 const chosenClients = matching(clients, options.clients)
 
 if (options.defaults) process.env['CLIENT_DEFAULTS'] = '1'
@@ -58,11 +62,19 @@ const commands = await Promise.all(chosenClients.map(({ build }) => build()))
 const folder = mkdtempSync(join(tmpdir(), 'bayou-failover-'))
 console.log(`in ${folder}; each fault shows the longest time between two commits`)
 const minio = options.kafka ? null : await startMinio({ dir: join(folder, 'minio') })
+const ingress = minio !== null && options.ingress ? new Ingress(await lowAddress(), minio.endpoint, folder) : null
+await ingress?.setRoute(true)
 const oneAddress = options.balancer ? await lowAddress() : null
 const cluster = await Cluster.start(
   await (minio === null
     ? kafkaBrokers(folder)
-    : bayouBrokers(minio, folder, { oneAddress, isUpgrade: options.upgrade, hasParcels: options.parcels, hasZones: options.zones })),
+    : bayouBrokers(minio, folder, {
+        oneAddress,
+        ingress,
+        isUpgrade: options.upgrade,
+        hasParcels: options.parcels,
+        hasZones: options.zones,
+      })),
 )
 const histories = chosenClients.map(({ name, workload }) => workload?.(name) ?? new Copies(name))
 const topics = histories.flatMap(history => history.topics)
@@ -103,7 +115,7 @@ async function inject({ name, symptoms, run }: Fault): Promise<void> {
   try {
     if (symptoms.some(symptom => symptom !== 'hand-over' && symptom !== 'first-join')) await endanger()
     for (const one of applications) one.takeAckGapMs()
-    await run({ cluster, faultMs: Number(options['fault-seconds']) * 1000, progress, step })
+    await run({ cluster, ingress, faultMs: Number(options['fault-seconds']) * 1000, progress, step })
     await cluster.whole()
     await progress()
   } catch (cause) {
