@@ -41,7 +41,7 @@ export async function sizesOf(store: ObjectStore, prefix: string, keys: readonly
   // Azure with a hierarchical namespace lists in another order, so the listing may have skipped keys that exist.
   const unseen = [...wanted].filter(key => !sizes.has(key))
   await atOnce(OBJECTS_AT_ONCE, unseen, async key => {
-    const found = await provingAbsence(store).head(key)
+    const found = await store.head(key)
     if (found !== null) sizes.set(key, found.bytes)
   })
   return sizes

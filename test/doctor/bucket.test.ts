@@ -66,7 +66,8 @@ test('a clock that differs from that of the store is a warning, and the end of a
     [-1, / 60 min ahead/],
     [0, /^$/],
   ] as const) {
-    mock.rule = () => [200, '', { date: new Date(Date.now() + hours * 3_600_000).toUTCString() }]
+    const headers = { date: new Date(Date.now() + hours * 3_600_000).toUTCString() }
+    mock.rule = ({ method }) => (method === 'PUT' ? [200, '', headers] : undefined)
     await store.put('a', [])
     assert.match(await found(), expected)
   }
