@@ -1,6 +1,6 @@
 /**
- * The bill of a small cluster: `node bench/small-cluster.ts PROFILE BROKERS SEED` runs whole brokers in virtual time on the simulated S3, and prints
- * its figures. It needs a process of its own, because such a world replaces sockets and threads.
+ * The bill of a small cluster: `node bench/small-cluster.ts PROFILE BROKERS SEED [FLAG VALUE]` runs whole brokers in virtual time on the
+ * simulated S3, and prints its figures. It needs a process of its own, because such a world replaces sockets and threads.
  */
 import { monthSeconds } from '../src/cost/bill.ts'
 import { storePrices } from '../src/cost/prices.ts'
@@ -14,7 +14,7 @@ const QUIET = { topics: 45, everyMs: MINUTE_MS, records: 1 }
 const GROUPS = { count: 20, everyMs: 5000 }
 const PARTITIONS = 4
 
-const [profile = 'balanced', brokers = '3', seed = '1'] = process.argv.slice(2)
+const [profile = 'balanced', brokers = '3', seed = '1', flag, value = ''] = process.argv.slice(2)
 const bucket = new Bucket({ profile, seed: Number(seed) })
 const { env } = bucket
 let phase: 'load' | 'idle' | 'over' = 'load'
@@ -37,7 +37,7 @@ async function dollarsOf(minutes: number): Promise<number> {
 }
 
 async function run(): Promise<Numbers> {
-  for (const n of upTo(Number(brokers))) await bucket.startNode(n + 1)
+  for (const n of upTo(Number(brokers))) await bucket.startNode(n + 1, flag === undefined ? {} : { [flag]: value })
   const topics = await createTopics(bucket, BUSY.topics + QUIET.topics, PARTITIONS)
   const sends = topics.map(() => 0)
   const producers = topics.map((topic, n) => {

@@ -18,11 +18,26 @@ const args = ['--profile', 'balanced']
 const STEADY = { rate: 1500, partitions: 24, warmupSeconds: 15 }
 const limit = { timeoutMs: 900_000 }
 
-export const recipes = [
+interface Recipe {
+  readonly name: string
+  readonly title: string
+  readonly profile: string
+  readonly brokers: number
+  readonly setting?: readonly [flag: string, value: string]
+}
+
+export const recipes: readonly Recipe[] = [
   { name: 'bucket-bill', title: 'Three brokers with their defaults', profile: 'balanced', brokers: 3 },
+  {
+    name: 'bucket-bill-interval',
+    title: 'Three brokers with `--lane-interval-ms 250`',
+    profile: 'balanced',
+    brokers: 3,
+    setting: ['--lane-interval-ms', '250'],
+  },
   { name: 'bucket-bill-low-cost', title: 'Three brokers with `--profile low-cost`', profile: 'low-cost', brokers: 3 },
   { name: 'bucket-bill-one', title: 'One broker with `--profile low-cost`', profile: 'low-cost', brokers: 1 },
-] as const
+]
 
 const named = (column: Column, key: string, title: string): Column => ({ ...column, key, title })
 
@@ -115,7 +130,7 @@ const replay: Case = {
   },
 }
 
-function billCase({ name, title, profile, brokers }: (typeof recipes)[number]): Case {
+function billCase({ name, title, profile, brokers, setting = [] }: Recipe): Case {
   const dollars: Column = { key: 'dollars', title: 'requests', unit: '$/month', better: 'lower' }
   let seed = 0
   return {
@@ -124,7 +139,7 @@ function billCase({ name, title, profile, brokers }: (typeof recipes)[number]): 
     about: `${title}, in virtual time: 50 topics, 300 records a second and 20 groups, and the same without records`,
     columns: [dollars, named(dollars, 'idleDollars', 'without records')],
     async run() {
-      const command = [join(import.meta.dirname, '../small-cluster.ts'), profile, brokers, ++seed]
+      const command = [join(import.meta.dirname, '../small-cluster.ts'), profile, brokers, ++seed, ...setting]
       return JSON.parse(await runToEnd(process.execPath, command.map(String), limit)) as Numbers
     },
   }

@@ -90,8 +90,9 @@ function hintsFor(usage: Usage, cluster: Usage, bill: Bill, setup: Setup | undef
         saved: Math.min(own('lane'), writes - half),
         text: `cost.budget.dollars=${half}: producers that never pause wait longer${isRisky ? ', and a bulk load can time out' : ''}`,
       })
-  } else if (laneWrites > PACED_WRITES * 1.5) {
-    if (setup?.profile === 'low-latency') {
+  }
+  if (laneWrites > PACED_WRITES * 1.5) {
+    if (setup?.profile === 'low-latency' && setup.budgetDollars === 0) {
       const text = `profile=balanced: writes follow a budget of $${usualBudget}; producers that never pause wait up to 100 ms longer`
       hints.push({ saved: writes - usualBudget, text })
     }

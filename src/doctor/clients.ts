@@ -46,7 +46,7 @@ const checks: readonly Check[] = [
       rate(batches) >= 10 &&
       records < 2 * batches &&
       batchBytes / batches < 8192 &&
-      `It sends ${Math.round(rate(batches))} batches a second with one record each. A producer that waits for each gets 20 records a second at the latency of S3.`,
+      `It sends ${Math.round(rate(batches))} batches a second with one record each. A producer that waits for each record can send only one for each write to the store.`,
     advice: {
       kafkajs: 'Pass many messages to one send.',
       'kafka-python': 'Set linger_ms=20, and do not call get or flush after each send.',
