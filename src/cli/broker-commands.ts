@@ -25,6 +25,7 @@ export function serve(command: Command, cli: Cli): void {
     processes: 'brokers on this machine (1)',
     'log.level': 'error, warn, info or debug (info)',
     'num.partitions': 'of new topics (4)',
+    'table.value.format': 'auto: fields become columns (bytes)',
     'table.flush.interval.ms': 'between commits, at most (60000)',
   }
   addHelpForAll(addFlags(command, shown))
