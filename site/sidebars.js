@@ -5,7 +5,7 @@ module.exports = {
   manual: [
     { type: 'doc', id: 'README', label: 'Overview' },
     'docs/README',
-    group('First steps', ['GETTING-STARTED', 'MINIO', 'BUCKET', 'CONCEPTS', 'GROUPS', 'CONSOLE']),
+    group('First steps', ['GETTING-STARTED', 'MINIO', 'KAFKAJS', 'CLIENTS', 'BUCKET', 'CONCEPTS', 'GROUPS', 'CONSOLE']),
     group('Working with data', ['SQL', 'COLUMNS', 'SCHEMAS', 'CDC', 'DERIVED', 'CATALOGS', 'TABLE-ACCESS', 'OTHER-PROGRAMS', 'ERASE']),
     group('Running Bayou', [
       'PRODUCTION',

@@ -195,15 +195,15 @@ test('the help of serve is one screen, and --help-all has the rest', async () =>
   assert.match(await output({}, 'serve --help-all'), /--lane-linger-ms <value>/)
 })
 
-test('the first steps of the README and of docs/CLI.md run', async () => {
-  for (const page of ['README.md', 'docs/CLI.md']) {
+test('the first steps of docs/GETTING-STARTED.md and docs/CLI.md run', async () => {
+  for (const page of ['docs/GETTING-STARTED.md', 'docs/CLI.md']) {
     const text = readFileSync(join(root, page), 'utf8')
     const [, block] = /```sh\n([^`]*bayou produce[^`]*)\n```/.exec(text)!
     for (const line of block!.split('\n')) {
       const [, input = '', args] = /^(?:(?:echo|printf) '(.*)' \| )?(?:bayou|node bin\/bayou\.js) (.*?)(?: +#.*)?$/.exec(line)!
       const words = Array.from(args!.matchAll(/'([^']*)'|\S+/g), ([word, quoted]) => quoted ?? word)
         // Both pages begin without the topic.
-        .map(word => (page === 'README.md' ? word.replaceAll('orders', 'first_orders') : word))
+        .map(word => (page === 'docs/GETTING-STARTED.md' ? word.replaceAll('orders', 'first_orders') : word))
       await output({ ...ports.kafka(), ...ports.http() }, words, { input: input.replaceAll(String.raw`\n`, '\n') })
     }
   }

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { homedir, tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
+import type { TestContext } from 'node:test'
 import { findMinio, startMinio } from '../../scripts/minio.ts'
 import type { RunningMinio } from '../../scripts/minio.ts'
 import { noKubernetes } from '../helm/control-plane.ts'
@@ -14,9 +15,10 @@ import { installKafkaTools } from './kafka-tools.ts'
 import { assertAllUsed } from './not-run.ts'
 import { otherProgramChecks } from './other-programs.ts'
 import { Reader } from './reader.ts'
-import { walks } from './walks.ts'
+import { inARow, walks } from './walks.ts'
+import { checkFirstTable } from './walks/first-steps.ts'
 
-const missing = ['kcat', 'curl', 'openssl', 'java', 'keytool', 'mvn', 'helm', 'kubectl', 'docker-compose', 'promtool'].filter(
+const missing = ['kcat', 'curl', 'openssl', 'java', 'keytool', 'mvn', 'go', 'helm', 'kubectl', 'docker-compose', 'promtool'].filter(
   name => spawnSync('which', [name]).status !== 0,
 )
 const skip =
@@ -57,14 +59,19 @@ describe('walks', { skip, concurrency: 3 }, () => {
     rmSync(work, { recursive: true, force: true })
   })
 
-  for (const [page, walk] of Object.entries(walks)) {
-    test(page, async t => {
-      const reader = await Reader.open(page, work, env)
-      t.after(() => reader.close())
-      await walk(reader)
+  async function follow(t: TestContext, pages: readonly string[]): Promise<Reader> {
+    const reader = await Reader.open(pages[0]!, work, env)
+    t.after(() => reader.close())
+    for (const page of pages) {
+      reader.turnTo(page)
+      await walks[page]!(reader)
       assertAllUsed(page, reader.used)
-    })
+    }
+    return reader
   }
+
+  test(`${inARow.join(', ')} in a row`, async t => checkFirstTable(await follow(t, inARow)))
+  for (const page of Object.keys(walks).filter(name => !inARow.includes(name))) test(page, async t => void (await follow(t, [page])))
 
   for (const [name, check] of Object.entries(otherProgramChecks)) test(name, () => check({ env: { ...env, HOME: work }, classPath }))
 })

@@ -12,6 +12,7 @@ const classes = {
   'kafka-streams-groups.sh': 'org.apache.kafka.tools.streams.StreamsGroupCommand',
   'kafka-transactions.sh': 'org.apache.kafka.tools.TransactionsCommand',
   'kafka-reassign-partitions.sh': 'org.apache.kafka.tools.reassign.ReassignPartitionsCommand',
+  'kafka-console-producer.sh': 'org.apache.kafka.tools.ConsoleProducer',
   'kafka-console-share-consumer.sh': 'org.apache.kafka.tools.consumer.ConsoleShareConsumer',
   'kafka-storage.sh': 'kafka.tools.StorageTool',
   'kafka-server-start.sh': 'kafka.Kafka',

@@ -1,5 +1,5 @@
 /**
- * Follows one page as its reader would: in a fresh folder that looks like a checkout, with the real programs. Blocks run as they stand,
+ * Follows pages as their reader would: in a fresh folder that looks like a checkout, with the real programs. Blocks run as they stand,
  * except that hosts, ports, buckets and folders are those of the test, and `NAME=…` has a value.
  */
 import assert from 'node:assert/strict'
@@ -10,7 +10,6 @@ import { mkdtempSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { freePort } from '../../scripts/minio.ts'
-import { findVersitygw } from '../../scripts/versitygw.ts'
 import { root } from '../support/source-scan.ts'
 import { blockOf, inlineOf, placeOf } from './pages.ts'
 
@@ -40,11 +39,8 @@ interface Program {
 
 const documentedPorts = [9092, 9093, 9094, 9095, 9644, 9645, 9646, 9647, 9000, 9090, 9443, 7070]
 const startsBroker = /^(?:\w+=\S+ )*(?:npm start|bayou serve)\b/m
-const startsS3 = /^npm run (?:s3|minio)\b/m
-/** versitygw takes minutes to build. Where it is missing, MinIO stands in, whose script does the same. */
-const s3Script = findVersitygw() === undefined ? 'minio' : 's3'
 /** Ends a script: the lines after these commands are for another terminal. */
-const keepsRunning = new RegExp(`${startsBroker.source}|${startsS3.source}|^kafka-console-`, 'm')
+const keepsRunning = new RegExp(`${startsBroker.source}|^kafka-console-`, 'm')
 const waitMsMax = 180_000
 
 export class Reader {
@@ -52,7 +48,7 @@ export class Reader {
   readonly used = new Set<string>()
   readonly env: Record<string, string | undefined>
   readonly folder: string
-  readonly #page: string
+  #page: string
   readonly #firstPort: number
   readonly #programs = new Set<Program>()
   #brokers: Program[] = []
@@ -78,6 +74,11 @@ export class Reader {
     }
   }
 
+  /** Goes on with another page, in the same folder and with the brokers that run. */
+  turnTo(page: string): void {
+    this.#page = page
+  }
+
   /** Replaces what the pages name with what belongs to this test. `s3://bayou/data` stays: it is on a server that the page starts. */
   local(text: string): string {
     const port = (documented: string): number => {
@@ -88,10 +89,7 @@ export class Reader {
       .replaceAll(/\b(?:localhost|[\w-]+(?:\.[\w-]+)+):(\d{4,5})\b/g, (_, documented: string) => `127.0.0.1:${port(documented)}`)
       .replaceAll(/s3:\/\/(?!bayou\/data\b)([\w-]+)/g, `s3://bayou/${basename(this.folder)}/$1`)
       .replaceAll('/etc/bayou-tls', this.folder)
-      .replace(
-        /^npm run (s3|minio)(?: --)?(?= |$)/m,
-        (_, name) => `npm run ${name === 's3' ? s3Script : name} -- --port ${port('9000')} --dir s3`,
-      )
+      .replace(/^npm run minio --(?= )/m, () => `npm run minio -- --port ${port('9000')} --dir s3`)
       .replaceAll(/(\w+)=…/g, (_, name: string) => `${name}=${this.env[name] ?? 'secret'}`)
   }
 
@@ -157,6 +155,10 @@ export class Reader {
     return () => interrupt(program).then(() => program.output())
   }
 
+  async stopBrokers(): Promise<void> {
+    await Promise.all(this.#brokers.splice(0).map(interrupt))
+  }
+
   async close(): Promise<void> {
     for (const program of this.#programs) program.signal('SIGKILL')
     await Promise.all([...this.#programs].map(program => program.ended))
@@ -164,7 +166,7 @@ export class Reader {
 
   async #script(script: string, options: Options): Promise<string> {
     const isBroker = startsBroker.test(script)
-    if (isBroker && options.joins !== true) await Promise.all(this.#brokers.splice(0).map(interrupt))
+    if (isBroker && options.joins !== true) await this.stopBrokers()
     const program = this.#start(script, options.input ?? '')
     const failure = (what: string): string => `${this.#page}: ${what}\n${script}\n${program.output().slice(-4000)}`
     const waitFor = async (isThere: (output: string) => boolean): Promise<void> => {
@@ -177,10 +179,7 @@ export class Reader {
       const count = Number(/--processes (\d+)/.exec(script)?.[1] ?? 1)
       await waitFor(output => output.split('"msg":"ready"').length > count)
       this.#brokers.push(program)
-    } else if (startsS3.test(script)) {
-      await waitFor(output => output.includes('# npm start'))
-      for (const [, name, value] of program.output().matchAll(/^export (\w+)=(.*)$/gm)) this.env[name!] = value
-    } else if (options.until !== undefined && (keepsRunning.test(script) || script.startsWith('node block.'))) {
+    } else if (options.until !== undefined && (keepsRunning.test(script) || script.startsWith('npx node '))) {
       await waitFor(output => options.until!.test(output))
       await interrupt(program)
     } else {

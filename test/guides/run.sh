@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the commands of the README and the guides. Needs Linux, MinIO, kcat, curl, openssl, promtool, Java and Maven; installs the rest.
+# Runs the commands of the README and the guides. Needs Linux, MinIO, kcat, curl, openssl, promtool, Go, Java and Maven; installs the rest.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 BAYOU_PYTHON="${BAYOU_PYTHON:-$(test/support/delta-python.sh)}"

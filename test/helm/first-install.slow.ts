@@ -97,7 +97,7 @@ describe('a first install', { skip, concurrency: true, timeout: 600_000 }, () =>
     const reader = await readerIn(t, 'existing', { ...minio.env, AWS_ENDPOINT_URL: proxy.url })
     reader.write('ca.crt', proxy.ca)
     await withPods(t, 'existing', { [version]: root }, async () => {
-      await reader.verbatim(reader.local(reader.text('minio-ca')))
+      await reader.verbatim(reader.local(reader.text('configmap minio-ca')))
       await until(t, () => isRolledOut(plane, 'existing', 1))
     })
   })

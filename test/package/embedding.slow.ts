@@ -58,12 +58,12 @@ describe('in a program of its own', { concurrency: true }, () => {
     assert.deepEqual(valuesInTable(store), ['a'])
   })
 
-  test('the example passes, and GETTING-STARTED.md shows it', async () => {
+  test('the example passes, and KAFKAJS.md shows it', async () => {
     const example = join(root, 'examples', 'embedded', 'orders.test.js')
     const { stdout } = await run(process.execPath, ['--test-reporter=tap', example], { env, timeout: 120_000 })
     assert.match(stdout, /^# pass 1$/m)
     const code = readFileSync(example, 'utf8').replace(/^.*\n/, '')
-    assert.ok(readFileSync(join(root, 'docs', 'GETTING-STARTED.md'), 'utf8').includes(code))
+    assert.ok(readFileSync(join(root, 'docs', 'KAFKAJS.md'), 'utf8').includes(code))
   })
 
   const major = Number(spawnSync('node', ['-p', 'parseInt(process.versions.node)'], { env: userEnv, encoding: 'utf8' }).stdout)

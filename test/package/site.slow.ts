@@ -25,7 +25,7 @@ const questions = {
   lag: 'TROUBLESHOOTING',
   install: 'GETTING-STARTED',
   helm: 'KUBERNETES',
-  kafkajs: 'CLUSTERS',
+  kafkajs: 'KAFKAJS',
   prometheus: 'MONITORING',
   retention: 'CONCEPTS',
   backup: 'DISASTER-RECOVERY',

@@ -7,13 +7,22 @@ const produceOrders = String.raw`printf '{"country":"fr","amount":3.5}\n{"countr
 /** The pages show the tables that a terminal gets. A pipe gets CSV. */
 const totals = /^country,total\r?\nde,2\r?\nfr,7\.5\r?$/m
 
+/** After the other pages of `inARow`, the README's table has the records of both runs of its script, with their columns. */
+export async function checkFirstTable(reader: Reader): Promise<void> {
+  reader.turnTo('README.md')
+  await reader.block('import DeltaTable', { prints: /^\[(?:\{'offset': \d, 'country': 'fr', 'amount': 3\.5\}(?:, )?){2}\]$/m })
+}
+
 export const walks: Walks = {
   async 'README.md'(reader) {
     // Without the block's `npm ci`, which would replace the packages of this checkout.
     await reader.sh(/^npm start .*/m.exec(reader.text('npm start'))![0])
-    await reader.block("from 'kafkajs'", { until: /^\{"country":"fr","amount":3\.5\}$/m })
+    const runQuick = () => reader.block("from 'kafkajs'", { prints: /^\{"country":"fr","amount":3\.5\}$/m })
+    await runQuick()
     await reader.block('import DeltaTable', { soon: /^\[\{'offset': 0, 'country': 'fr', 'amount': 3\.5\}\]$/m })
-    await reader.block('produce orders', { prints: totals })
+    // A consumer that stayed in its group would make the second run wait for its session.
+    await reader.sh('bayou groups describe readers', { prints: /^Members +0$/m })
+    await runQuick()
   },
 
   async 'docs/GETTING-STARTED.md'(reader) {
@@ -27,8 +36,6 @@ export const walks: Walks = {
     await reader.sh(consume('trades', 2), { soon: /"price":3\.5[^]*"price":4/ }).finally(closeFeed)
     await stop()
 
-    await reader.block("groupId: 'readers'", { until: /"es"[^]*"de"|"de"[^]*"es"/ })
-    await reader.block('from confluent_kafka', { soon: /"it"/ })
     await reader.block('sum(amount)', { soon: /'fr', 7\.5/ })
     await reader.block('import DeltaTable', { prints: /'country': 'de'/ })
 
@@ -38,10 +45,6 @@ export const walks: Walks = {
     await reader.block('--processes 3')
     await reader.block('--node-id 3', { joins: true })
     await reader.inline('bayou cluster', { soon: /(?:^\d +127\.0\.0\.1:.* ready [^]*){4}/m })
-
-    await reader.block('npm run s3')
-    await reader.sh(produce('orders', 'hello'))
-    await reader.block('CREATE SECRET', { soon: /\(1,\)/ })
   },
 
   async 'docs/BUCKET.md'(reader) {

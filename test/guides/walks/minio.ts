@@ -11,7 +11,7 @@ import type { Walks } from './walk.ts'
 export async function useTrial(reader: Reader, to = (text: string): string => reader.local(text)): Promise<void> {
   await reader.verbatim(to('curl -sS http://127.0.0.1:9644/health/ready --fail'), { soon: /^/ })
   reader.write('block.js', to(reader.text("groupId: 'readers'")))
-  await reader.verbatim('node block.js', { until: /^\{"country":"fr","amount":3\.5\}$/m })
+  await reader.verbatim('node block.js', { prints: /^\{"country":"fr","amount":3\.5\}$/m })
   reader.write('table.py', to(reader.text('import DeltaTable')))
   // Without the variables of the other walks' store.
   await reader.verbatim('unset ${!AWS_@}; AWS_EC2_METADATA_DISABLED=true python table.py', {
@@ -35,11 +35,13 @@ export async function startTlsProxy(endpoint: string, port = 0) {
 
 export const walks: Walks = {
   async 'docs/MINIO.md'(reader) {
+    await reader.stopBrokers()
     const stopTrial = reader.beside(reader.text('npm run minio'))
     try {
       reader.save('prometheus.yaml', '# prometheus.yaml')
       const stopPrometheus = reader.beside(reader.text('--config.file'))
       await useTrial(reader)
+      await reader.block('CREATE SECRET', { prints: /'fr', 3\.5/ })
       await reader.block('api/v1/query', { soon: /"__name__":"bayou_ready".*"1"\]/ })
       await stopPrometheus()
     } finally {
@@ -51,8 +53,14 @@ export const walks: Walks = {
     try {
       reader.write('ca.crt', proxy.ca)
       await reader.block('--contract', { prints: /at https:[^]*passes all 16 checks[^]*^0 errors[^]*"msg":"ready"/m })
+      await reader.stopBrokers()
     } finally {
       proxy.stop()
     }
+    await reader.block('helm template', {
+      before: 'AWS_ENDPOINT_URL=https://minio.example.com:9443',
+      after: 'cat bayou-manifests.yaml',
+      prints: /^(?=[^]*kind: StatefulSet)(?=[^]*minio-keys)(?=[^]*minio-ca)/,
+    })
   },
 }

@@ -46,9 +46,6 @@ export const walks: Walks = {
   },
 
   async 'docs/CLUSTERS.md'(reader) {
-    await reader.block('--one-address')
-    await reader.sh('kcat -b 127.0.0.1:9092 -L', { prints: /broker 1000 / })
-    // The first broker takes the ports of the one above.
     const [first, second] = reader.text('--node-id 2').split('\n')
     await reader.sh(first!)
     await reader.sh(second!, { joins: true })
@@ -63,6 +60,9 @@ export const walks: Walks = {
     await hasShards(3)
     await reader.inline('kafka-configs.sh')
     await hasShards(2)
+
+    await reader.block('--one-address')
+    await reader.sh('kcat -b 127.0.0.1:9092 -L', { prints: /broker 1000 / })
   },
 
   async 'docs/STORES.md'(reader) {
