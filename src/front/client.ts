@@ -53,7 +53,7 @@ export class Client {
   isTransactional = false
   /** Whether such a client has begun a transaction on this connection, and has not ended it. */
   isInTransaction = false
-  /** Whether the last Metadata response has named other brokers. */
+  /** Whether the last Metadata response has named other brokers, or the client was made to ask for them since. */
   knowsOthers = false
   /** Whether a kafkajs consumer sends the requests for its group on this connection. */
   isMember = false

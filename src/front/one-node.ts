@@ -3,7 +3,7 @@
  *
  * kafkajs uses its first connection for whichever node has that address. If the id of that node changes, calls in progress fail. So a
  * broker does not change its role for a connection unless it must, and is not listed under its own id while calls may go to it (ADR 92). A
- * consumer is told of no other node (ADR 95), and a transaction of no other host (ADR 114). Brokers that lead a topic are preferred (ADR 113).
+ * consumer is told of no other node (ADR 95). Brokers that lead a topic are preferred (ADR 113).
  *
  * `Client.role` is what the client takes this broker for: the one node (`one`), another node (`other`), or the broker under its real id
  * (`real`). `Client.use` is `forwarding` once the client has sent a request to forward, and `beside` if it may know this broker by its real
@@ -57,15 +57,19 @@ interface Asker {
 type Bias = 'first' | 'last' | 'first of equals' | 'last of equals' | null
 
 /**
- * Returns the node for a FindCoordinator response. That is a node that the client knows, except for a group member that must leave this
- * broker: it gets an unknown node, which makes it ask for metadata.
+ * Returns the node for a FindCoordinator response. That is a node that the client knows, unless it must ask for metadata, which an unknown
+ * node makes it do. That holds for a group member that must leave this broker, and once for a transactional producer that may know no other
+ * broker: it could not commit after a crash of this one (ADR 168).
  */
 export function coordinatorFor(call: Call, client: Client): BrokerNode {
   if (client.role === null) noteUse('beside', call, client)
   if (client.role === 'real') return ownNode(call)
-  const [first] = candidatesOf(call.broker, askerOf(call, client), biasOf(client, false))
-  const mustLeave = client.isMember && client.role === 'one' && first !== undefined && first.incarnation !== call.broker.engine.incarnation
-  return mustLeave ? first.node : oneNode(first, call)
+  const [first, ...others] = candidatesOf(call.broker, askerOf(call, client), biasOf(client, false))
+  if (first === undefined || client.role !== 'one') return oneNode(first, call)
+  if (first.incarnation !== call.broker.engine.incarnation) return client.isMember ? first.node : oneNode(first, call)
+  if (!client.isTransactional || !client.isProducer || client.knowsOthers || !others.some(hasOwnId)) return oneNode(first, call)
+  client.knowsOthers = true
+  return first.node
 }
 
 /**
@@ -84,8 +88,13 @@ export async function nodesFor(call: Call, client: Client, leaderIds: ReadonlySe
   const first = candidates.find(({ incarnation, node }) => leaderIds?.has(node.nodeId) && isCutOff(broker, incarnation)) ?? candidates[0]
   const isHere = first === undefined || first.incarnation === broker.engine.incarnation
   if (isHere && client.role === 'real') return [ownNode(call)]
-  const isListed = (other: Candidate): boolean => leaderIds === null || isFallback(other, first!, broker, client)
-  const others = candidates.filter(other => other !== first && other.node.nodeId !== ONE_NODE_ID && isListed(other))
+  // A transaction fails if no listed broker names its coordinator, so this one stays listed unless calls may go to it.
+  const listsItself = client.isProducer ? client.role === 'real' : client.isTransactional && client.use === 'beside'
+  // Only the node of a client's first connection can lose its id (ADR 92).
+  const listsOthers = client.isProducer || (client.isTransactional && client.isFirst)
+  const isListed = ({ incarnation }: Candidate): boolean =>
+    leaderIds === null || (incarnation === broker.engine.incarnation ? listsItself : listsOthers)
+  const others = candidates.filter(other => other !== first && hasOwnId(other) && isListed(other))
   client.knowsOthers = others.length > 0
   // An admin client also begins connections with Metadata, whose nodes it does not adopt.
   const mayBeAdmin = isHere && client.role === null && bias === 'first of equals'
@@ -97,19 +106,8 @@ export async function nodesFor(call: Call, client: Client, leaderIds: ReadonlySe
   return [oneNode(first, call), ...others.map(({ node }) => node)]
 }
 
-/** Whether a client that names topics is told of `other`, beside its one node `first`. */
-function isFallback(other: Candidate, first: Candidate, { engine, journal }: Broker, client: Client): boolean {
-  const isAsked = other.incarnation === engine.incarnation
-  if (isAsked && client.isProducer) return client.role === 'real'
-  if (!client.isTransactional) return client.isProducer
-  // Each step of a transaction asks a random listed broker for the coordinator, and would wait for one whose machine has vanished.
-  if (machineOf(other, journal) !== machineOf(first, journal) || !client.leading.brokers.has(other.incarnation)) return false
-  return isAsked ? client.use === 'beside' : client.isProducer
-}
-
-/** Both names count: several machines may advertise the host of one proxy, and cloned ones may have the same host name. */
-function machineOf({ incarnation, node }: Candidate, { state }: Broker['journal']): string {
-  return `${node.host} ${state.incarnations.get(incarnation)?.host['host']}`
+function hasOwnId({ node }: Candidate): boolean {
+  return node.nodeId !== ONE_NODE_ID
 }
 
 /**

@@ -112,7 +112,6 @@ export class Parting {
   /**
    * kafkajs asks a random broker from its metadata for the coordinator, twice in each transaction, and refreshes that metadata only after a
    * Produce error. Without an error it would keep trying brokers that have gone. So it gets one refusal after each departure of a broker.
-   * It knows several brokers if they share a machine, if an earlier release listed them, or if it sent records before its first transaction.
    */
   #remind(request: unknown, call: Call, client: Client): unknown {
     if (client.hasOneAddress || client.remindedMs >= this.#departureMs || call.handler.api.name !== 'Produce') return undefined
@@ -131,7 +130,7 @@ export class Parting {
         // A client that was sent away and stays silent without closing its side has nothing more to send.
         if (client.isSentAway && idleMs >= 2 * IDLE_MS) continue
         seenMs = clock.monotonic()
-        // kafkajs knows no other broker at which it could end its transaction.
+        // Without this connection, kafkajs finds another front for its commit only by chance, within its retries.
         if (client.isInTransaction && !client.hasOneAddress) continue
         const needsTime = client.isMember || (client.isTransactional && client.use === 'forwarding')
         if (client.usesNoAcks || idleMs >= (needsTime ? LONG_IDLE_MS : IDLE_MS)) client.sendAway()

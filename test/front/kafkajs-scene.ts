@@ -5,15 +5,17 @@ import { readFrom } from '../api/support.ts'
 import type { TestTopic } from '../api/support.ts'
 import { TestCluster } from '../support/cluster.ts'
 import type { ClusterBroker } from '../support/cluster.ts'
+import { hostOf } from '../support/loopback.ts'
 import { quiet, startBalancer, topicAt } from './support.ts'
 
 export const createPartitioner = kafkajs.Partitioners.DefaultPartitioner
 
-/** Brokers with a topic each. `ready` has those that are not stopping. */
+/** Brokers with an address and a topic each. `ready` has those that are not stopping. */
 export async function scene(t: test.TestContext, isBalanced: boolean, count = 3, flags: Record<string, string> = {}) {
   const ready = new Set<ClusterBroker>()
   const balancer = await startBalancer(() => [...ready])
   const cluster = await TestCluster.start(count, {
+    hostOf,
     flags: { ...quiet, ...flags, ...(isBalanced && { '--one-address': balancer.address }) },
   })
   for (const broker of cluster.brokers) ready.add(broker)

@@ -5,6 +5,7 @@ import { connect as connectTo, createServer } from 'node:net'
 import { test } from 'node:test'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { eventually } from '../support/broker.ts'
+import { hostOf } from '../support/loopback.ts'
 import { createPartitioner, scene } from './kafkajs-scene.ts'
 
 test('a call for several leaders is stored once while a topic moves to a broker that has answered it', async t => {
@@ -104,7 +105,7 @@ test('producers go to a leader that their fronts cannot reach', async t => {
       .on('error', () => {})
       .once('data', (first: Buffer) => {
         if (first[0] === 0x16) return void near.destroy()
-        const far = connectTo(port, '127.0.0.1').on('error', () => near.destroy())
+        const far = connectTo(port, hostOf(1)).on('error', () => near.destroy())
         far.write(first)
         near.pipe(far).pipe(near)
       }),

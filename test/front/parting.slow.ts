@@ -155,7 +155,7 @@ for (const end of ['stops', 'crashes'])
     assert.deepEqual([upsets, [...nodes], await rebalances()], [[], ['1000'], before])
   })
 
-test('a transaction commits through another broker of the host when its front has crashed', async t => {
+test('a transaction commits through another broker when its front has crashed', async t => {
   const { cluster, topics, kafka, connect, valuesOf } = await scene(t, false, 1)
   const [staying, topic] = [cluster.brokers[0]!, topics[0]!]
   const door = await startBalancer(() => cluster.brokers.slice(1))
@@ -221,7 +221,7 @@ test('a transaction goes on when a broker that has returned becomes the one node
   assert.deepEqual((await valuesOf(topic)).filter(value => value.startsWith('value-')).toSorted(), sent.toSorted())
 })
 
-test('a transaction that knows only its one node commits after a pause in which that broker stops', async t => {
+test('a transaction commits after a long pause in which its front stops', async t => {
   const { cluster, topics, kafka, connect, valuesOf } = await scene(t, false, 2, { '--shutdown-timeout-ms': '120000' })
   const [staying, leaving] = cluster.brokers
   const topic = topics[0]!

@@ -1,4 +1,4 @@
-/** kafkajs depends on no broker that leads nothing, and follows when the leaders are packed or spread. */
+/** kafkajs sends its records and fetches to no broker that leads nothing, and follows when the leaders are packed or spread. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -11,7 +11,8 @@ import { createPartitioner, scene } from './kafkajs-scene.ts'
 import { startBalancer, topicAt } from './support.ts'
 
 const WAIT_MS = 45_000
-const otherHost = { '--advertise': 'localhost:0' }
+/** A transaction sends these to any listed broker. kafkajs has the former name of FindCoordinator. */
+const QUESTIONS = new Set(['ApiVersions', 'GroupCoordinator', 'Metadata'])
 
 type Open = <Client extends Producer | Consumer>(name: string, create: (kafka: Kafka) => Client) => Promise<Client>
 
@@ -20,14 +21,16 @@ async function startApplications(open: Open, topic: string, copies: number) {
   const [sent, errors, loops]: [string[], string[], Promise<void>[]] = [[], [], []]
   const clients: { steps: number; asked: Set<string> }[] = []
   const state = { isOver: false, values: 0 }
-  const watch = (client: Producer): (typeof clients)[number] => {
+  const watch = (client: Producer, isTransactional = false): (typeof clients)[number] => {
     const seen = { steps: 0, asked: new Set<string>() }
-    client.on(client.events.REQUEST, ({ payload }) => void seen.asked.add(payload.broker))
+    client.on(client.events.REQUEST, ({ payload }) => {
+      if (!isTransactional || !QUESTIONS.has(payload.apiName)) seen.asked.add(payload.broker)
+    })
     clients.push(seen)
     return seen
   }
   const write = async (producer: Producer, isTransactional: boolean): Promise<void> => {
-    for (const seen = watch(producer); !state.isOver; seen.steps++, await sleep(300)) {
+    for (const seen = watch(producer, isTransactional); !state.isOver; seen.steps++, await sleep(300)) {
       const transaction = isTransactional ? await producer.transaction() : null
       const values = [0, 1, 2].map(() => `value-${state.values++}`)
       await Promise.all(values.map(value => (transaction ?? producer).send({ topic, messages: [{ value }] })))
@@ -67,7 +70,7 @@ async function startApplications(open: Open, topic: string, copies: number) {
 for (const bootstrap of ['the brokers', 'a Service'])
   test(`kafkajs uses only the leader of a packed cluster, and follows when it is spread, packed and stopped; bootstrap: ${bootstrap}`, async t => {
     const { cluster, topics, kafka, connect, valuesOf } = await scene(t, false, 1)
-    const [first, second, third] = [cluster.brokers[0]!, await cluster.add(1), await cluster.add(2, otherHost)]
+    const [first, second, third] = [cluster.brokers[0]!, await cluster.add(1), await cluster.add(2)]
     const service = await startBalancer(() => cluster.brokers)
     t.after(() => service.close())
     const brokers = bootstrap === 'a Service' ? [service.address] : cluster.brokers.map(({ address }) => address)
@@ -96,7 +99,7 @@ for (const bootstrap of ['the brokers', 'a Service'])
     assert.deepEqual((await valuesOf(topic)).filter(value => value.startsWith('value-')).toSorted(), apps.sent.toSorted())
   })
 
-test('kafkajs gets no error while the brokers of one host are spread, packed and stopped', async t => {
+test('kafkajs gets no error while the brokers are spread, packed and stopped', async t => {
   const { cluster, topics, kafka, connect } = await scene(t, false, 1)
   const [second, third] = [await cluster.add(1), await cluster.add(2)]
   const brokers = cluster.brokers.map(({ address }) => address)

@@ -65,7 +65,8 @@ export async function startBalancer(
     void eventually('a broker behind the balancer', () => near.destroyed || targets().length > 0).then(() => {
       if (near.destroyed || isFrozen) return
       const brokers = targets()
-      far.connect(brokers[turn++ % brokers.length]!.addresses.endpoints[0]!.address.port, '127.0.0.1')
+      const { address, addresses } = brokers[turn++ % brokers.length]!
+      far.connect(addresses.endpoints[0]!.address.port, address.split(':')[0]!)
       near.pipe(far).pipe(near)
     })
   }).listen(0, '127.0.0.1')

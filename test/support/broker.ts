@@ -33,6 +33,8 @@ export interface TestBroker {
 export interface TestBrokerOptions {
   /** A path or an s3:// URL; a fresh folder under the system's temporary one where absent. */
   readonly store?: string
+  /** Address of the Kafka listener. Default: 127.0.0.1. */
+  readonly host?: string
   /** Port of the Kafka listener; free where absent. Clients that survive a restart need the same one again. */
   readonly port?: number
   readonly args?: readonly string[]
@@ -90,8 +92,8 @@ export async function startTestBroker(options: TestBrokerOptions = {}): Promise<
   }
 }
 
-export function serveArguments(store: string, { port = 0, args = [] }: TestBrokerOptions): string[] {
-  return ['serve', '--listen', `127.0.0.1:${port}`, '--http', '127.0.0.1:0', '--store', store, '--log-format', 'json', ...args]
+export function serveArguments(store: string, { host = '127.0.0.1', port = 0, args = [] }: TestBrokerOptions): string[] {
+  return ['serve', '--listen', `${host}:${port}`, '--http', '127.0.0.1:0', '--store', store, '--log-format', 'json', ...args]
 }
 
 /** `host:port` of a listener, for a broker with the setting `listeners`. */

@@ -32,10 +32,11 @@ export interface TestClusterOptions {
   readonly flags?: Flags
   /** Default: a store in memory. */
   readonly store?: ObjectStore
+  /** Returns the address on which a broker listens. Default: 127.0.0.1 for all. */
+  readonly hostOf?: (nodeId: number) => string
 }
 
 const defaults: Flags = {
-  '--listen': '127.0.0.1:0',
   '--http': 'off',
   '--store': 'memory:',
   '--log-level': 'silent',
@@ -50,12 +51,14 @@ export class TestCluster {
   /** By node id. */
   readonly brokers: ClusterBroker[] = []
   readonly #flags: Flags
+  readonly #hostOf: (nodeId: number) => string
   readonly #started: ClusterBroker[] = []
   readonly #clients: RawClient[] = []
 
-  private constructor({ flags = {}, store = new MemoryStore() }: TestClusterOptions) {
+  private constructor({ flags = {}, store = new MemoryStore(), hostOf = () => '127.0.0.1' }: TestClusterOptions) {
     this.store = store
     this.#flags = flags
+    this.#hostOf = hostOf
   }
 
   /** Starts brokers with the ids 0, 1, …, of which the first coordinates. */
@@ -67,12 +70,14 @@ export class TestCluster {
 
   /** Starts a broker, which replaces one with the same id. All brokers know of it when this resolves. */
   async add(nodeId: number, flags: Flags = {}, parts: Pick<BrokerParts, 'refusal'> = {}): Promise<ClusterBroker> {
-    const { config, origins } = loadConfig({ flags: { ...defaults, ...this.#flags, '--node-id': `${nodeId}`, ...flags }, environment: {} })
+    const host = this.#hostOf(nodeId)
+    const common = { ...defaults, '--listen': `${host}:0` }
+    const { config, origins } = loadConfig({ flags: { ...common, ...this.#flags, '--node-id': `${nodeId}`, ...flags }, environment: {} })
     const store = new FaultyStore(this.store, realEnv)
     const log = createLogger(config).child({ nodeId })
     const running = await startBroker({ config, origins, env: realEnv, log, store, metrics: new Metrics(), ...parts })
     const { engine, journal } = running.services
-    const address = `127.0.0.1:${running.addresses.endpoints[0]!.address.port}`
+    const address = `${host}:${running.addresses.endpoints[0]!.address.port}`
     const connect = async (): Promise<RawClient> => {
       const client = await RawClient.connect(address)
       this.#clients.push(client)
