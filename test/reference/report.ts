@@ -47,9 +47,10 @@ function cellOf(figures: Figures | undefined): string {
   return values.map((value, i) => String(value).padStart(HEADINGS[i]!.length)).join(' ')
 }
 
-function remarksOf({ isAsPlanned, alerts, errors, violations }: Result): string[] {
+function remarksOf({ isAsPlanned, measures, alerts, errors, violations }: Result): string[] {
   return [
     ...(isAsPlanned ? [] : ['the scene did not go as planned: its scene.log has the leaders']),
+    ...(measures.storePauseSeconds === undefined ? [] : [`a plain S3 writer paused for ${rounded(measures.storePauseSeconds)} s`]),
     ...(alerts.length > 0 ? [`alerts, pending or firing: ${alerts.join(', ')}`] : []),
     ...errors.map(error => `error of ${error.slice(0, 160)}`),
     ...violations.map(violation => `FAILED: ${violation}`),

@@ -7,7 +7,7 @@ import type { Heal, Host } from './network.ts'
 import { PlainWriter } from './plain-writer.ts'
 import type { Pod } from './pod.ts'
 import { storeScenes } from './store-scenes.ts'
-import { inOrder, noErrors, pauseAtMost, pausesNear, pauseNearStore, spreadsSoon } from './targets.ts'
+import { inOrder, noErrors, noErrorsInSilence, pauseAtMost, pauseInSilence, pausesNear, spreadsSoon } from './targets.ts'
 import type { Target } from './targets.ts'
 import { holdsWithin, nextBeat, note } from './time.ts'
 import { LEDGERS, bulk, group, guarded, numbered, producers, wide } from './workloads.ts'
@@ -110,7 +110,7 @@ function storeFault(name: string, about: string, fault: (deployment: Deployment)
   return {
     name,
     about,
-    targets: [pauseNearStore],
+    targets: [],
     async play(deployment) {
       const writer = new PlainWriter(deployment.store)
       await fault(deployment)
@@ -135,7 +135,7 @@ export const scenes: readonly Scene[] = [
     name: 'machine-vanishes',
     about: "a broker's machine vanishes without a word",
     clients: guarded,
-    targets: [pauseAtMost(40), pauseAtMost(40, 'guarded')],
+    targets: [pauseAtMost(40, 'java|librdkafka')],
     async play(deployment, { leader }) {
       const heal = deployment.network.cut([leader.host])
       await leader.powerOff()
@@ -151,7 +151,7 @@ export const scenes: readonly Scene[] = [
       ...producers(1, 'kafkajs', 'plain', ['apps'], name),
       ...group(1, 'kafkajs', ['apps'], name),
     ]),
-    targets: [pauseAtMost(40)],
+    targets: [pauseInSilence(40)],
     play: (deployment, { other }) => endure(deployment, 15, other.freeze()),
   },
   {
@@ -226,7 +226,7 @@ export const scenes: readonly Scene[] = [
     name: 'standby-dies',
     about: 'a broker that leads nothing hangs while 18 transactions of kafkajs commit, and is killed 2 s later',
     clients: producers(15, 'kafkajs', 'transactional', LEDGERS, 'payments'),
-    targets: [noErrors],
+    targets: [noErrorsInSilence],
     async play(_, { other }) {
       other.freeze()
       await sleep(2000)

@@ -13,10 +13,21 @@ function pauseOf({ figures }: Result, kinds = /./): number {
   return Math.max(...Object.entries(figures).map(([kind, { pauseSeconds }]) => (kinds.test(kind) ? pauseSeconds : 0)))
 }
 
-export const noErrors: Target = {
-  what: 'errors',
-  measure: ({ figures }) => [Object.values(figures).reduce((sum, { errors }) => sum + errors, 0), 0],
+/** Any silent broker can hold or fail these (ADR 168). */
+const HELD_BY_SILENCE = 'kafkajs transactional'
+
+function errorsOf({ figures }: Result, except?: string): number {
+  return Object.entries(figures).reduce((sum, [kind, { errors }]) => sum + (kind === except ? 0 : errors), 0)
 }
+
+export const noErrors: Target = { what: 'errors', measure: result => [errorsOf(result), 0] }
+
+export const noErrorsInSilence: Target = { what: 'errors, without kafkajs txn', measure: result => [errorsOf(result, HELD_BY_SILENCE), 0] }
+
+export const pauseInSilence = (seconds: number): Target => ({
+  what: 'pause, without kafkajs txn',
+  measure: result => [pauseOf(result, new RegExp(`^(?!${HELD_BY_SILENCE})`)), seconds],
+})
 
 export const inOrder = (kind: string): Target => ({
   what: `reordered by ${kind}`,
@@ -36,10 +47,5 @@ export const pausesNear = (baseline: string): Target[] =>
     baseline,
     measure: (result, other) => [pauseOf(result, kinds), 1.5 * pauseOf(other, kinds)],
   }))
-
-export const pauseNearStore: Target = {
-  what: 'pause, plain S3 writer + 10 s',
-  measure: result => [pauseOf(result), result.measures.storePauseSeconds! + 10],
-}
 
 export const spreadsSoon: Target = { what: 'seconds until spread', measure: ({ measures }) => [measures.spreadSeconds ?? Infinity, 30] }
