@@ -3,7 +3,7 @@
  *
  * A run is a sequence of files that Bayou wrote and that are neighbours by first offset. Files that other writers rewrote keep the layout
  * that those chose. Offsets of neighbours may interleave, as those of transactions do that were open at the same time; the merge sorts the
- * rows.
+ * rows. No run passes a large file, because the merged file would span its offsets.
  *
  * A run is merged only if the result is at least `growth` times as large as its largest member. So whenever a byte is rewritten, the file
  * that it lives in has grown by that factor, and no byte is rewritten more often than the logarithm of the target size: a table with ten
@@ -126,7 +126,10 @@ export function planArrangement(
   return null
 }
 
-/** Groups shared files by the smallest block that has their partitions, in the order in which they were written. */
+/**
+ * Groups small shared files by the smallest block that has their partitions, in the order in which they were written. Where large files lie
+ * between two of them, one is listed too, so that it ends the run.
+ */
 export function byBlock(snapshot: SnapshotView, shared: readonly TableFile[]): { readonly size: number; readonly files: TableFile[] }[] {
   const blocks = new Map<string, { readonly size: number; readonly files: TableFile[] }>()
   for (const file of shared) {
@@ -136,8 +139,22 @@ export function byBlock(snapshot: SnapshotView, shared: readonly TableFile[]): {
     if (block === undefined) blocks.set(`${size}/${index}`, { size, files: [file] })
     else block.files.push(file)
   }
-  for (const { files } of blocks.values()) files.sort((a, b) => a.modifiedMs - b.modifiedMs || (a.key < b.key ? -1 : 1))
-  return [...blocks.values()]
+  return Array.from(blocks.values(), ({ size, files }) => ({ size, files: inWrittenOrder(snapshot, files) }))
+}
+
+/** A merged file has the time of modification of its newest source, so that time tells its place among the others. */
+function inWrittenOrder(snapshot: SnapshotView, files: TableFile[]): TableFile[] {
+  const partitions = { first: Infinity, last: -1 }
+  for (const file of files.sort((a, b) => a.modifiedMs - b.modifiedMs || (a.key < b.key ? -1 : 1))) {
+    const { first, last } = snapshot.partitionSpan(file)!
+    partitions.first = Math.min(partitions.first, first)
+    partitions.last = Math.max(partitions.last, last)
+  }
+  return files.flatMap((file, at) => {
+    const nextMs = files[at + 1]?.modifiedMs ?? -Infinity
+    const large = nextMs > file.modifiedMs ? snapshot.largeFileBetween(file.modifiedMs, nextMs, partitions) : undefined
+    return large === undefined ? file : [file, large]
+  })
 }
 
 /**

@@ -22,6 +22,7 @@ import { expansionOf, mergedBytesMax, weightOf } from './file-weight.ts'
 import { ForeignFiles, changesRows, copiesRows, isEdit, isOwnCommit, originOf } from './foreign-files.ts'
 import type { FileOrigin } from './foreign-files.ts'
 import { OffsetIndex } from './offset-index.ts'
+import type { Ranged } from './offset-index.ts'
 import { RemovedBytes } from './removed-bytes.ts'
 import { SharedFiles } from './shared-files.ts'
 import type { PartitionSpan } from './shared-files.ts'
@@ -126,10 +127,12 @@ export interface SnapshotView {
   partitions(): number[]
   /** The partitions that have several small files of their own. A *small* file weighs at most `mergedBytesMax`, and may be merged. */
   partitionsToMerge(): number[]
-  /** The small files that a partition has to itself, by first offset. If a large file follows one of them, that is listed too. */
+  /** The small files that a partition has to itself, by first offset. Where large files lie between two of them, one is listed too. */
   mergeCandidates(partition: number): TableFile[]
   /** Like `sharedFiles`, only the small ones. */
   smallSharedFiles(): TableFile[]
+  /** Returns a large file with rows of these partitions that was modified within these times, if there is one. */
+  largeFileBetween(fromMs: number, untilMs: number, partitions: PartitionSpan): TableFile | undefined
   /** The first and the last partition of a shared file; undefined if it is gone. */
   partitionSpan(file: TableFile): PartitionSpan | undefined
   txn(appId: string): number | undefined
@@ -176,6 +179,8 @@ export class Snapshot implements SnapshotView {
   readonly #partitions = new Map<number, PartitionFiles>()
   readonly #strays = new Map<string, TableFile>()
   readonly #smallShared = new Set<string>()
+  /** The large files with offsets, by their time of modification. */
+  readonly #large = new OffsetIndex<Ranged>()
   readonly #shared = new SharedFiles({
     add: slice => this.#partition(slice.partition!).ranged.add(slice),
     remove: slice => this.#dropFrom(slice.partition!, slice),
@@ -291,13 +296,27 @@ export class Snapshot implements SnapshotView {
   }
 
   mergeCandidates(partition: number): TableFile[] {
-    const files = this.#partitions.get(partition)
-    const small = files?.small?.toArray() ?? []
+    const small = this.#partitions.get(partition)?.small?.toArray() ?? []
     return small.flatMap((file, at) => {
-      const hasGap = (small[at + 1]?.first ?? 0) > file.last + 1
-      const next = hasGap ? files!.ranged.after(file.last) : undefined
-      return next === undefined || next.isShared || isSmall(next) ? file : [file, next]
+      const end = small[at + 1]?.first ?? 0
+      if (end <= file.last + 1) return file
+      for (const { key, first } of this.filesFrom(partition, file.last + 1)) {
+        if (first >= end) break
+        const whole = this.#files.get(key)!
+        if (first > file.first && !isSmall(whole)) return [file, whole]
+      }
+      return file
     })
+  }
+
+  largeFileBetween(fromMs: number, untilMs: number, partitions: PartitionSpan): TableFile | undefined {
+    for (const { key, first: modifiedMs } of this.#large.from(fromMs)) {
+      if (modifiedMs > untilMs) break
+      const file = this.#files.get(key)!
+      const { first, last } = this.#shared.span(key) ?? { first: file.partition!, last: file.partition! }
+      if (first <= partitions.last && last >= partitions.first) return file
+    }
+    return undefined
   }
 
   smallSharedFiles(): TableFile[] {
@@ -513,6 +532,7 @@ export class Snapshot implements SnapshotView {
     if (slices.length === 0) this.#strays.set(file.key, file)
     else this.#shared.add(this.#files.get(file.key)!, slices)
     if (slices.length > 0 && isSmall(file)) this.#smallShared.add(file.key)
+    else if (slices.length > 0) this.#large.add(byTime(file))
   }
 
   #putUnplaced(file: TableFile, { partitions }: ReadStats): void {
@@ -539,6 +559,7 @@ export class Snapshot implements SnapshotView {
     }
     const partition = this.#partition(file.partition)
     if (file.range.kind === 'known' && isSmall(file)) (partition.small ??= new OffsetIndex()).add(file)
+    else if (file.range.kind === 'known') this.#large.add(byTime(file))
     if (file.range.kind === 'known') partition.ranged.add(file)
     else if (file.range.kind === 'none') partition.appends.set(file.key, file)
     else partition.unknown.set(file.key, file)
@@ -547,6 +568,7 @@ export class Snapshot implements SnapshotView {
   #drop(file: TableFile): void {
     this.#files.delete(file.key)
     this.#bytes -= file.objectBytes
+    if (!isSmall(file)) this.#large.remove(byTime(file))
     if (file.partition === null) {
       this.#strays.delete(file.key)
       this.#unplaced.delete(file.key)
@@ -593,6 +615,10 @@ export function dataFileKey(location: string, file: { readonly path: string }): 
 
 function isSmall(file: TableFile): boolean {
   return weightOf(file) <= mergedBytesMax
+}
+
+function byTime({ key, modifiedMs }: TableFile): Ranged {
+  return { key, first: modifiedMs, last: modifiedMs }
 }
 
 function ownFirst(files: TableFile[]): TableFile[] {

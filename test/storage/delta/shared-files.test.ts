@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import type { AddFile } from '../../../storage/delta/actions.ts'
-import { planArrangement, planMerge } from '../../../storage/delta/merge-plan.ts'
+import { planArrangement, planMerge, quietTable } from '../../../storage/delta/merge-plan.ts'
 import { tableProtocol, topicMetadata } from '../../../storage/delta/schema.ts'
 import { Snapshot } from '../../../storage/delta/snapshot.ts'
 import type { TableFile } from '../../../storage/delta/snapshot.ts'
@@ -68,6 +68,35 @@ test('each partition has its own part of a shared file, and all of them go with 
   snapshot.apply(2, { ...empty, removes: [{ path: shared.path, dataChange: false }] })
   assert.deepEqual([snapshot.partitions(), snapshot.files(3).length, snapshot.bytes], [[3], 1, 1000])
 })
+
+for (const [small, large] of [
+  [[0], [0]],
+  [[0], [0, 1]],
+  [[0, 1], [1]],
+  [
+    [0, 1],
+    [0, 1],
+  ],
+  [
+    [0, 1],
+    [2, 3],
+  ],
+] as const)
+  test(`small files of the partitions ${small.join()} are not merged across a large one that has any of them: ${large.join()}`, () => {
+    const fileAt = (at: number, partitions: readonly number[], size?: number): AddFile =>
+      addOf(
+        partitions.map(one => sliceOf(one, 10 * at)),
+        size,
+      )
+    const adds = Array.from({ length: 8 }, (_, at) => (at === 2 ? fileAt(at, large, 100 * MB) : fileAt(at, small)))
+    const snapshot = snapshotOf(adds)
+    const mergedPaths = (): string[] | undefined =>
+      (small.length === 1 ? planMerge(snapshot, 0, quietTable) : planArrangement(snapshot, quietTable))?.files.map(({ path }) => path)
+    const paths = adds.map(({ path }) => path)
+    assert.deepEqual(mergedPaths(), large[0] === 2 ? paths.toSpliced(2, 1) : paths.slice(3))
+    snapshot.apply(2, { ...empty, removes: [{ path: paths[2]!, dataChange: true }] })
+    assert.deepEqual(mergedPaths(), paths.toSpliced(2, 1))
+  })
 
 test('a shared file without slices may hold any offset until it was looked at', () => {
   const slices = [sliceOf(2, 0), sliceOf(5, 50)]
