@@ -21,7 +21,17 @@ import { listLogFiles } from './log-files.ts'
 import type { LogFile } from './log-files.ts'
 import { pinnedSinceMs } from './pins.ts'
 import type { DeltaTable } from './table.ts'
-import { addCommit, appendedBy, dropPeriods, emptyIndex, encodeIndex, firstVersionOf, keptBytesOf, readIndex } from './window-index.ts'
+import {
+  addCommit,
+  appendedBy,
+  dropPeriods,
+  emptyIndex,
+  encodeIndex,
+  firstVersionOf,
+  hasKeptFiles,
+  keptBytesOf,
+  readIndex,
+} from './window-index.ts'
 import type { LoggedCommit, WindowIndex } from './window-index.ts'
 import { LOG_WINDOWS, windowBudgetBytes, windowRuleOf } from './window-rule.ts'
 import type { KeepingOptions, WindowRule } from './window-rule.ts'
@@ -34,6 +44,8 @@ export interface WindowBounds {
   readonly fromMs: number
   readonly readMs: number
   readonly bytes: number
+  /** Whether it keeps data files that have left the table. */
+  readonly keepsFiles: boolean
   /** The first version that was not read, and the earliest time that it can have. */
   readonly next: number
   readonly nextMs: number
@@ -41,7 +53,16 @@ export interface WindowBounds {
   readonly oldestMs: number
 }
 
-const none: WindowBounds = { version: Infinity, fromMs: Infinity, readMs: 0, bytes: 0, next: 0, nextMs: 0, oldestMs: Infinity }
+const none: WindowBounds = {
+  version: Infinity,
+  fromMs: Infinity,
+  readMs: 0,
+  bytes: 0,
+  keepsFiles: false,
+  next: 0,
+  nextMs: 0,
+  oldestMs: Infinity,
+}
 /** Until the index is read, everything may be needed. */
 const unknown: WindowBounds = { ...none, version: 0, fromMs: 0 }
 
@@ -63,6 +84,8 @@ export class StreamWindow {
   readonly #serial = new Serial()
   #bounds: WindowBounds
   #hasMore = false
+  /** Monotonic time at which `#catchUp` last found no new commit. */
+  #endSeenAt = -Infinity
 
   constructor(store: ObjectStore, env: Env, table: DeltaTable, options: KeepingOptions) {
     this.#store = store
@@ -82,7 +105,22 @@ export class StreamWindow {
     return LOG_WINDOWS * Math.min(this.#rule.windowMs, this.#env.clock.now() - this.#bounds.fromMs)
   }
 
-  /** Whether `advance` probably has something to do. Costs no request. */
+  /**
+   * Whether the snapshot is too old to tell that the kept files may stay. Another program may have deleted rows of which they have copies,
+   * and its VACUUM does not know them. Nothing else reads the log of an idle table.
+   */
+  get needsRefresh(): boolean {
+    const table = this.#table
+    if (!table.isLoaded || !this.#bounds.keepsFiles) return false
+    return this.#env.clock.monotonic() - Math.max(table.endSeenAt, this.#endSeenAt) > this.#rule.filesMs
+  }
+
+  /** Reads the commits of other writers. */
+  refresh(): Promise<void> {
+    return this.#serial.run(() => this.#catchUp())
+  }
+
+  /** Whether `advance` probably has something to do, as far as the snapshot tells. Costs no request. */
   get isDue(): boolean {
     const table = this.#table
     if (!table.isLoaded) return false
@@ -269,9 +307,9 @@ export class StreamWindow {
   async #catchUp(): Promise<void> {
     const [store, table] = [this.#store, this.#table]
     for (;;) {
-      const { version } = table.snapshot
+      const [{ version }, lookedAt] = [table.snapshot, this.#env.clock.monotonic()]
       const [known, next] = await Promise.all([version, version + 1].map(one => store.head(deltaCommitKey(table.location, one))))
-      if (known !== null && next === null) return
+      if (known !== null && next === null) return void (this.#endSeenAt = lookedAt)
       const askedAt = this.#env.clock.monotonic()
       await table.poll()
       if (table.endSeenAt >= askedAt) return
@@ -286,7 +324,16 @@ export class StreamWindow {
 
 function boundsOf(index: WindowIndex, nextMs: number): WindowBounds {
   const { released: version, fromMs, readMs, next, periods } = index
-  return { version, fromMs, readMs, bytes: keptBytesOf(index), next, nextMs, oldestMs: periods[0]?.untilMs ?? Infinity }
+  return {
+    version,
+    fromMs,
+    readMs,
+    bytes: keptBytesOf(index),
+    keepsFiles: hasKeptFiles(index),
+    next,
+    nextMs,
+    oldestMs: periods[0]?.untilMs ?? Infinity,
+  }
 }
 
 function nullIfDamaged(error: unknown): null {

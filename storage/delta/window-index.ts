@@ -76,6 +76,11 @@ export function keptBytesOf({ periods }: WindowIndex): number {
   return periods.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
+/** Whether data files that have left the table are kept, or wait for their deletion. */
+export function hasKeptFiles(index: WindowIndex): boolean {
+  return index.released < firstVersionOf(index) || index.periods.some(({ sample }) => sample !== undefined)
+}
+
 export function periodMsOf({ ends }: WindowIndex): number {
   return HOUR_MS * Math.max(1, Object.keys(ends).length / PARTITIONS_PER_HOUR)
 }

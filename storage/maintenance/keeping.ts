@@ -1,5 +1,5 @@
 /** How long a table keeps removed files and old commits. Deletes the files kept for streaming readers when the store is full. */
-import { parseIndex } from '../delta/window-index.ts'
+import { hasKeptFiles, parseIndex } from '../delta/window-index.ts'
 import type { KeepingOptions } from '../delta/window-rule.ts'
 import { isFull, isTooLarge } from '../objects/object-store.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
@@ -12,6 +12,13 @@ export function keepingOf(options: TableMaintenanceOptions, topic: MaintainedSha
     deletedFileRetentionMs: Math.max(options.deletedFileRetentionMs, topic.fileDeleteDelayMs),
     window: options.window === undefined || topic.isInternal === true ? undefined : { ...options.window, topic },
   }
+}
+
+/** Whether a table keeps removed files for streaming readers. It need not be loaded. Throws StoreError. */
+export async function keepsFiles({ table }: Pick<MaintainedShard, 'table'>, store: ObjectStore): Promise<boolean> {
+  const stored = await store.get(windowIndexKey(table.location))
+  const index = stored && parseIndex(stored)
+  return index !== null && hasKeptFiles(index)
 }
 
 interface KeepingShard extends Pick<MaintainedShard, 'name' | 'scope' | 'table' | 'ensureTable'> {

@@ -14,6 +14,7 @@ import { TimeSlice } from '../tasks/time-slices.ts'
 import type { Offset, TopicId } from '../types.ts'
 import type { MaintainedLog, MaintainedShard, MaintenanceDependencies } from './job.ts'
 import { locateRows } from './jobs/locate-rows.ts'
+import { keepsFiles } from './keeping.ts'
 import type { TableMaintenance } from './table-maintenance.ts'
 
 export interface RetainedShard extends MaintainedShard {
@@ -47,8 +48,12 @@ export class Retention {
   readonly #deps: RetentionDependencies
   /** Topics that have had the warning about records with old timestamps. */
   readonly #warned = new WeakSet<RetainedShard>()
+  /** Shards whose maintenance has been started, or need not be. */
+  readonly #prepared = new WeakSet<RetainedShard>()
   /** For each file of another program: the time before which its records have been deleted already. Unix milliseconds. */
   readonly #expiredBefore = new WeakMap<TableFile, number>()
+  /** For a file that spans expired ones: the timestamp of the record that keeps them. */
+  readonly #heldByMs = new WeakMap<TableFile, number>()
 
   constructor(deps: RetentionDependencies) {
     this.#deps = deps
@@ -69,10 +74,14 @@ export class Retention {
     await atOnce(TABLES_AT_ONCE, shards, async shard => {
       if (timeSlice.isOver) await timeSlice.next()
       const limited = this.#limitsOf(shard) !== null
-      if (!shard.logs.some(log => log.flushedOffset > 0 && (limited || log.logStartOffset > 0))) return
+      const mayDelete = shard.logs.some(log => log.flushedOffset > 0 && (limited || log.logStartOffset > 0))
+      if (!mayDelete && (this.#prepared.has(shard) || shard.logs.every(log => log.flushedOffset === 0))) return
       await this.#attempt(shard, async () => {
+        // Nothing else starts the maintenance of an idle table, which must end its stream window.
+        if (!mayDelete && !(await keepsFiles(shard, this.#deps.maintenance.store))) return void this.#prepared.add(shard)
         await shard.ensureTable()
         await locateRows(shard, this.#deps.maintenance)
+        this.#prepared.add(shard)
         prepared.push(shard)
       })
     })
@@ -128,7 +137,8 @@ export class Retention {
     const { expiredBeforeMs } = limits
     const start =
       retainedFrom({ files, logStartOffset, flushedOffset, unflushedBytes }, limits) ??
-      (await this.#retainedWithinFile(shard, log, files, limits))
+      (await this.#retainedWithinFile(shard, log, files, limits)) ??
+      (await this.#retainedAfterSpanned(shard, log, limits))
     if (start === null) return null
     await this.#deps.deleteRecords(shard.topicId, partition, start)
     const newlyWritten = files
@@ -156,6 +166,21 @@ export class Retention {
     const young = await log.offsetForTimestamp(expiredBeforeMs)
     this.#expiredBefore.set(file, expiredBeforeMs)
     const start = Math.min(young?.offset ?? 0, file.last + 1, log.flushedOffset)
+    return start > log.logStartOffset ? start : null
+  }
+
+  /**
+   * Returns an offset after the expired files that a younger file spans, or null. A merge makes such a file if it joins records from before
+   * and after the others. Timestamps need not grow with offsets, so only a search proves that its first records have expired too.
+   */
+  async #retainedAfterSpanned(shard: RetainedShard, log: MaintainedLog, { expiredBeforeMs }: RetentionLimits): Promise<Offset | null> {
+    if (expiredBeforeMs === null) return null
+    const spanned = spannedExpired(shard.table.snapshot.filesFrom(log.partition, log.logStartOffset), expiredBeforeMs)
+    if (spanned === null || (this.#heldByMs.get(spanned.by) ?? -1) >= expiredBeforeMs) return null
+    const young = await log.offsetForTimestamp(expiredBeforeMs)
+    if (young === null) return null
+    if (young.offset < spanned.end) this.#heldByMs.set(spanned.by, young.timestampMs)
+    const start = Math.min(young.offset, spanned.end, log.flushedOffset)
     return start > log.logStartOffset ? start : null
   }
 
@@ -193,6 +218,31 @@ function decisiveFiles(all: Iterable<TableFile>, { bytesMax, expiredBeforeMs }: 
     if (bytesMax === null && newestRecordMs(file) >= (expiredBeforeMs ?? -Infinity)) break
   }
   return files
+}
+
+/**
+ * Returns the end of the expired files that begin within the first younger file, and that file. Returns null unless they have more bytes than
+ * the files that their deletion would cut. `files` are by first offset.
+ */
+function spannedExpired(files: Iterable<TableFile>, expiredBeforeMs: number): { readonly by: TableFile; readonly end: Offset } | null {
+  let by: TableFile | undefined
+  let [end, gainedBytes] = [0, 0]
+  let spanned = null
+  for (const file of files) {
+    if (by !== undefined && file.first > by.last) break
+    if (newestRecordMs(file) >= expiredBeforeMs) {
+      const oldestMs = file.minTimestampMs ?? -1
+      // A search by time does not find records without a timestamp.
+      if (oldestMs < 0 || oldestMs >= expiredBeforeMs || (file.nullTimestamps ?? 0) > 0) break
+      by ??= file
+      gainedBytes -= file.bytes
+    } else if (by !== undefined) {
+      end = Math.max(end, file.last + 1)
+      gainedBytes += file.bytes
+      if (gainedBytes > 0) spanned = { by, end }
+    }
+  }
+  return spanned
 }
 
 export interface RetainedPartition {

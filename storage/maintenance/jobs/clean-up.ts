@@ -35,11 +35,12 @@ export const vacuumJob: MaintenanceJob = {
 }
 
 function isLogDue(upkeep: TableUpkeep): boolean {
-  return upkeep.isLogCleaningDue || upkeep.window.isDue
+  return upkeep.isLogCleaningDue || upkeep.window.isDue || upkeep.window.needsRefresh
 }
 
 async function cleanLog(upkeep: TableUpkeep): Promise<CleanedUp> {
   const nothing = { deleted: 0, more: false }
+  if (upkeep.window.needsRefresh) await upkeep.window.refresh()
   const files = upkeep.window.isDue ? await upkeep.window.advance() : nothing
   const log = upkeep.isLogCleaningDue ? await upkeep.cleanLog() : nothing
   return { deleted: files.deleted + log.deleted, more: files.more || log.more }

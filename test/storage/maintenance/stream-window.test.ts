@@ -92,6 +92,26 @@ test('rows that another program deletes leave the store, and files that it resto
   )
 })
 
+for (const [when, ms, restarts] of [
+  ['', 7 * DAY, false],
+  [' that has no retention, after a restart', -1, true],
+] as const)
+  test(`rows that another program deletes leave the store of an idle topic${when}`, async () => {
+    const settings = { retention: { ms, bytes: -1 } }
+    const topic = await FollowedTopic.start(settings)
+    const flushes = await topic.produce(12 * HOUR)
+    const { snapshot } = topic.shard.table
+    if (restarts) await topic.restart(settings)
+    await topic.env.pass(3 * HOUR)
+    assert.deepEqual(await topic.statesOf(flushes), ['kept'])
+    const timestamp = Math.floor(topic.env.clock.now())
+    const removes = snapshot.files(0).map(file => removalOf(file, true, timestamp))
+    const commit = encodeCommit({ commitInfo: { operation: 'DELETE', timestamp }, removes })
+    await topic.store.put(deltaCommitKey(location, snapshot.version + 1), [commit])
+    await topic.env.pass(1.5 * HOUR)
+    assert.deepEqual([await topic.statesOf(flushes), topic.broker.warnings], [['gone'], []])
+  })
+
 test('a setting or a table property ends the window', async () => {
   const topic = await FollowedTopic.start({ maintenance: { logRetentionMs: 4 * HOUR, window: { logMs: 4 * HOUR, commitsMax: 1000 } } })
   const [old, young] = [await topic.produce(3 * HOUR), await topic.produce(2 * HOUR)]
