@@ -1,7 +1,8 @@
-/** A topic of a `Week`: a real table with its maintenance, which gets the files that flushes would write for a steady, even load. */
+/** A topic of a `Week`: a real table with its maintenance, which gets the files that flushes would write. All partitions get the same load. */
 import type { AddFile } from '../../../storage/delta/actions.ts'
 import { flushAppId } from '../../../storage/delta/app-ids.ts'
 import type { CommitOutcome, TableChange } from '../../../storage/delta/change.ts'
+import { newestRecordMs } from '../../../storage/delta/snapshot.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
 import { CommittedFiles } from '../../../storage/flush/committed-files.ts'
 import { addOfFile } from '../../../storage/flush/file-stats.ts'
@@ -35,6 +36,7 @@ interface HollowLog {
   logStartOffset: number
   flushedOffset: number
   highWatermark: number
+  offsetForTimestamp(timestampMs: number): Promise<{ offset: number; timestampMs: number }>
 }
 
 export class HollowTopic {
@@ -52,6 +54,8 @@ export class HollowTopic {
   readonly shardWidth = Infinity
   config: TopicLogConfig
   isProducing = true
+  /** Multiplies the records of each flush. */
+  load = 1
   readonly #week: Week
   /** Records of each partition in a flush, and the time between two flushes. */
   readonly #flush: { readonly rows: number; readonly ms: number }
@@ -78,7 +82,15 @@ export class HollowTopic {
     this.partitions = { first: 0, end: partitions }
     this.config = { ...logConfig, segment: { bytes: 1024 * MiB, ms: WEEK_MS }, retention: { ms: WEEK_MS, bytes: -1 }, ...options.config }
     const empty = { logStartOffset: 0, flushedOffset: 0, highWatermark: 0, unflushedBytes: 0 } as const
-    this.logs = Array.from({ length: partitions }, (_, partition) => ({ partition, ...empty }))
+    this.logs = Array.from({ length: partitions }, (_, partition) => ({
+      partition,
+      ...empty,
+      // Timestamps grow with offsets, so no record before the end of an older file is as young.
+      offsetForTimestamp: async timestampMs => {
+        const older = this.table.snapshot.files(partition).filter(file => newestRecordMs(file) < timestampMs)
+        return { offset: older.reduce((end, { last }) => Math.max(end, last + 1), 0), timestampMs }
+      },
+    }))
     const warn = (message: string): void => void problems.push(`${name}: ${message}`)
     this.table = new DeltaTable(store, env, `topics/${name}`, { checkpoints: deps.checkpoints, warn })
     this.committedFiles = new CommittedFiles(this as never, { env, store, scope, cache, observer: { trouble: (_, text) => warn(text) } })
@@ -105,6 +117,17 @@ export class HollowTopic {
     return this.#unmerged.reduce((sum, { size }) => sum + size, 0)
   }
 
+  /** The bytes of the files that are still served although all their records are older than `beforeMs`. */
+  servedBytesBefore(beforeMs: number): number {
+    let bytes = 0
+    for (const { partition, logStartOffset } of this.logs)
+      for (const file of this.table.snapshot.filesFrom(partition, logStartOffset)) {
+        if (file.minTimestampMs! >= beforeMs) break
+        if (newestRecordMs(file) < beforeMs) bytes += file.bytes
+      }
+    return bytes
+  }
+
   /** Commits the files that merges would have made of the `ms` before `untilMs`. */
   async #addMerged(ms: number, untilMs: number, write: (slices: readonly FileSlice[]) => Promise<AddFile>): Promise<void> {
     const flushBytes = (this.#flush.rows * RECORD_BYTES) / this.#week.options.compression
@@ -126,8 +149,9 @@ export class HollowTopic {
     const [{ flushesPerCommit: length }, { ms }] = [week.options, this.#flush]
     for (let fromMs = nowMs() - phase * length * ms; await this.scope.sleep(fromMs + length * ms - nowMs()); fromMs += length * ms) {
       for (const log of this.logs) log.highWatermark = this.#end
-      if (!this.isProducing) continue
-      const adds = await Promise.all(Array.from({ length }, (_, n) => this.#write(this.#nextSlices(1, fromMs + (n + 1) * ms))))
+      const { load } = this
+      if (!this.isProducing || load === 0) continue
+      const adds = await Promise.all(Array.from({ length }, (_, n) => this.#write(this.#nextSlices(1, fromMs + (n + 1) * ms, load))))
       await this.#commit(adds)
       const gapMs = env.skippedMs - this.#skippedMs
       this.#skippedMs += gapMs
@@ -144,9 +168,9 @@ export class HollowTopic {
     }
   }
 
-  #nextSlices(flushes: number, untilMs: number): FileSlice[] {
+  #nextSlices(flushes: number, untilMs: number, load = 1): FileSlice[] {
     const [from, fromMs] = [this.#end, Math.floor(untilMs - flushes * this.#flush.ms)]
-    this.#end += flushes * this.#flush.rows
+    this.#end += Math.ceil(flushes * this.#flush.rows * load)
     return this.logs.map(({ partition }) => sliceOf(partition, from, this.#end, fromMs, Math.floor(untilMs)))
   }
 

@@ -1,4 +1,4 @@
-/** Maintenance keeps up with steady traffic, and says so if it does not. */
+/** Maintenance keeps up with the traffic, and says so if it does not. */
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { erasedAppId } from '../../../storage/delta/app-ids.ts'
@@ -63,6 +63,20 @@ test('files and lag are flat if small rows are flushed every second', async t =>
   }
   assert.deepEqual(week.problems, [])
 })
+
+for (const partitions of [1, 4, 40])
+  test(`what has expired is gone from ${partitions} partitions that get single records, pauses and imports`, async () => {
+    const config = { retention: { ms: 3 * HOUR, bytes: -1 } }
+    const week = await Week.start({ hasUpkeep: false, partitions, bytesPerSecond: 20e3, config })
+    const [topic, phases] = [week.topics[0]!, [0, 0, 0.001, 0.001, 0.001, 1, 20, 100]]
+    for (let phase = 0; phase < 60; phase++) {
+      topic.load = phases[Math.floor(week.env.random() * phases.length)]!
+      await week.pass((2 + Math.floor(week.env.random() * (topic.load > 1 ? 10 : 60))) * MINUTE)
+    }
+    assert.deepEqual(week.problems.slice(0, 3), [])
+    topic.load = 0
+    assert.equal((await week.pass(3.5 * HOUR)).storedBytes, 0)
+  })
 
 test('the lag grows while merges are slower than producers, and ends when they have caught up', async () => {
   const week = await Week.start({ ...cheap, partitions: 4, bytesPerSecond: 5e6, mergedBytesPerSecond: 2.5e6 })

@@ -1,5 +1,5 @@
 /**
- * Days of steady traffic in virtual time. The Delta log, the jobs of maintenance with their planners and scheduler, retention and the
+ * Days of traffic in virtual time. The Delta log, the jobs of maintenance with their planners and scheduler, retention and the
  * periodic checks are the broker's. Producers and flushes are a model (`topic.ts`), and data files have no rows (`hollow-files.ts`).
  */
 import { WINDOW_COMMITS_MAX } from '../../../storage/delta/window-rule.ts'
@@ -89,9 +89,11 @@ export class Week {
   readonly parquet: HollowParquet
   readonly deps: MaintenanceDependencies
   readonly topics: HollowTopic[]
-  /** Failed jobs and warnings. */
+  /** Failed jobs, warnings, and expired files that are still served. */
   readonly problems: string[] = []
   flushedBytes = 0
+  /** The wall clock at the last samples, back to one that a check of retention has certainly followed. */
+  readonly #samples: { readonly monotonicMs: number; readonly wallMs: number }[] = []
 
   private constructor(options: WeekOptions) {
     const { env, objects, problems } = this
@@ -140,6 +142,7 @@ export class Week {
     let [files, slices, liveBytes, lagMs, backlogBytes] = [0, 0, 0, 0, 0]
     for (let leftMs = ms; leftMs > 0; leftMs -= MINUTE) {
       await env.pass(Math.min(leftMs, MINUTE))
+      this.#checkExpiry()
       lagMs = Math.max(lagMs, this.deps.budget.backlog(env.nowMs).lagMs)
       for (const topic of this.topics) backlogBytes += topic.unmergedBytes() / Math.ceil(ms / MINUTE)
     }
@@ -150,5 +153,19 @@ export class Week {
     }
     const writes = (store.writtenBytes - writtenBytes) / (this.flushedBytes - flushedBytes)
     return { files, slices, liveBytes, storedBytes: store.storedBytes, writes, lagMs, backlogBytes }
+  }
+
+  /** The invariant of every run: what has expired is gone. */
+  #checkExpiry(): void {
+    const [samples, { clock }] = [this.#samples, this.env]
+    samples.push({ monotonicMs: clock.monotonic(), wallMs: clock.now() })
+    const checked = samples.findLastIndex(({ monotonicMs }) => monotonicMs < clock.monotonic() - 2 * this.options.retentionCheckMs - MINUTE)
+    if (checked < 0) return
+    samples.splice(0, checked)
+    for (const topic of this.topics) {
+      const retentionMs = topic.config.retention?.ms ?? -1
+      const bytes = retentionMs < 0 ? 0 : topic.servedBytesBefore(samples[0]!.wallMs - retentionMs)
+      if (bytes > 0) this.problems.push(`${topic.name}: ${bytes} bytes of expired files are still served`)
+    }
   }
 }
