@@ -12,7 +12,7 @@ import type { PartitionFetch } from './partition-fetch.ts'
 
 export interface CollectOptions {
   readonly maxBytes: number
-  /** The answer waits up to `maxWaitMs` for so many bytes. */
+  /** The answer waits up to `maxWaitMs` for so many bytes, unless it leaves records behind. */
   readonly minBytes: number
   readonly maxWaitMs: number
   readonly clock: Clock
@@ -34,7 +34,7 @@ export interface CollectOptions {
 /** A fetch waits at least this long for reads from the store. Reads that take longer finish in the background, for the next fetch. */
 const READ_WAIT_MIN_MS = 10_000
 /**
- * The shorter wait if other partitions already have as many bytes as the client waits for: a slow store must not delay records from memory.
+ * The shorter wait if other partitions already have records: a slow store must not delay records from memory.
  */
 const READ_WAIT_WITH_DATA_MS = 500
 /**
@@ -202,7 +202,10 @@ function isSatisfied(reads: readonly PartitionFetch[], { maxWaitMs, minBytes, ma
     if (read.source === 'table') decoded += read.bytes
   }
   // Many bytes decoded from tables end the wait early, because no memory budget counts the records of a waiting fetch.
-  return bytes >= Math.min(minBytes, maxBytes) || decoded >= STORE_BYTES_ENOUGH
+  if (bytes >= Math.min(minBytes, maxBytes) || decoded >= STORE_BYTES_ENOUGH) return true
+  // `minBytes` is about the records that exist, not those that one response holds. A read ends before the batch that would exceed a limit,
+  // and at the end of a file or of the table, and no wait makes it longer (ADR 174).
+  return bytes > 0 && reads.some(read => read.isBehind)
 }
 
 /** Waits until the response satisfies the request, its time is over, or the connection closes. Partitions that change wake it. */
@@ -227,7 +230,7 @@ async function waitFor(reads: readonly PartitionFetch[], firstCold: readonly Col
     const waitMs = (leftMs: number): number => {
       // A client that does not wait for more records still waits for those that are there.
       const hasAnswer = reads.some(read => read.finished || read.bytes > 0)
-      return hasAnswer && isSatisfied(reads, options) ? READ_WAIT_WITH_DATA_MS : Math.max(leftMs, READ_WAIT_MIN_MS)
+      return hasAnswer ? READ_WAIT_WITH_DATA_MS : Math.max(leftMs, READ_WAIT_MIN_MS)
     }
     if (firstCold !== null) await readStoreFor(waitMs(maxWaitMs), firstCold, reads, options)
     while (!signal.aborted && !isSatisfied(reads, options)) {

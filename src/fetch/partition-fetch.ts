@@ -11,6 +11,7 @@ import type { ReadSet } from '../../storage/partition/read-set.ts'
 import type { AbortedTransaction, PartitionLog, ReadOutcome, ReadRequest, ReadSource } from '../../storage/partition/types.ts'
 import type { TopicId } from '../../storage/types.ts'
 import { withAbortedAsGaps } from './aborted-as-gaps.ts'
+import { offsetAfter } from './offset-after.ts'
 import { toldEnds } from './told-ends.ts'
 
 export type Isolation = ReadRequest['isolation']
@@ -72,6 +73,8 @@ export class PartitionFetch {
   #bytes = 0
   #source: ReadSource = 'memory'
   #aborted = NO_TRANSACTIONS
+  /** The offset at which the readable records ended when the last read began. */
+  #endAtRead = -1
   /** Whether the log has changed since it was read. */
   #stale = false
   /** Whether the log had no records for this fetch when it was last asked. */
@@ -170,6 +173,15 @@ export class PartitionFetch {
     return this.#wasAtEnd
   }
 
+  /**
+   * Whether the response lacks records that the log already had when it was read. Records that only their `places` stand for are no longer
+   * in memory, and count as a backlog too.
+   */
+  get isBehind(): boolean {
+    if (this.#bytes === 0) return !this.#stale && !this.isAtEnd
+    return (offsetAfter(this.#chunks) ?? -1) < this.#endAtRead
+  }
+
   /** Whether `read` would need requests to the store. */
   get isCold(): boolean {
     if (this.#log === null || this.finished) return false
@@ -196,6 +208,7 @@ export class PartitionFetch {
 
   read(maxBytes: number, atLeastOne: boolean, readSet?: ReadSet): ReadOutcome | Promise<ReadOutcome> | null {
     if (this.#log === null || this.finished) return null
+    this.#endAtRead = this.#isolation === 'readCommitted' ? this.#log.lastStableOffset : this.#log.highWatermark
     return this.#log.read({
       fromOffset: this.#fetchOffset,
       maxBytes: Math.max(Math.min(maxBytes, this.#maxBytes), this.#readBytesMin),

@@ -10,6 +10,7 @@ import { releaseAll } from '../../storage/partition/batch-memory.ts'
 import type { BatchMemory } from '../../storage/partition/batch-memory.ts'
 import type { Incarnation, TopicId } from '../../storage/types.ts'
 import { SESSION_ERRORS, nextSessionEpoch, sessionKey } from '../fetch/fetch-sessions.ts'
+import { offsetAfter } from '../fetch/offset-after.ts'
 import type { PartitionResult } from '../fetch/partition-fetch.ts'
 import { PeerError, unanswered } from '../peers/peer-connection.ts'
 import type { ForwardingBudget, Lease } from './budget.ts'
@@ -304,6 +305,9 @@ export class FetchLeg {
     let bytes = 0
     let isAway = false
     let hasErrors = errorCode !== 0
+    // As at the leader, a result that leaves records behind is not held back for `minBytes`.
+    let isBehind = false
+    const mayBeTooLittle = (launch.isCutShort || this.#state !== 'fetching') && launch.request.minBytes > 1
     for (const { topic, topicId, partitions: results } of responses) {
       const name = topicKey(topic, topicId)
       for (const result of results) {
@@ -311,6 +315,7 @@ export class FetchLeg {
         if (wanted === undefined || this.#changed.has(wanted)) continue
         const isFinished = result.errorCode !== 0 || (result.divergingEpoch?.epoch ?? -1) >= 0
         const size = result.records?.reduce((sum, chunk) => sum + chunk.length, 0) ?? 0
+        isBehind ||= mayBeTooLittle && leavesRecords(result, wanted.asked, launch.request)
         const before = wanted.state
         wanted.state = isFinished ? unknownState(wanted) : { ...result, records: NO_RECORDS, abortedTransactions: null }
         if (LEADER_AWAY.has(result.errorCode!)) isAway = true
@@ -321,8 +326,7 @@ export class FetchLeg {
         } else if (!hasSameOffsets(before, result)) this.#owner.changed(wanted)
       }
     }
-    const isTooLittle =
-      (launch.isCutShort || this.#state !== 'fetching') && !hasErrors && bytes < Math.min(launch.request.minBytes, launch.maxBytes)
+    const isTooLittle = mayBeTooLittle && !hasErrors && !isBehind && bytes < Math.min(launch.request.minBytes, launch.maxBytes)
     if (partitions.size === 0 || isTooLittle || this.#isClosed) release()
     else this.result = { partitions, bytes, arrivedMs: launch.call.broker.env.clock.monotonic(), askedIn, release }
     return isAway
@@ -344,6 +348,11 @@ export function byTopic<P>(all: Iterable<Wanted>, of: (wanted: Wanted) => P): { 
     else topics.push({ topic, topicId, partitions: [of(wanted)] })
   }
   return topics
+}
+
+function leavesRecords(result: PartitionResult, { fetchOffset }: Asked, { isolationLevel }: FetchRequest): boolean {
+  const endOffset = isolationLevel === 1 ? result.lastStableOffset : result.highWatermark
+  return (offsetAfter(result.records) ?? fetchOffset) < (endOffset ?? -1)
 }
 
 function hasSameOffsets(a: PartitionResult | null, b: PartitionResult): boolean {

@@ -4,7 +4,7 @@
  *
  * A `Wanted` is a partition that the client fetches. A *leg* is the part of the client's fetches that goes to one leader.
  */
-import { BATCH_HEADER_SIZE, batchSize, lastOffset } from '../../protocol/records/batch.ts'
+import { offsetAfter } from '../fetch/offset-after.ts'
 import type { PartitionResult } from '../fetch/partition-fetch.ts'
 import type { Asked, FetchLeg, Wanted } from './fetch-leg.ts'
 
@@ -20,7 +20,7 @@ export class ReadAhead {
   /** To be called with the records and errors of each response. */
   responded(results: ReadonlyMap<Wanted, PartitionResult>): void {
     for (const [wanted, { records, highWatermark = -1 }] of results) {
-      const next = offsetAfter(records?.at(-1))
+      const next = offsetAfter(records)
       if (next === null) continue
       this.#expected.set(wanted, next)
       if (this.#wasRight && next < highWatermark) this.#behind.add(wanted.leg!)
@@ -66,16 +66,4 @@ export class ReadAhead {
     this.#replaced.clear()
     this.#wasRight = false
   }
-}
-
-/** The offset after the last whole batch; null if there is none. */
-function offsetAfter(batches: Uint8Array | undefined): number | null {
-  let next: number | null = null
-  for (let at = 0; batches !== undefined && at + BATCH_HEADER_SIZE <= batches.length;) {
-    const size = batchSize(batches, at)
-    if (size < BATCH_HEADER_SIZE || at + size > batches.length) break
-    next = lastOffset(batches, at) + 1
-    at += size
-  }
-  return next
 }

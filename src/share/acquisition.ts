@@ -8,7 +8,7 @@ import type { Slots } from '../../storage/tasks/slots.ts'
 import { TimeSlice } from '../../storage/tasks/time-slices.ts'
 import { collect } from '../fetch/collect.ts'
 import { PartitionFetch } from '../fetch/partition-fetch.ts'
-import { acquiredRecordsOf, chunksOf, endOffsetOf, spansOf } from './batches.ts'
+import { acquiredRecordsOf, chunksOf, spansOf } from './batches.ts'
 import type { AcquiredRecords } from './batches.ts'
 import { isDeliveredAlone } from './deliveries.ts'
 import type { DeliveryLimits } from './deliveries.ts'
@@ -114,7 +114,7 @@ export class Acquisition {
 
   /** Reads without locking, and returns whether the wait for `minBytes` is over. It is also over if a read fails or is full. */
   async #measureDue(timeSlice: TimeSlice): Promise<boolean> {
-    const { clock, storeReads, signal, minBytes, maxBytes, untilMs, limits } = this.#options
+    const { clock, storeReads, signal, minBytes, maxBytes, untilMs } = this.#options
     const wanted = Math.min(minBytes, maxBytes)
     let total = [...this.#measured.values()].reduce((sum, bytes) => sum + bytes, 0)
     for (const source of Array.from(this.#due)) {
@@ -126,13 +126,11 @@ export class Acquisition {
       this.#measured.delete(source)
       const read = this.#nextRead(source)
       if (read === null) continue
-      const isStable = limits.isolation === 'readCommitted' || source.log.config?.isDerived === true
-      const endOffset = isStable ? source.log.lastStableOffset : source.log.highWatermark
       try {
         await collect([read], { maxBytes: wanted, minBytes: 0, maxWaitMs: 0, clock, storeReads, signal })
         this.#measured.set(source, read.bytes)
         total += read.bytes
-        if (total >= wanted || endOffsetOf(read.chunks) < endOffset) return true
+        if (total >= wanted || read.finished || read.isBehind) return true
       } finally {
         read.forget()
       }

@@ -86,14 +86,6 @@ function* rangesIn(batch: Uint8Array, whole: Range): Generator<Range, void> {
   if (end > first) yield { first, end }
 }
 
-/** Returns the offset that follows the last batch, or -1 if there is none. */
-export function endOffsetOf(chunks: readonly Uint8Array[]): number {
-  const chunk = chunks.at(-1) ?? new Uint8Array(0)
-  let end = -1
-  for (const { start } of iterateBatches(chunk)) end = lastOffset(chunk, start) + 1
-  return end
-}
-
 /** Returns the batches that contain acquired records. A batch is cut if most of it is not needed, unless it is compressed. */
 export function chunksOf(acquired: readonly Acquired[]): Uint8Array[] {
   const chunks: Uint8Array[] = []
