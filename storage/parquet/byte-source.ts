@@ -8,7 +8,8 @@ export interface RangeReader {
   readonly size: number
   /** Rows that count as deleted, if there are any (`deleted-rows.ts`). */
   readonly deletionVector?: Uint8Array | undefined
-  read(start: number, end: number): Promise<Uint8Array>
+  /** `isScattered`: the next read will not go on at `end`, so fetching further bytes is of no use. */
+  read(start: number, end: number, isScattered?: boolean): Promise<Uint8Array>
   /** Hands back bytes from `read` that are no longer used. A reader that owns their memory frees it. */
   readonly spent?: (bytes: Uint8Array) => void
 }
@@ -48,12 +49,12 @@ export async function readFooter(file: RangeReader, parse = parseFooter): Promis
 }
 
 /** The bytes [start, end). Throws ParquetFormatError when the file is shorter than its metadata says. */
-export async function readExactly(file: RangeReader, start: number, end: number): Promise<Uint8Array> {
+export async function readExactly(file: RangeReader, start: number, end: number, isScattered = false): Promise<Uint8Array> {
   if (start < 0 || end > file.size || end < start) {
     throw new ParquetFormatError(`range ${start}–${end} is not in a file of ${file.size} bytes`)
   }
   if (end - start > rangeBytesMax) throw new ParquetFormatError(`a row group has more than ${rangeBytesMax} bytes`)
-  const bytes = await file.read(start, end)
+  const bytes = await file.read(start, end, isScattered)
   if (bytes.length !== end - start) throw new ParquetFormatError(`got ${bytes.length} bytes of the range ${start}–${end}`)
   return bytes
 }

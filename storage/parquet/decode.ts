@@ -81,14 +81,16 @@ async function decodeOpen(files: readonly OpenFile[], options: DecodeFileOptions
   const assembler = new BatchAssembler(options, files)
   const wantsMore = (): boolean => assembler.bytes < maxBytes
   const isNearlyFull = (): boolean => assembler.bytes > 0 && assembler.bytes >= maxBytes * nearlyFull
-  const betweenChunks = (): boolean => assembler.bytes < Math.min(maxBytes, enoughBytes)
+  const wantsAnother = (): boolean => assembler.bytes < Math.min(maxBytes, enoughBytes)
   const rows = {
     fromOffset,
     endOffset,
     partitionColumn: options.partitionColumn,
     chunkBytes: Math.max(maxBytes, chunkBytesMin),
-    betweenChunks,
-    betweenSections: options.endsWithRowGroup === true ? () => !isNearlyFull() : betweenChunks,
+    // When it is nearly full, the visitor would take nothing of the next chunk.
+    betweenChunks: () => wantsAnother() && !isNearlyFull(),
+    staysNear: true,
+    betweenSections: options.endsWithRowGroup === true ? () => !isNearlyFull() : wantsAnother,
   }
   const done = await forEachOrdered(files, rows, (view, order) => {
     if (isNearlyFull()) return false

@@ -4,6 +4,7 @@
  */
 import { ParquetFormatError } from './errors.ts'
 import type { FileSlice } from './file-slices.ts'
+import { nullCountOf } from './format/footer.ts'
 import { everyRow } from './ordered-rows.ts'
 import type { OpenFile } from './ordered-rows.ts'
 import { lengthAt, offsetAt, partitionAt, timestampMsAt } from './row-view.ts'
@@ -25,7 +26,9 @@ export async function findSlices(file: OpenFile): Promise<FoundSlices> {
   const { rows, rowGroups } = file.footer
   const rowBytes = rowGroups.reduce((sum, group) => sum + group.uncompressedBytes, 0) / Math.max(1, rows)
   let otherRows = 0
-  await everyRow(file, new Set(['partition', 'offset', 'timestamp', 'value']), (view, row) => {
+  // Values are most of the file, and are read only to count tombstones.
+  const mayHaveNulls = rowGroups.some(group => nullCountOf(group, 'value') !== 0)
+  await everyRow(file, new Set(['partition', 'offset', 'timestamp', ...(mayHaveNulls ? (['value'] as const) : [])]), (view, row) => {
     const partition = partitionAt(view, row)
     const offset = offsetAt(view, row)
     if (partition === null || partition < 0 || offset === null || offset < 0) {
@@ -41,7 +44,7 @@ export async function findSlices(file: OpenFile): Promise<FoundSlices> {
     slice.rows++
     slice.firstOffset = Math.min(slice.firstOffset, offset)
     slice.lastOffset = Math.max(slice.lastOffset, offset)
-    if (lengthAt(view.value, row) < 0) slice.nullValues++
+    if (mayHaveNulls && lengthAt(view.value, row) < 0) slice.nullValues++
     const ms = timestampMsAt(view, row)
     const { timestamps } = slice
     if (ms !== -1 && (timestamps === null || ms < timestamps.minMs || ms >= timestamps.maxMs)) {

@@ -17,6 +17,8 @@ import { slicesIn } from './file-slices.ts'
 import type { FileSlice } from './file-slices.ts'
 import { outlineFooter, partitionRange } from './format/footer.ts'
 import type { ParquetFooter, RowGroup } from './format/footer.ts'
+import { hasTemplates } from './format/typed-reader.ts'
+import { isLarge } from './large-row-group.ts'
 import type { RowSpan } from './parquet-library.ts'
 import { RowColumns } from './row-columns.ts'
 import { RowGroupReader } from './row-group-reader.ts'
@@ -38,6 +40,8 @@ export interface OrderedRowsOptions {
   readonly betweenChunks?: () => boolean | Promise<boolean>
   /** Called between the sections of a chunk in place of `betweenChunks`. */
   readonly betweenSections?: () => boolean
+  /** Stops early where the rows are spread thinly over large row groups, as `endOfStretch` says. */
+  readonly staysNear?: boolean
   /** Only rows with this value in the column `partition`. Absent for tables that are partitioned by it. */
   readonly partitionColumn?: number | undefined
   /** Columns to read, which must include `offset`. Default: all columns of the topic schema. */
@@ -153,7 +157,7 @@ export async function forEachOrdered(files: readonly OpenFile[], options: Ordere
   }
 }
 
-/** The row groups that `forEachOrdered` will read, in that order, as far as the footers tell. */
+/** The row groups that `forEachOrdered` will fetch whole, in that order, as far as the footers tell. */
 export function groupsInOrder(
   files: readonly OpenFile[],
   { fromOffset, endOffset, partitionColumn: partition }: Omit<OrderedRowsOptions, 'chunkBytes'>,
@@ -161,7 +165,7 @@ export function groupsInOrder(
   const found: { file: OpenFile; group: RowGroup; min: number }[] = []
   for (const file of files) {
     for (const group of file.footer.rowGroups) {
-      const rows = rowsOf(file, group, partition)
+      const rows = isLarge(file.footer, group) ? null : rowsOf(file, group, partition)
       const bounds = rows === null ? null : statedBounds(file, group, rows, partition)
       if (bounds !== null && bounds.max >= fromOffset && bounds.min < endOffset) found.push({ file, group, min: bounds.min })
     }
@@ -170,7 +174,7 @@ export function groupsInOrder(
 }
 
 function statedBounds(file: OpenFile, meta: RowGroup, rows: PartitionRows, partition?: number): { min: number; max: number } | null {
-  return rows !== 'by column' && rows.count === meta.rows ? meta.offsets : boundsInSlice(file, meta, partition)
+  return rows === 'by column' || rows.count === meta.rows ? meta.offsets : boundsInSlice(file, meta, partition)
 }
 
 /** Most row groups with interleaved offsets that stay decoded from one chunk to the next. */
@@ -189,7 +193,9 @@ async function visitGroups(groups: readonly Group[], options: OrderedRowsOptions
     await groups[i]!.loadOffsets()
     const frontier = Math.min(groups[i + 1]?.min ?? endOffset, endOffset)
     while (next < frontier) {
-      const plan = planChunk(active, next, frontier, { chunkBytes: options.chunkBytes, chunkRows })
+      const whole = planChunk(active, next, frontier, { chunkBytes: options.chunkBytes, chunkRows })
+      const near = options.staysNear === true ? endOfStretch(whole.picks) : null
+      const plan = near === null ? whole : planChunk(active, next, near, { chunkBytes: Infinity })
       const outcome =
         plan.picks.length === 0 || (await visitChunk(plan.picks, wanted, active.length > decodedGroupsMax, visit, betweenSections))
       if (outcome === false) return false
@@ -197,6 +203,7 @@ async function visitGroups(groups: readonly Group[], options: OrderedRowsOptions
         chunkRows = outcome.rowsMax
         continue
       }
+      if (near !== null) return false
       next = plan.end
       if ((await options.betweenChunks?.()) === false) return !active.some(group => group.hasIn(next, endOffset)) && i === groups.length - 1
     }
@@ -260,6 +267,8 @@ export function firstRowOf({ rowGroups }: ParquetFooter, meta: RowGroup): number
   return rows
 }
 
+/** A guess. Messages also have the names of their fields, and numbers as text. */
+const messageBytesPerTypedByte = 2
 const noOffsets = new Float64Array(0)
 const noRows = new Int32Array(0)
 
@@ -268,6 +277,7 @@ class Group {
   readonly file: OpenFile
   readonly meta: RowGroup
   readonly reader: RowGroupReader
+  readonly #asStored: boolean
   min = 0
   max = -1
   /** Offsets of the rows that have one, ascending, and the row of each. */
@@ -285,8 +295,16 @@ class Group {
     this.file = file
     this.meta = meta
     this.#rows = rows
+    this.#asStored = wanted.asStored
     this.#partition = partition
     this.reader = file.cachedGroups?.get(meta.index) ?? new RowGroupReader(file.reader, file.footer, meta, wanted)
+  }
+
+  /** Estimates the size of a row. Those of a large row group are copied before they are visited, so a low estimate would waste work. */
+  get rowBytes(): number {
+    const { rows, uncompressedBytes, decodedBytes } = this.meta
+    const expansion = hasTemplates(this.file.footer) && !this.#asStored ? messageBytesPerTypedByte : 1
+    return (this.reader.isLarge ? expansion * decodedBytes : uncompressedBytes) / Math.max(1, rows)
   }
 
   /** The bounds may be wider than the offsets until these are loaded. `max` is below `min` afterwards when no row has an offset. */
@@ -429,7 +447,7 @@ function planChunk(
     for (const group of active) {
       const count = group.search(end) - group.search(next)
       rows += count
-      bytes += count * (group.meta.uncompressedBytes / Math.max(1, group.meta.rows))
+      bytes += count * group.rowBytes
     }
     return bytes <= chunkBytes && rows <= chunkRows
   }
@@ -460,6 +478,35 @@ function planChunk(
   return { picks, end }
 }
 
+/** The rows of a chunk lie in at most so many blocks of large row groups: a quarter of the default cache of files (ADR 172). */
+const stretchBlocks = 4
+const blockBytes = 4 * 1024 * 1024
+
+/**
+ * Where partitions alternate in a large row group, they share its pages. A long chunk of one partition would push these out of the cache of
+ * files before the others need them. Returns the offset at which the chunk leaves its first blocks. Returns null if it does not, or if its
+ * rows are so scattered that a shorter chunk would need over twice as many blocks for each row.
+ */
+function endOfStretch(picks: readonly Pick[]): number | null {
+  const entries: number[] = []
+  for (const { group, from, to } of picks) {
+    if (!group.reader.isLarge) return null
+    const { start, end, rows } = group.meta
+    const blocksPerRow = (end - start) / rows / blockBytes
+    const isEntered = new Uint8Array(Math.floor(rows * blocksPerRow) + 1)
+    for (let i = from; i < to; i++) {
+      const block = Math.floor(group.rowsByOffset[i]! * blocksPerRow)
+      if (isEntered[block] === 0) entries.push(group.offsets[i]!)
+      isEntered[block] = 1
+    }
+  }
+  const end = entries.sort((a, b) => a - b)[stretchBlocks]
+  if (end === undefined) return null
+  const rows = picks.reduce((sum, { from, to }) => sum + to - from, 0)
+  const rowsBefore = picks.reduce((sum, { group, from }) => sum + group.search(end) - from, 0)
+  return stretchBlocks * rows <= 2 * entries.length * rowsBefore ? end : null
+}
+
 /** Returns the result of `visit`. If the chunk takes too much memory, skips `visit` and returns a lower row limit for the next attempt. */
 async function visitChunk(
   picks: readonly Pick[],
@@ -474,13 +521,13 @@ async function visitChunk(
   const isTooLarge = (staged: RowColumns): boolean => !isOneOffset && staged.payloadBytes > stagedBytesMax
   const fewerThan = (staged: RowColumns) => ({ rowsMax: Math.max(1, Math.floor(Math.min(rows, staged.rows) / 2)) })
   const [only] = picks
-  if (picks.length === 1 && only !== undefined) {
+  if (picks.length === 1 && only?.group.isInOrder === true) {
+    const result = await only.group.reader.readParts(columns, spanOf(only).span, view => visit(view, ascending(view.rows)), goesOn)
+    if (isCrowded) only.group.reader.forgetDecoded()
+    if (result !== null) return result
+  }
+  if (picks.length === 1 && only !== undefined && !only.group.reader.isLarge) {
     const { span, order } = spanOf(only)
-    if (only.group.isInOrder) {
-      const result = await only.group.reader.readParts(columns, span, view => visit(view, ascending(view.rows)), goesOn)
-      if (isCrowded) only.group.reader.forgetDecoded()
-      if (result !== null) return result
-    }
     let outcome: boolean | null = null
     const staged = new RowColumns()
     await only.group.reader.read(columns, span, true, (view, firstRow) => {
@@ -494,15 +541,14 @@ async function visitChunk(
     if (isTooLarge(staged)) return fewerThan(staged)
     return outcome ?? visit(rowView(staged.views(), staged.rows, staged.typed), order)
   }
-  // Interleaved row groups: the rows that are needed are copied side by side, then visited in order.
+  // Interleaved or large row groups: the rows that are needed are copied side by side, then visited in order.
   const staged = new RowColumns()
   const offsets: number[] = []
   for (const pick of picks) {
     const { span, order } = spanOf(pick)
-    const needed = Int32Array.from(order).sort()
+    const needed = order.map(row => span.start + row).sort()
     let done = 0
-    await pick.group.reader.read(columns, span, false, (view, firstRow) => {
-      const base = firstRow - span.start
+    await pick.group.reader.readRows(columns, needed, (view, base) => {
       for (; done < needed.length && needed[done]! - base < view.rows && !isTooLarge(staged); done++) {
         const offset = offsetAt(view, needed[done]! - base)!
         copyRow(view, needed[done]! - base, offset, staged)

@@ -21,8 +21,8 @@ export class RowGroupCache {
   #bytes = 0
 
   /** With `asStored`, readers return typed columns as they are stored. Otherwise they rebuild the values of messages from them. */
-  constructor(options: Omit<RowGroupOptions, 'isNarrow'> = { asStored: true }, bytesMax = BYTES_MAX) {
-    this.#options = { ...options, isNarrow: false }
+  constructor(options: Omit<RowGroupOptions, 'isNarrow' | 'isKept'> = { asStored: true }, bytesMax = BYTES_MAX) {
+    this.#options = { ...options, isNarrow: false, isKept: true }
     this.#bytesMax = bytesMax
   }
 

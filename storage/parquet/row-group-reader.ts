@@ -1,5 +1,6 @@
 /**
  * Fetches and decodes the columns of one row group, each of them once. Keys and values are decoded page by page where that is possible.
+ * Of a large row group of another program, only the pages with the wanted rows are fetched (`large-row-group.ts`).
  * Columns that Bayou's own decoder does not support are read by "the library", parquet-wasm.
  */
 import { readExactly } from './byte-source.ts'
@@ -16,6 +17,8 @@ import { sectionsOf } from './format/sections.ts'
 import type { Section } from './format/sections.ts'
 import { numberField, structField } from './format/thrift-compact.ts'
 import { hasTemplates, readTypedRows, typedSchemaOf } from './format/typed-reader.ts'
+import { LargeRowGroup, isLarge } from './large-row-group.ts'
+import type { Cut } from './large-row-group.ts'
 import { parquetLibrary } from './library-on-demand.ts'
 import type { RowSpan } from './parquet-library.ts'
 import { release, releaseArrays } from './release.ts'
@@ -34,6 +37,9 @@ const decodedBytesMax = 32 * 1024 * 1024
 /** Columns that may have several pages in a row group. */
 const pagedColumns: ReadonlySet<string> = new Set(['key', 'value'])
 const storedColumns: readonly string[] = [...topicColumns, 'partition']
+
+/** Gets rows in file order. The view is valid only during the call. Returning false stops the read. */
+type PartVisitor = (view: RowView, firstRow: number) => boolean
 
 type BytesOf = (chunk: ColumnChunk) => Uint8Array
 
@@ -54,6 +60,8 @@ export interface RowGroupOptions {
   readonly asStored: boolean
   /** The first read decodes all columns as they are stored, and frees the fetched bytes. For a row group that is kept for long. */
   readonly keepsOnlyDecoded?: boolean
+  /** The row group is kept for several partitions, and there is memory to decode it whole, once. */
+  readonly isKept?: boolean
 }
 
 /** Limits on the rows of a scan between two pauses. */
@@ -70,6 +78,7 @@ export class RowGroupReader {
   readonly #reader: RangeReader
   readonly #footer: ParquetFooter
   readonly #group: RowGroup
+  readonly #large: LargeRowGroup | null
   #parsed: RowGroup | null = null
   readonly #isNarrow: boolean
   readonly #asStored: boolean
@@ -86,14 +95,22 @@ export class RowGroupReader {
   /** Columns that are decoded page by page; null for one that has to be decoded whole. */
   readonly #paged = new Map<string, PagedColumn | null>()
 
-  constructor(reader: RangeReader, footer: ParquetFooter, meta: RowGroup, { isNarrow, asStored, keepsOnlyDecoded }: RowGroupOptions) {
-    this.#awaitsDecoding = keepsOnlyDecoded === true
+  constructor(reader: RangeReader, footer: ParquetFooter, meta: RowGroup, options: RowGroupOptions) {
+    const { isNarrow, asStored, keepsOnlyDecoded = false, isKept = false } = options
+    this.#awaitsDecoding = keepsOnlyDecoded
     this.#reader = reader
     this.#footer = footer
     this.#group = meta
     this.#isNarrow = isNarrow
     this.#asStored = asStored
     this.#hasTypedValues = hasTemplates(footer) || (asStored && typedSchemaOf(footer).leaves.length > 0)
+    const isPaged = isLarge(footer, meta) && !(isKept && (this.#hasTypedValues || meta.uncompressedBytes <= decodedBytesMax))
+    this.#large = isPaged ? new LargeRowGroup(reader, footer, meta) : null
+  }
+
+  /** Whether only the pages of the wanted rows are read, so that it pays to name these rows exactly. */
+  get isLarge(): boolean {
+    return this.#large !== null
   }
 
   get #meta(): RowGroup {
@@ -102,6 +119,11 @@ export class RowGroupReader {
 
   /** Decodes all rows of small columns, such as offsets, and calls `visit` with one part of them after the other. */
   async readSmall(columns: ReadonlySet<string>, visit: (view: RowView) => void): Promise<void> {
+    if (this.#large !== null) {
+      for await (const cut of this.#large.cuts(columns, [{ start: 0, count: this.#meta.rows }]))
+        this.#visitStored(cut, columns, always(visit))
+      return
+    }
     const decoded = await this.#decoded(columns)
     if (this.#awaitsDecoding) await this.#keepOnlyDecoded()
     const { rows } = this.#meta
@@ -115,13 +137,8 @@ export class RowGroupReader {
    * `whole`, all rows are decoded at once and kept for the next span, if that is possible without the library.
    */
   async read(columns: ReadonlySet<string>, span: RowSpan, whole: boolean, visit: (view: RowView, firstRow: number) => void): Promise<void> {
-    if (this.#hasTypedValues && columns.has('value')) {
-      await this.#readTyped(span, (view, firstRow) => {
-        visit(view, firstRow)
-        return true
-      })
-      return
-    }
+    if (this.#large !== null) return void (await this.#readCuts(this.#large, columns, [span], always(visit)))
+    if (this.#hasTypedValues && columns.has('value')) return void (await this.#readTyped(span, always(visit)))
     const decoded = whole && this.#meta.uncompressedBytes <= decodedBytesMax ? await this.#decoded(columns) : null
     if (decoded !== null) {
       visit(spanView(rowView(decoded, this.#meta.rows), span), span.start)
@@ -135,10 +152,16 @@ export class RowGroupReader {
     })
   }
 
+  /** Like `read`, for `rows`, which ascend. Rows between them may be visited too. */
+  async readRows(columns: ReadonlySet<string>, rows: Int32Array, visit: (view: RowView, firstRow: number) => void): Promise<void> {
+    if (this.#large !== null) await this.#readCuts(this.#large, columns, runsOf(rows), always(visit))
+    else await this.read(columns, { start: rows[0]!, count: rows.at(-1)! - rows[0]! + 1 }, false, visit)
+  }
+
   /**
    * Decodes a span of rows as `read` does, in parts that end where a page of keys or values ends, so that nothing is copied. `visit` returns
    * false to stop. Resolves to null, without a call of `visit`, if the columns cannot be read in this way; else to the last result of `visit`.
-   * `goesOn` is asked between the sections of typed columns.
+   * `goesOn` is asked between the sections of typed columns, and between cuts.
    */
   async readParts(
     columns: ReadonlySet<string>,
@@ -146,6 +169,7 @@ export class RowGroupReader {
     visit: (view: RowView) => boolean,
     goesOn?: GoesOn,
   ): Promise<boolean | null> {
+    if (this.#large !== null) return await this.#readCuts(this.#large, columns, [span], visit, goesOn)
     if (this.#hasTypedValues && columns.has('value')) return await this.#readTyped(span, visit, goesOn)
     const whole = new Map<string, ColumnView>()
     const paged = new Map<string, PagedColumn>()
@@ -188,6 +212,7 @@ export class RowGroupReader {
   /** Leaves the decoded columns to the garbage collector. They are decoded again if they are needed, without another fetch. */
   forgetDecoded(): void {
     if (this.#ownsColumns) return
+    this.#large?.drop()
     this.#paged.clear()
     this.#sections = null
     this.#columns.clear()
@@ -196,6 +221,7 @@ export class RowGroupReader {
 
   /** Releases what was read and decoded. Views on it become invalid. */
   drop(): void {
+    this.#large?.drop()
     if (this.#hasTypedValues && !this.#asStored) {
       this.#releaseLeaves()
       for (const view of this.#columns.values()) if (view !== null) releaseArrays(view.kind === 'integer' ? view.words : view.offsets)
@@ -226,19 +252,64 @@ export class RowGroupReader {
     this.#ownsColumns = true
   }
 
+  async #readCuts(
+    large: LargeRowGroup,
+    columns: ReadonlySet<string>,
+    runs: readonly RowSpan[],
+    visit: PartVisitor,
+    goesOn?: GoesOn,
+  ): Promise<boolean> {
+    const isTyped = this.#hasTypedValues && columns.has('value')
+    let isFirst = true
+    for await (const cut of large.cuts(isTyped ? new Set(this.#footer.columns) : columns, runs)) {
+      if (!isFirst && (await goesOn?.()) === false) return false
+      if (!(isTyped ? this.#visitTyped(cut, visit) : this.#visitStored(cut, columns, visit))) return false
+      isFirst = false
+    }
+    return true
+  }
+
+  #visitStored(cut: Cut, columns: ReadonlySet<string>, visit: PartVisitor): boolean {
+    const decoded = decodeColumns(this.#footer, cut.group, columns, cut.bytesOf)
+    if (decoded !== null) {
+      const goesOn = visit(rowView(decoded, cut.span.count), cut.span.start)
+      releaseColumns(decoded, cut)
+      return goesOn
+    }
+    let [goesOn, at] = [true, cut.span.start]
+    parquetLibrary().readColumns(cut.excerpt(), cut.span, (views, rows) => {
+      goesOn &&= visit(rowView(views, rows), at)
+      at += rows
+    })
+    return goesOn
+  }
+
+  #visitTyped(cut: Cut, visit: PartVisitor): boolean {
+    const { span } = cut
+    const decoded = decodeTyped(this.#footer, cut.group, cut.bytesOf, this.#asStored) ?? transcodeTyped(cut.excerpt(), span, this.#asStored)
+    const { columns, typed } = decoded
+    if (this.#asStored) return visit(rowView(columns, span.count, typed), span.start)
+    const values = (this.#values = new RestoredValues(typed, rowView(columns, span.count), this.#values))
+    const goesOn = cut.runs.every(({ start, count }) => visitRestored({ ...decoded, span }, values, start, start + count, visit))
+    releaseColumns(columns, cut)
+    for (const { levels, words, starts, ends, bytes } of typed.leaves) {
+      releaseArrays(levels, words, starts, ends)
+      if (!isIn(cut, bytes)) release(bytes)
+    }
+    return goesOn
+  }
+
   /** Decodes a span of rows of a file with typed columns: in one part as they are stored, or else in parts of limited size. */
-  async #readTyped({ start, count }: RowSpan, visit: (view: RowView, firstRow: number) => boolean, goesOn?: GoesOn): Promise<boolean> {
+  async #readTyped({ start, count }: RowSpan, visit: PartVisitor, goesOn?: GoesOn): Promise<boolean> {
     if (this.#asStored) return visit(spanView((await this.readStored())!, { start, count }), start)
     for (let from = start; from < start + count;) {
       if (from > start && (await goesOn?.()) === false) return false
-      const { columns, typed, span } = await this.#typedAround(from)
+      const group = await this.#typedAround(from)
+      const { columns, typed, span } = group
       const values = (this.#values = new RestoredValues(typed, rowView(columns, span.count), this.#values))
-      for (const end = Math.min(start + count, span.start + span.count); from < end;) {
-        const value = values.read(from - span.start, end - span.start)
-        const parts = new Map(Array.from(columns, ([name, view]) => [name, columnSpan(view, from - span.start, value.length)]))
-        if (!visit(rowView(parts.set('value', value), value.length), from)) return false
-        from += value.length
-      }
+      const end = Math.min(start + count, span.start + span.count)
+      if (!visitRestored(group, values, from, end, visit)) return false
+      from = end
     }
     return true
   }
@@ -279,15 +350,8 @@ export class RowGroupReader {
     const bytesOf = fetched ?? (await this.#chunks(new Set(this.#footer.columns)))
     const decoded = decodeTyped(this.#footer, this.#meta, bytesOf, this.#asStored)
     if (decoded !== null) return decoded
-    // Have the library transcode the row group: it reads every codec and encoding, and writes only those that our reader supports.
     const file = excerpt(this.#footer, [this.#meta], new Set(this.#footer.columns), bytesOf)
-    const library = parquetLibrary()
-    const plain = library.writeTable(library.readTable(file), 'none', this.#meta.rows)
-    const footer = footerOf(plain)
-    const [group] = footer.rowGroups
-    const again = group === undefined ? null : decodeTyped(footer, group, chunk => plain.subarray(chunk.start, chunk.end), this.#asStored)
-    if (again === null) throw new UnsupportedColumnError('value', 'typed columns')
-    return again
+    return transcodeTyped(file, { start: 0, count: this.#meta.rows }, this.#asStored)
   }
 
   /** Returns null if the library has to read one of the columns. It then reads all of them. */
@@ -343,14 +407,73 @@ export class RowGroupReader {
   }
 }
 
-function decodeTyped(footer: ParquetFooter, group: RowGroup, bytesOf: BytesOf, asStored: boolean): TypedGroup | null {
+function always(visit: (view: RowView, firstRow: number) => void): PartVisitor {
+  return (view, firstRow) => {
+    visit(view, firstRow)
+    return true
+  }
+}
+
+/** Joins rows that ascend into spans without gaps. */
+function runsOf(rows: Int32Array): RowSpan[] {
+  const runs: RowSpan[] = []
+  for (let from = 0, to = 1; from < rows.length; from = to++) {
+    while (to < rows.length && rows[to] === rows[to - 1]! + 1) to++
+    runs.push({ start: rows[from]!, count: to - from })
+  }
+  return runs
+}
+
+/** Values of a page that was not compressed lie in the bytes of the cut. */
+function isIn({ group, bytesOf }: Cut, bytes: Uint8Array): boolean {
+  return group.chunks.some(chunk => bytesOf(chunk).buffer === bytes.buffer)
+}
+
+function releaseColumns(columns: ReadonlyMap<string, ColumnView>, cut: Cut): void {
+  for (const view of columns.values()) {
+    releaseArrays(view.kind === 'integer' ? view.words : view.offsets)
+    if (view.kind === 'list') releaseColumns(view.fields, cut)
+    else if (view.kind === 'bytes' && !isIn(cut, view.bytes)) release(view.bytes)
+  }
+}
+
+/** Visits the rows [from, end) of the row group with the values of their messages, in parts of limited size. */
+function visitRestored({ columns, span }: TypedGroup, values: RestoredValues, from: number, end: number, visit: PartVisitor): boolean {
+  while (from < end) {
+    const value = values.read(from - span.start, end - span.start)
+    const parts = new Map(Array.from(columns, ([name, view]) => [name, columnSpan(view, from - span.start, value.length)]))
+    if (!visit(rowView(parts.set('value', value), value.length), from)) return false
+    from += value.length
+  }
+  return true
+}
+
+/** Returns null if the library has to read one of the columns. */
+function decodeColumns(footer: ParquetFooter, group: RowGroup, wanted: Iterable<string>, bytesOf: BytesOf): Map<string, ColumnView> | null {
   const columns = new Map<string, ColumnView>()
-  for (const column of storedColumns) {
+  for (const column of wanted) {
     if (!footer.columns.includes(column)) continue
     const view = readColumn(footer, group, column, bytesOf)
     if (view === null) return null
     columns.set(column, view)
   }
+  return columns
+}
+
+/** Has the library transcode rows: it reads every codec and encoding, and writes only those that our reader supports. */
+function transcodeTyped(file: Uint8Array, span: RowSpan, asStored: boolean): TypedGroup {
+  const library = parquetLibrary()
+  const plain = library.writeTable(library.readTable(file, span), 'none', span.count)
+  const footer = footerOf(plain)
+  const [group] = footer.rowGroups
+  const decoded = group === undefined ? null : decodeTyped(footer, group, chunk => plain.subarray(chunk.start, chunk.end), asStored)
+  if (decoded === null) throw new UnsupportedColumnError('value', 'typed columns')
+  return decoded
+}
+
+function decodeTyped(footer: ParquetFooter, group: RowGroup, bytesOf: BytesOf, asStored: boolean): TypedGroup | null {
+  const columns = decodeColumns(footer, group, storedColumns, bytesOf)
+  if (columns === null) return null
   const typed = typedRowsOf(footer, group, bytesOf, columns, asStored)
   return typed === null ? null : { columns, typed, span: { start: 0, count: group.rows } }
 }

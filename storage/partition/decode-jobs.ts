@@ -7,13 +7,15 @@ import type { DecodeFileOptions, DecodedFile } from '../parquet/decode.ts'
 import type { ParquetCodec } from '../parquet/parquet-codec.ts'
 import { Slots } from '../tasks/slots.ts'
 import type { FilePlace, RowSource } from './places.ts'
-import { isDecodedJointly } from './table-files.ts'
+import { isDecodedJointly, isLargeAndForeign } from './table-files.ts'
 import type { Ahead, TableFiles } from './table-files.ts'
 
 /** Most jobs that wait for their files or for the Parquet workers. A flush waits behind them in the workers' queue. */
 const JOBS_AT_ONCE = 32
 /** Most jobs for shared files that are handed to the workers at once. Other partitions can still join the jobs that wait. */
 const JOINT_JOBS_AT_ONCE = 4
+/** Most jobs for large files of other programs, whose pages may be of any size. */
+const FOREIGN_JOBS_AT_ONCE = 4
 
 export type Decoder = Pick<ParquetCodec, 'decode' | 'decodeSlices'>
 
@@ -27,6 +29,7 @@ export class DecodeJobs {
   readonly #parquet: Decoder
   readonly #slots = new Slots(JOBS_AT_ONCE)
   readonly #jointSlots = new Slots(JOINT_JOBS_AT_ONCE)
+  readonly #foreignSlots = new Slots(FOREIGN_JOBS_AT_ONCE)
   /** Joint jobs that have not begun to decode, by file and deletion vector. */
   readonly #open = new Map<string, JointJob>()
 
@@ -50,10 +53,12 @@ export class DecodeJobs {
         if (slices.length === 1 || !isLasting(error)) throw error
       }
     }
-    return await this.#reading(source, files, async () => {
-      const inputs = await Promise.all(files.map(one => this.#files.open(source, one, ahead)))
-      return await this.#parquet.decode({ ...options, file: inputs, ownsBytes: true })
-    })
+    const job = (): Promise<DecodedFile> =>
+      this.#reading(source, files, async () => {
+        const inputs = await Promise.all(files.map(one => this.#files.open(source, one, ahead)))
+        return await this.#parquet.decode({ ...options, file: inputs, ownsBytes: true })
+      })
+    return await (files.some(isLargeAndForeign) ? this.#foreignSlots.run(job) : job())
   }
 
   #jointJob(source: RowSource, file: FilePlace): JointJob {

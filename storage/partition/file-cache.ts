@@ -92,9 +92,9 @@ export class FileCache {
     let limit: number | undefined
     return {
       size: file.size,
-      read: (start, end) => {
+      read: (start, end, isScattered = false) => {
         const bytes = this.read(file, start, end)
-        if (end >= file.size - tailBytes) return bytes
+        if (isScattered || end >= file.size - tailBytes) return bytes
         limit ??= start + bytesMax
         // Round down to a multiple of `PIECE_BYTES`, so that short reads do not cause short requests.
         const until = Math.min(end + aheadBytes, limit)

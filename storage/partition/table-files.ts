@@ -170,6 +170,10 @@ export function isDecodedJointly({ objectBytes, isShared, path }: FilePlace): bo
   return isShared && objectBytes <= WHOLE_SHARED_BYTES_MAX && isOwnDataFile(path)
 }
 
+export function isLargeAndForeign({ objectBytes, path }: FilePlace): boolean {
+  return objectBytes > WHOLE_SHARED_BYTES_MAX && !isOwnDataFile(path)
+}
+
 function isReadWhole(file: FilePlace): boolean {
   return file.objectBytes <= PIECE_BYTES || isDecodedJointly(file)
 }

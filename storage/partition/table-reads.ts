@@ -141,6 +141,9 @@ export class TableReads implements ColdReads {
     const table = await this.#files.table(log)
     if (table === null) return []
     const partition = (known.reads = this.#partition(log, table))
+    // The size of a chunk cannot be planned before the offsets of the files are known, and all partitions would be admitted at once.
+    if (this.#cached(partition, fromOffset, table) === null && table.snapshot.unlocated(log.partition).length > 0)
+      await this.#files.searching(log, current => this.#files.snapshot(log, current))
     const reading = { log, readSet, position, share: this.#budget.shareOf(readSet.partitions, maxBytes), readBytes: maxBytes, endOffset }
     let from = fromOffset
     while (from < endOffset) {

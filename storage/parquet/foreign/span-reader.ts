@@ -5,12 +5,11 @@ import { readExactly } from '../byte-source.ts'
 import type { RangeReader } from '../byte-source.ts'
 import { ParquetFormatError } from '../errors.ts'
 import { exactVectors } from './exact-columns.ts'
-import { entryBytesOf, pagesWithRows } from '../format/chunk-pages.ts'
+import { entryBytesOf, pagesWithRows, withLength } from '../format/chunk-pages.ts'
 import type { ChunkMarks, ChunkSource } from '../format/chunk-pages.ts'
-import { columnChunk, columnMeta, concatenate, excerpt, magic } from '../format/footer.ts'
+import { concatenate, excerpt } from '../format/footer.ts'
 import type { ColumnChunk, ParquetFooter, RowGroup } from '../format/footer.ts'
 import { repetitionLevels } from '../format/schema-edits.ts'
-import { i64Field, patched, structField, thriftType } from '../format/thrift-compact.ts'
 import { LegacyCalendar } from './legacy-calendar.ts'
 import { parquetLibrary } from '../library-on-demand.ts'
 import type { RowSpan } from '../parquet-library.ts'
@@ -132,18 +131,4 @@ export class SpanReader {
     const { bytes } = this.#whole
     return (start, end) => Promise.resolve(bytes.subarray(start - group.start, end - group.start))
   }
-}
-
-/** Returns the chunk with its metadata rewritten as if it had `length` bytes and came first in a file. */
-function withLength(chunk: ColumnChunk, length: number): ColumnChunk {
-  const start = magic.length
-  const meta = patched(structField(chunk.struct, columnChunk.metaData)!, {
-    [columnMeta.compressedBytes]: i64Field(length),
-    [columnMeta.dataPageAt]: i64Field(start),
-    [columnMeta.indexPageAt]: null,
-    [columnMeta.dictionaryPageAt]: null,
-    [columnMeta.statistics]: null,
-  })
-  const struct = patched(chunk.struct, { [columnChunk.metaData]: { type: thriftType.struct, value: meta } })
-  return { column: chunk.column, start, end: start + length, struct }
 }

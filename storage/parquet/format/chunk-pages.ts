@@ -10,10 +10,10 @@ import { release } from '../release.ts'
 import { dataPage, dataPageV2, encoding, orFormatError, pageHeader, pageType } from './column-reader.ts'
 import { readHybrid } from './encodings.ts'
 import { flag, nested, structOf } from './footer-structs.ts'
-import { columnChunk, columnMeta, concatenate } from './footer.ts'
+import { columnChunk, columnMeta, concatenate, magic } from './footer.ts'
 import type { ColumnChunk } from './footer.ts'
 import { isReadableCodec, plainBody } from './page-codec.ts'
-import { i32Field, numberField, readThriftPrefix, structField, writeThriftStruct } from './thrift-compact.ts'
+import { i32Field, i64Field, numberField, patched, readThriftPrefix, structField, thriftType, writeThriftStruct } from './thrift-compact.ts'
 import type { ThriftStruct } from './thrift-compact.ts'
 
 /** What is known of the pages of a column chunk. Positions are those in the file. */
@@ -58,7 +58,7 @@ const COMPRESSED_BYTES = 3
  */
 export async function pagesWithRows(source: ChunkSource, span: RowSpan, marks: ChunkMarks): Promise<Uint8Array[]> {
   const { chunk, repetitionMax } = source
-  const window = new Window(source)
+  const window = new PageWindow(source)
   const mark = marks.rows.findLastIndex(row => row <= span.start)
   const end = span.start + span.count
   let at = marks.positions[mark] ?? chunk.start
@@ -117,7 +117,7 @@ export function rowsIn(
   { chunk, repetitionMax }: Pick<ChunkSource, 'chunk' | 'repetitionMax'>,
 ): { begun: number; beginsWithRow: boolean } {
   const isV2 = numberField(struct, pageHeader.type) === pageType.dataV2
-  const entries = numberField(structField(struct, isV2 ? pageHeader.dataV2 : pageHeader.data) ?? new Map(), 1) ?? -1
+  const entries = levelsIn(struct)
   if (entries < 0) throw new RangeError('a data page without its number of values')
   if (repetitionMax === 0 || entries === 0) return { begun: entries, beginsWithRow: entries > 0 }
   if (entries > PAGE_LEVELS_MAX) throw new RangeError(`a page has more than ${PAGE_LEVELS_MAX} items`)
@@ -135,21 +135,45 @@ export function rowsIn(
   return { begun, beginsWithRow: levels[0] === 0 }
 }
 
-function usesDictionary({ struct }: StoredPage): boolean {
+/** The number of levels of a data page; -1 for other pages. */
+function levelsIn(struct: ThriftStruct): number {
+  const isV2 = numberField(struct, pageHeader.type) === pageType.dataV2
+  return numberField(structField(struct, isV2 ? pageHeader.dataV2 : pageHeader.data) ?? new Map(), 1) ?? -1
+}
+
+export function entriesIn(pages: readonly Pick<StoredPage, 'struct'>[]): number {
+  return pages.reduce((sum, { struct }) => sum + Math.max(0, levelsIn(struct)), 0)
+}
+
+export function usesDictionary({ struct }: Pick<StoredPage, 'struct'>): boolean {
   const v2 = structField(struct, pageHeader.dataV2)
   const form = v2 === undefined ? numberField(structField(struct, pageHeader.data) ?? new Map(), 2) : numberField(v2, 4)
   return form === encoding.plainDictionary || form === encoding.rleDictionary
 }
 
 /** A page of version 2 without a body. The library skips whole pages by the number of rows in their header. */
-function placeholder(rows: number): Uint8Array {
+export function placeholder(rows: number): Uint8Array {
   const [count, zero] = [i32Field(rows), i32Field(0)]
   const header = nested({ 1: count, 2: zero, 3: count, 4: i32Field(encoding.plain), 5: zero, 6: zero, 7: flag(false) })
   return writeThriftStruct(structOf({ 1: i32Field(pageType.dataV2), 2: zero, [COMPRESSED_BYTES]: zero, [pageHeader.dataV2]: header }))
 }
 
+/** Returns the chunk with its metadata rewritten as if it had `length` bytes and came first in a file. */
+export function withLength(chunk: ColumnChunk, length: number): ColumnChunk {
+  const start = magic.length
+  const meta = patched(structField(chunk.struct, columnChunk.metaData)!, {
+    [columnMeta.compressedBytes]: i64Field(length),
+    [columnMeta.dataPageAt]: i64Field(start),
+    [columnMeta.indexPageAt]: null,
+    [columnMeta.dictionaryPageAt]: null,
+    [columnMeta.statistics]: null,
+  })
+  const struct = patched(chunk.struct, { [columnChunk.metaData]: { type: thriftType.struct, value: meta } })
+  return { column: chunk.column, start, end: start + length, struct }
+}
+
 /** Reads pages in ascending order, several with one request. */
-class Window {
+export class PageWindow {
   readonly #source: ChunkSource
   #start = 0
   #bytes: Uint8Array = new Uint8Array(0)
@@ -160,17 +184,23 @@ class Window {
 
   /** `expected`: the bytes from `at` on that the caller will probably need. */
   async pageAt(at: number, expected: number): Promise<StoredPage> {
-    const { column, end } = this.#source.chunk
     const ahead = at + Math.min(expected + WINDOW_BYTES_MIN, WINDOW_BYTES_MAX)
-    const header = await this.#headerAt(at, ahead)
-    const size = numberField(header.struct, COMPRESSED_BYTES) ?? -1
-    if (size < 0 || size > end - at - header.end) throw new ParquetFormatError(`a page goes beyond the column ${column}`)
-    const bytes = (await this.#from(at, header.end + size, ahead)).subarray(0, header.end + size)
-    return { struct: header.struct, bytes, body: bytes.subarray(header.end) }
+    const { struct, bodyAt, length } = await this.headerAt(at, ahead)
+    const bytes = (await this.#from(at, length, ahead)).subarray(0, length)
+    return { struct, bytes, body: bytes.subarray(bodyAt) }
+  }
+
+  /** `length` is that of the whole page. If a request is needed, it reads at least up to `ahead`. */
+  async headerAt(at: number, ahead: number): Promise<{ struct: ThriftStruct; bodyAt: number; length: number }> {
+    const { column, end } = this.#source.chunk
+    const { struct, end: bodyAt } = await this.#parseHeader(at, ahead)
+    const size = numberField(struct, COMPRESSED_BYTES) ?? -1
+    if (size < 0 || size > end - at - bodyAt) throw new ParquetFormatError(`a page goes beyond the column ${column}`)
+    return { struct, bodyAt, length: bodyAt + size }
   }
 
   /** The length of a header is known only when it is parsed. */
-  async #headerAt(at: number, ahead: number): Promise<ReturnType<typeof readThriftPrefix>> {
+  async #parseHeader(at: number, ahead: number): Promise<ReturnType<typeof readThriftPrefix>> {
     const { column, end } = this.#source.chunk
     for (let length = HEADER_BYTES_MIN; ; length *= 16) {
       const bytes = await this.#from(at, length, ahead)

@@ -14,6 +14,8 @@ import { isHybridRun, readDeltas, readHybrid } from './encodings.ts'
 import { columnMeta, columnChunk, schemaElement, topLevelColumns } from './footer.ts'
 import type { ColumnChunk, ParquetFooter, RowGroup } from './footer.ts'
 import { physical, repetition } from './footer-structs.ts'
+import { rowsOfLeaf, withOwnStrings } from './leaf-rows.ts'
+import type { LeafValues } from './leaf-rows.ts'
 import { isReadableCodec, pagesOf, plainBody } from './page-codec.ts'
 import { release, releaseArrays } from '../release.ts'
 import { bytesField, numberField, structField, structList } from './thrift-compact.ts'
@@ -204,24 +206,6 @@ function typeOf(element: ThriftStruct): LeafType | null {
   }
 }
 
-export interface LeafValues {
-  readonly length: number
-  /** One bit per slot, which is a row or an element of a list. Null if no slot is null. */
-  readonly validity: Validity | null
-  readonly words: Int32Array
-  /** String i ends at `offsets[i + 1]`. It begins at `starts[i]`, which is `offsets` unless strings are shared. */
-  readonly offsets: Int32Array
-  readonly starts: Int32Array
-  readonly bytes: Uint8Array
-  /** Null if the leaf has no such levels. */
-  readonly definition: Uint8Array | null
-  readonly repetition: Uint8Array | null
-  /** Number of levels. */
-  readonly entries: number
-  /** For lists: all levels are 0, so no row has a list. */
-  readonly isVoid: boolean
-}
-
 function viewOf(values: LeafValues, leaf: Leaf): ColumnView {
   const { length, validity, words, offsets, bytes } = values
   if (leaf.physical === physical.byteArray) return { kind: 'bytes', length, validity, offsets, bytes } satisfies BytesView
@@ -235,8 +219,13 @@ function viewOf(values: LeafValues, leaf: Leaf): ColumnView {
   } satisfies IntegerView
 }
 
+interface ListLevels {
+  readonly itemAt: number
+  readonly elementAt: number
+}
+
 /**
- * Decodes all pages of a leaf. `entries` is the number of its levels. With `lists`, entries below `itemAt` are not slots. Returns null if the
+ * Decodes a leaf, or the rows of its cut. `entries` is the number of its levels. With `lists`, entries below `itemAt` are not slots. Returns null if the
  * library has to read the column, for example because an element is null (below `elementAt`).
  */
 export function readLeaf(
@@ -244,8 +233,17 @@ export function readLeaf(
   chunk: ColumnChunk,
   entries: number,
   bytes: Uint8Array,
-  lists: { itemAt: number; elementAt: number } | null = null,
+  lists: ListLevels | null = null,
 ): LeafValues | null {
+  const { cut } = chunk
+  if (cut === undefined) return readPages(leaf, chunk, entries, bytes, lists)
+  // Entries of a dictionary are expanded only for the rows that are wanted.
+  const all = readPages({ ...leaf, sharesStrings: true }, chunk, cut.entries, bytes, lists)
+  const wanted = all === null ? null : rowsOfLeaf(all, cut, lists?.itemAt ?? 0)
+  return wanted === null || leaf.sharesStrings === true ? wanted : withOwnStrings(wanted, entryBytesMax)
+}
+
+function readPages(leaf: Leaf, chunk: ColumnChunk, entries: number, bytes: Uint8Array, lists: ListLevels | null): LeafValues | null {
   const meta = structField(chunk.struct, columnChunk.metaData)
   const codec = meta === undefined ? undefined : numberField(meta, columnMeta.codec)
   if (meta === undefined || codec === undefined || !isReadableCodec(codec)) return null

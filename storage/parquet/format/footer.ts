@@ -62,6 +62,16 @@ export interface ColumnChunk {
   readonly start: number
   readonly end: number
   readonly struct: ThriftStruct
+  /** Set if the chunk's bytes are only some of its pages. */
+  readonly cut?: ChunkCut
+}
+
+/** Pages with `rows` rows and `entries` levels, of which the rows [start, start + count) are wanted. */
+export interface ChunkCut {
+  readonly start: number
+  readonly count: number
+  readonly rows: number
+  readonly entries: number
 }
 
 /** The bytes "PAR1" at both ends of a file. */
@@ -136,8 +146,12 @@ export function parseFooter(bytes: Uint8Array): ParquetFooter {
  */
 export function outlineFooter(bytes: Uint8Array): ParquetFooter {
   const metadata = bytes.length < outlinedBytesMin ? null : thriftOf(bytes, readThriftOutline)
-  if (metadata === null || text.decode(bytesField(metadata, fileMetaData.createdBy)) !== createdBy) return parseFooter(bytes)
+  if (metadata === null || !isOwnFooter({ metadata })) return parseFooter(bytes)
   return footerFrom(metadata, (group, index, leaves) => new OutlinedRowGroup(group, index, leaves))
+}
+
+export function isOwnFooter({ metadata }: Pick<ParquetFooter, 'metadata'>): boolean {
+  return text.decode(bytesField(metadata, fileMetaData.createdBy)) === createdBy
 }
 
 function thriftOf(bytes: Uint8Array, read = readThriftStruct): ThriftStruct {
@@ -450,6 +464,11 @@ class OutlinedRowGroup implements RowGroup {
   }
 }
 
+/** As `RowGroup.decodedBytes`, for one chunk. */
+export function chunkBytesOf({ struct }: ColumnChunk): number {
+  return decodedBytesOf(structField(struct, columnChunk.metaData)!)
+}
+
 function decodedBytesOf(meta: ThriftStruct): number {
   const sizes = structField(meta, columnMeta.sizeStatistics)
   const unencoded = sizes === undefined ? 0 : (numberField(sizes, sizeStatistics.unencodedBytes) ?? 0)
@@ -479,6 +498,13 @@ function integer(bytes: Uint8Array | undefined): number | null {
   if (bytes?.length === 8) return Number(new DataView(bytes.buffer, bytes.byteOffset, 8).getBigInt64(0, true))
   if (bytes?.length === 4) return new DataView(bytes.buffer, bytes.byteOffset, 4).getInt32(0, true)
   return null
+}
+
+/** The nulls of a flat column in a row group; null if the statistics do not say it. */
+export function nullCountOf({ chunks }: RowGroup, name: string): number | null {
+  const chunk = chunks.find(({ column }) => column === name)
+  const statistics = chunk && structField(structField(chunk.struct, columnChunk.metaData)!, columnMeta.statistics)
+  return statistics === undefined ? null : (numberField(statistics, 3) ?? null)
 }
 
 /** Bounds of the column `partition` in a row group; null if they are not known. */

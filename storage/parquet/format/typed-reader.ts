@@ -23,11 +23,11 @@ import {
   readLeaf,
   ticksPerSecondOf,
 } from './column-reader.ts'
-import type { LeafValues as DecodedLeaf } from './column-reader.ts'
 import { readHybrid } from './encodings.ts'
 import { columnChunk, columnMeta, schemaElement } from './footer.ts'
 import type { ColumnChunk, ParquetFooter, RowGroup } from './footer.ts'
 import { physical } from './footer-structs.ts'
+import type { LeafValues as DecodedLeaf } from './leaf-rows.ts'
 import { isReadableCodec, pagesOf, plainBody } from './page-codec.ts'
 import { numberField, structField } from './thrift-compact.ts'
 import { chunkOf, entriesOf, templateColumn, typedSchemaOf } from './typed-schema.ts'
@@ -86,10 +86,9 @@ function valuesOf(
     repetitionMax: repetitionOf(path),
     sharesStrings: !asStored && !isDecimal(type),
   }
-  const entries = leaf.repetitionMax === 0 ? rows : entriesOf(chunk)
-  const read = readLeaf(leaf, chunk, entries, bytes)
+  const read = readLeaf(leaf, chunk, leaf.repetitionMax === 0 ? rows : entriesOf(chunk), bytes)
   if (read?.definition == null) return null
-  const { offsets, definition: levels } = read
+  const { entries, offsets, definition: levels } = read
   if (isMapKey(path)) for (let i = 0; i < entries; i++) if (levels[i] === leaf.definitionMax) levels[i] = path.length
   const words = isDecimal(type) ? decimalWords(read, leaf.physical, path.length) : read.words
   if (leaf.ticksPerSecond !== null && leaf.ticksPerSecond !== 1e6) {
@@ -141,7 +140,8 @@ function readTemplates(footer: ParquetFooter, group: RowGroup, bytesOf: (chunk: 
 }
 
 /** Takes the templates from the dictionary of the column, without a copy for each row. Returns null if a page has other values. */
-function fromDictionary(chunk: ColumnChunk, rows: number, bytes: Uint8Array): Templates | null {
+function fromDictionary(chunk: ColumnChunk, wanted: number, bytes: Uint8Array): Templates | null {
+  const { start, rows } = chunk.cut ?? { start: 0, rows: wanted }
   const codec = numberField(structField(chunk.struct, columnChunk.metaData) ?? new Map(), columnMeta.codec)
   if (codec === undefined || !isReadableCodec(codec)) return null
   const leaf = { physical: physical.byteArray, ticksPerSecond: null, definitionMax: 1, repetitionMax: 0 }
@@ -173,7 +173,7 @@ function fromDictionary(chunk: ColumnChunk, rows: number, bytes: Uint8Array): Te
     row += page.entries
   }
   if (row !== rows) throw new RangeError('fewer values than declared')
-  return { templates, templateOf }
+  return { templates, templateOf: templateOf.subarray(start, start + wanted) }
 }
 
 function setTemplates(templateOf: Int32Array, levels: Uint8Array, indexes: Int32Array, templates: number): void {

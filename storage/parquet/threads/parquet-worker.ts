@@ -70,9 +70,9 @@ const waitingLongJobs: (() => void)[] = []
 function readCourteously(file: RangeReader): RangeReader {
   return {
     ...file,
-    async read(start, end) {
+    async read(...range) {
       await courtesy()
-      return await file.read(start, end)
+      return await file.read(...range)
     },
   }
 }
@@ -116,8 +116,8 @@ async function work({ job, name, options, files, batches }: Job): Promise<unknow
   const toRelease = releasesFiles ? files.filter(file => file instanceof Uint8Array) : []
   const readers = files.map((file, index): RangeReader => {
     if (file instanceof Uint8Array) return rangeReaderOf(file)
-    const read = async (start: number, end: number): Promise<Uint8Array> => {
-      const bytes = (await question(job, { kind: 'range', file: index, start, end })) as Uint8Array
+    const read = async (start: number, end: number, isScattered = false): Promise<Uint8Array> => {
+      const bytes = (await question(job, { kind: 'range', file: index, start, end, isScattered })) as Uint8Array
       if (releasesFiles) toRelease.push(bytes)
       return bytes
     }

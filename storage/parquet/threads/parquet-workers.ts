@@ -348,10 +348,10 @@ function bytesOf(batches: readonly Uint8Array[]): number {
   return bytes
 }
 
-async function readRange(job: Job, range: { file: number; start: number; end: number }, transfer: ArrayBuffer[]): Promise<Uint8Array> {
+async function readRange(job: Job, range: Extract<Ask, { kind: 'range' }>, transfer: ArrayBuffer[]): Promise<Uint8Array> {
   const file = job.files[range.file]
   if (file === undefined || file instanceof Uint8Array) throw new RangeError('there is no such file')
-  return bytesFor(job, await file.read(range.start, range.end), transfer)
+  return bytesFor(job, await file.read(range.start, range.end, range.isScattered), transfer)
 }
 
 /**

@@ -26,7 +26,7 @@ export type FromWorker =
 
 export type Ask =
   | { readonly kind: 'write'; readonly part: FilePart }
-  | { readonly kind: 'range'; readonly file: number; readonly start: number; readonly end: number }
+  | { readonly kind: 'range'; readonly file: number; readonly start: number; readonly end: number; readonly isScattered: boolean }
   /** `spent` is the memory of the previous chunk, which is reused for the next one instead of becoming garbage. */
   | { readonly kind: 'batches'; readonly spent: ArrayBuffer | null }
 

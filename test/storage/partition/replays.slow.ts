@@ -1,6 +1,8 @@
 /** What a replay costs, for each layout of files. The tables are several times as large as the caches. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { Binary, Int32, Int64, vectorFromArray } from 'apache-arrow'
+import { Compression } from 'parquet-wasm'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { recordsOf } from '../../../protocol/records/record.ts'
 import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
@@ -15,13 +17,14 @@ import { TableReads } from '../../../storage/partition/table-reads.ts'
 import { sharedLayout } from '../../../storage/table-layout.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
 import { location, topicId } from '../delta/support.ts'
+import { fileOf } from '../parquet/foreign-tables.ts'
 
 const MiB = 1024 * 1024
 const RECORD_BYTES = 8192
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i)
 
 /** `files`: for each file, the records that it has of each partition. Each of the `groups` reads another part of the table. */
-async function replay(files: readonly (readonly number[])[], { consumers = 1, groups = 1, readBytes = MiB } = {}) {
+async function replay(files: readonly (readonly number[])[], { consumers = 1, groups = 1, readBytes = MiB, isOptimized = false } = {}) {
   const env = new SimEnv(1)
   const store = new MemoryStore({ clock: env.clock })
   const parquet = new InlineParquet()
@@ -42,6 +45,22 @@ async function replay(files: readonly (readonly number[])[], { consumers = 1, gr
     await store.put(`${location}/${path}`, [bytes])
     seen.stored += bytes.length
     return addOfFile(path, {}, bytes.length, 1, written)
+  }
+  /** One row group with the rows of all files, the newest file first, and pages of 4 MiB. The log does not say whose rows it has. */
+  const optimize = async () => {
+    const rowsOf = (counts: readonly number[]) =>
+      counts.flatMap((count, partition) => upTo(count).map(() => ({ partition, offset: ends[partition]!++ })))
+    const rows = files.map(rowsOf).toReversed().flat()
+    const column = (type, cell) => vectorFromArray(rows.map(cell), type)
+    const columns = {
+      partition: column(new Int32(), ({ partition }) => partition),
+      offset: column(new Int64(), ({ offset }) => BigInt(offset)),
+      value: column(new Binary(), ({ partition, offset }) => Buffer.alloc(RECORD_BYTES, `${partition}/${offset};`)),
+    }
+    const bytes = fileOf(columns, builder => builder.setCompression(Compression.UNCOMPRESSED).setWriteBatchSize(512))
+    await store.put(`${location}/part-0.parquet`, [bytes])
+    seen.stored = bytes.length
+    return { path: 'part-0.parquet', partitionValues: {}, size: bytes.length, modificationTime: 1, dataChange: true }
   }
   const counted = async (key: string, got: Promise<Uint8Array | null>) => {
     const bytes = await got
@@ -97,7 +116,8 @@ async function replay(files: readonly (readonly number[])[], { consumers = 1, gr
   const run = async () => {
     await table.create({ topicId, layout: sharedLayout }, env.uuid())
     const adds = []
-    for (const counts of files) adds.push(await write(counts))
+    if (isOptimized) adds.push(await optimize())
+    else for (const counts of files) adds.push(await write(counts))
     await table.commit({ commitId: env.uuid(), operation: 'WRITE', adds, removes: [], txns: [] })
     const startedMs = env.clock.monotonic()
     const partitionsOf = (one: number) => upTo(ends.length).filter(partition => partition % consumers === one)
@@ -106,7 +126,7 @@ async function replay(files: readonly (readonly number[])[], { consumers = 1, gr
   }
   const ms = await env.run(run())
   const result = { ...seen, ms, fetchedRatio: seen.fetched / seen.stored, decodedRatio: seen.decoded / seen.stored }
-  assert.ok(result.fetchedRatio <= 1.3, `fetched ${result.fetchedRatio} times the files`)
+  assert.ok(result.fetchedRatio <= (isOptimized ? 2 : 1.3), `fetched ${result.fetchedRatio} times the files`)
   assert.ok(result.decodedRatio <= 1.3, `decoded ${result.decodedRatio} times the files`)
   return result
 }
@@ -146,6 +166,17 @@ test('partitions take short turns for a client with a low limit', async () => {
 test('of large shared files, each partition fetches its own row groups', async () => {
   await replay(upTo(4).map(() => upTo(16).map(() => 300)))
 })
+
+for (const [files, partitions, records, consumers] of [
+  [16, 12, 80, 1],
+  [160, 12, 8, 1],
+  [16, 12, 80, 3],
+] as const) {
+  test(`after an OPTIMIZE of ${files} files into one row group, ${consumers} consumers fetch it at most twice`, async t => {
+    const layout = upTo(files).map(() => upTo(partitions).map(() => records))
+    t.diagnostic(`fetched ${(await replay(layout, { isOptimized: true, consumers })).fetchedRatio} times`)
+  })
+}
 
 test('partitions with large files of their own take turns', async () => {
   const { firstFetches, fetches } = await replay(own(12, 2000))
