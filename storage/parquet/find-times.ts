@@ -6,6 +6,7 @@ import { atOnce } from '../tasks/at-once.ts'
 import { readExactly } from './byte-source.ts'
 import type { RangeReader } from './byte-source.ts'
 import type { RowGroup } from './format/footer.ts'
+import { isLarge } from './large-row-group.ts'
 import { timestampCeilings } from './offset-range.ts'
 import { boundsInSlice, firstRowOf, openFile, rowsOf } from './ordered-rows.ts'
 import type { OpenFile } from './ordered-rows.ts'
@@ -66,7 +67,8 @@ async function scan(file: OpenFile, group: RowGroup, candidates: readonly Candid
   const unplaced = candidates.filter(({ rows }) => rows === 'by column')
   const byPartition = Map.groupBy(unplaced, ({ search }): number | null | undefined => search.partitionColumn)
   const columns = new Set(['offset', 'timestamp', ...(unplaced.length > 0 ? ['partition'] : [])])
-  const reader = new RowGroupReader(await withColumns(file.reader, group, columns), file.footer, group, { isNarrow: true, asStored: true })
+  const source = isLarge(file.footer, group) ? file.reader : await withColumns(file.reader, group, columns)
+  const reader = new RowGroupReader(source, file.footer, group, { isNarrow: true, asStored: true })
   const firstRow = firstRowOf(file.footer, group)
   const record = { offset: 0, timestampMs: 0 }
   let at = 0
