@@ -1,5 +1,5 @@
 /** Tells from a table with which formats it was written. Needed for topics of releases before 0.7.0, whose records in the journal do not say. */
-import { unpackStats } from '../../storage/delta/column-stats.ts'
+import { statedPaths, unpackStats } from '../../storage/delta/column-stats.ts'
 import { newestRecordMs } from '../../storage/delta/snapshot.ts'
 import type { SnapshotView, TableFile } from '../../storage/delta/snapshot.ts'
 import { typingOf } from '../../storage/delta/typing.ts'
@@ -7,6 +7,7 @@ import { declaredFieldsOf, hasTemplateColumn, valueFieldsOf } from '../../storag
 import { isOwnDataFile } from '../../storage/paths.ts'
 import { formatHash } from '../../storage/values/auto/marks.ts'
 import { keyOwner, ownerOf, schemaOwner } from '../../storage/values/value-fields.ts'
+import type { ColumnPath } from '../../storage/values/value-fields.ts'
 import { isAuto } from '../../storage/values/value-formats.ts'
 import type { Config } from '../config/settings.ts'
 import { logConfigOf } from './topic-log-config.ts'
@@ -51,10 +52,15 @@ function formatsWithHash(hash: string, configs: Configs, config: Config): Config
   return undefined
 }
 
-/** Whether all messages of Bayou's newest file are in typed columns. Some would not do: a merge joins files of different formats. */
+/** False only if Bayou's newest file shows that it has no typed values. A message can have both those and its bytes. */
 function endsTyped(table: SnapshotView): boolean {
   let newest: TableFile | undefined
   for (const file of table.allFiles())
     if (isOwnDataFile(file.key) && (newest === undefined || newestRecordMs(file) > newestRecordMs(newest))) newest = file
-  return newest?.columnStats !== undefined && unpackStats(newest.columnStats)(['value'], 'binary').nulls === newest.records
+  if (newest === undefined) return true
+  const { columnStats, records } = newest
+  const nullsOf = (path: ColumnPath): number | undefined => unpackStats(columnStats)(path, 'binary').nulls
+  const names = new Set(valueFieldsOf(table.metadata).map(({ name }) => name))
+  const hasValues = (path: ColumnPath): boolean => names.has(path[0]!) && (nullsOf(path) ?? records) !== records
+  return columnStats !== undefined && (nullsOf(['value']) === records || statedPaths(columnStats).some(hasValues))
 }

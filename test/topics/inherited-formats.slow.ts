@@ -23,12 +23,12 @@ async function scene(t: TestContext, flags: Record<string, string>, partitions =
   await cluster.createTopic('t', first, partitions, configs)
   const topic = () => cluster.brokers[0]!.services.topics.byName('t')!
   /** Flushes a record, runs the backfill to its end, and returns the table's columns and whether each file has typed ones. */
-  const write = async (partition = 0) => {
+  const write = async (partition = 0, values = ['{"amount":3.5}']) => {
     const leader = await cluster.leaderOf(shardIdsOf(topic())[partition]!)
     const kafka = new Kafka({ brokers: [leader.address], logLevel: logLevel.NOTHING })
     const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })
     await producer.connect()
-    await producer.send({ topic: 't', messages: [{ partition, key: '{"id":1}', value: '{"amount":3.5}' }] })
+    await producer.send({ topic: 't', messages: values.map(value => ({ partition, key: '{"id":1}', value })) })
     await producer.disconnect()
     const shard = leader.engine.shardOf(topic().id, partition)!
     await shard.flushForRead()
@@ -95,6 +95,16 @@ for (const how of ['restart', 'forget'] as const) {
     const broker = await world[how]()
     assert.deepEqual(await world.write(), typed)
     await world.shows(broker, 'json,bytes,200')
+  })
+}
+
+for (const values of [['{"amount":1.50}'], ['{"amount":1}', 'no JSON']]) {
+  test(`a table of an earlier release keeps the format json after ${values.join(' and ')}`, async t => {
+    const { write, forget, shows } = await scene(t, { '--table-value-format': 'json' })
+    await write(0, values)
+    const broker = await forget()
+    await write()
+    await shows(broker, 'json,bytes,200')
   })
 }
 
