@@ -1,4 +1,5 @@
 /** Notes in the store of a cluster that name its backups, so that brokers know them without access to their targets. */
+import { provingAbsence } from '../objects/absence.ts'
 import { atOnce } from '../tasks/at-once.ts'
 import { listAll } from './objects.ts'
 import type { ObjectStore } from '../objects/object-store.ts'
@@ -32,7 +33,7 @@ export async function listBackupNotes(store: ObjectStore, except: Iterable<strin
   const unwanted = new Set(Array.from(except, noteKey))
   const wanted = (await listAll(store, backupNotePrefix)).filter(({ key }) => !unwanted.has(key))
   await atOnce(8, wanted, async ({ key }) => {
-    const note = decodeNote(await store.get(key))
+    const note = decodeNote(await provingAbsence(store).get(key))
     if (note !== null) notes.push(note)
   })
   return notes.sort((a, b) => a.startedMs - b.startedMs)

@@ -107,7 +107,7 @@ async function lastFlush(
   const isFlushed = (appId: string): boolean => appId === flushAppId(topicId, Number(appId.slice(appId.lastIndexOf('/') + 1)))
   for (let at = version, count = 1; at >= oldest; at -= count, count = Math.min(2 * count, READ_AT_ONCE_MAX)) {
     const commits = await Promise.all(
-      Array.from({ length: Math.min(count, at + 1 - oldest) }, (_, i) => readCommit(store, location, at - i, clock)),
+      Array.from({ length: Math.min(count, at + 1 - oldest) }, (_, i) => readCommit(provingAbsence(store), location, at - i, clock)),
     )
     const flush = commits.find(commit => commit?.txns.some(({ appId }) => isFlushed(appId)) === true)
     if (flush !== undefined) return flush

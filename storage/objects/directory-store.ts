@@ -381,14 +381,14 @@ export class DirectoryStore implements ObjectStore {
     // A folder sorts as its name with the slash that all keys in it have: `a-b` comes before `a/b`.
     const names: string[] = []
     for (const entry of entries) {
-      if (folder === '' && entry.name === tempFolder) continue
+      const key = folder + entry.name
+      if ((!key.startsWith(prefix) && !prefix.startsWith(`${key}/`)) || key === tempFolder) continue
       if (entry.isSymbolicLink() && folder.split('/').length > this.#linkedLevels(folder)) continue
       const isDirectory = entry.isDirectory() || (entry.isSymbolicLink() && (await isFolder(join(this.#root, folder, entry.name))))
-      names.push(folder + (isDirectory ? `${entry.name}/` : entry.name))
+      names.push(isDirectory ? `${key}/` : key)
     }
     for (const name of names.sort(compareKeys)) {
       if (name.endsWith('/')) {
-        if (!name.startsWith(prefix) && !prefix.startsWith(name)) continue
         // Every key in the folder starts with its name: all are before `after` unless `after` is inside or before it.
         if (after !== '' && !after.startsWith(name) && compareKeys(name, after) < 0) continue
         yield* this.#walk(name, prefix, after)

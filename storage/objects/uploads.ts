@@ -3,6 +3,7 @@
  * objects shows them. So each upload has a *note* with its id in the table's folder, by which others can abort it after a crash.
  */
 import { allEnded } from '../tasks/all-ended.ts'
+import { provingAbsence } from './absence.ts'
 import { multipart } from './multipart.ts'
 import { StoreError } from './object-store.ts'
 import type { ObjectMeta, ObjectStore } from './object-store.ts'
@@ -87,7 +88,7 @@ export async function abortUploads(store: ObjectStore, objects: readonly ObjectM
   for (const { key, modifiedMs } of objects) {
     const at = key.lastIndexOf(NOTES)
     if (!isUploadNote(key) || modifiedMs > untilMs) continue
-    const id = Buffer.from((await store.get(key, ID_BYTES_MAX)) ?? []).toString()
+    const id = Buffer.from((await provingAbsence(store).get(key, ID_BYTES_MAX)) ?? []).toString()
     const file = `${key.slice(0, at)}/${key.slice(at + NOTES.length, -NOTE_ENDING.length)}`
     try {
       // With an empty id, a store may take the request for the deletion of the file.

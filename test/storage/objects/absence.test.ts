@@ -1,6 +1,7 @@
 /** The store answers as a host of MinIO does that reaches half of the drives: it lists objects that it does not find. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { listBackupNotes, writeBackupNote } from '../../../storage/backup/notes.ts'
 import { assertNoHiddenCommit, readCommits } from '../../../storage/delta/load.ts'
 import { missingFiles } from '../../../storage/delta/missing-files.ts'
 import { readReceipt } from '../../../storage/erasure/documents.ts'
@@ -10,6 +11,7 @@ import { scanSegments } from '../../../storage/lane/scan.ts'
 import { provingAbsence } from '../../../storage/objects/absence.ts'
 import { FaultyStore } from '../../../storage/objects/faulty-store.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
+import { abortUploads } from '../../../storage/objects/uploads.ts'
 import { deltaCommitKey, erasureKey, laneSegmentKey } from '../../../storage/paths.ts'
 import { testEnv } from '../../support/env.ts'
 
@@ -84,6 +86,14 @@ const conclusions = {
   'the commit that may have an orphan': {
     write: store => store.put(deltaCommitKey('t', 3), body),
     isLost: store => assertNoHiddenCommit(store, 't', 2).then(() => true),
+  },
+  'the note of a backup, which keeps the fingerprints of erasures,': {
+    write: store => writeBackupNote(store, { id: 'b', startedMs: 1 }),
+    isLost: async store => (await listBackupNotes(store)).length === 0,
+  },
+  'the note of an upload': {
+    write: store => store.put('t/_bayou_uploads/a.parquet.id', body),
+    isLost: async store => abortUploads(store, await store.list('t/')).then(() => true),
   },
   'the receipt of an erasure': {
     write: store => store.put(erasureKey(erasure, 'receipt'), body),
