@@ -26,7 +26,7 @@ const flagOwners: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
   'docs/KUBERNETES.md': { 'helm template': /^/ },
   'docs/EMBEDDING.md': { node: /^--no-osr/ },
   'docs/LOG-MESSAGES.md': { 'kafka-configs': /^--delete-config/ },
-  'bench/README.md': { 'npm run bench --': /^/ },
+  'bench/README.md': { 'node bench/table-latency.ts': /^--(rates|warmup|runs)$/, 'npm run bench --': /^/ },
   'docs/internals/TESTING.md': {
     'node test/simulation/main.ts': /^--mode/,
     'node test/chaos/main.ts': /^--(minutes|recovery-seconds)/,
