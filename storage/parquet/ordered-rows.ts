@@ -380,9 +380,10 @@ class Group {
 
   #sort(): void {
     const { offsets, rowsByOffset } = this
-    const order = Int32Array.from(offsets, (_, i) => i).sort((a, b) => offsets[a]! - offsets[b]! || a - b)
-    this.offsets = Float64Array.from(order, i => offsets[i]!)
-    this.rowsByOffset = Int32Array.from(order, i => rowsByOffset[i]!)
+    const order = orderOf(offsets)
+    this.offsets = new Float64Array(order.length)
+    for (let i = 0; i < order.length; i++) this.offsets[i] = offsets[order[i]!]!
+    this.rowsByOffset = order.map(i => rowsByOffset[i]!)
   }
 }
 
@@ -558,7 +559,7 @@ async function visitChunk(
     if (isCrowded) pick.group.reader.forgetDecoded()
     if (isTooLarge(staged)) return fewerThan(staged)
   }
-  const order = Int32Array.from(offsets, (_, i) => i).sort((a, b) => offsets[a]! - offsets[b]! || a - b)
+  const order = orderOf(offsets)
   return visit(
     rowView(staged.views(), staged.rows, staged.typed),
     withoutRepeats(order, row => offsets[row]!),
@@ -576,11 +577,15 @@ function spanOf({ group, from, to }: Pick): { span: RowSpan; order: Int32Array }
     if (row > last) last = row
   }
   const span = { start: first, count: last - first + 1 }
-  const order = withoutRepeats(
-    Int32Array.from(rows, (_, i) => i),
-    i => group.offsets[from + i]!,
-  )
+  const order = withoutRepeats(ascending(rows.length), i => group.offsets[from + i]!)
   return { span, order: order.map(i => rows[i]! - first) }
+}
+
+/** Returns the indexes of `offsets` in a stable order. Unlike a typed array, an array is sorted quickly if it consists of ascending runs. */
+function orderOf(offsets: ArrayLike<number>): Int32Array {
+  const order: number[] = []
+  for (let i = 0; i < offsets.length; i++) order.push(i)
+  return new Int32Array(order.sort((a, b) => offsets[a]! - offsets[b]!))
 }
 
 /** `order` without the items whose offset is that of their predecessor. */
