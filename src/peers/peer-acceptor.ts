@@ -8,7 +8,7 @@ import type { Journal } from '../../storage/journal/journal.ts'
 import type { Incarnation } from '../../storage/types.ts'
 import { AuthenticationQueue } from '../server/authentication-queue.ts'
 import type { Attempt } from '../server/authentication-queue.ts'
-import type { PeerEntrance } from '../server/server.ts'
+import type { PeerEntrance, PeerFailure } from '../server/server.ts'
 import { addresseeOf, lifelineProtocol, forwardingProtocol, peerProtocol, provenKey } from './identity.ts'
 import type { PeerIdentity } from './identity.ts'
 import { acceptLifeline } from './lifeline.ts'
@@ -30,6 +30,10 @@ const handshakeMs = 10_000
 /** Minimum time between two journal reads that unknown keys cause. */
 const pollIntervalMs = 1000
 const tlsHandshakeRecord = 0x16
+const timedOut = { unfinished: `timeout after ${handshakeMs / 1000} s` }
+const abandoned = { unfinished: 'the other end has closed the connection, as after its own timeout' }
+const evicted = { unfinished: 'too many handshakes at once' }
+const unchecked = { unfinished: 'the journal could not be read' }
 
 export class PeerAcceptor implements PeerEntrance {
   readonly inflightMax = pendingMax
@@ -37,7 +41,7 @@ export class PeerAcceptor implements PeerEntrance {
   readonly #addressee: string
   readonly #queue: AuthenticationQueue
   /** Functions that end the handshakes which wait or are in progress. */
-  readonly #handshakes = new Set<() => void>()
+  readonly #handshakes = new Set<(failure: PeerFailure) => void>()
   readonly #accepted = new Map<TLSSocket, Incarnation>()
   readonly #unwatch: () => void
   #nextPoll: Promise<void> | null = null
@@ -64,18 +68,19 @@ export class PeerAcceptor implements PeerEntrance {
     return socket instanceof TLSSocket && socket.alpnProtocol === forwardingProtocol
   }
 
-  accept(socket: Socket, first: Buffer, done: (authenticated: Socket | 'kept' | null) => void): void {
+  accept(socket: Socket, first: Buffer, done: (outcome: Socket | 'kept' | PeerFailure) => void): void {
     let secure: TLSSocket | null = null
     let attempt: Attempt | null = null
-    const refuse = (): void => {
+    const refuse = (failure: PeerFailure): void => {
       if (!this.#handshakes.delete(refuse)) return
       secure?.destroy()
       socket.destroy()
       attempt?.closed()
-      queueMicrotask(() => done(null))
+      queueMicrotask(() => done(failure))
     }
-    const identified = (incarnation: Incarnation | null): void => {
-      if (incarnation === null || secure?.destroyed !== false) return refuse()
+    const identified = (incarnation: Incarnation | PeerFailure): void => {
+      if (typeof incarnation === 'object') return refuse(incarnation)
+      if (secure?.destroyed !== false) return refuse(abandoned)
       this.#handshakes.delete(refuse)
       attempt?.succeeded()
       const isLifeline = secure.alpnProtocol === lifelineProtocol
@@ -85,15 +90,15 @@ export class PeerAcceptor implements PeerEntrance {
     }
     const start = (started: Attempt): void => {
       attempt = started
-      if (socket.destroyed) return refuse()
+      if (socket.destroyed) return refuse(abandoned)
       secure = this.#handshake(socket, identified)
     }
     this.#handshakes.add(refuse)
-    if (!first.includes(this.#addressee)) return refuse()
+    if (!first.includes(this.#addressee)) return refuse(null)
     socket.pause()
     socket.unshift(Buffer.from(first))
     socket.allowHalfOpen = false
-    this.#queue.add({ ip: socket.remoteAddress ?? '', start, evict: refuse })
+    this.#queue.add({ ip: socket.remoteAddress ?? '', start, evict: () => refuse(evicted) })
   }
 
   /** Closes the connections for requests that a broker has opened. */
@@ -103,11 +108,11 @@ export class PeerAcceptor implements PeerEntrance {
 
   close(): void {
     this.#unwatch()
-    for (const refuse of this.#handshakes) refuse()
+    for (const refuse of this.#handshakes) refuse({ unfinished: 'this broker stops' })
   }
 
-  /** Calls `identified` once; with null if the other end is no broker, takes too long or has gone. */
-  #handshake(socket: Socket, identified: (incarnation: Incarnation | null) => void): TLSSocket {
+  /** Calls `identified` once. */
+  #handshake(socket: Socket, identified: (incarnation: Incarnation | PeerFailure) => void): TLSSocket {
     const { identity, clock } = this.#options
     // The key is checked below, in place of a chain of certificates.
     const tls = {
@@ -117,14 +122,17 @@ export class PeerAcceptor implements PeerEntrance {
       ALPNProtocols: [lifelineProtocol, forwardingProtocol, peerProtocol],
     }
     const secure = new TLSSocket(socket, { isServer: true, ...tls })
-    const { promise, resolve } = Promise.withResolvers<Incarnation | null>()
-    const timer = clock.schedule(handshakeMs, () => resolve(null))
-    secure.on('error', () => secure.destroy())
+    const { promise, resolve } = Promise.withResolvers<Incarnation | PeerFailure>()
+    const timer = clock.schedule(handshakeMs, () => resolve(timedOut))
+    secure.on('error', ({ code }: NodeJS.ErrnoException) => {
+      if (code?.startsWith('ERR_SSL') === true) resolve(null)
+      secure.destroy()
+    })
     secure.once('close', () => {
       this.#accepted.delete(secure)
-      resolve(null)
+      resolve(abandoned)
     })
-    secure.once('secure', () => void this.#identify(secure).then(resolve, () => resolve(null)))
+    secure.once('secure', () => void this.#identify(secure).then(resolve, () => resolve(unchecked)))
     void promise.finally(() => timer.cancel()).then(identified)
     return secure
   }

@@ -62,6 +62,8 @@ interface Arrival {
   connection: Connection | null
 }
 
+export type PeerFailure = { readonly unfinished: string } | null
+
 /** Lets other brokers in on every listener, in place of its TLS and SASL; see src/peers. */
 export interface PeerEntrance {
   /** Limit on the requests in flight on a connection from another broker, which acts for many clients. */
@@ -74,9 +76,10 @@ export interface PeerEntrance {
   isForwarding(socket: Socket): boolean
   /**
    * Authenticates a broker, and calls `done` once, asynchronously: with the socket to serve requests on, with `kept` if the socket carries
-   * no requests and stays with the callee, or with null if it was closed.
+   * no requests and stays with the callee, or, after closing it, with the reason why the handshake did not end, or with null if the other
+   * end has failed to prove that it is a broker.
    */
-  accept(socket: Socket, first: Buffer, done: (authenticated: Socket | 'kept' | null) => void): void
+  accept(socket: Socket, first: Buffer, done: (outcome: Socket | 'kept' | PeerFailure) => void): void
   /** Ends the handshakes in progress. */
   close(): void
 }
@@ -337,10 +340,13 @@ export class KafkaServer {
     peers.accept(arrival.socket, first, socket => {
       leave()
       if (socket === 'kept') return attempt?.succeeded()
-      if (socket === null) {
-        const admitted = this.#stopping ? null : logLimiter.admit(`peer ${ip}`)
-        if (admitted !== null)
-          log.warn({ client: `/${ip}`, ...admitted }, 'a client has not proved that it is a broker of this cluster: closed')
+      if (socket === null || 'unfinished' in socket) {
+        const admitted = this.#stopping ? null : logLimiter.admit(`${socket === null ? 'peer' : 'slow peer'} ${ip}`)
+        if (admitted !== null) {
+          const fields = { client: `/${ip}`, ...admitted }
+          if (socket === null) log.warn(fields, 'a client has not proved that it is a broker of this cluster: closed')
+          else log.info({ ...fields, reason: socket.unfinished }, 'a handshake between brokers has timed out or was cut short: closed')
+        }
         return attempt?.closed()
       }
       const client = { ip, endpoint: served.endpoint, principal: peerBroker, sasl: null, attempt: null }
