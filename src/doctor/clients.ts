@@ -9,6 +9,8 @@ type Library = 'java' | 'librdkafka' | 'kafkajs' | 'kafka-python' | 'other'
 interface Check {
   readonly id: string
   readonly severity: Finding['severity']
+  /** Set for a habit that does harm only by making the client wait. It is named only in a client that is held back. */
+  readonly explainsWaiting?: true
   /** Returns a description of the client's problem, or false if it has none. `rate` converts a count to a rate per second. */
   find(counts: ClientCounts, rate: (count: number) => number): string | false
   readonly advice: Partial<Record<Library, string>> & { readonly other: string }
@@ -18,17 +20,18 @@ interface Check {
 const EVENTS_MIN = 100
 /** An idempotent producer has at most this many requests in flight, and each waits for a write to the store. */
 const REQUESTS_IN_FLIGHT = 5
-const S3_WRITE_SECONDS = 0.05
+const WRITE_SECONDS = 0.05
 const MB = 1_000_000
 
 const checks: readonly Check[] = [
   {
     id: 'client.batch.size',
     severity: 'warning',
+    explainsWaiting: true,
     find({ batches, defaultSizeBatches, batchBytes, produceRequests }) {
       if (defaultSizeBatches < EVENTS_MIN || defaultSizeBatches < batches / 2 || batchBytes / batches > 20_000) return false
-      const limit = (REQUESTS_IN_FLIGHT * batchBytes) / (produceRequests || batches) / S3_WRITE_SECONDS / MB
-      return `Its batches end at about 16 KiB. With five requests in flight, that allows about ${limit.toFixed(1)} MB/s at the latency of S3 (50 ms).`
+      const limit = (REQUESTS_IN_FLIGHT * batchBytes) / (produceRequests || batches) / WRITE_SECONDS / MB
+      return `Its batches end at about 16 KiB. With five requests in flight, that allows about ${limit.toFixed(1)} MB/s if a write to the store takes 50 ms.`
     },
     advice: {
       java: 'Set batch.size=1000000 and linger.ms=20 in the producer. Raise buffer.memory if it writes to more than 30 partitions.',
@@ -41,6 +44,7 @@ const checks: readonly Check[] = [
   {
     id: 'client.single.records',
     severity: 'warning',
+    explainsWaiting: true,
     find: ({ batches, records, batchBytes }, rate) =>
       batches >= EVENTS_MIN &&
       rate(batches) >= 10 &&
@@ -69,6 +73,7 @@ const checks: readonly Check[] = [
   {
     id: 'client.commits',
     severity: 'warning',
+    explainsWaiting: true,
     find: ({ commits }, rate) =>
       commits >= EVENTS_MIN &&
       rate(commits) >= 5 &&
@@ -81,7 +86,7 @@ const checks: readonly Check[] = [
   },
   {
     id: 'client.transactions',
-    severity: 'warning',
+    severity: 'info',
     find: ({ transactions, records }, rate) =>
       transactions >= EVENTS_MIN &&
       rate(transactions) >= 2 &&
@@ -129,14 +134,20 @@ const checks: readonly Check[] = [
   },
 ]
 
-/** `uses` must come from all brokers, because a client's requests are counted where it connects, and its batches at their leaders. */
-export function* checkClients(uses: readonly ClientUse[]): Generator<Finding> {
+/**
+ * `uses` must come from all brokers, because a client's requests are counted where it connects, and its batches at their leaders. `found`
+ * includes their results of `checkHeldBack`.
+ */
+export function* checkClients(uses: readonly ClientUse[], found: readonly Finding[]): Generator<Finding> {
+  const heldBack = new Set(found.filter(({ id }) => id === 'client.held.back').map(({ subject }) => subject))
   for (const parts of Map.groupBy(uses, ({ host, software, clientId }) => `${host} ${software} ${clientId}`).values()) {
     const { clientId, host, software } = parts[0]!
     const seconds = Math.max(...parts.map(part => part.seconds))
     const counts = parts.map(part => part.counts).reduce(added)
-    const subject = `client ${clientId || '(no id)'} at ${host}${software === '' ? '' : ` (${software})`}`
+    const name = subjectOf(clientId, host)
+    const subject = software === '' ? name : `${name} (${software})`
     for (const check of checks) {
+      if (check.explainsWaiting && !heldBack.has(name)) continue
       const { id, severity, advice } = check
       const message = check.find(counts, count => count / seconds)
       if (message !== false) yield { id, severity, subject, message, advice: adviceFor(advice, software, clientId) }
@@ -148,10 +159,14 @@ export function checkHeldBack(clients: readonly (HeldBack & { readonly ageMs: nu
   return clients.map(({ clientId, host, message, advice, ageMs }) => ({
     id: 'client.held.back',
     severity: 'warning',
-    subject: `client ${clientId || '(no id)'} at ${host}`,
+    subject: subjectOf(clientId, host),
     message: `${message} This was last seen ${Math.round(ageMs / 1000)} s ago.`,
     advice,
   }))
+}
+
+function subjectOf(clientId: string, host: string): string {
+  return `client ${clientId || '(no id)'} at ${host}`
 }
 
 function added(a: ClientCounts, b: ClientCounts): ClientCounts {

@@ -5,7 +5,7 @@ import { StoreError } from '../../storage/objects/object-store.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 import { loadConfig } from '../../src/config/load.ts'
 import { checkAdvertised } from '../../src/doctor/addresses.ts'
-import { checkClients } from '../../src/doctor/clients.ts'
+import { checkClients, checkHeldBack } from '../../src/doctor/clients.ts'
 import { ordered } from '../../src/doctor/finding.ts'
 import type { Finding } from '../../src/doctor/finding.ts'
 import { checkSecurity } from '../../src/doctor/security.ts'
@@ -23,14 +23,31 @@ const clientOf = (clientId: string, name = 'apache-kafka-java') => ({
 })
 
 /** Findings about a client that does `step` a thousand times, `gapMs` apart. */
-function habit(gapMs: number, api: string, batch?: readonly [bytes: number, records: number], software?: string) {
+function habit(gapMs: number, api: string, batch?: readonly [bytes: number, records: number], software?: string, isHeld = true) {
   const [usage, client] = [new ClientUsage(), clientOf('app', software)]
   for (let nowMs = 0; nowMs < 1000 * gapMs; nowMs += gapMs) {
     usage.request(client, api, 0.001, 100, nowMs)
     if (batch !== undefined) for (let partition = 0; partition < 4; partition++) usage.batch(client, ...batch, false, nowMs)
   }
-  return [...checkClients(usage.recent(1000 * gapMs))]
+  const held = {
+    clientId: 'app',
+    host: '10.0.0.1',
+    role: 'producer',
+    remedy: 'client',
+    recordsPerSecond: 1,
+    message: '',
+    advice: '',
+  } as const
+  return [...checkClients(usage.recent(1000 * gapMs), checkHeldBack([{ ...held, clientId: isHeld ? 'app' : 'other', ageMs: 0 }]))]
 }
+
+test('small batches and frequent commits are named only in a client that is held back', () => {
+  assert.deepEqual(habit(66, 'Produce', [80, 1], '', false), [])
+  assert.deepEqual(habit(10, 'Produce', [15_600, 15], undefined, false), [])
+  assert.deepEqual(habit(66, 'OffsetCommit', undefined, '', false), [])
+  assert.equal(habit(66, 'EndTxn', undefined, '', false)[0]!.severity, 'info')
+  assert.doesNotMatch(habit(10, 'Produce', [15_600, 15])[0]!.message, /S3/)
+})
 
 test('clients that waste time or money are named, with the setting of their library', () => {
   const [java] = habit(10, 'Produce', [15_600, 15])

@@ -37,7 +37,13 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
     message: sentence(reason),
     advice: 'Read the log of that broker. If it runs but does not answer, check its setting advertise.',
   }))
-  const clients = [...about('client'), ...checkClients(reports.flatMap(report => report.clients))]
+  const clients = [
+    ...about('client'),
+    ...checkClients(
+      reports.flatMap(report => report.clients),
+      ofBrokers,
+    ),
+  ]
   return ordered([
     ...orFine([...about('cluster'), ...cluster], ok('cluster.health', 'cluster', 'All brokers are ready.')),
     ...checkSettings(parts.broker.journal.state),
