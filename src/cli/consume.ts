@@ -69,12 +69,13 @@ async function print(session: Session, options: Options, topic: string): Promise
   const decode = options.decode ?? (terminal.isTerminal && !json && (await canDecode(session, topic)))
   const reasons = new Set<string>()
   let printed = 0
+  let leftOut: string | undefined
   /** The deadline for retries. 0 before the first response, so that nothing is retried; null while the stream works. */
   let resumeUntilMs: number | null = 0
   while (printed < count && !signal.aborted) {
     try {
       const limit = count === Infinity ? undefined : count - printed
-      for await (const { records, cursor } of api.stream(
+      for await (const { records, cursor, warning } of api.stream(
         FOLLOW,
         { ...reading, ...start, untilEnd, limit, ...(decode && { decode }) },
         signal,
@@ -86,9 +87,11 @@ async function print(session: Session, options: Options, topic: string): Promise
         if (records.length > 0) await terminal.write(json ? asJson(records, topic) : asLines(records, verbose, terminal))
         if (decode && !json) noteFailures(records, reasons, terminal)
         printed += records.length
+        leftOut = warning ?? leftOut
         start = { cursor }
         resumeUntilMs = null
       }
+      if (leftOut !== undefined && printed < count) terminal.warn(leftOut)
       return
     } catch (error) {
       if (signal.aborted) return

@@ -6,6 +6,8 @@ import kafkajs from 'kafkajs'
 import { CODEC_GZIP, CODEC_ZSTD } from '../../protocol/records/batch.ts'
 import type { Input } from '../../src/http/api/contract/routes.ts'
 import { batchOf, produceOk } from '../api/support.ts'
+import { bayou } from '../cli/support.ts'
+import { eventually } from '../support/broker.ts'
 import { apiAt, newTopic, produce, refused, startCluster, urlOf, valuesOf } from './support.ts'
 
 const { Kafka, Partitioners, logLevel } = kafkajs
@@ -136,6 +138,27 @@ test('aborted and open transactions are only read on request', async () => {
   assert.deepEqual(valuesOf(await read({ topic, isolation: 'uncommitted' })), ['aborted', 'committed', 'open'])
   await open.abort()
   await producer.disconnect()
+})
+
+test('a reading to the end says what an open transaction holds back, and is silent otherwise', async () => {
+  const topic = await newTopic(api)
+  const producer = kafka.producer({ transactionalId: 'exporter', createPartitioner: Partitioners.DefaultPartitioner })
+  await producer.connect()
+  await produce(api, topic, ['before'])
+  const open = await producer.transaction()
+  await open.send({ topic, messages: [{ value: 'open' }] })
+  await produce(api, topic, ['behind', 'behind'])
+  const consume = (more = '') => bayou({ BAYOU_BROKER: broker.address }, `consume ${topic} --until-end${more}`)
+  const warning = /An open transaction holds back .* from offset 1 of partition 0\. Offsets left out: 3\./
+  const { code, out, error } = await consume()
+  assert.deepEqual([code, out], [0, 'before\n'])
+  assert.match(error, warning)
+  assert.match((await search({ topic, text: 'behind' })).at(-1)!.warning!, warning)
+  for (const more of [' --uncommitted', ' --count 1']) assert.equal((await consume(more)).error, '')
+  await open.commit()
+  await producer.disconnect()
+  await eventually('the marker', async () => (await consume()).out === 'before\nopen\nbehind\nbehind\n')
+  assert.equal((await consume()).error, '')
 })
 
 test('following returns new records, continues at a cursor, and ends with its topic', async () => {

@@ -70,6 +70,8 @@ const reading = z.strictObject({
   decode: z.boolean().default(false).describe('Also return keys and values with a schema as JSON. A search then reads that JSON too.'),
 })
 
+const leftOut = z.string().optional().describe('What a reading to the end leaves out, because an open transaction holds it back.')
+
 const searchProgress = {
   scanned: z.int().describe('Offsets that were searched.'),
   total: z.int().describe('Offsets from the start of the search to the end that the topic had then.'),
@@ -106,7 +108,7 @@ export const recordRoutes = {
       limit: z.int().min(1).optional().describe('End after so many records.'),
       untilEnd: z.boolean().default(false).describe('End at the offsets that the topic has now. The default start is then `earliest`.'),
     }),
-    output: z.object({ records: z.array(record), cursor }),
+    output: z.object({ records: z.array(record), cursor, warning: leftOut }),
   },
   'GET /topics/:topic/records/search': {
     id: 'searchRecords',
@@ -124,6 +126,7 @@ export const recordRoutes = {
       ...searchProgress,
       undecoded: z.int().optional().describe('With `decode`: the keys and values that did not decode, and were searched only as bytes.'),
       end: z.enum(['complete', 'limit']).nullable().describe('Why the search has ended; null before the last event.'),
+      warning: leftOut,
     }),
   },
   'POST /topics/:topic/records': {

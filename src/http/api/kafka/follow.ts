@@ -3,7 +3,7 @@ import type { TopicRecord } from '../contract/records.ts'
 import type { Checked, Output } from '../contract/routes.ts'
 import type { Context } from './calls.ts'
 import { topicOf } from './partitions.ts'
-import { cursorOf, positionsOf, scanOptions } from './positions.ts'
+import { cursorOf, positionsOf, positionsToEnd, scanOptions } from './positions.ts'
 import { readerOf } from './record-reader.ts'
 import { Scan } from './scan.ts'
 
@@ -13,22 +13,17 @@ type Key = 'GET /topics/:topic/records/follow'
 export const EVENT_BYTES = 256 * 1024
 const NEW_PARTITIONS_MS = 10_000
 
-/**
- * Whether the stream needs the end offsets. One that starts at the first record and never ends does not, so it need not ask the source of a
- * mirror.
- */
-function needsEnd({ untilEnd, from }: Checked<Key>): boolean {
-  return untilEnd || from !== 'earliest'
-}
-
 export async function* followRecords(input: Checked<Key>, context: Context): AsyncGenerator<Output<Key>> {
   const { clock } = context
   const { topic, untilEnd } = input
-  const positions = await positionsOf(input, untilEnd ? 'earliest' : 'latest', context, needsEnd(input) ? 'source' : 'copy')
+  // A stream that starts at the first record and never ends needs no end offsets, so it need not ask the source of a mirror.
+  const { positions, ...leftOut } = untilEnd
+    ? await positionsToEnd(input, context, 'source')
+    : { positions: await positionsOf(input, 'latest', context, input.from === 'earliest' ? 'copy' : 'source') }
   const ranges = positions.map(({ partition, offset, end }) => ({ partition, from: offset, to: untilEnd ? end : Infinity }))
   const scan = new Scan(context, scanOptions(input), ranges)
   const reader = await readerOf(input, context)
-  yield { records: [], cursor: cursorOf(ranges) }
+  yield { records: [], cursor: cursorOf(ranges), ...leftOut }
   let checkedMs = untilEnd || input.partition !== undefined ? Infinity : clock.monotonic()
   for (let left = input.limit ?? Infinity; left > 0 && !scan.isDone;) {
     const records: TopicRecord[] = []

@@ -2,7 +2,7 @@
 import type { Checked } from '../contract/routes.ts'
 import { invalid } from './calls.ts'
 import type { Context } from './calls.ts'
-import { boundsOf, offsetsAt, placesOf, timeOf, topicOf, within } from './partitions.ts'
+import { LATEST, boundsOf, offsetsAt, placesOf, timeOf, topicOf, within } from './partitions.ts'
 import type { Bounds, OffsetOptions } from './partitions.ts'
 import type { Range, ScanOptions } from './scan.ts'
 
@@ -42,6 +42,29 @@ export async function positionsOf(
     ...bounds[index]!,
     offset: within(bounds[index]!, wanted(number, index)),
   }))
+}
+
+/**
+ * Like `positionsOf`, for a reading that goes to the end. `warning` is set if an open transaction makes that end earlier than the topic's.
+ */
+export async function positionsToEnd(
+  input: Reading,
+  context: Context,
+  of: 'source' | 'fresh copy',
+): Promise<{ positions: Position[]; warning?: string }> {
+  const { topic, partition } = input
+  if (!scanOptions(input).isCommitted) return { positions: await positionsOf(input, 'earliest', context, of) }
+  const places = placesOf(await topicOf(context, topic), partition === undefined ? undefined : [partition])
+  // The high watermarks come first, so that records which arrive meanwhile do not look as if they were held back.
+  const highWatermarks = await offsetsAt(context, places, LATEST, { of: of === 'source' ? of : 'copy' })
+  const positions = await positionsOf(input, 'earliest', context, of)
+  const cut = positions.map((one, index) => ({ ...one, left: (highWatermarks[index] ?? 0) - one.end })).filter(({ left }) => left > 0)
+  const [first] = cut
+  if (first === undefined) return { positions }
+  const where = `offset ${first.end} of partition ${first.partition}${cut.length > 1 ? `, and in ${cut.length} partitions in all` : ''}`
+  const count = cut.reduce((sum, { left }) => sum + left, 0)
+  const warning = `An open transaction holds back the records of ${topic} from ${where}. Offsets left out: ${count}. See bayou transactions list`
+  return { positions, warning }
 }
 
 export function scanOptions({ topic, isolation }: Reading): ScanOptions {

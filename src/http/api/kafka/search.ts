@@ -7,7 +7,7 @@ import type { TopicRecord } from '../contract/records.ts'
 import type { Checked, Output } from '../contract/routes.ts'
 import type { Context } from './calls.ts'
 import { EVENT_BYTES } from './follow.ts'
-import { cursorOf, positionsOf, scanOptions } from './positions.ts'
+import { cursorOf, positionsToEnd, scanOptions } from './positions.ts'
 import { asBuffer } from './record-json.ts'
 import { readerOf } from './record-reader.ts'
 import { Scan } from './scan.ts'
@@ -24,7 +24,7 @@ export async function* searchRecords(input: Checked<Key>, context: Context): Asy
   const { clock } = context
   const { limit, truncate, text, matchCase } = input
   const contains = matcherOf(text, matchCase)
-  const positions = await positionsOf(input, 'earliest', context)
+  const { positions, ...leftOut } = await positionsToEnd(input, context, 'fresh copy')
   const ranges = positions.map(({ partition, offset, end }) => ({ partition, from: offset, to: end }))
   const reader = await readerOf(input, context)
   const { decoder } = reader
@@ -48,6 +48,7 @@ export async function* searchRecords(input: Checked<Key>, context: Context): Asy
         cursor: cursorOf(ranges),
         ...(decoder && { undecoded: decoder.failures }),
         end,
+        ...leftOut,
       }
       reportedMs = clock.monotonic()
     }
