@@ -27,7 +27,10 @@ export function Export({ selection, shown }: { selection: Selection; shown: read
   const running = useRef<AbortController>(null)
   useEffect(() => () => running.current?.abort(), [])
 
-  async function* recordsOf(scope: string, signal: AbortSignal): AsyncGenerator<{ records: readonly TopicRecord[] }> {
+  async function* recordsOf(
+    scope: string,
+    signal: AbortSignal,
+  ): AsyncGenerator<{ records: readonly TopicRecord[]; warning?: string | undefined }> {
     const input = { ...source, ...(start === 'latest' ? { from: 'earliest' as const } : position) }
     if (scope === 'shown') for (const record of shown) yield { records: [await wholeRecord(source.topic, record, signal)] }
     else if (search) yield* api.stream('GET /topics/:topic/records/search', { ...input, ...search, limit: hitsMax }, signal)
@@ -40,7 +43,9 @@ export function Export({ selection, shown }: { selection: Selection; shown: read
     const format = exportFormats[extension]
     const parts = [new Blob([format.head])]
     let [total, size] = [0, 0]
-    for await (const { records } of recordsOf(values.text('scope'), running.current.signal)) {
+    let leftOut = ''
+    for await (const { records, warning } of recordsOf(values.text('scope'), running.current.signal)) {
+      if (warning !== undefined) leftOut = `. ${warning}`
       parts.push(new Blob(records.map(record => format.line(record))))
       size += parts.at(-1)!.size
       if (size > bytesMax)
@@ -49,7 +54,7 @@ export function Export({ selection, shown }: { selection: Selection; shown: read
       setExported(total)
     }
     download(`${source.topic}.${extension}`, parts, format.type)
-    return `Exported ${plural(total, 'message')}${total === (search ? hitsMax : recordsMax) ? ', which is the limit' : ''}`
+    return `Exported ${plural(total, 'message')}${total === (search ? hitsMax : recordsMax) ? ', which is the limit' : leftOut}`
   }
 
   const from = start === 'offset' || start === 'time' ? `this ${start}` : 'the oldest'

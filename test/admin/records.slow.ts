@@ -153,7 +153,7 @@ test('a reading to the end says what an open transaction holds back, and is sile
   const { code, out, error } = await consume()
   assert.deepEqual([code, out], [0, 'before\n'])
   assert.match(error, warning)
-  assert.match((await search({ topic, text: 'behind' })).at(-1)!.warning!, warning)
+  assert.match((await search({ topic, text: 'behind' })).at(-1)!.warning ?? '', warning)
   for (const more of [' --uncommitted', ' --count 1']) assert.equal((await consume(more)).error, '')
   await open.commit()
   await producer.disconnect()

@@ -247,6 +247,21 @@ describe('the console', needsBrowser, () => {
     await sees(first, 'while paused')
   })
 
+  test('an export says what an open transaction holds back', async t => {
+    await fill('held', [{ value: 'before' }])
+    const kafka = new Kafka({ brokers: [broker.address], logLevel: logLevel.NOTHING, connectionTimeout: 30_000 })
+    const producer = kafka.producer({ transactionalId: 'held', transactionTimeout: 600_000 })
+    await producer.connect()
+    t.after(() => producer.disconnect())
+    const transaction = await producer.transaction()
+    await transaction.send({ topic: 'held', messages: [{ value: 'open' }] })
+    const page = await open(t, at('topics/held'))
+    await sees(rowsOf(page, 'Messages'), 'before')
+    assert.equal((await exported(page, 'all', 'jsonl')).trim().split('\n').length, 1)
+    await sees(page, 'Exported 1 message. An open transaction holds back')
+    await transaction.abort()
+  })
+
   test('a search can be stopped', async t => {
     const page = await open(t, at('topics/numbers'))
     // Holds the request back, as a long search would.
