@@ -66,7 +66,8 @@ async function describe({ api, terminal, show }: Session, _: object, group: stri
   const detail = await api.call('GET /groups/:group', { group })
   const { type, state, assignor, members, lag, lagSeconds, partitions } = detail
   const clientIds = new Map(members.map(({ id, clientId }) => [id, clientId]))
-  const causes = detail.causes ?? (lag === 0 ? [] : await api.lagCauses(group))
+  const known = detail.causes ?? (lag === 0 && members.length < 2 ? [] : await api.lagCauses(group))
+  const causes = known ?? (lag === 0 ? [] : undefined)
   show({ ...detail, causes }, () => {
     terminal.fields({
       Group: group,

@@ -6,6 +6,7 @@ import type { Finding } from './finding.ts'
 export function checkLags(lags: readonly Lag[]): Finding[] {
   return lags.flatMap(({ group, cause }): Finding[] => {
     if (cause === null || cause.kind === 'waiting-for-commits') return []
-    return [{ id: 'group.lag', severity: 'warning', subject: `group ${group}`, message: cause.message, advice: cause.advice }]
+    const severity = cause.isFault ? 'warning' : 'info'
+    return [{ id: 'group.lag', severity, subject: `group ${group}`, message: cause.message, advice: cause.advice }]
   })
 }

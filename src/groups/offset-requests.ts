@@ -21,8 +21,8 @@ import type { GroupPartitions } from './group-partitions.ts'
 import { REWRITE_SHARE } from './offset-table.ts'
 import type { PendingOffsets } from './pending-offsets.ts'
 import type { GroupCoordinatorOptions, GroupMetrics, LeadershipCheck, TopicIndex } from './ports.ts'
-import { assignedPartitions, recordsBehind } from './progress.ts'
-import type { TopicProgress } from './progress.ts'
+import { assignedPartitions, leftTopicsOf, recordsBehind, unassignedPartitions } from './progress.ts'
+import type { TopicProgress, TopicUse } from './progress.ts'
 import type { Producer } from './record-log.ts'
 import type { CommittedOffset, OffsetCommit } from './records.ts'
 import type { GroupPartition } from './partition.ts'
@@ -474,7 +474,15 @@ export class OffsetRequests {
     const { topics } = this.#options
     const byTopic = new Map<TopicId, Map<number, number | null>>()
     const times = new Map<TopicId, Map<number, number>>()
-    for (const [topicId, partitions] of assignedPartitions(entry, topics))
+    const assigned = assignedPartitions(entry, topics)
+    const unassigned = unassignedPartitions(entry, topics, assigned)
+    const hasLeft = leftTopicsOf(entry)
+    const useOf = (topicId: TopicId): TopicUse => {
+      if (assigned.get(topicId)?.length) return 'assigned'
+      if (unassigned.has(topicId)) return 'not-assigned'
+      return hasLeft(topics.byId(topicId)?.name ?? '') ? 'not-subscribed' : 'unknown'
+    }
+    for (const [topicId, partitions] of [...assigned, ...unassigned])
       byTopic.set(topicId, new Map(partitions.map(partition => [partition, null])))
     for (const [name, partitions] of entry.offsets.topics()) {
       const topicId = topics.resolve(name)?.id
@@ -486,7 +494,8 @@ export class OffsetRequests {
       byTopic.set(topicId, offsets)
     }
     for (const [topicId, offsets] of byTopic)
-      if (offsets.size > 0) yield { groupId: entry.group.id, topicId, offsets, committedMs: times.get(topicId) ?? new Map() }
+      if (offsets.size > 0)
+        yield { groupId: entry.group.id, topicId, use: useOf(topicId), offsets, committedMs: times.get(topicId) ?? new Map() }
   }
 
   #allOffsets(entry: GroupEntry | undefined, pending: PendingOffsets | null): FetchTopicReply[] {

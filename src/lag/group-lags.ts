@@ -13,7 +13,7 @@ import type { Config } from '../config/settings.ts'
 import type { WaitingConsumers } from '../cost/waiting-consumers.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { recordsBehind } from '../groups/progress.ts'
-import type { LagCause } from '../http/api/contract/groups.ts'
+import type { TopicUse } from '../groups/progress.ts'
 import type { Logger } from '../logging/logging.ts'
 import { topicOfDerivedId } from '../security/derived-clients.ts'
 import type { ShareCoordinator } from '../share/coordinator.ts'
@@ -22,7 +22,8 @@ import type { Bounds } from '../share/log-bounds.ts'
 import { remoteLeaderOf } from '../share/topic-leaders.ts'
 import type { ShareCluster } from '../share/topic-leaders.ts'
 import { logConfigOfTopic } from '../topics/topic-log-config.ts'
-import { causeOf } from './cause.ts'
+import { STALL_MS, causeOf } from './cause.ts'
+import type { Cause } from './cause.ts'
 import { Position } from './position.ts'
 import type { Observation } from './position.ts'
 import type { Answer, Question } from './record-times.ts'
@@ -32,6 +33,8 @@ const REUSE_FACTOR = 10
 const REUSE_MS_MAX = 10_000
 /** As JSON, so many fit into a string of the protocol. */
 const QUESTIONS_PER_REQUEST = 400
+/** A group that returns after this time starts afresh. A consumer that keeps crashing returns sooner: Kubernetes waits five minutes. */
+const REST_MS = 1_800_000
 
 export interface LagSources extends ShareCluster {
   readonly config: Config
@@ -50,20 +53,23 @@ export interface Lag {
   readonly topic: string
   readonly records: number
   readonly members: number | null
+  /** Whether the group has had a member, or has committed in the topic, within `STALL_MS`. */
+  readonly isActive: boolean
   /** The largest known age; null if the group is behind, and none is known. */
   readonly seconds: number | null
   /** The partitions whose age is missing or outdated. */
   readonly unmeasured: number
-  /** The age in partitions with a commit, as a part of `retention.ms`; null if records do not expire. */
+  /** The age in partitions with a commit, as a part of `retention.ms`; null if records do not expire, or the group has left the topic. */
   readonly retentionRatio: number | null
   readonly deletedUnread: number
-  readonly cause: LagCause | null
+  readonly cause: Cause | null
 }
 
 /** How far one group has got in one topic. */
 interface Progress {
   readonly groupId: string
   readonly topicId: TopicId
+  readonly use: TopicUse
   readonly partitions: readonly (Pick<Observation, 'offset' | 'committedMs'> & { partition: number; lagIn: (log: Bounds) => number })[]
 }
 
@@ -78,6 +84,9 @@ interface Reader {
   readonly group: string
   readonly topic: MeasuredTopic
   readonly members: number | null
+  readonly use: TopicUse
+  /** When the group was last seen with a member, or has last committed. */
+  readonly activeMs: number
   readonly positions: ReadonlyMap<number, Position>
 }
 
@@ -123,12 +132,13 @@ export class GroupLags {
     await this.#askLeaders(readers, timeSlice)
     const waiting = waitingConsumers.byGroup()
     const lags: Lag[] = []
-    for (const { group, topic, members, positions: byPartition } of readers) {
+    for (const { group, topic, members, use, activeMs, positions: byPartition } of readers) {
       const [positions, nowMs] = [[...byPartition.values()], env.clock.now()]
       const derivedId = topicOfDerivedId(group)
       const isDerived = derivedId !== null && storedTopic(journal.state, derivedId)?.derivation !== undefined
-      const cause = causeOf({ topic: topic.name, members, isDerived, positions, waiting: waiting.get(group) }, nowMs)
-      lags.push({ group, topic: topic.name, members, cause, ...figuresOf(positions, topic.retentionMs, nowMs) })
+      const cause = causeOf({ topic: topic.name, members, use, isDerived, positions, waiting: waiting.get(group) }, nowMs)
+      const figures = figuresOf(positions, use === 'not-subscribed' ? -1 : topic.retentionMs, nowMs)
+      lags.push({ group, topic: topic.name, members, isActive: nowMs - activeMs < STALL_MS, cause, ...figures })
       if (timeSlice.isOver) await timeSlice.next()
     }
     return lags
@@ -139,17 +149,22 @@ export class GroupLags {
     const memberCounts = this.#sources.groups.offsets.memberCounts()
     const kept = new Map<string, Reader>()
     const observed: Reader[] = []
-    for (const { groupId: group, topicId, partitions } of progressOf(this.#sources)) {
+    for (const { groupId: group, topicId, use, partitions } of progressOf(this.#sources)) {
       const [key, topic, nowMs] = [`${topicId} ${group}`, topics.get(topicId), this.#sources.env.clock.now()]
       if (topic === undefined) continue
       const before = this.#readers.get(key)
-      const reader = { group, topic, members: memberCounts.get(group) ?? null, positions: new Map<number, Position>() }
+      const members = memberCounts.get(group) ?? null
+      const activeMs = members === 0 ? partitions.reduce((ms, one) => Math.max(ms, one.committedMs ?? 0), before?.activeMs ?? 0) : nowMs
+      const hasReturned = before?.members === 0 && members !== 0 && nowMs - before.activeMs >= REST_MS
+      const reader = { group, topic, members, use, activeMs, positions: new Map<number, Position>() }
       for (const { partition, offset, committedMs, lagIn } of partitions) {
         const log = topic.bounds.of(topicId, partition)
         if (log === null) break
-        const seen = { offset, committedMs, records: lagIn(log), logStartOffset: log.logStartOffset, highWatermark: log.highWatermark }
+        const { logStartOffset, highWatermark } = log
+        const seen = { offset, committedMs, isAssigned: use === 'assigned', records: lagIn(log), logStartOffset, highWatermark }
         const position = before?.positions.get(partition) ?? new Position(partition, seen, nowMs)
         position.observe(seen, nowMs)
+        if (hasReturned) position.excuse(nowMs)
         reader.positions.set(partition, position)
       }
       const isWhole = reader.positions.size === partitions.length
@@ -190,7 +205,11 @@ export class GroupLags {
   }
 }
 
-function figuresOf(positions: readonly Position[], retentionMs: number, nowMs: number): Omit<Lag, 'group' | 'topic' | 'members' | 'cause'> {
+function figuresOf(
+  positions: readonly Position[],
+  retentionMs: number,
+  nowMs: number,
+): Omit<Lag, 'group' | 'topic' | 'members' | 'isActive' | 'cause'> {
   const oldestMs = (some: readonly Position[]): number => some.reduce((most, one) => Math.max(most, one.ageMs(nowMs) ?? 0), 0)
   const ageMs = oldestMs(positions)
   const isKnown = ageMs > 0 || positions.every(one => one.ageMs(nowMs) !== null)
@@ -229,14 +248,14 @@ async function refreshAttached(sources: LagSources, topicId: TopicId): Promise<v
 }
 
 function* progressOf({ groups, shares }: LagSources): Generator<Progress, void> {
-  for (const { groupId, topicId, offsets, committedMs } of groups.offsets.progress()) {
+  for (const { groupId, topicId, use, offsets, committedMs } of groups.offsets.progress()) {
     const partitions = Array.from(offsets, ([partition, offset]) => ({
       partition,
       offset,
       committedMs: committedMs.get(partition) ?? null,
       lagIn: (log: Bounds) => recordsBehind(offset, log),
     }))
-    yield { groupId, topicId, partitions }
+    yield { groupId, topicId, use, partitions }
   }
   for (const [groupId, ofGroup] of shares.groups()) {
     for (const [topicId, ofTopic] of Map.groupBy(ofGroup.values(), ({ key }) => key.topicId)) {
@@ -246,7 +265,7 @@ function* progressOf({ groups, shares }: LagSources): Generator<Progress, void> 
         committedMs: null,
         lagIn: (log: Bounds) => deliveries.lag(log.highWatermark) - deliveries.lag(log.logStartOffset),
       }))
-      yield { groupId, topicId, partitions }
+      yield { groupId, topicId, use: 'unknown', partitions }
     }
   }
 }

@@ -6,6 +6,8 @@ export interface Observation {
   /** Null if nothing is committed. */
   readonly offset: number | null
   readonly committedMs: number | null
+  /** Whether a member reads the topic. */
+  readonly isAssigned: boolean
   readonly records: number
   readonly logStartOffset: number
   readonly highWatermark: number
@@ -20,11 +22,11 @@ export class Position {
   /** The offsets that the log start has passed before the group did. */
   deletedUnread = 0
   #countedTo = 0
-  readonly #firstEnd: number
-  /** When the group was last seen with nothing to read, or the transaction that held it ended. */
+  #wasAssigned = false
+  /** When the group was last seen with nothing to read, came back after a long rest, or the transaction that held it ended. */
   #excusedMs = 0
   #next: TimedOffset | null = null
-  /** No record lies between the group's offset and this one. */
+  /** No record that waits for the group lies between its offset and this one. */
   #emptyTo = 0
   /** The age that the last search found, which stands in until the next one. */
   #lastAgeMs: number | null = null
@@ -34,7 +36,6 @@ export class Position {
     this.partition = partition
     this.seen = seen
     this.movedMs = Math.min(nowMs, seen.committedMs ?? nowMs)
-    this.#firstEnd = seen.highWatermark
   }
 
   observe(seen: Observation, nowMs: number): void {
@@ -44,13 +45,24 @@ export class Position {
       this.#next = null
       this.#emptyTo = 0
     }
+    // A consumer without a commit may have begun at the end, so only the records that arrive later are known to wait for it.
+    if (offset === null && seen.isAssigned && !this.#wasAssigned) {
+      this.#next = this.#lastAgeMs = null
+      this.#emptyTo = seen.highWatermark
+    }
+    this.#wasAssigned ||= seen.isAssigned
     if (this.#next !== null && this.#next.offset < logStartOffset) this.#next = null
     if (offset !== null) this.deletedUnread += Math.max(0, logStartOffset - Math.max(offset, this.#countedTo))
     this.#countedTo = logStartOffset
     this.seen = seen
-    if (!this.isBehind) this.#lastAgeMs = null
-    // A consumer that began at the end has nothing to commit until a record arrives.
-    if (!this.isBehind || (offset === null && seen.highWatermark === this.#firstEnd)) this.#excusedMs = nowMs
+    if (this.isBehind) return
+    this.#lastAgeMs = null
+    this.excuse(nowMs)
+  }
+
+  /** The time before `nowMs` does not count as a stall. */
+  excuse(nowMs: number): void {
+    this.#excusedMs = nowMs
   }
 
   get isBehind(): boolean {

@@ -27,6 +27,7 @@ export function watchGroupLag(registry: Registry, lags: GroupLags): void {
     ratio: gauge('bayou_group_lag_retention_ratio', 'The lag in seconds as a part of retention.ms'),
     cause: gauge('bayou_group_lag_cause', '1 for the reason why a group is behind', ['group', 'topic', 'cause']),
     members: gauge('bayou_group_members', 'Members of a group', ['group']),
+    active: gauge('bayou_group_active', '1 if a group has had a member or a commit in the last five minutes', ['group']),
     deleted: new Counter({ ...common, name: 'bayou_group_deleted_unread_records_total', help: 'Records deleted before a group read them' }),
   }
 
@@ -45,6 +46,8 @@ export function watchGroupLag(registry: Registry, lags: GroupLags): void {
       if (lag.seconds !== null) metrics.seconds.set(labels, lag.seconds)
       if (lag.retentionRatio !== null) metrics.ratio.set(labels, lag.retentionRatio)
       if (lag.cause !== null) metrics.cause.set({ ...labels, cause: lag.cause.kind }, 1)
+      if (lag.isActive) metrics.active.set({ group: labels.group }, 1)
+      else metrics.active.inc({ group: labels.group }, 0)
       if (lag.members !== null) metrics.members.set({ group: labels.group }, lag.members)
     }
   }

@@ -99,12 +99,13 @@ test('lag has an age and a cause', async t => {
     t.after(() => rmSync(folder, { recursive: true }))
     const alerts = { HasNoMember: 'gone', NearRetention: 'gone', Stuck: 'stuck', WaitsForCommits: 'slow', WaitsForTransaction: 'blocked' }
     const firing = Object.entries(alerts).map(([name, group]) => ({ labels: `{alertname="BayouGroup${name}",group="${group}"}`, value: 1 }))
+    // All groups have been active for an hour before.
     const input = Array.from(series, ([name, value]) => ({
       series: `bayou_group_${name.replace('{', '{job="bayou",')}`,
-      values: `${value}x20`,
+      values: `${name.startsWith('active') ? '1x59' : '_x60'} ${value}x20`,
     }))
     const expr = 'count by (alertname, group) (ALERTS{alertstate="firing",group!=""})'
-    const tests = [{ interval: '1m', input_series: input, promql_expr_test: [{ expr, eval_time: '20m', exp_samples: firing }] }]
+    const tests = [{ interval: '1m', input_series: input, promql_expr_test: [{ expr, eval_time: '80m', exp_samples: firing }] }]
     const rules = join(import.meta.dirname, '../../helm/bayou/files/alerts.yaml')
     writeFileSync(join(folder, 'tests.json'), JSON.stringify({ rule_files: [rules], tests }))
     await run('promtool', ['test', 'rules', join(folder, 'tests.json')])

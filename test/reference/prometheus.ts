@@ -31,7 +31,7 @@ const FIRING_WAIT_MS = 8 * 60_000
 /** In the rules for the causes of lag, each minute lasts three seconds, so that they fire within a scene. */
 function hurried(rule: Rule): Rule {
   const shortened = (text: string): string => text.replaceAll(/\b(\d+)m\b/g, (_, minutes: string) => `${3 * Number(minutes)}s`)
-  return rule.expr.includes('bayou_group_lag_cause') ? { ...rule, expr: shortened(rule.expr), for: shortened(rule.for!) } : rule
+  return /^max by .*bayou_group_lag_cause/.test(rule.expr) ? { ...rule, expr: shortened(rule.expr), for: shortened(rule.for!) } : rule
 }
 
 export class Prometheus {

@@ -195,14 +195,21 @@ groups:
           description: Requests of {{ $labels.instance }} get no response. Check the advertised addresses and network policies.
 
       # A client can choose any text as the id of its group, so commands that are pasted into a shell have a placeholder.
+      # A service has been active for half of the last twelve hours, or of as many as Prometheus has. A nightly job or a trial has not.
       - alert: BayouGroupHasNoMember
-        expr: max by (job, namespace, group, topic) (bayou_group_lag_cause{job="bayou", cause="no-member"}) > 0
+        expr: |
+          max by (job, namespace, group, topic) (bayou_group_lag_cause{job="bayou", cause="no-member"}) > 0
+            unless on (job, namespace, group) (
+              sum_over_time(max by (job, namespace, group) (bayou_group_active{job="bayou"})[12h:5m])
+                < on (job, namespace) group_left count_over_time(count by (job, namespace) (bayou_group_active{job="bayou"})[12h:5m]) / 2
+            )
+            or max by (job, namespace, group, topic) (bayou_group_lag_cause{job="bayou", cause="not-assigned"}) > 0
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: Records wait for a group without members.
-          description: 'Nothing reads {{ $labels.topic }} for {{ $labels.group }}. Start its consumers, or remove the group with bayou groups delete GROUP.'
+          summary: Records wait, and no member of their group reads them.
+          description: 'Nothing reads {{ $labels.topic }} for {{ $labels.group }}; bayou groups describe GROUP tells why. Start its consumers, or remove the group with bayou groups delete GROUP.'
 
       # A consumer that keeps crashing on a record is a member only now and then.
       - alert: BayouGroupStuck
@@ -232,8 +239,15 @@ groups:
           summary: A group is behind because it waits for its commits.
           description: '{{ $labels.group }} is behind in {{ $labels.topic }}. Let it commit less often; bayou groups describe GROUP names the setting of the client. Or, if a crash of a broker may undo the last second of commits, run kafka-configs.sh --bootstrap-server BROKER --group GROUP --alter --add-config bayou.commit.durability=buffered'
 
+      # A group is in use if it is a service, as above, or has been active in three different hours. Offsets expire after seven days.
       - alert: BayouGroupNearRetention
-        expr: max by (job, namespace, group, topic) (bayou_group_lag_retention_ratio{job="bayou"}) > 0.8
+        expr: |
+          max by (job, namespace, group, topic) (bayou_group_lag_retention_ratio{job="bayou"}) > 0.8
+            unless on (job, namespace, group) (
+              sum_over_time(max by (job, namespace, group) (bayou_group_active{job="bayou"})[12h:5m])
+                < on (job, namespace) group_left count_over_time(count by (job, namespace) (bayou_group_active{job="bayou"})[12h:5m]) / 2
+                unless sum_over_time(max by (job, namespace, group) (max_over_time(bayou_group_active{job="bayou"}[1h]))[8d:1h]) >= 3
+            )
         for: 5m
         labels:
           severity: warning
@@ -251,12 +265,13 @@ groups:
             max by (job, namespace, group, topic) (bayou_group_lag_records{job="bayou", group!="(other)"} offset 10m)
               or sum by (job, namespace, group, topic) (bayou_group_lag_records{job="bayou"} offset 10m)
           )
+            unless on (job, namespace, group, topic) bayou_group_lag_cause{job="bayou", cause=~"no-member|not-subscribed|no-commit"}
         for: 15m
         labels:
           severity: warning
         annotations:
           summary: The lag of a group keeps growing.
-          description: '{{ $labels.group }} is {{ $value | humanize }} records behind in {{ $labels.topic }}. Its consumers are too slow, or have stopped.'
+          description: '{{ $labels.group }} is {{ $value | humanize }} records behind in {{ $labels.topic }}. Its consumers are too slow, or do not move on.'
 
       - alert: BayouLoopBlocked
         # Node samples every 10 ms, and a stall is one sample, which percentiles miss. A mean of 15 ms is a third of the time. "> 0" drops NaN.

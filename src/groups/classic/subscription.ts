@@ -1,6 +1,6 @@
 /**
- * The topics that the members of a classic group of consumers subscribe to. The broker needs them for one thing: offsets of topics that a
- * live group reads do not expire and cannot be deleted.
+ * The topics that the members of a classic group of consumers subscribe to. Offsets of topics that a live group reads do not expire and
+ * cannot be deleted, and the causes of lag depend on them.
  */
 import { CONSUMER_PROTOCOL_TYPE, subscribedTopics } from './consumer-protocol.ts'
 import type { Group } from './types.ts'

@@ -56,10 +56,15 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
 
   async 'GET /groups/:group'(input, context) {
     const detail = await kafkaOperations['GET /groups/:group'](input, context)
-    const answers = detail.lag === 0 ? [] : await askAll(context.parts, 'lagCauses', input.group)
+    // Members with different subscriptions can leave a topic unassigned, and then the detail does not list it.
+    const answers = detail.lag === 0 && detail.members.length < 2 ? [] : await askAll(context.parts, 'lagCauses', input.group)
     // A lag is known only in the topics that the caller may describe.
     const behind = new Set(detail.partitions.filter(({ lag }) => (lag ?? 0) > 0).map(({ topic }) => topic))
-    const causes = answers.flatMap(({ report }) => report ?? []).filter(({ topic }) => behind.has(topic))
+    const causes = answers
+      .flatMap(({ report }) => report ?? [])
+      .filter(({ kind, topic: name }) =>
+        kind === 'not-assigned' ? context.caller.may({ operation: 'DESCRIBE', type: 'TOPIC', name }) : behind.has(name),
+      )
     return causes.length === 0 && answers.some(({ report }) => report === null) ? detail : { ...detail, causes }
   },
 

@@ -39,10 +39,11 @@ const partitionLag = z.object({
 export type PartitionLag = z.infer<typeof partitionLag>
 
 const lagCause = z.object({
-  kind: z.enum(['no-member', 'stuck-partition', 'open-transaction', 'waiting-for-commits']),
+  kind: z.enum(['no-member', 'stuck-partition', 'open-transaction', 'waiting-for-commits', 'not-subscribed', 'not-assigned', 'no-commit']),
   topic: z.string(),
   message: z.string(),
   advice: z.string(),
+  isFault: z.boolean().optional().describe('False if a healthy group can have this cause too.'),
 })
 export type LagCause = z.infer<typeof lagCause>
 

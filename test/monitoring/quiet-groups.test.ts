@@ -1,0 +1,154 @@
+/** The lag and its cause for groups that are healthy, and for the faults that look like them. */
+import assert from 'node:assert/strict'
+import { after, mock, test } from 'node:test'
+import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
+import { JoinGroup } from '../../protocol/messages/11-join-group.ts'
+import { SyncGroup } from '../../protocol/messages/14-sync-group.ts'
+import { ConsumerGroupHeartbeat } from '../../protocol/messages/68-consumer-group-heartbeat.ts'
+import { encodeAssignment } from '../../src/groups/classic/consumer-protocol.ts'
+import { httpClient } from '../../src/http/api/contract/http-client.ts'
+import { batchOf, produceOk } from '../api/support.ts'
+import { bayou } from '../cli/support.ts'
+import { eventually } from '../support/broker.ts'
+import { TestCluster } from '../support/cluster.ts'
+
+const DAY_MS = 86_400_000
+const flags = { '--offsets-topic-num-partitions': '1', '--group-initial-rebalance-delay-ms': '0', '--http': '127.0.0.1:0' }
+const cluster = await TestCluster.start(1, { flags })
+after(() => cluster.stop())
+const broker = cluster.brokers[0]!
+const client = await broker.connect()
+const url = `http://127.0.0.1:${broker.addresses.http!.port}`
+const api = httpClient({ url })
+const { clock } = broker.services.env
+let aheadMs = 0
+mock.method(clock, 'now', () => Date.now() + aheadMs)
+
+const write = (name: string, ageMs = 0, partition = 0) =>
+  produceOk(client, { name }, batchOf([{ timestamp: clock.now() - ageMs }, { timestamp: clock.now() - ageMs }]), { partition })
+
+async function topicWithOldRecords(name: string, partitions = 1): Promise<void> {
+  await cluster.createTopic(name, broker, partitions)
+  await write(name, 3 * DAY_MS)
+}
+
+function commit(groupId: string, name: string, committedOffset: number) {
+  const topics = [{ name, partitions: [{ partitionIndex: 0, committedOffset }] }]
+  return eventually(
+    'a commit',
+    async () => (await client.send(OffsetCommit, 8, { groupId, topics })).topics[0]!.partitions[0]!.errorCode === 0,
+  )
+}
+
+function subscribe(groupId: string, topic: string) {
+  const member = {
+    groupId,
+    memberId: 'one',
+    memberEpoch: 0,
+    rebalanceTimeoutMs: 600_000,
+    topicPartitions: [],
+    subscribedTopicNames: [topic],
+  }
+  return eventually(
+    'an assignment',
+    async () => (await client.send(ConsumerGroupHeartbeat, 1, member)).assignment?.topicPartitions.length === 1,
+  )
+}
+
+/** Returns what a fresh measurement shows. */
+async function shown(group: string, topic: string) {
+  const { registry } = broker.services.metrics
+  // Each measurement loads the offsets first, and a later one begins only after the one before has ended.
+  const loads = mock.method(broker.services.groups.offsets, 'loadAll').mock
+  await eventually('a measurement', async () => (await registry.metrics()) !== '' && loads.callCount() >= 2, 60_000)
+  loads.restore()
+  const text = await registry.metrics()
+  const value = (name: string, more = `,topic="${topic}"`) =>
+    new RegExp(`^bayou_group_${name}\\{group="${group}"${more}\\} (.*)`, 'm').exec(text)?.[1]
+  const { findings } = await api.call('GET /doctor', {})
+  return {
+    records: value('lag_records'),
+    seconds: value('lag_seconds'),
+    ratio: value('lag_retention_ratio'),
+    active: value('active', ''),
+    cause: new RegExp(`cause\\{group="${group}",topic="${topic}",cause="(.*)"`).exec(text)?.[1],
+    severity: findings.find(({ subject, message }) => subject === `group ${group}` && message.includes(topic))?.severity,
+  }
+}
+
+test('a group is not stuck in a topic that it has left, but in one that it subscribes to', async () => {
+  for (const name of ['old', 'new']) await topicWithOldRecords(name)
+  for (const name of ['old', 'new']) await commit('moved', name, 1)
+  await subscribe('moved', 'new')
+  aheadMs += 600_000
+  const [left, read] = [await shown('moved', 'old'), await shown('moved', 'new')]
+  assert.deepEqual([left.cause, left.severity, left.ratio], ['not-subscribed', 'info', undefined])
+  assert.deepEqual([read.cause, read.severity], ['stuck-partition', 'warning'])
+})
+
+test('a new group at the end of a quiet topic has no lag in time, and is not stuck if it never commits', async () => {
+  await topicWithOldRecords('prices')
+  await subscribe('cache', 'prices')
+  const waiting = await shown('cache', 'prices')
+  assert.deepEqual([waiting.seconds, waiting.cause], ['0', undefined])
+  await write('prices')
+  aheadMs += 600_000
+  const { cause, severity, seconds } = await shown('cache', 'prices')
+  assert.deepEqual([cause, severity], ['no-commit', 'info'])
+  assert.ok(Number(seconds) >= 600 && Number(seconds) < 3600, seconds)
+})
+
+test('a group that commits elsewhere in the topic is stuck at the first record of a partition', async () => {
+  await topicWithOldRecords('pair', 2)
+  await commit('failing', 'pair', 2)
+  await subscribe('failing', 'pair')
+  assert.equal((await shown('failing', 'pair')).cause, undefined)
+  await write('pair', 0, 1)
+  aheadMs += 600_000
+  assert.equal((await shown('failing', 'pair')).cause, 'stuck-partition')
+})
+
+test('a nightly job is no warning by day, and has five minutes for its first commit', async () => {
+  await topicWithOldRecords('reports')
+  await commit('nightly', 'reports', 1)
+  assert.equal((await shown('nightly', 'reports')).active, '1')
+  aheadMs += DAY_MS
+  const byDay = await shown('nightly', 'reports')
+  assert.deepEqual([byDay.cause, byDay.severity, byDay.active], ['no-member', 'info', '0'])
+  await subscribe('nightly', 'reports')
+  const started = await shown('nightly', 'reports')
+  assert.deepEqual([started.cause, started.active], [undefined, '1'])
+  aheadMs += 360_000
+  assert.equal((await shown('nightly', 'reports')).cause, 'stuck-partition')
+})
+
+test('a subscribed topic that the leader assigns to nobody has lag, and that cause', async () => {
+  for (const name of ['orders', 'refunds']) await topicWithOldRecords(name)
+  const groupId = 'service'
+  const join = (topic: string, memberId = '', through = client) => {
+    const metadata = Buffer.concat([Buffer.from([0, 0, 0, 0, 0, 1, 0, topic.length]), Buffer.from(topic), Buffer.alloc(4)])
+    const timeouts = { sessionTimeoutMs: 600_000, rebalanceTimeoutMs: 600_000 }
+    return through.send(JoinGroup, 3, {
+      groupId,
+      memberId,
+      ...timeouts,
+      protocolType: 'consumer',
+      protocols: [{ name: 'range', metadata }],
+    })
+  }
+  const { memberId } = await join('orders')
+  const second = join('refunds', '', await broker.connect())
+  await eventually('two members', async () => broker.services.groups.offsets.memberCounts().get(groupId) === 2)
+  const [{ generationId }] = await Promise.all([join('orders', memberId), second])
+  assert.equal((await shown(groupId, 'refunds')).cause, undefined)
+  const assignments = [{ memberId, assignment: encodeAssignment(0, [{ topic: 'orders', partitions: [0] }]) }]
+  await client.send(SyncGroup, 2, { groupId, memberId, generationId, assignments })
+  const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset: 2 }] }]
+  await client.send(OffsetCommit, 8, { groupId, memberId, generationIdOrMemberEpoch: generationId, topics })
+  const first = await shown(groupId, 'refunds')
+  assert.deepEqual([first.records, first.cause, first.severity], ['2', 'not-assigned', 'info'])
+  const { out } = await bayou({ BAYOU_BROKER: broker.address }, `groups describe ${groupId} --url ${url}`)
+  assert.match(out, /subscribes to refunds, but no partition of it is assigned/)
+  aheadMs += 600_000
+  assert.equal((await shown(groupId, 'refunds')).severity, 'warning')
+})
