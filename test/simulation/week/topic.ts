@@ -4,6 +4,7 @@ import { flushAppId } from '../../../storage/delta/app-ids.ts'
 import type { CommitOutcome, TableChange } from '../../../storage/delta/change.ts'
 import { newestRecordMs } from '../../../storage/delta/snapshot.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
+import { WORTHWHILE_FLUSH_BYTES } from '../../../storage/flush-sizes.ts'
 import { CommittedFiles } from '../../../storage/flush/committed-files.ts'
 import { addOfFile } from '../../../storage/flush/file-stats.ts'
 import { isApplied, writeFile } from '../../../storage/maintenance/rewriting.ts'
@@ -131,7 +132,9 @@ export class HollowTopic {
   /** Commits the files that merges would have made of the `ms` before `untilMs`. */
   async #addMerged(ms: number, untilMs: number, write: (slices: readonly FileSlice[]) => Promise<AddFile>): Promise<void> {
     const flushBytes = (this.#flush.rows * RECORD_BYTES) / this.#week.options.compression
-    const flushes = Math.min(HISTORY.flushes, Math.ceil(HISTORY.fileBytes / flushBytes))
+    // Smaller flushes reach the same size with further rounds of merges.
+    const flushesMax = Math.ceil((HISTORY.flushes * WORTHWHILE_FLUSH_BYTES) / this.#week.options.flushBytes)
+    const flushes = Math.min(flushesMax, Math.ceil(HISTORY.fileBytes / flushBytes))
     const width = Math.max(1, Math.round(HISTORY.fileBytes / flushes / flushBytes))
     const adds: Promise<AddFile>[] = []
     for (let left = Math.floor(ms / flushes / this.#flush.ms) - 1; left >= 0; left--) {
