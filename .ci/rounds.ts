@@ -19,7 +19,7 @@ export const rounds: readonly (readonly string[])[] = [
   ['jobs-json', 'image', 'minio-3', 'paused-stream'],
   ['reference-apart', 'reference-admin'],
   ['faults-2', 'reference-store', 'link-applications'],
-  ['faults-5', 'simulation-tests-1', 'node-librdkafka'],
+  ['faults-5', 'simulation-tests-1', 'node-librdkafka', 'client-options'],
   ['jobs-bytes', 'disk', 'readers-2'],
   ['faults-3', 'wide', 'release-c22eb015'],
   ['reference-load', 'reference-locks'],
