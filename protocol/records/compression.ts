@@ -110,7 +110,7 @@ export function compress(codec: number, bytes: Uint8Array, options: { readonly l
     case CODEC_GZIP:
       return gzipSync(bytes, level === undefined ? {} : { level })
     case CODEC_SNAPPY:
-      return compressSnappyJava(bytes)
+      return compressSnappyBlock(bytes)
     case CODEC_LZ4:
       return compressLz4(bytes)
     case CODEC_ZSTD: {
@@ -226,17 +226,12 @@ function decompressSnappyJava(bytes: Uint8Array, maxBytes: number): Uint8Array {
   return blocks.length === 1 ? blocks[0]! : Buffer.concat(blocks, total)
 }
 
-/** One raw block, without any framing. `decompress` reads it too. */
+/**
+ * One raw block, without any framing. librdkafka writes batches so, and all libraries of clients read them. A codec that is plugged into
+ * kafkajs may read nothing else, and would fail at a replay of its own records.
+ */
 export function compressSnappyBlock(bytes: Uint8Array): Buffer {
   return snappyCompress(bytes, { copyOutputData: true })
-}
-
-/** One block is enough: readers size their buffers by the block's own length fields. */
-function compressSnappyJava(bytes: Uint8Array): Uint8Array {
-  const block = compressSnappyBlock(bytes)
-  const length = Buffer.allocUnsafe(4)
-  length.writeUInt32BE(block.length, 0)
-  return Buffer.concat([SNAPPY_JAVA_HEADER, length, block])
 }
 
 // ── zstd ──────────────────────────────────────────────────────────────────────────────────────────────────────────

@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { after, describe, test } from 'node:test'
+import { uncompressSync } from 'snappy'
 import { Fetch } from '../../protocol/messages/01-fetch.ts'
-import { computeCrc, crc, iterateBatches, lastOffset } from '../../protocol/records/batch.ts'
+import { BATCH_HEADER_SIZE, computeCrc, crc, iterateBatches, lastOffset } from '../../protocol/records/batch.ts'
 import { behindOneAddress } from '../front/support.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
@@ -17,6 +18,8 @@ const writer = await cluster.brokers[0]!.connect()
 const [plain, zstd, live] = [await createTopic(writer, { partitions: 3 }), await createTopic(writer), await createTopic(writer)]
 await Promise.all([0, 1, 2].map(partition => produceOk(writer, plain, batchOf(values), { partition })))
 await produceOk(writer, zstd, batchOf(values, { codec: 4 }))
+const snappy = await createTopic(writer)
+await produceOk(writer, snappy, batchOf(values, { codec: 2 }))
 // After a restart, the records are only in the tables.
 await cluster.brokers[0]!.stop()
 const [leader, front] = [await cluster.add(0), await cluster.add(1)]
@@ -43,6 +46,12 @@ for (const [name, broker] of Object.entries({ leader, front })) {
           assert.equal(lastOffset(bytes, 0) + 1, next)
         }
       }
+    })
+
+    test('snappy from a table is a raw block, which is all that a plain codec of kafkajs reads', async () => {
+      const bytes = bytesOf(await fetchOne(await broker.connect(), snappy, 0, { minBytes: 1, maxWaitMs: 60_000 }))
+      const [first] = iterateBatches(bytes)
+      assert.ok(uncompressSync(bytes.subarray(BATCH_HEADER_SIZE, first!.end)).includes(values[0]!))
     })
 
     for (const hasSession of [false, true]) {

@@ -106,6 +106,21 @@ describe('snappy framings', () => {
     assert.throws(() => decompress(CODEC_SNAPPY, Buffer.concat([stream, stream]), less), { reason: 'too-large' })
   })
 
+  it('every cut of a stream is noticed, and a flipped bit gives an error or other bytes within the bound', () => {
+    const stream = Buffer.concat([header, chunk(text.subarray(0, 500))])
+    for (let at = 0; at < stream.length; at++) {
+      assert.throws(() => decompress(CODEC_SNAPPY, stream.subarray(0, at), { maxBytes: 1000 }), DecompressionError, `${at} bytes`)
+      for (let bit = 0; bit < 8; bit++) {
+        const flipped = Uint8Array.from(stream).with(at, stream[at]! ^ (1 << bit))
+        try {
+          assert.ok(decompress(CODEC_SNAPPY, flipped, { maxBytes: 1000 }).length <= 1000)
+        } catch (error) {
+          assert.ok(error instanceof DecompressionError, String(error))
+        }
+      }
+    }
+  })
+
   it('a claim that the input cannot fill is refused before anything is allocated', () => {
     assert.throws(() => decompress(CODEC_SNAPPY, Buffer.from('ffffffff0f00', 'hex'), { maxBytes: 2 ** 31 }), { reason: 'corrupt' })
     assert.equal(startsLikeCodec(CODEC_SNAPPY, Buffer.from('ffffffff0f00', 'hex')), false)
