@@ -1,7 +1,7 @@
 /**
  * Compares Bayou with Apache Kafka for tuned clients (docs/internals/TESTING.md, "Options of clients"). Needs Maven, a JDK and Python.
  *
- *   node test/clients/options/main.ts [--seed N] [--only REGEXP] [--brokers 1|3] [--at-once N] [--last-release] [--verbose]
+ *   node test/clients/options/main.ts [--seed N] [--only REGEXP] [--scene REGEXP] [--brokers 1|3] [--at-once N] [--last-release] [--verbose]
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -30,6 +30,7 @@ const { values: flags } = parseArgs({
   options: {
     seed: { type: 'string', default: '1' },
     only: { type: 'string', default: '' },
+    scene: { type: 'string', default: '' },
     brokers: { type: 'string' },
     'at-once': { type: 'string', default: '4' },
     'last-release': { type: 'boolean', default: false },
@@ -38,7 +39,8 @@ const { values: flags } = parseArgs({
 })
 const cases = (Object.keys(options) as Library[])
   .flatMap(library => casesOf(library, Number(flags.seed)))
-  .filter(({ name, brokers }) => new RegExp(flags.only).test(name) && brokers === Number(flags.brokers ?? brokers))
+  .filter(({ name, scene }) => new RegExp(flags.only).test(name) && new RegExp(flags.scene).test(scene))
+  .filter(({ brokers }) => brokers === Number(flags.brokers ?? brokers))
 if (cases.length === 0) throw new Error('no case is selected')
 // Child processes end with this one only if it exits.
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
@@ -128,9 +130,9 @@ async function play(all: readonly Case[], kafka: Side, bayou: Bayou, round: numb
   const rests = new Map<Case, () => Promise<string[]>>()
   await each(table, async one => rests.set(one, await beginBoth(one, [kafka, bayou], round)))
   if (rests.size > 0) await bayou.restart()
-  await each(others, async one => await finish(one, await beginBoth(one, [kafka, bayou], round)))
   await each([...rests.keys()], one => finish(one, rests.get(one)!))
   if (rests.size > 0 && (await bayou.tableBytes()) === 0) faults.push('no backlog was read from a table')
+  await each(others, async one => await finish(one, await beginBoth(one, [kafka, bayou], round)))
   return slow
 }
 

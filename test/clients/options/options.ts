@@ -51,7 +51,7 @@ export const options: Readonly<Record<Library, { readonly producer: readonly Opt
       values('timeout', 5000),
       values('metadataMaxAge', 1000),
       values('allowAutoTopicCreation', false),
-      values('app.callBytes', 32 * KiB, 900 * KiB),
+      values('app.callBytes', 100 * KiB, 900 * KiB),
     ],
     consumer: [
       values('minBytes', 100_000, MiB, 10 * MiB),
@@ -107,9 +107,9 @@ export const options: Readonly<Record<Library, { readonly producer: readonly Opt
   },
 }
 
-/** The one change that most guides advise for throughput. It is also tried alone, where each read fills its partition's limit. */
+/** What most guides advise for throughput. It is also tried alone, where each read fills its partition's limit. */
 export const mostAdvised: Readonly<Record<Library, Settings>> = {
   kafkajs: { minBytes: MiB },
-  librdkafka: { 'fetch.min.bytes': MiB },
-  java: { 'fetch.min.bytes': MiB },
+  librdkafka: { 'fetch.min.bytes': MiB, 'fetch.wait.max.ms': 2000 },
+  java: { 'fetch.min.bytes': MiB, 'fetch.max.wait.ms': 2000 },
 }

@@ -13,6 +13,10 @@ const REQUESTS_MIN = 5
 const WRITES = new Set([0, 8, 11, 14, 22, 24, 26, 68])
 /** A request that takes longer waits for more than a write. */
 const WRITE_MS_MAX = 500
+/** A shorter wait cannot be told from a read of a table. */
+const WAIT_MS_MIN = 500
+/** A front ends the wait of a kafkajs consumer when its heartbeat is due (ADR 95). */
+const HEARTBEAT_MS = 3000
 /** Heartbeat, ConsumerGroupHeartbeat and OffsetCommit, which timers send. */
 const PERIODIC = new Set([12, 68, 8])
 
@@ -45,11 +49,11 @@ export function measure(own: readonly Exchange[], others: readonly Exchange[], f
   }
   const within = own.filter(({ sentMs, answeredMs = sentMs }) => answeredMs >= fromMs && sentMs <= toMs)
   const hasExpired = ({ fetch, sentMs, answeredMs = Infinity }: Exchange): boolean =>
-    fetch !== undefined && answeredMs - sentMs >= 0.9 * fetch.maxWaitMs
+    fetch !== undefined && answeredMs - sentMs >= 0.9 * Math.min(fetch.maxWaitMs, HEARTBEAT_MS)
   const filled = within.filter(({ fetch }) => (fetch?.bytes ?? 0) > 0)
   const isShort = ({ fetch }: Exchange): boolean => fetch!.bytes < fetch!.minBytes
   const waited = Map.groupBy(
-    filled.filter(one => isShort(one) && hasExpired(one)),
+    filled.filter(one => isShort(one) && hasExpired(one) && one.fetch!.maxWaitMs >= WAIT_MS_MIN),
     ({ port }) => port,
   )
   return {
@@ -85,7 +89,7 @@ export function wrongRecords({ scene }: Case, calls: readonly Call[], kafka: Run
 }
 
 /** Returns in what Bayou was worse. A busy machine can cause each of these once. */
-export function slowness({ scene, brokers }: Case, kafka: Run, bayou: Run): string[] {
+export function slowness({ scene, brokers, library }: Case, kafka: Run, bayou: Run): string[] {
   const faults: string[] = []
   for (const role of ['producer', 'consumer'] as const) {
     const [theirs, ours] = [kafka[role], bayou[role]]
@@ -94,6 +98,9 @@ export function slowness({ scene, brokers }: Case, kafka: Run, bayou: Run): stri
   }
   // Batches from a table have other sizes, so the last read of a backlog may be short on only one side.
   if (scene !== 'end' && bayou.consumer.waits > kafka.consumer.waits + 1) faults.push('consumer: waits on a backlog')
-  if (scene === 'end' && bayou.consumer.early > kafka.consumer.early + brokers) faults.push('consumer: does not wait at the end')
+  // kafkajs fetches through a front. Each leader waits by itself, so the wait of one may end soon after the front has answered for another.
+  const { waits, ms } = bayou.consumer
+  const excused = library === 'kafkajs' && brokers > 1 ? brokers * (waits + Math.ceil(ms / HEARTBEAT_MS)) : 1
+  if (scene === 'end' && bayou.consumer.early > kafka.consumer.early + excused) faults.push('consumer: does not wait at the end')
   return faults
 }
