@@ -87,7 +87,7 @@ function serviceOver(store: ObjectStore, now: () => number): BucketService {
   const respond = (status: number, body?: unknown) => ({
     status: body === null ? 404 : status,
     body,
-    header: (name: string) => (name === 'date' ? new Date(now()).toUTCString() : undefined),
+    header: (name: string) => ({ date: new Date(now()).toUTCString(), 'transfer-encoding': 'chunked' })[name],
   })
   return {
     async get(name, { headers }) {
