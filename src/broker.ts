@@ -6,7 +6,6 @@ import type { ClusterMember } from '../storage/cluster/member.ts'
 import { CurrentRows } from '../storage/current/current-rows.ts'
 import type { StorageEngine } from '../storage/engine/engine.ts'
 import { FreshTables } from '../storage/engine/fresh-tables.ts'
-import { WatchedStore } from '../storage/objects/watched-store.ts'
 import { within } from '../storage/tasks/timeout.ts'
 import { savesWrites } from './cost/saving.ts'
 import { Admin } from './http/api/admin.ts'
@@ -53,13 +52,13 @@ import type { Dispatcher } from './server/dispatch.ts'
 import { openHttp } from './wiring/open-http.ts'
 import { openLags } from './wiring/open-lags.ts'
 import { FoundSilentError, NetworkHealedError, drainBeforeStop } from './wiring/open-member.ts'
-import { openLaneStores } from './runtime/open-lane-stores.ts'
 import { openListener } from './wiring/open-listener.ts'
 import type { OpenListener } from './wiring/open-listener.ts'
 import { registrationOf, startCoordinators } from './wiring/open-services.ts'
 import { startServer } from './wiring/open-server.ts'
 import { SegmentRefusedError, openStorage } from './wiring/open-storage.ts'
 import type { BrokerParts, Storage } from './wiring/open-storage.ts'
+import { openStoreStack } from './wiring/open-store-stack.ts'
 import { Scope } from '../storage/tasks/scope.ts'
 
 export { engineOptions } from './wiring/engine-options.ts'
@@ -93,8 +92,8 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   const publishing = config['catalog.url'] === '' ? null : await import('./publishing/start-publisher.ts')
   const backups = config['backup.target'] === '' ? null : await import('./backup/schedule.ts')
   backups?.assertTarget(config)
-  const lanes = openLaneStores(parts.store, config, env)
-  const store = new WatchedStore(lanes, env.clock, () => lanes.own?.silentMs ?? 0)
+  const stack = openStoreStack(parts)
+  const { store, lanes } = stack
   const startedAt = env.clock.now()
   const loggers = new Loggers(log)
   const state: { notReady: string | null } = { notReady: 'recovering' }
@@ -144,23 +143,17 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     for (const listener of listenersOf(config)) listeners.push(await openListener(listener, { config, clock: env.clock, loggers, metrics }))
     const bound = listeners.map(({ endpoint }) => endpoint)
     const registration = registrationOf(config, bound)
-    storage = await openStorage(
-      parts,
-      { watched: store, lanes },
-      registration,
-      engineObserver(env, loggers.of('storage'), metrics, troubles),
-      reason => {
-        const refusedBytes = started.engine?.refusedSegmentBytes ?? null
-        if (refusedBytes !== null) {
-          state.notReady = reason
-          log.error({ reason, refusedBytes }, 'the store refuses a segment as too large: the broker starts anew with smaller ones')
-          return fatal.resolve(new SegmentRefusedError(refusedBytes, reason))
-        }
-        state.notReady = `fenced: ${reason}`
-        log.error({ reason }, 'fenced: another broker process took over the topics of this one; nothing is acknowledged any more')
-        fatal.resolve(new Error(`fenced: ${reason}`))
-      },
-    )
+    storage = await openStorage(parts, stack, registration, engineObserver(env, loggers.of('storage'), metrics, troubles), reason => {
+      const refusedBytes = started.engine?.refusedSegmentBytes ?? null
+      if (refusedBytes !== null) {
+        state.notReady = reason
+        log.error({ reason, refusedBytes }, 'the store refuses a segment as too large: the broker starts anew with smaller ones')
+        return fatal.resolve(new SegmentRefusedError(refusedBytes, reason))
+      }
+      state.notReady = `fenced: ${reason}`
+      log.error({ reason }, 'fenced: another broker process took over the topics of this one; nothing is acknowledged any more')
+      fatal.resolve(new Error(`fenced: ${reason}`))
+    })
   } catch (error) {
     for (const { listener, tls } of listeners) {
       listener.close()

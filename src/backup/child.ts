@@ -1,6 +1,6 @@
 /** The child process that runs one scheduled backup. It exits if its broker does. */
 import { isBucketAddress } from '../../storage/objects/bucket/address.ts'
-import { MeteredStore } from '../../storage/objects/metered-store.ts'
+import { metered } from '../../storage/objects/metered-store.ts'
 import type { StoreObservation } from '../../storage/objects/metered-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { messageOf } from '../../storage/tasks/message-of.ts'
@@ -45,9 +45,9 @@ const observe = (request: StoreObservation): void => {
   if (requests.push(request) === REQUESTS_PER_MESSAGE) process.send!({ requests: requests.splice(0) } satisfies BackupMessage)
 }
 // If the cluster's store is a bucket, requests to a directory are not counted: they would be billed at the bucket's prices.
-const metered = (one: ObjectStore): ObjectStore =>
-  isBucketAddress(one.url) || !isBucketAddress(store) ? new MeteredStore(one, realEnv.clock, observe, 'backups') : one
-const reply = await backUp({ ...places, metered }, store, {
+const counted = (one: ObjectStore): ObjectStore =>
+  isBucketAddress(one.url) || !isBucketAddress(store) ? metered(one, realEnv.clock, observe, 'backups') : one
+const reply = await backUp({ ...places, metered: counted }, store, {
   keepMs,
   isFull: false,
   onProgress: () => {},

@@ -10,11 +10,12 @@ import { LaneStores } from '../../storage/recovery/lane-stores.ts'
 import type { Config } from '../config/settings.ts'
 import { laneStoreOf, laneStoreOptions, storeOptions } from '../config/store-settings.ts'
 
-export function openLaneStores(main: ObjectStore, config: Config, env: Env): LaneStores {
+export function openLaneStores(main: ObjectStore, config: Config, env: Env, metered: (store: ObjectStore) => ObjectStore): LaneStores {
   const own = laneStoreOf(config)
   return new LaneStores({
     env,
     main,
+    metered,
     mainAddress: fullAddress(config.store),
     ...(own !== null && { own: { ...own, address: fullAddress(own.address) } }),
     lost: config['lane.store.lost'].split(','),

@@ -10,9 +10,7 @@ import type { Registration } from '../../storage/journal/cluster-changes.ts'
 import { Journal } from '../../storage/journal/journal.ts'
 import { topicOfShard } from '../../storage/journal/shards.ts'
 import type { ObjectStore, StoreError } from '../../storage/objects/object-store.ts'
-import { MeteredStore } from '../../storage/objects/metered-store.ts'
 import type { WatchedStore } from '../../storage/objects/watched-store.ts'
-import type { LaneStores } from '../../storage/recovery/lane-stores.ts'
 import { ParquetWorkers } from '../../storage/parquet/threads/parquet-workers.ts'
 import { ThreadedRecordJobs } from '../../storage/partition/record-jobs.ts'
 import type { TopicLogConfig } from '../../storage/partition/types.ts'
@@ -27,7 +25,6 @@ import type { LoadedConfig } from '../config/load.ts'
 import type { Config } from '../config/settings.ts'
 import { watchThreads } from '../runtime/busy-threads.ts'
 import { containedEnv } from '../runtime/contained-env.ts'
-import { writeBudget } from '../cost/budget.ts'
 import type { WriteBudget } from '../cost/budget.ts'
 import { packageVersion } from '../config/package-version.ts'
 import { noProviders } from '../cost/providers.ts'
@@ -45,6 +42,7 @@ import { openForeignStore } from '../../storage/objects/open-store.ts'
 import type { ShardId } from '../../storage/types.ts'
 import { FoundSilentError, openMember } from './open-member.ts'
 import { engineOptions } from './engine-options.ts'
+import type { StoreStack } from './open-store-stack.ts'
 
 export interface BrokerParts {
   readonly config: Config
@@ -103,19 +101,15 @@ export interface Storage {
 /** Joins the cluster and recovers the topics that this broker leads. `onFenced` is called when this process is replaced. */
 export async function openStorage(
   { config, origins, env, log, metrics, refusal, probe, refusedSegmentBytes, providers = noProviders }: BrokerParts,
-  { watched, lanes }: { readonly watched: WatchedStore; readonly lanes: LaneStores },
+  stack: StoreStack,
   registration: Registration,
   observer: EngineObserver,
   onFenced: (reason: string) => void,
 ): Promise<Storage> {
   const withHistory = publishedHistory({ config, origins })
   let member: ClusterMember | null = null
-  const budget = writeBudget(config, providers)
+  const { store, lanes, budget } = stack
   watchCostGauges(metrics, config, providers, budget)
-  const store = new MeteredStore(watched, env.clock, observation => {
-    metrics.store.operation(observation)
-    budget?.count(observation)
-  })
   const isReadOnly = refusal !== undefined
   const schemas = new Schemas({
     config,
@@ -166,7 +160,7 @@ export async function openStorage(
     const deps: EngineDependencies = {
       env,
       store,
-      maintenanceStore: store.for('maintenance'),
+      maintenanceStore: stack.tablesFor('maintenance'),
       journal,
       workers,
       checkpoints,
@@ -174,7 +168,7 @@ export async function openStorage(
       schemas,
       coldReads: tableOf => {
         const reading = { cacheBytes: config['cold.cache.bytes'] / 2, compressionOf: (id: ShardId) => rebuiltCodec(journal, id, config) }
-        tableReads = new TableReads({ store: store.for('reads'), parquet: workers, clock: env.clock, tableOf, options: reading })
+        tableReads = new TableReads({ store: stack.tablesFor('reads'), parquet: workers, clock: env.clock, tableOf, options: reading })
         return tableReads
       },
       configOf: (topic, shard) => withHistory(topic, logConfigOfTopic(shard ? formats.forShard(topic, shard) : topic, config)),
@@ -199,7 +193,7 @@ export async function openStorage(
     member = openMember(deps, config, providers, metrics, peers, watchThreads(env, workers))
     const engine =
       refusal === undefined
-        ? await unlessRefused(watched, env, signal => member!.join(deps, host, signal))
+        ? await unlessRefused(store, env, signal => member!.join(deps, host, signal))
         : await StorageEngine.startReadOnly(deps)
     if (isNewCluster)
       log.info(
@@ -228,7 +222,7 @@ export async function openStorage(
       journal,
       identity,
       peers,
-      watched,
+      watched: store,
       workers,
       checkpoints,
       attached,

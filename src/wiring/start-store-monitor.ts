@@ -7,7 +7,7 @@ import { isFirstShard } from '../../storage/journal/shards.ts'
 import { checkpointSeqs } from '../../storage/lane/checkpoint-store.ts'
 import { giveUpWindows } from '../../storage/maintenance/keeping.ts'
 import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
-import { MeteredStore } from '../../storage/objects/metered-store.ts'
+import { metered } from '../../storage/objects/metered-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import type { LaneStores } from '../../storage/recovery/lane-stores.ts'
 import { Scope } from '../../storage/tasks/scope.ts'
@@ -52,7 +52,7 @@ export function startStoreMonitor(
   const ofJournal = journalCheck({ audit, schemas, clock, own: engine.incarnation, brokers, isStopping: () => isStopping })
   const guaranteesOf = (one: ObjectStore, subject: string): StoreCheck =>
     guaranteesCheck({
-      store: new MeteredStore(one, clock, metrics.store.operation, 'metadata'),
+      store: metered(one, clock, metrics.store.operation, 'metadata'),
       subject,
       isCloud: Boolean(one === main ? providers?.main : providers?.lane),
       env,

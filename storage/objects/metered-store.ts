@@ -5,6 +5,7 @@ import { bodyBytes } from './keys.ts'
 import { bodyOf, multipart } from './multipart.ts'
 import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome, StoreErrorKind, StoreOperation } from './object-store.ts'
 import { StoreError } from './object-store.ts'
+import { RetryingStore } from './retrying-store.ts'
 
 /**
  * What a request is for. Metrics have a series for each, so there are few.
@@ -28,6 +29,17 @@ export interface StoreObservation {
   readonly bytes: number
 }
 
+/** Adds a meter to a store. It goes below the store's retries, so that each try is reported. */
+export function metered(
+  store: ObjectStore,
+  clock: Pick<Clock, 'monotonic'>,
+  observe: (observation: StoreObservation) => void,
+  cause?: StoreCause,
+): ObjectStore {
+  if (store instanceof RetryingStore) return store.over(new MeteredStore(store.inner, clock, observe, cause))
+  return new MeteredStore(store, clock, observe, cause)
+}
+
 export class MeteredStore implements ObjectStore {
   readonly description: string
   readonly url: string
@@ -46,11 +58,6 @@ export class MeteredStore implements ObjectStore {
     this.#clock = clock
     this.#observe = observe
     this.#cause = cause
-  }
-
-  /** Returns a view of the same store that reports all requests under `cause`. */
-  for(cause: StoreCause): MeteredStore {
-    return new MeteredStore(this.#inner, this.#clock, this.#observe, cause)
   }
 
   async get(key: string, bytesMax?: number): Promise<Uint8Array | null> {

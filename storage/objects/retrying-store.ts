@@ -40,6 +40,11 @@ export class RetryingStore implements ObjectStore {
     this.#options = { ...usualRetries, ...options }
   }
 
+  /** Returns the same retries over another store. */
+  over(inner: ObjectStore): RetryingStore {
+    return new RetryingStore(inner, this.#env, this.#options)
+  }
+
   async get(key: string, bytesMax?: number): Promise<Uint8Array | null> {
     return this.#retry(() => this.inner.get(key, bytesMax))
   }

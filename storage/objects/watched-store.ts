@@ -26,12 +26,7 @@ export class WatchedStore implements ObjectStore {
   readonly #inner: ObjectStore
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #partSilentMs: () => number
-  /** Start times of the running requests, oldest first. */
-  readonly #running = new Set<{ readonly sinceMs: number }>()
-  #answeredMs = -Infinity
-  /** Start of the first request that has failed since the last answer; Infinity if none has. */
-  #failedSinceMs = Infinity
-  #refusal: Refusal | null = null
+  #answers: Answers
 
   /** `partSilentMs` returns for how long some part of the store has not answered, which answers from the other parts would hide. */
   constructor(inner: ObjectStore, clock: Pick<Clock, 'monotonic'>, partSilentMs = (): number => 0) {
@@ -41,56 +36,62 @@ export class WatchedStore implements ObjectStore {
     this.endpoint = inner.endpoint
     this.#inner = inner
     this.#clock = clock
+    this.#answers = new Answers(clock)
   }
 
   /** Milliseconds for which requests have been failing or waiting since the last answer; 0 if there are no such requests. */
   get silentMs(): number {
-    let sinceMs = this.#failedSinceMs
-    for (const request of this.#running) {
-      // Only the oldest request counts, from the last answer on, because requests may wait behind a large one.
-      sinceMs = Math.min(sinceMs, Math.max(request.sinceMs, this.#answeredMs))
-      break
-    }
-    return Math.max(this.#partSilentMs(), this.#clock.monotonic() - sinceMs)
+    return Math.max(this.#partSilentMs(), this.#answers.silentMs)
   }
 
   /** Null if the store accepted the last write, or has had none. */
   get refusal(): Refusal | null {
-    return this.#refusal
+    return this.#answers.refusal
+  }
+
+  /** Returns a view of `inner`, another way to the same store, whose requests count as those of this one. */
+  over(inner: ObjectStore): ObjectStore {
+    const view = new WatchedStore(inner, this.#clock)
+    view.#answers = this.#answers
+    return view
   }
 
   async get(key: string, bytesMax?: number): Promise<Uint8Array | null> {
-    return this.#watch(this.#inner.get(key, bytesMax))
+    return this.#answers.watch(this.#inner.get(key, bytesMax))
   }
 
   async getRange(key: string, start: number, endExclusive: number): Promise<Uint8Array | null> {
-    return this.#watch(this.#inner.getRange(key, start, endExclusive))
+    return this.#answers.watch(this.#inner.getRange(key, start, endExclusive))
   }
 
   async head(key: string): Promise<ObjectMeta | null> {
-    return this.#watch(this.#inner.head(key))
+    return this.#answers.watch(this.#inner.head(key))
   }
 
   async putIfAbsent(key: string, body: readonly Uint8Array[], signal?: AbortSignal): Promise<PutOutcome> {
-    return this.#watchWrite(
-      this.#watch(this.#inner.putIfAbsent(key, body, signal), outcome => outcome.kind !== 'unknown' || isFull(outcome.cause), signal),
+    return this.#answers.watchWrite(
+      this.#answers.watch(
+        this.#inner.putIfAbsent(key, body, signal),
+        outcome => outcome.kind !== 'unknown' || isFull(outcome.cause),
+        signal,
+      ),
     )
   }
 
   async put(key: string, body: readonly Uint8Array[]): Promise<void> {
-    return this.#watchWrite(this.#watch(this.#inner.put(key, body)))
+    return this.#answers.watchWrite(this.#answers.watch(this.#inner.put(key, body)))
   }
 
   async multipart(key: string, step: MultipartStep): Promise<string> {
-    return this.#watch(multipart(this.#inner, key, step))
+    return this.#answers.watch(multipart(this.#inner, key, step))
   }
 
   async list(prefix: string, options?: ListOptions): Promise<readonly ObjectMeta[]> {
-    return this.#watch(this.#inner.list(prefix, options))
+    return this.#answers.watch(this.#inner.list(prefix, options))
   }
 
   async delete(keys: readonly string[]): Promise<void> {
-    return this.#watch(this.#inner.delete(keys))
+    return this.#answers.watch(this.#inner.delete(keys))
   }
 
   async deletionRules(folders: readonly string[]): Promise<readonly DeletionRules[]> {
@@ -100,8 +101,37 @@ export class WatchedStore implements ObjectStore {
   async close(): Promise<void> {
     await this.#inner.close()
   }
+}
 
-  async #watchWrite<T extends PutOutcome | void>(write: Promise<T>): Promise<T> {
+class Answers {
+  readonly #clock: Pick<Clock, 'monotonic'>
+  /** Start times of the running requests, oldest first. */
+  readonly #running = new Set<{ readonly sinceMs: number }>()
+  #answeredMs = -Infinity
+  /** Start of the first request that has failed since the last answer; Infinity if none has. */
+  #failedSinceMs = Infinity
+  #refusal: Refusal | null = null
+
+  constructor(clock: Pick<Clock, 'monotonic'>) {
+    this.#clock = clock
+  }
+
+  /** Negative infinity if no request is failing or waiting. */
+  get silentMs(): number {
+    let sinceMs = this.#failedSinceMs
+    for (const request of this.#running) {
+      // Only the oldest request counts, from the last answer on, because requests may wait behind a large one.
+      sinceMs = Math.min(sinceMs, Math.max(request.sinceMs, this.#answeredMs))
+      break
+    }
+    return this.#clock.monotonic() - sinceMs
+  }
+
+  get refusal(): Refusal | null {
+    return this.#refusal
+  }
+
+  async watchWrite<T extends PutOutcome | void>(write: Promise<T>): Promise<T> {
     try {
       const result = await write
       if (result?.kind === 'unknown') this.#noteRefusal(result.cause)
@@ -117,7 +147,7 @@ export class WatchedStore implements ObjectStore {
     if (isRefusal(error)) this.#refusal ??= { error, sinceMs: this.#clock.monotonic() }
   }
 
-  async #watch<T>(work: Promise<T>, isAnswer: (result: T) => boolean = () => true, signal?: AbortSignal): Promise<T> {
+  async watch<T>(work: Promise<T>, isAnswer: (result: T) => boolean = () => true, signal?: AbortSignal): Promise<T> {
     const request = { sinceMs: this.#clock.monotonic() }
     this.#running.add(request)
     // An aborted write, such as the slower copy of a hedged one, says nothing about the store's health.

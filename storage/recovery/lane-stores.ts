@@ -31,6 +31,8 @@ export interface LaneStoresConfig {
   readonly lost?: readonly string[]
   /** Throws StoreError. */
   readonly open: (address: LaneStoreAddress, mayCreate: boolean) => Promise<ObjectStore>
+  /** Adds a meter to each store, for the requests that are routed to it. */
+  readonly metered?: (store: ObjectStore) => ObjectStore
 }
 
 export class LaneStores implements ObjectStore {
@@ -52,7 +54,7 @@ export class LaneStores implements ObjectStore {
     this.url = config.main.url
     this.endpoint = config.main.endpoint
     this.#config = config
-    this.#main = config.main
+    this.#main = this.#metered(config.main)
   }
 
   /** The store of this process's lane; null if that is the main store. */
@@ -83,7 +85,7 @@ export class LaneStores implements ObjectStore {
       await journal.poll()
       assertOwner(label, store, journal.state.clusterId, this.#config.mainAddress)
       if (lost.includes(label.id)) throw new LaneStoreError(`${store.description} is named in lane.store.lost, but it is there`)
-      this.#opening.set(label.id, Promise.resolve((this.#own = new WatchedStore(store, env.clock))))
+      this.#opening.set(label.id, Promise.resolve((this.#own = new WatchedStore(this.#metered(store), env.clock))))
     }
     await adopt()
     await this.#checkLanes()
@@ -206,7 +208,11 @@ export class LaneStores implements ObjectStore {
       throw error
     }
     this.#opened.push(store)
-    return store
+    return this.#metered(store)
+  }
+
+  #metered(store: ObjectStore): ObjectStore {
+    return this.#config.metered?.(store) ?? store
   }
 
   async #verify(store: ObjectStore, { id }: LaneStoreRef): Promise<void> {

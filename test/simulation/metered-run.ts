@@ -80,7 +80,8 @@ export class MeteredRun {
       const before = counts.get(key)
       counts.set(key, { cause, operation, requests: (before?.requests ?? 0) + 1, bytes: (before?.bytes ?? 0) + bytes })
     }
-    const store = new MeteredStore(new FaultyStore(memory, env, [{ delayMs: STORE_MS }]), env.clock, observe)
+    const slow = new FaultyStore(memory, env, [{ delayMs: STORE_MS }])
+    const store = new MeteredStore(slow, env.clock, observe)
     const parquet = new StandInParquet()
     const troubles: string[] = []
     const start = async (): Promise<MeteredRun> => {
@@ -91,13 +92,18 @@ export class MeteredRun {
         {
           env,
           store,
-          maintenanceStore: store.for('maintenance'),
+          maintenanceStore: new MeteredStore(slow, env.clock, observe, 'maintenance'),
           journal,
           workers: parquet,
           checkpoints: new InlineCheckpointEngine(),
           recordJobs: inlineRecordJobs,
           coldReads: tableOf =>
-            new TableReads({ store: store.for('reads'), parquet, tableOf, options: { cacheBytes: 0, compressionOf: () => 'none' } }),
+            new TableReads({
+              store: new MeteredStore(slow, env.clock, observe, 'reads'),
+              parquet,
+              tableOf,
+              options: { cacheBytes: 0, compressionOf: () => 'none' },
+            }),
           configOf: topic => logConfigOf(topic.configs, config),
           options: { ...engineOptions(config, budget), ...(sharesFiles !== undefined && { sharesFiles }) },
           observer: {
