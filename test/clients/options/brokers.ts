@@ -18,8 +18,8 @@ export interface Side {
 }
 
 export interface Bayou extends Side {
-  /** Afterwards, all records are only in the tables. */
-  restart(): Promise<void>
+  /** Afterwards, all records are only in the tables. With `rebalances`, topics soon move, which delays the fetches that meet a move. */
+  restart(rebalances: boolean): Promise<void>
   /** The bytes that all brokers have read from tables since their start. */
   tableBytes(): Promise<number>
 }
@@ -62,22 +62,23 @@ export async function startBayou(count: number, program?: string): Promise<Bayou
   const store = await freshStore()
   const taps = await Promise.all(Array.from({ length: count }, tappedPort))
   const brokers: TestBroker[] = []
-  const start = async (): Promise<void> => {
+  const start = async (rebalances: boolean): Promise<void> => {
     const starting = taps.map(async ({ port, address }, id) => {
       const args = ['--node-id', `${id}`, '--advertised-listeners', `PLAINTEXT://${address}`, '--group-initial-rebalance-delay-ms', '0']
       args.push('--lane-retention-bytes', '0', '--broker-session-timeout-ms', '60000', '--shutdown-timeout-ms', '120000')
+      args.push('--auto-leader-rebalance-enable', `${rebalances}`)
       brokers[id] = await startTestBroker({ store, port, args, ...(program !== undefined && { program }) })
     })
     await Promise.all(starting)
   }
-  await start()
+  await start(true)
   return {
     name: 'bayou',
     address: taps[0]!.address,
-    async restart() {
+    async restart(rebalances) {
       const codes = await Promise.all(brokers.map(broker => broker.stop()))
       if (codes.some(code => code !== 0)) throw new Error(`brokers have stopped with ${codes.join()}`)
-      await start()
+      await start(rebalances)
     },
     async tableBytes() {
       const texts = await Promise.all(brokers.map(async ({ http }) => await (await fetch(`${http}/metrics`)).text()))

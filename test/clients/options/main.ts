@@ -75,7 +75,7 @@ async function begin(one: Case, side: Side, label: string, file: string, count: 
     const fromMs = Math.max(consumed.startedMs, produced.startedMs)
     if (flags.verbose) {
       const told = ({ apiKey, port, sentMs, answeredMs = NaN, fetch }: Exchange): string =>
-        `  ${sentMs - produced.startedMs} ms: API ${apiKey} at ${port} took ${answeredMs - sentMs} ms ${fetch?.bytes ?? ''}`
+        `  ${Math.round(sentMs - produced.startedMs)} ms: API ${apiKey} at ${port} took ${answeredMs - sentMs} ms ${fetch?.bytes ?? ''}`
       for (const [role, all] of Object.entries(exchanges)) console.log([`${label} ${side.name} ${role}`, ...all.map(told)].join('\n'))
     }
     return {
@@ -100,7 +100,10 @@ async function beginBoth(one: Case, sides: readonly Side[], round: number): Prom
     const slow = slowness(one, kafka, bayou)
     const pair = (role: 'producer' | 'consumer', ...names: (keyof Measures)[]): string =>
       `${role} ${names.map(name => `${name} ${bayou[role][name]}/${kafka[role][name]}`).join(', ')}`
-    const figures = [pair('producer', 'ms', 'writeMs', 'requests'), pair('consumer', 'ms', 'writeMs', 'requests', 'waits', 'early')]
+    const figures = [
+      pair('producer', 'ms', 'writeMs', 'requests', 'timeouts'),
+      pair('consumer', 'ms', 'writeMs', 'requests', 'waits', 'early'),
+    ]
     console.log(`${one.name} (${one.scene}, ${one.brokers}): ${figures.join('; ')}${slow.length > 0 ? `; SLOW: ${slow.join(', ')}` : ''}`)
     return slow
   }
@@ -129,7 +132,7 @@ async function play(all: readonly Case[], kafka: Side, bayou: Bayou, round: numb
   const { table = [], others = [] } = Object.groupBy(all, ({ scene }) => (scene === 'table' ? 'table' : 'others'))
   const rests = new Map<Case, () => Promise<string[]>>()
   await each(table, async one => rests.set(one, await beginBoth(one, [kafka, bayou], round)))
-  if (rests.size > 0) await bayou.restart()
+  if (rests.size > 0) await bayou.restart(round === 1)
   await each([...rests.keys()], one => finish(one, rests.get(one)!))
   if (rests.size > 0 && (await bayou.tableBytes()) === 0) faults.push('no backlog was read from a table')
   await each(others, async one => await finish(one, await beginBoth(one, [kafka, bayou], round)))

@@ -2,6 +2,8 @@
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
+import { KafkaError } from '../../../protocol/errors.ts'
+import { Produce } from '../../../protocol/messages/00-produce.ts'
 import { Fetch } from '../../../protocol/messages/01-fetch.ts'
 import { decodeRequestHeader, decodeResponseFrame } from '../../../protocol/messages/header.ts'
 
@@ -12,6 +14,8 @@ export interface Exchange {
   /** Times of day. */
   readonly sentMs: number
   answeredMs?: number
+  /** Set for a Produce request whose records may be stored although its response has an error. */
+  hasTimedOut?: boolean
   fetch?: { readonly maxWaitMs: number; readonly minBytes: number; bytes: number }
 }
 
@@ -43,6 +47,11 @@ export async function startTap(port: number): Promise<string> {
       if (exchange === undefined) return
       open.delete(correlationId)
       exchange.answeredMs = Date.now()
+      if (exchange.apiKey === Produce.key) {
+        const { responses } = decodeResponseFrame(Produce, apiVersion!, correlationId, frame)
+        const results = responses.flatMap(({ partitionResponses }) => partitionResponses)
+        exchange.hasTimedOut = results.some(({ errorCode }) => errorCode === KafkaError.REQUEST_TIMED_OUT)
+      }
       if (exchange.fetch === undefined) return
       for (const { partitions } of decodeResponseFrame(Fetch, apiVersion!, correlationId, frame).responses)
         for (const chunk of partitions.flatMap(({ records }) => records ?? [])) exchange.fetch.bytes += chunk.length

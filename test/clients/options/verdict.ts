@@ -30,6 +30,8 @@ export interface Measures {
   readonly waits: number
   /** Fetches that returned fewer than their minimum of bytes before their maximum wait. */
   readonly early: number
+  /** Writes that the broker did not finish within their timeout. */
+  readonly timeouts: number
 }
 
 export interface Run {
@@ -61,12 +63,16 @@ export function measure(own: readonly Exchange[], others: readonly Exchange[], f
     writeMs: Math.round(writeMs),
     requests: within.filter(one => !PERIODIC.has(one.apiKey) && !(hasExpired(one) && one.fetch!.bytes === 0)).length,
     waits: Math.max(0, ...waited.values().map(({ length }) => length)),
+    timeouts: own.filter(({ hasTimedOut }) => hasTimedOut).length,
     early: filled.filter(one => isShort(one) && !hasExpired(one)).length,
   }
 }
 
 /** Returns what is wrong with the records. No noise explains that, so it counts at once. */
-export function wrongRecords({ scene }: Case, calls: readonly Call[], kafka: Run, bayou: Run): string[] {
+export function wrongRecords({ scene, library, producer }: Case, calls: readonly Call[], kafka: Run, bayou: Run): string[] {
+  // After a timeout, a producer without idempotence may store its records twice. `slowness` then has the case repeated.
+  const isIdempotent = producer['app.transactions'] ?? producer['idempotent'] ?? producer['enable.idempotence'] ?? library === 'java'
+  if (isIdempotent === false && kafka.producer.timeouts + bayou.producer.timeouts > 0) return []
   const inOrder = <T extends readonly [number, number, ...unknown[]]>(all: readonly T[]): T[] =>
     all.toSorted((a, b) => a[0] - b[0] || a[1] - b[1])
   const committed = ({ received }: Run): Received[] => inOrder(received.filter(([, , , , isAborted]) => !isAborted))
@@ -93,6 +99,7 @@ export function slowness({ scene, brokers, library }: Case, kafka: Run, bayou: R
   const faults: string[] = []
   for (const role of ['producer', 'consumer'] as const) {
     const [theirs, ours] = [kafka[role], bayou[role]]
+    if (ours.timeouts + theirs.timeouts > 0) faults.push(`${role}: timeouts`)
     if (ours.ms - ours.writeMs > FACTOR * Math.max(MS_MIN, theirs.ms)) faults.push(`${role}: time`)
     if (ours.requests > FACTOR * Math.max(REQUESTS_MIN * brokers, theirs.requests)) faults.push(`${role}: requests`)
   }
