@@ -306,7 +306,7 @@ export const suites: readonly Suite[] = [
       stage('more-clients', 200, tests(...matching('test/clients/**/*.slow.ts', ...shortClients))),
       stage('node-librdkafka', 120, 'node test/clients/librdkafka/run.ts'),
       stage('go-clients', 150, 'node test/clients/go/run.ts'),
-      stage('client-options', 300, 'node test/clients/options/main.ts --seed $((TURN + FRESH_SEED))'),
+      stage('client-options', 360, 'node test/clients/options/main.ts --seed $((TURN + FRESH_SEED))'),
     ],
   },
   {

@@ -37,8 +37,8 @@ test('each pair of values is in a row', () => {
 })
 
 test('waits on a backlog, and none at the end, are faults', () => {
-  const short = { fetch: { maxWaitMs: 500, minBytes: 1000, bytes: 900 } }
-  const [quick, waiting] = [runOf([5, 5, 5, 500], short), runOf([500, 500, 500, 500], short)]
+  const short = { fetch: { maxWaitMs: 1000, minBytes: 1000, bytes: 900 } }
+  const [quick, waiting] = [runOf([5, 5, 5, 1000], short), runOf([1000, 1000, 1000, 1000], short)]
   assert.deepEqual(slowness(caseOf('memory'), quick, waiting), ['consumer: waits on a backlog'])
   assert.deepEqual(slowness(caseOf('end'), waiting, quick), ['consumer: does not wait at the end'])
   assert.deepEqual(slowness(caseOf('memory'), quick, quick), [])

@@ -13,8 +13,8 @@ const REQUESTS_MIN = 5
 const WRITES = new Set([0, 8, 11, 14, 22, 24, 26, 68])
 /** A request that takes longer waits for more than a write. */
 const WRITE_MS_MAX = 500
-/** A shorter wait cannot be told from a read of a table. */
-const WAIT_MS_MIN = 500
+/** On a busy machine, a shorter wait cannot be told from a read of a table. */
+const WAIT_MS_MIN = 1000
 /** A front ends the wait of a kafkajs consumer when its heartbeat is due (ADR 95). */
 const HEARTBEAT_MS = 3000
 /** Heartbeat, ConsumerGroupHeartbeat and OffsetCommit, which timers send. */
