@@ -36,7 +36,8 @@ const RENUMBERED = '^(idempotent|transactional) .*out of order sequence|^transac
 const HEARTBEAT_WAS_DUE = '^restarted .*No broker available'
 /** A front that is fenced refuses the requests that it holds. */
 const REFUSED = /not the correct coordinator|not the leader/
-const GIVEN_UP = `(timed out|not the correct coordinator|concurrent operation).* ${LATE}$`
+/** After 25 s without the store, a front gives a request up, and a coordinator the write of a commit. */
+const GIVEN_UP = `(timed out|not the correct coordinator|coordinator is not available|concurrent operation).* ${LATE}$`
 /** As in Kafka, a member is stored only when its group is stable, so the next coordinator does not know it. franz-go reports that, and joins again. */
 const JOINS_AGAIN = /unable to join group session: UNKNOWN_MEMBER_ID/
 
