@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
+import { WaitingClients } from '../../src/cost/waiting-clients.ts'
 import { deltaCommitKey, journalKey, journalPrefix } from '../../storage/paths.ts'
 import type { Finding } from '../../src/doctor/finding.ts'
 import { batchOf, createTopic, produceOk } from '../api/support.ts'
@@ -43,6 +44,10 @@ test('a cluster, a client with small batches, and a store without a broker', asy
   const topic = await createTopic(client, { name: 'orders' })
   for (let count = 0; count < 100; count++) await produceOk(client, topic, batchOf(Array<string>(15).fill('x'.repeat(1024))))
   client.close()
+  assert.deepEqual((await doctor(env)).problems, [], 'the store has not held this client back')
+  // A broker reports a producer only after it has waited for a minute.
+  const held = { clientId: 'billing', host: '127.0.0.1', role: 'producer', remedy: 'client', message: '', advice: '', ageMs: 0 }
+  t.mock.method(WaitingClients.prototype, 'heldBack', () => [held])
   assert.match(
     await output(env, 'doctor'),
     /^warning +client billing at 127\.0\.0\.1 \(apache-kafka-java\): .* MB\/s.*\n +Set batch\.size=/m,
