@@ -152,8 +152,10 @@ test('a statement that names a dropped column is warned, and a column with a def
 })
 
 test('a row that a repeated change brings back after its delete is forgotten is warned of until that is repeated too', async () => {
+  // With one timestamp, the large batches have the same size however long a busy machine takes to make them.
+  const nowMs = Date.now()
   const sent = (op: string, lsn: number, id: number) =>
-    record(`${id}`, { after: op === 'd' ? null : { id }, source: { connector: 'postgresql', lsn, ts_ms: 10_000 * lsn }, op })
+    record(`${id}`, { after: op === 'd' ? null : { id }, source: { connector: 'postgresql', lsn, ts_ms: 10_000 * lsn }, op }, nowMs)
   await cluster.createTopic('forgetful', leader!, 1, kept)
   const [inserts, deletion] = [[sent('c', 1, 1), sent('c', 2, 2)], sent('d', 3, 1)]
   await client.produce('forgetful', 0, [...inserts, deletion])
