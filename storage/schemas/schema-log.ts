@@ -57,6 +57,7 @@ export class SchemaLog {
   readonly #newest = new Map<number, Entry>()
   #readAtMs = 0
   #damage: string | null = null
+  #isEndProven = false
 
   constructor(store: ObjectStore, env: Env, options: SchemaLogOptions) {
     this.#store = store
@@ -86,6 +87,12 @@ export class SchemaLog {
       this.#inBackground('the schema registry could not be read', () => this.current())
     }
     return this.#state
+  }
+
+  /** As `current`, and looks for entries behind a gap, as the first read does. */
+  verified(): Promise<RegistryState> {
+    this.#isEndProven = false
+    return this.current()
   }
 
   /** The state with every change that any broker had acknowledged before this call. Concurrent callers share a request. */
@@ -184,7 +191,10 @@ export class SchemaLog {
       this.#advance(state, version, entry)
       if (timeSlice.isOver) await timeSlice.next()
     }
-    if (this.#state === null) await this.#assertWhole(state.version + 1)
+    if (!this.#isEndProven) {
+      await this.#assertWhole(state.version + 1)
+      this.#isEndProven = true
+    }
     return (this.#state = state)
   }
 

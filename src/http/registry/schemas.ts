@@ -78,7 +78,7 @@ export class Schemas implements SchemaLookup, LinkedRegistries {
 
   /** Reads the log of the built-in registry, so that `damage` is up to date. Never rejects: any other failure is a failure of the store. */
   async check(): Promise<void> {
-    if (!this.#isExternal) await (await this.#registry()).log.current().catch(() => undefined)
+    if (!this.#isExternal) await (await this.#registry()).log.verified().catch(() => undefined)
   }
 
   /** Whether the built-in registry is in use, but this broker has none of its entries in memory. */
