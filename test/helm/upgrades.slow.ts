@@ -108,8 +108,10 @@ const upgrades: readonly Upgrade[] = [
 
 const skip = noHelm || noKubernetes || unless(findMinio() !== null, 'MinIO is not built: npm run minio -- --build-only')
 const timeout = 600_000
+/** Each has up to four brokers, and each release adds one. All at once, they miss their heartbeats on two cores. */
+const SCENES_AT_ONCE = 2
 
-describe('helm upgrade', { skip, concurrency: true }, () => {
+describe('helm upgrade', { skip, concurrency: SCENES_AT_ONCE }, () => {
   const images = { now: root, ...Object.fromEntries(releases.map(release => [release.commit, folderOf(release)])) } as Record<
     string,
     string
