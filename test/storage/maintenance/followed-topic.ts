@@ -85,6 +85,10 @@ export class FollowedTopic {
     return (await Array.fromAsync(listPages(this.store, `${location}/`))).flat().map(({ key }) => key)
   }
 
+  async dataFiles(): Promise<number> {
+    return (await this.keys()).filter(key => key.includes('/data/')).length
+  }
+
   /** For each of them: `kept` if a stream can read it, `gone` if all its files are deleted, and else `partly`. */
   async statesOf(...all: Flushes[]): Promise<string[]> {
     const stored = new Set(await this.keys())

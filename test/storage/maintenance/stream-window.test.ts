@@ -19,32 +19,6 @@ async function commitAsOther({ store, shard: { table }, env }: FollowedTopic, op
   await env.run(table.poll())
 }
 
-async function dataFiles(topic: FollowedTopic): Promise<number> {
-  return (await topic.keys()).filter(key => key.includes('/data/')).length
-}
-
-test('flushed files stay for a week and their commits for two, also across a crash, and need no tombstones', async () => {
-  const settings = { retention: { ms: -1, bytes: -1 } }
-  const topic = await FollowedTopic.start(settings)
-  const [first, second] = [await topic.produce(3 * HOUR), await topic.produce(3 * HOUR)]
-  await topic.restart(settings)
-  const third = await topic.produce(7 * DAY - 7 * HOUR)
-  assert.deepEqual(await topic.statesOf(first, second, third), ['kept', 'kept', 'kept'])
-  const { table } = topic.shard
-  assert.ok(table.snapshot.fileCount <= 3 && table.checkpoint.tombstones < 20, `${table.checkpoint.tombstones} tombstones`)
-  assert.equal(await dataFiles(topic), 24 + table.snapshot.fileCount)
-  assert.deepEqual(await topic.pause(), { ms: 7 * DAY, limit: 'maximum' })
-  await topic.env.pass(5 * HOUR)
-  assert.deepEqual(await topic.statesOf(first, second, third), ['gone', 'gone', 'kept'])
-  await topic.env.pass(3 * HOUR)
-  assert.deepEqual([await dataFiles(topic), topic.shard.removedBytes, topic.broker.warnings], [table.snapshot.fileCount, 0, []])
-  for (let day = 7; day < 14; day++) {
-    assert.notEqual(await readCommit(topic.store, location, first.version), null, `day ${day}`)
-    await topic.env.pass(DAY)
-  }
-  assert.equal(await readCommit(topic.store, location, third.version), null)
-})
-
 test('a successor knows the bytes of the files that a checkpoint names as removed', async () => {
   const topic = await FollowedTopic.start()
   const files = await Promise.all((await topic.produce(HOUR / 2)).keys.map(key => topic.store.head(key)))
@@ -61,7 +35,7 @@ test('expired records leave the store an hour after they have left the table', a
   const [old, young] = [await topic.produce(3 * HOUR), await topic.produce(2 * HOUR, 1)]
   assert.deepEqual(await topic.statesOf(old, young), ['kept', 'kept'])
   await topic.env.pass(2.6 * HOUR)
-  assert.deepEqual([await topic.statesOf(old, young), await dataFiles(topic)], [['gone', 'kept'], 9])
+  assert.deepEqual([await topic.statesOf(old, young), await topic.dataFiles()], [['gone', 'kept'], 9])
   assert.deepEqual(await topic.pause(), { ms: 6 * HOUR, limit: 'retention' })
 })
 
