@@ -58,6 +58,7 @@ const bars: readonly Bars[] = [
     unit: 'MB/s',
     key: 'megabytesPerSecond',
     names: /^produce-1k(-\d+p)?$/,
+    needs: /p$/,
     store: 'minio',
   },
   {
