@@ -77,6 +77,18 @@ test('credentials for tables', { skip }, async t => {
     assert.equal((await load('topics', 'orders/credentials', proxied)).status, 403)
   })
 
+  await t.test('they read no earlier version of an object', async () => {
+    const credentials = await credentialsOf('orders')
+    const [reader, owner] = [clientWith(credentials), clientWith(rootKeys)]
+    const object = { Bucket: 'lake', Key: `${new URL(credentials.location).pathname.slice(1)}/_notes` }
+    const { VersionId } = await owner.putObject({ ...object, Body: 'erased' })
+    await owner.putObject({ ...object, Body: 'current' })
+    assert.equal(await (await reader.getObject(object)).Body!.transformToString(), 'current')
+    await owner.deleteObject(object)
+    assert.equal(await (await owner.getObject({ ...object, VersionId })).Body!.transformToString(), 'erased')
+    await assert.rejects(reader.getObject({ ...object, VersionId }), { name: 'AccessDenied' })
+  })
+
   await t.test('they cannot create further keys', async () => {
     const { accessKeyId, secretAccessKey, sessionToken } = await credentialsOf('orders')
     const address = minio.env['AWS_ENDPOINT_URL']!.replace('//', `//${accessKeyId}:${secretAccessKey}:${sessionToken}@`)

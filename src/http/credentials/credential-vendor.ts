@@ -2,10 +2,13 @@
 import { Counter } from 'prom-client'
 import type { Registry } from 'prom-client'
 import type { Env } from '../../../storage/env.ts'
+import { readOrder } from '../../../storage/erasure/documents.ts'
 import type { TopicRecord } from '../../../storage/journal/entries.ts'
+import type { RunningErasure } from '../../../storage/journal/erasures.ts'
 import type { Journal } from '../../../storage/journal/journal.ts'
 import { obstacleTo } from '../../../storage/journal/obstacles.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
+import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import type { FolderSession, TokenService } from '../../../storage/objects/s3/token-service.ts'
 import type { Config } from '../../config/settings.ts'
 import { endpointForReaders, storeOptions } from '../../config/store-settings.ts'
@@ -25,6 +28,7 @@ export interface VendorParts {
   readonly env: Env
   readonly log: Logger
   readonly journal: Pick<Journal, 'state'>
+  readonly engine: { readonly store: ObjectStore }
   readonly metrics: { readonly registry: Registry }
   readonly storeLocation: string
 }
@@ -44,6 +48,8 @@ export class CredentialVendor {
   readonly #slots = new FairSlots(32, 8)
   readonly #requests: Counter
   readonly #logLimiter: RateLimiter
+  /** Whether a restore has begun the erasure. The journal tells that only during its first step. */
+  readonly #isRepeated = new WeakMap<RunningErasure, boolean>()
   #service: TokenService | null = null
   #trial: Promise<number> | null = null
   #hasPassedTrial = false
@@ -78,6 +84,10 @@ export class CredentialVendor {
         `topic ${topic.name}: ${obstacle.reason}`,
         obstacle.hint,
       )
+    if (await this.#hasRestoredRows(topic).catch((error: unknown) => this.#fail(error, folder))) {
+      const reason = 'it is restored, and earlier versions of its table still have erased records'
+      throw new ApiError(503, 'NO_TABLE_CREDENTIALS', `topic ${topic.name}: ${reason}`, 'Try again when its erasure has a receipt.')
+    }
 
     const { audited, ...session } = await this.#slots.run(caller.holder, () => this.#sessionOf(folder, principal), signal)
     const location = `${storeLocation}/${folder}`
@@ -90,6 +100,17 @@ export class CredentialVendor {
   /** Runs `TokenService.verify`. Credentials are issued only while the last trial has passed. Throws StoreError. */
   verify(): Promise<number> {
     return (this.#trial ??= this.#runTrial().finally(() => (this.#trial = null)))
+  }
+
+  /** Consumers wait only until the rows have left the newest version of the table. Credentials read the earlier ones too. */
+  async #hasRestoredRows({ id }: TopicRecord): Promise<boolean> {
+    const { journal, engine } = this.#parts
+    for (const erasure of journal.state.erasures.values()) {
+      if (erasure.topicId !== id) continue
+      if (!this.#isRepeated.has(erasure)) this.#isRepeated.set(erasure, (await readOrder(engine.store, erasure)).condition === 'restore')
+      if (this.#isRepeated.get(erasure)!) return true
+    }
+    return false
   }
 
   async #runTrial(): Promise<number> {

@@ -5,6 +5,11 @@ import { StoreError } from '../object-store.ts'
 const decryption = { Effect: 'Allow', Action: 'kms:Decrypt', Resource: '*', Condition: { StringLike: { 'kms:ViaService': 's3.*' } } }
 /** Unless it is denied, older releases of MinIO let a session create keys with all rights of its user (CVE-2025-62506). */
 const noAdministration = { Effect: 'Deny', Action: 'admin:*' }
+/**
+ * Old versions of objects have erased records. AWS has an action of its own for reading them, but MinIO's s3:GetObject includes it. MinIO
+ * gives this key an empty value in a request without a version, so the operator Null would refuse every request.
+ */
+const currentOnly = { StringNotLike: { 's3:versionid': '?*' } }
 
 /**
  * `folder` is a whole key without a slash at its end. `awsPartition` is the second part of an ARN at AWS, such as `aws-cn`, and null for
@@ -18,7 +23,7 @@ export function folderPolicy(bucket: string, folder: string, awsPartition: strin
   return JSON.stringify({
     Version: '2012-10-17',
     Statement: [
-      { Effect: 'Allow', Action: 's3:GetObject', Resource: `${arn}/${inside}` },
+      { Effect: 'Allow', Action: 's3:GetObject', Resource: `${arn}/${inside}`, ...(awsPartition === null && { Condition: currentOnly }) },
       // Delta readers list the log.
       { Effect: 'Allow', Action: 's3:ListBucket', Resource: arn, Condition: { StringLike: { 's3:prefix': inside } } },
       awsPartition === null ? noAdministration : decryption,
