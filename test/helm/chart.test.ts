@@ -173,6 +173,7 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
       render(folder('values/declarations.yaml'), 'config.acls=GROUP:LITERAL:g ALLOW READ * User:a'),
     ])
     assert.deepEqual(full.pod, bare.pod)
+    assert.deepEqual([bare.declarationsWith().listsAcls, overridden.declarationsWith().listsAcls], [true, undefined])
     assert.partialDeepStrictEqual(full.declarationsWith(), {
       topics: [{ name: 'orders' }],
       schemas: [{ schema: 'syntax = "proto3";\nmessage Order { int64 id = 1; }' }],
@@ -243,7 +244,13 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     const expected = loadConfig({ flags: {}, environment: compose.services.bayou.environment }).config
     const { config } = await render(null, 'trial=true')
     for (const name of ['http.api', 'table.value.format', 'table.key.format'] as const) assert.equal(config[name], expected[name])
-    for (const values of ['minio.enabled=true', 'trial=true,listeners.kafka.protocol=SASL_PLAINTEXT'])
+    const secured = [
+      'listeners.kafka.protocol=SASL_PLAINTEXT',
+      'config.listeners=CLIENT://:9092,config.listener\\.security\\.protocol\\.map=CLIENT:SASL_PLAINTEXT',
+      'extraEnv[0].name=KAFKA_LISTENER_SECURITY_PROTOCOL_MAP,extraEnv[0].value=PLAINTEXT:SASL_PLAINTEXT',
+      'extraEnv[0].name=BAYOU_LISTENERS,extraEnv[0].valueFrom.configMapKeyRef.key=listeners',
+    ]
+    for (const values of ['minio.enabled=true', ...secured.map(one => `trial=true,${one}`)])
       assert.doesNotMatch(JSON.stringify((await render(null, values)).all('ConfigMap')), /http\.api/)
   })
 

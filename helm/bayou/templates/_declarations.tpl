@@ -51,6 +51,10 @@ For such a pod, the settings file also keeps the ACLs. BAYOU_ACLS replaces them 
 {{- end }}
 {{- end }}
 {{- end }}
+{{- /* An empty list revokes the last ACL even if another section is invalid. */ -}}
+{{- if and (include "bayou.declaresAcls" .) (not .Values.authorization.acls) }}
+acls: []
+{{- end }}
 {{- end -}}
 
 {{/* The setting topic.declarations, for releases before 0.6.0. Values are written as JSON, so a text can contain any character. */}}

@@ -7,9 +7,18 @@
 {{- toString $value | lower -}}
 {{- end -}}
 
+{{/* Whether the Kafka port has neither authentication nor encryption. The settings in config and extraEnv can override listeners.kafka. */}}
+{{- define "bayou.isKafkaOpen" -}}
+{{- $listeners := values (pick .Values.config "listeners" "listener.security.protocol.map") -}}
+{{- range .Values.extraEnv -}}
+{{- if regexMatch "^(BAYOU|KAFKA)_(LISTENERS|LISTENER_SECURITY_PROTOCOL_MAP)$" .name }}{{ $listeners = append $listeners (dig "value" "SASL or unknown" .) }}{{ end -}}
+{{- end -}}
+{{- if and (eq .Values.listeners.kafka.protocol "PLAINTEXT") (not (regexMatch "(?i)ssl|sasl" (toJson $listeners))) }}true{{ end -}}
+{{- end -}}
+
 {{/* The value trial must not open a way around the authentication or encryption of the Kafka port. */}}
 {{- define "bayou.isOpenTrial" -}}
-{{- if and .Values.trial (eq .Values.listeners.kafka.protocol "PLAINTEXT") }}true{{ end -}}
+{{- if and .Values.trial (include "bayou.isKafkaOpen" .) }}true{{ end -}}
 {{- end -}}
 
 {{/* Why the brokers would refuse the scrapes of the ServiceMonitor. Empty if they would not. */}}
