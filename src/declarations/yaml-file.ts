@@ -1,5 +1,9 @@
-/** Reads a YAML file, and finds the line of each of its values. */
-import { LineCounter, isCollection, isMap, isNode, isScalar, parseDocument, visit } from 'yaml'
+/**
+ * Reads a YAML file, and finds the line of each of its values. The library's own check of keys and expansion of aliases take quadratic time,
+ * and its merges exponential time, so they are done here.
+ */
+import { LineCounter, isAlias, isCollection, isMap, isNode, isScalar, isSeq, parseDocument, visit } from 'yaml'
+import type { Alias, Document, Node } from 'yaml'
 
 export type Path = readonly PropertyKey[]
 
@@ -13,31 +17,27 @@ export interface YamlFile {
 /** Limits on the content with its aliases expanded. */
 const LENGTH_MAX = 16 * 1024 * 1024
 const DEPTH_MAX = 16
+/** What a value counts beside its text. */
+const VALUE_LENGTH = 8
+
+class InvalidNode extends Error {
+  /** Null if the problem is that of the whole file. */
+  readonly node: unknown
+
+  constructor(node: unknown, message: string) {
+    super(message)
+    this.node = node
+  }
+}
 
 /** Returns an error message if the text is invalid YAML or exceeds the limits. */
 export function parseYamlFile(text: string): YamlFile | string {
   const lineCounter = new LineCounter()
-  const document = parseDocument(text, { lineCounter, prettyErrors: false, merge: true, logLevel: 'error' })
+  const document = parseDocument(text, { lineCounter, prettyErrors: false, merge: true, uniqueKeys: false, logLevel: 'error' })
   const lineAt = (offset = 0): number => Math.max(1, lineCounter.linePos(offset).line)
   const trouble = document.errors[0] ?? document.warnings.find(({ code }) => code === 'TAG_RESOLVE_FAILED')
   if (trouble !== undefined)
     return `line ${lineAt(trouble.pos[0])}: ${trouble.code === 'MULTIPLE_DOCS' ? 'a file can have only one YAML document' : trouble.message}`
-
-  const anchors = new Set<string>()
-  const problems: string[] = []
-  visit(document, {
-    Value(_, node) {
-      if (node.anchor !== undefined) anchors.add(node.anchor)
-      if (isScalar(node) && (typeof node.value === 'number' || typeof node.value === 'boolean')) node.value = node.source
-    },
-    Alias(_, { source, range }) {
-      if (!anchors.has(source)) problems.push(`line ${lineAt(range?.[0])}: *${source} is an alias without an anchor`)
-    },
-  })
-  if (problems.length > 0) return problems[0]!
-  const value: unknown = document.toJS({ maxAliasCount: -1 })
-  if (roomAfter(value, LENGTH_MAX, 0) < 0)
-    return `with its aliases expanded, it has more than ${LENGTH_MAX / 2 ** 20} MiB or ${DEPTH_MAX} levels`
 
   const lineOf = (path: Path): number => {
     let node: unknown = document.contents
@@ -51,17 +51,52 @@ export function parseYamlFile(text: string): YamlFile | string {
     }
     return lineAt(offset)
   }
-  return { value, lineOf }
+  try {
+    return { value: expanded(document), lineOf }
+  } catch (error) {
+    if (!(error instanceof InvalidNode)) throw error
+    return isNode(error.node) ? `line ${lineAt(error.node.range?.[0])}: ${error.message}` : error.message
+  }
 }
 
-/** Subtracts the length of a value from `room`, and stops as soon as the result is negative. */
-function roomAfter(value: unknown, room: number, depth: number): number {
-  if (depth > DEPTH_MAX) return -1
-  if (typeof value === 'string') return room - value.length
-  let left = room
-  for (const [key, member] of Object.entries(value ?? {})) {
-    left = roomAfter(member, left - key.length - 8, depth + 1)
-    if (left < 0) break
+/** Returns the content as plain values. Throws InvalidNode. */
+function expanded(document: Document): unknown {
+  const anchors = new Map<string, Node>()
+  const targets = new Map<Alias, Node>()
+  visit(document, {
+    Value(_, node) {
+      if (node.anchor !== undefined) anchors.set(node.anchor, node)
+      if (isScalar(node) && (typeof node.value === 'number' || typeof node.value === 'boolean')) node.value = node.source
+    },
+    Alias(_, alias) {
+      if (!anchors.has(alias.source)) throw new InvalidNode(alias, `*${alias.source} is an alias without an anchor`)
+      targets.set(alias, anchors.get(alias.source)!)
+    },
+  })
+
+  let room = LENGTH_MAX
+  const valueOf = (written: unknown, depth: number): unknown => {
+    const node = isAlias(written) ? targets.get(written) : written
+    room -= VALUE_LENGTH + (isScalar(node) && typeof node.value === 'string' ? node.value.length : 0)
+    if (room < 0 || depth > DEPTH_MAX)
+      throw new InvalidNode(null, `with its aliases expanded, it has more than ${LENGTH_MAX / 2 ** 20} MiB or ${DEPTH_MAX} levels`)
+    if (isSeq(node)) return node.items.map(item => valueOf(item, depth + 1))
+    if (!isMap(node)) return isScalar(node) ? node.value : null
+
+    const [own, merged] = [new Map<string, unknown>(), new Map<string, unknown>()]
+    for (const pair of node.items) {
+      const [key, value] = [valueOf(pair.key, depth + 1) ?? '', valueOf(pair.value, depth + 1)]
+      // The library gives the key << a symbol as its value.
+      if (typeof key === 'symbol') {
+        for (const source of [value].flat()) {
+          if (typeof source !== 'object' || source === null) throw new InvalidNode(pair.key, 'only maps can be merged')
+          for (const [name, member] of Object.entries(source)) if (!merged.has(name)) merged.set(name, member)
+        }
+      } else if (typeof key !== 'string') throw new InvalidNode(pair.key, 'a key must be a text')
+      else if (own.has(key)) throw new InvalidNode(pair.key, 'the keys of a map must be unique')
+      else own.set(key, value)
+    }
+    return Object.fromEntries([...merged, ...own])
   }
-  return left
+  return valueOf(document.contents, 0)
 }
