@@ -15,7 +15,8 @@ import { configuredAcls } from './metadata/acl-store.ts'
 import { startErasures } from './wiring/start-erasures.ts'
 import { startStoreMonitor } from './wiring/start-store-monitor.ts'
 import { discoverTables } from './topics/table-discovery.ts'
-import { OwnCopy } from './declarations/own-copy.ts'
+import { ownFiles } from './declarations/own-files.ts'
+import { enforceUsers, enforcingCopy, literalsOf } from './wiring/enforce-files.ts'
 import { startDeclarations } from './wiring/start-declarations.ts'
 import { createMissing, declareTopics } from './topics/declared-topics.ts'
 import { watchDisagreements } from './topics/inherited-settings.ts'
@@ -23,7 +24,6 @@ import { topicDeclarations } from './topics/topic-declarations.ts'
 import type { TopicDeclaration } from './topics/topic-declarations.ts'
 import { topicRules } from './topics/topic-defaults.ts'
 import { unservedBy } from './api/common/unserved.ts'
-import { configuredUsers } from './metadata/users.ts'
 import { listenersOf } from './config/listeners.ts'
 import type { Address } from './config/setting.ts'
 import { CurrentTables } from './current/current-tables.ts'
@@ -46,8 +46,6 @@ import { watchGauges } from './metrics/gauges.ts'
 import { checkAddresses } from './peers/address-check.ts'
 import { sendOffer } from './peers/offer-move.ts'
 import type { Schemas } from './http/registry/schemas.ts'
-import { warnOfIdleAcls } from './security/acl-warnings.ts'
-import type { Acl } from './security/acls.ts'
 import type { Dispatcher } from './server/dispatch.ts'
 import { openHttp } from './wiring/open-http.ts'
 import { openLags } from './wiring/open-lags.ts'
@@ -88,7 +86,7 @@ export interface RunningBroker {
 
 /** Starts a broker in four steps: the ports, the storage, the services on top of it, and the server that lets clients in. */
 export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
-  const { config, env, log, metrics } = parts
+  const { config, env, log, metrics, files = ownFiles(config) } = parts
   const publishing = config['catalog.url'] === '' ? null : await import('./publishing/start-publisher.ts')
   const backups = config['backup.target'] === '' ? null : await import('./backup/schedule.ts')
   backups?.assertTarget(config)
@@ -128,15 +126,12 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   })
   const listeners: OpenListener[] = []
   let storage: Storage
-  let hashUsers: ReturnType<typeof configuredUsers>
-  let acls: readonly Acl[]
   let declarations: readonly TopicDeclaration[]
-  const ownCopy = new OwnCopy(config, env.clock)
   try {
-    hashUsers = configuredUsers(config, log)
-    await ownCopy.open()
-    acls = [...configuredAcls(config), ...ownCopy.current.declarations.acls]
-    // Validate the topic rules now: an invalid one must abort the start before this broker takes over from another process.
+    files.users.open(log)
+    await files.declarations.open(env.clock)
+    // Validate the ACLs and topic rules now: an invalid one must abort the start before this broker takes over from another process.
+    configuredAcls(config)
     topicRules(config)
     declarations = topicDeclarations(config)
     // Bind the ports before joining the cluster: a broker that already uses one of them must not lose its lane.
@@ -172,8 +167,10 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
   started.tables = { ...tables, attached: storage.attached.topics, reader }
 
   const endpoints = listeners.map(({ endpoint }) => endpoint)
-  const configured = { users: await hashUsers(engine.clusterId), acls }
-  const broker = startCoordinators({ ...parts, env: containedEnv(env, log) }, storage, loggers, endpoints, configured)
+  const users = await files.users.hash(engine.clusterId)
+  const broker = startCoordinators({ ...parts, env: containedEnv(env, log) }, storage, loggers, endpoints)
+  enforceUsers(broker, files.users, users)
+  const enforceCopy = enforcingCopy(broker, files.declarations)
   started.broker = broker
   const keyBytesMax = config['log.cleaner.dedupe.buffer.size']
   const currentRows = new CurrentRows({ store: storage.store, clock: env.clock, parquet: workers, layouts: engine.layouts, keyBytesMax })
@@ -188,7 +185,6 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     engine,
     journal,
   })
-  warnOfIdleAcls(broker.acls.all(), broker.authorizer !== null, log)
   const front = new Front(broker)
   const { server, dispatcher } = startServer(broker, front, admin, listeners, storage.identity, member)
   member.serves({
@@ -237,7 +233,9 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     history: new History(metrics.registry, env.clock, stopping),
     derivedProblems: () => derived.problems(),
     derivedNotes: () => derived.notes(),
-    declarationsDigest: () => ownCopy.current.digest,
+    declarationsDigest: () => files.declarations.current.digest,
+    literals: () => literalsOf(broker, files),
+    formerLogins: () => [...server.formerLogins(), ...(http?.formerLogins() ?? [])],
     scheduledBackups,
     startedAt,
     stopping,
@@ -259,11 +257,11 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
     publishing?.startPublisher(broker, reader, stopping)
     if (scheduledBackups !== null) engine.duties.add(scheduledBackups, background)
     if (declarations.length > 0) await within(env.clock, DECLARATIONS_WAIT_MS, declareTopics(declarations, broker, background))
-    const { topics } = ownCopy.current.declarations
+    const { topics } = files.declarations.current.declarations
     if (topics.length > 0) await within(env.clock, DECLARATIONS_WAIT_MS, createMissing(topics, broker, background))
   }
   await member.listens()
-  startDeclarations(broker, ownCopy, admin, background)
+  startDeclarations(broker, files, enforceCopy, admin, background)
   if (state.notReady === 'recovering')
     state.notReady = parts.refusal === undefined ? null : `only reads are served: ${parts.refusal.message}`
   // If there are topics, tables will be written and read soon.

@@ -76,7 +76,7 @@ async function createSome(missing: readonly InternalTopic[], broker: Broker, con
     if (!quota.take(partitions)) return QUOTA_EXCEEDED
     const outcome = await broker.topics.create(
       { name, partitions, replicationFactor: replicationFactor || -1, configs },
-      { timeoutMs: CREATE_TIMEOUT_MS, owner: ownerOf(context.principal) },
+      { timeoutMs: CREATE_TIMEOUT_MS, owner: ownerOf(context.principal), isByUse: true },
     )
     if (outcome.kind === 'ok') {
       const allowed = [`CREATE ${auditedResource('TOPIC', name)}`]

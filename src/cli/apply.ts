@@ -26,7 +26,7 @@ async function run({ api, terminal, show }: Session, { file, dryRun }: { file: s
     throw usageError(`${file} cannot be read: ${messageOf(error)}`)
   })
   const result = await api.call('POST /declarations', { text, dryRun })
-  const { differences, unchanged } = result
+  const { differences, unchanged, notes = [] } = result
   const applied = differences.filter(({ isApplied }) => isApplied).length
   const refused = differences.filter(({ problem }) => problem !== null).length
   const left = differences.length - applied - refused
@@ -34,6 +34,7 @@ async function run({ api, terminal, show }: Session, { file, dryRun }: { file: s
     for (const difference of differences) print(difference, terminal)
     const counts = [`${applied} applied`, left > 0 && `${left} to apply`, refused > 0 && `${refused} refused`, `${unchanged} unchanged`]
     terminal.line(`${counts.filter(count => count !== false).join(', ')}.`)
+    for (const note of notes) terminal.line(`note: ${note}`)
   })
   return refused > 0 ? exitCodes.failed : exitCodes.ok
 }

@@ -35,12 +35,16 @@ export interface Declarations {
   readonly derived: readonly Located<DerivedDeclaration>[]
   readonly quotas: readonly Located<QuotaAlteration>[]
   readonly acls: readonly Located<Acl>[]
+  /** Set if the file has a list under `acls`, even an empty one. */
+  readonly listsAcls?: true
 }
 
 export interface InvalidFile {
   readonly problem: string
   /** All ACLs of the file if the problem is in an entry of another section, and null otherwise. */
   readonly acls: Declarations['acls'] | null
+  /** Set if the file has a list under `acls`, and all of it is valid. */
+  readonly listsAcls?: true
 }
 
 export interface ParseJob {
@@ -56,8 +60,6 @@ const HEAP_MIB_MAX = 384
 /** Parses and validates a file in a thread, because a large one takes seconds. Rejects only if the thread fails. */
 export async function readDeclarations(job: ParseJob, clock: Clock): Promise<Declarations | InvalidFile> {
   if (Buffer.byteLength(job.text) > FILE_BYTES_MAX) return { problem: `it has more than ${FILE_BYTES_MAX / 2 ** 20} MiB`, acls: null }
-  // A shell redirection leaves the file empty until the script writes, or if the script fails. That must not remove the ACLs.
-  if (job.text.trim() === '') return { problem: 'it is empty; a file that declares nothing has the text {}', acls: null }
   if (job.text.trim() === '{}') return noDeclarations
   const program = new URL(`./parse-worker.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url)
   const thread = new JobThread<ParseJob, Declarations | InvalidFile>(program, clock, { heapMiBMax: HEAP_MIB_MAX })

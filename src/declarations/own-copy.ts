@@ -7,7 +7,7 @@ import { ConfigError } from '../config/load.ts'
 import type { Config } from '../config/settings.ts'
 import { readText } from '../config/text-file.ts'
 import { FILE_BYTES_MAX, noDeclarations, readDeclarations } from './declarations.ts'
-import type { Declarations } from './declarations.ts'
+import type { Declarations, InvalidFile } from './declarations.ts'
 import { canFollow } from './followed-file.ts'
 
 export interface Copy {
@@ -19,48 +19,62 @@ export interface Copy {
 export class OwnCopy {
   /** The last valid content. */
   current: Copy = { digest: '', declarations: noDeclarations }
+  /** The ACLs that the audit log knows. Null until a broker has started. */
+  auditedAcls: Declarations['acls'] | null = null
   readonly #config: Config
-  readonly #clock: Clock
+  /** Set while the file is invalid, but an invalid version has had a valid list of ACLs. */
+  #newer: { readonly digest: string; readonly acls: Declarations['acls'] } | null = null
+  #isOpen = false
 
-  constructor(config: Config, clock: Clock) {
+  constructor(config: Config) {
     this.#config = config
-    this.#clock = clock
+  }
+
+  /** An error in another section does not hold up the ACLs, because a broker that starts has no earlier ones (ADR 177). */
+  get acls(): Declarations['acls'] {
+    return (this.#newer ?? this.current.declarations).acls
   }
 
   /**
-   * Reads the file at the start. A bad file reaches all brokers at once, so it must not keep them from restarting: it is enough that its
-   * ACLs are valid, and `reload` reports the rest. Throws ConfigError.
+   * Reads the file at a start. A bad file reaches all brokers at once, so it must not keep them from restarting: it is enough that its ACLs
+   * are valid, and `reload` reports the rest. Only the first start of the process can fail, with ConfigError.
    */
-  async open(): Promise<void> {
+  async open(clock: Clock): Promise<void> {
     const path = this.#config['declarations.file']
-    if (path === '') return
-    const text = await this.#read()
-    const read = await readDeclarations({ text, config: this.#config }, this.#clock)
-    if (!('problem' in read)) this.current = { digest: hash('sha256', text), declarations: read }
-    else if (read.acls === null || !canFollow(path)) throw this.#refusal(read.problem)
-    else this.current = { digest: '', declarations: { ...noDeclarations, acls: read.acls } }
+    if (path === '' || (this.#isOpen && !canFollow(path))) return
+    const invalid = await this.#load(clock)
+    if (!this.#isOpen && invalid !== null && (invalid.acls === null || !canFollow(path))) throw this.#refusal(invalid)
+    this.#isOpen = true
   }
 
-  /** Returns whether `current` has changed. Throws ConfigError. */
-  async reload(): Promise<boolean> {
-    const text = await this.#read()
-    const digest = hash('sha256', text)
-    if (digest === this.current.digest) return false
-    const read = await readDeclarations({ text, config: this.#config }, this.#clock)
-    if ('problem' in read) throw this.#refusal(read.problem)
-    this.current = { digest, declarations: read }
-    return true
+  /** Throws ConfigError if the file is invalid. `acls` may have changed even then. */
+  async reload(clock: Clock): Promise<void> {
+    const invalid = await this.#load(clock)
+    if (invalid !== null) throw this.#refusal(invalid)
   }
 
-  async #read(): Promise<string> {
+  async #load(clock: Clock): Promise<InvalidFile | null> {
+    let text: string
     try {
-      return await readText(createReadStream(this.#config['declarations.file']), FILE_BYTES_MAX)
+      text = await readText(createReadStream(this.#config['declarations.file']), FILE_BYTES_MAX)
     } catch (error) {
-      throw this.#refusal(messageOf(error))
+      return { problem: messageOf(error), acls: null }
     }
+    const digest = hash('sha256', text)
+    if (digest !== this.current.digest) {
+      const read = await readDeclarations({ text, config: this.#config }, clock)
+      if ('problem' in read) {
+        // An invalid file without the section may have been cut off before it.
+        if (read.listsAcls === true && digest !== this.#newer?.digest) this.#newer = { digest, acls: read.acls! }
+        return read
+      }
+      this.current = { digest, declarations: read }
+    }
+    this.#newer = null
+    return null
   }
 
-  #refusal(problem: string): ConfigError {
+  #refusal({ problem }: InvalidFile): ConfigError {
     return new ConfigError([{ setting: 'declarations.file', message: `${this.#config['declarations.file']}: ${problem}` }])
   }
 }

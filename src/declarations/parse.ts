@@ -90,6 +90,8 @@ class Invalid extends Error {
 export function parseDeclarations(text: string, config: Config): Declarations | InvalidFile {
   const file = parseYamlFile(text)
   if (typeof file === 'string') return { problem: file.slice(0, PROBLEM_LENGTH_MAX), acls: null }
+  // A script that fails, or has yet to write the rest, leaves nothing or only a header comment. That must not remove the ACLs.
+  if (file.value === null) return { problem: 'it is empty, or has only comments; a file that declares nothing has the text {}', acls: null }
   const lines = new Map<string, number>()
   const claim = (key: string, what: string, path: Path): void => {
     if (lines.has(key)) throw new Invalid(path, `${what} collides with the entry in line ${lines.get(key)}`)
@@ -102,11 +104,11 @@ export function parseDeclarations(text: string, config: Config): Declarations | 
     return topic
   }
 
-  let acls: InvalidFile['acls'] = null
+  let ofAcls: Omit<InvalidFile, 'problem'> = { acls: null }
   try {
-    const lists = checked(sections, file.value ?? {}, [])
+    const lists = checked(sections, file.value, [])
     const read = <Written, Entry>(
-      section: keyof Declarations,
+      section: keyof typeof lists,
       shape: z.ZodType<Written>,
       entryOf: (written: Written, path: Path) => Entry,
     ): Located<Entry>[] =>
@@ -115,7 +117,7 @@ export function parseDeclarations(text: string, config: Config): Declarations | 
         return { ...entryOf(checked(shape, value, path), path), line: file.lineOf(path) }
       })
 
-    acls = read('acls', kafkaString, (written, path) => {
+    const acls = read('acls', kafkaString, (written, path) => {
       const acl = parseAcl(written)
       if (acl === null) throw new Invalid(path, 'it is not an ACL such as "TOPIC:LITERAL:orders ALLOW READ * User:alice"')
       // The rest of the text counts as the user's name, so the ACL would match no user. The subject of a certificate escapes semicolons.
@@ -124,7 +126,9 @@ export function parseDeclarations(text: string, config: Config): Declarations | 
       if (config['authorizer.class.name'] === '') throw new Invalid(path, 'ACLs have no effect unless authorizer.class.name is set')
       return acl
     })
+    ofAcls = { acls, ...(Array.isArray(lists.acls) && { listsAcls: true }) }
     return {
+      ...ofAcls,
       acls,
       topics: read('topics', topicEntry, topicOf),
       schemas: read('schemas', schemaEntry, (schema, path) => {
@@ -143,7 +147,7 @@ export function parseDeclarations(text: string, config: Config): Declarations | 
   } catch (error) {
     if (!(error instanceof Invalid)) throw error
     const problem = `line ${file.lineOf(error.path)}: ${z.core.toDotPath([...error.path]) || 'the file'}: ${error.message}`
-    return { problem: problem.slice(0, PROBLEM_LENGTH_MAX), acls }
+    return { problem: problem.slice(0, PROBLEM_LENGTH_MAX), ...ofAcls }
   }
 }
 

@@ -3,6 +3,7 @@ import { isLoopback } from '../config/addresses.ts'
 import { listenersOf, settingsOf } from '../config/listeners.ts'
 import { securityWarnings } from '../config/security-warnings.ts'
 import type { Config, SettingName } from '../config/settings.ts'
+import type { SignedIn } from '../security/principal.ts'
 import { SecuritySettingError } from '../security/setting-error.ts'
 import { readTlsFiles, tlsIdentities } from '../security/tls-material.ts'
 import { sentence } from './finding.ts'
@@ -10,6 +11,7 @@ import type { Finding } from './finding.ts'
 
 const DAY_MS = 86_400_000
 const EXPIRY_DAYS = 30
+const ADDRESSES_MAX = 10
 
 export function* checkSecurity(config: Config, isGiven: (name: SettingName) => boolean, nowMs: number): Generator<Finding> {
   for (const { message, settings } of securityWarnings(config, isGiven))
@@ -33,6 +35,32 @@ export function* checkSecurity(config: Config, isGiven: (name: SettingName) => b
     yield warning('security.encryption', subject, message, 'Use the protocol SASL_SSL or SSL in listeners.')
   }
   yield* checkHttp(config, nowMs)
+}
+
+/** `warnings` are by setting. */
+export function checkLiterals(warnings: Readonly<Record<string, readonly string[]>>): Finding[] {
+  const advice = 'Correct the entry, unless it is meant as it is written.'
+  return Object.entries(warnings).flatMap(([setting, all]) => all.map(one => warning('security.literal', setting, sentence(one), advice)))
+}
+
+/** A new password closes no connection, so that a planned rotation interrupts nothing. After a leak, that must not go unnoticed. */
+export function checkFormerLogins(nodeId: number, logins: readonly SignedIn[]): Finding[] {
+  const advice =
+    'After a planned change, restart these clients with the new password. After a leak, remove the user, wait until this finding is gone, and add the user again.'
+  return Array.from(
+    Map.groupBy(logins, ({ user }) => user),
+    ([user, own]) => {
+      const addresses = [...new Set(own.map(({ address }) => address))]
+      const from = `${addresses.slice(0, ADDRESSES_MAX).join(', ')}${addresses.length > ADDRESSES_MAX ? ' and others' : ''}`
+      const connections = own.length === 1 ? '1 connection' : `${own.length} connections`
+      return warning(
+        'security.password',
+        `user ${user}`,
+        `Broker ${nodeId} has ${connections} that signed in with a former password, from ${from}.`,
+        advice,
+      )
+    },
+  )
 }
 
 function* checkHttp(config: Config, nowMs: number): Generator<Finding> {

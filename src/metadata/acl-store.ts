@@ -34,10 +34,9 @@ export class AclStore {
     acls: new Map(),
   }
 
-  constructor(journal: Journal, clock: Clock, configured: readonly Acl[] = []) {
+  constructor(journal: Journal, clock: Clock) {
     this.#journal = journal
     this.#clock = clock
-    this.configure(configured)
   }
 
   /** Replaces the ACLs that come from the settings. */

@@ -37,7 +37,10 @@ export interface ChangeOptions {
   readonly timeoutMs?: number
   /** Set if a link makes the change. Only its link may change a mirror's partition count, or the configs that follow the source. */
   readonly isByLink?: true
-  /** Set if a topic is auto-created on first use. Clients retry that endlessly, so a refusal must cost no request to the store. */
+  /**
+   * Set if a topic is created automatically, so that its declaration takes precedence. Clients retry that endlessly, so a refusal must cost
+   * no request to the store.
+   */
   readonly isByUse?: true
   /** The principal that asks for the change. */
   readonly owner?: Owner

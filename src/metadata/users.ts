@@ -8,8 +8,6 @@ import type { Clock } from '../../storage/env.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import { lengthOf, resourceKey } from '../../storage/journal/state.ts'
 import type { JournalState } from '../../storage/journal/state.ts'
-import type { Config } from '../config/settings.ts'
-import type { Logger } from '../logging/logging.ts'
 import type { Credentials } from '../security/sasl-exchanges.ts'
 import {
   derivedSalt,
@@ -22,7 +20,6 @@ import {
   scramMechanisms,
 } from '../security/scram.ts'
 import type { ScramCredential, ScramMechanism } from '../security/scram.ts'
-import { usersIn } from '../security/user-list.ts'
 import { appendChange, givenUp } from './change.ts'
 import { configsTotalProblem } from './metadata-limits.ts'
 
@@ -66,10 +63,6 @@ export class Users implements Credentials {
     const generation = `configured ${this.#readings++}`
     this.#generations = new Map(configured.keys().map(name => [name, this.#generations.get(name) ?? generation]))
     this.#configured = configured
-  }
-
-  get hasConfigured(): boolean {
-    return this.#configured.size > 0
   }
 
   get usualMechanism(): ScramMechanism {
@@ -186,28 +179,6 @@ function changed(
   if (credential === null) return others
   const kept = before === undefined ? { ...others, [generationKey(mechanism)]: String(version) } : configs
   return { ...kept, [mechanism]: formatCredential(credential) }
-}
-
-/**
- * Reads `sasl.users`, and returns a function that hashes the passwords. Their salts are derived like those of unknown users, from the id of
- * the cluster, which clients learn only after their authentication. Throws SecuritySettingError.
- */
-export function configuredUsers(
-  config: Pick<Config, 'sasl.users'>,
-  log: Pick<Logger, 'warn'>,
-  mayBeEmpty = true,
-): (clusterId: string) => Promise<ConfiguredUsers> {
-  const passwords = usersIn(config['sasl.users'], log, mayBeEmpty)
-  return async clusterId => {
-    const configured = new Map<string, ReadonlyMap<ScramMechanism, ScramCredential>>()
-    for (const [name, password] of passwords) {
-      const credentials = scramMechanisms.map(
-        async mechanism => [mechanism, await credentialOf(mechanism, password, derivedSalt(clusterId, name, mechanism))] as const,
-      )
-      configured.set(name, new Map(await Promise.all(credentials)))
-    }
-    return configured
-  }
 }
 
 /** Hashes a password, by default with a new salt. */

@@ -4,7 +4,7 @@ import { RateLimiter } from '../logging/logging.ts'
 import type { Logger } from '../logging/logging.ts'
 import { clusterName } from './acls.ts'
 import type { Operation, ResourceType } from './acls.ts'
-import { principalText } from './principal.ts'
+import { peerBroker, principalText } from './principal.ts'
 import type { Principal } from './principal.ts'
 
 export interface AuditedClient {
@@ -43,6 +43,9 @@ const textLengthMax = 300
 const RESET_LINES = 20
 const RESET_MS = 600_000
 const RESETS_MAX = 10_000
+const CHANGES_PER_LINE = 100
+/** The client of the changes that a broker makes for its own files and settings. */
+const ownClient: AuditedClient = { principal: peerBroker, clientHost: '/127.0.0.1', clientId: null }
 
 export class AuditLog {
   readonly #log: Logger
@@ -69,6 +72,19 @@ export class AuditLog {
   /** Writes a line about changes that were allowed. */
   changed(changes: Changes, client: AuditedClient): void {
     this.#log.info({ ...auditedClient(client), ...changes }, 'administration')
+  }
+
+  /** Writes a line about a change of a topic that the broker has made for the declarations in `setting`. */
+  topicDeclared(setting: string, operation: Operation, name: string): void {
+    this.changed({ api: 'Apply', route: setting, allowed: [`${operation} ${auditedResource('TOPIC', name)}`] }, ownClient)
+  }
+
+  /** Names all users or ACLs that the file of `setting` has changed, with the message and the field that a client's change has. */
+  fileChanged(setting: string, message: string, field: 'users' | 'acls', changes: readonly string[]): void {
+    for (let first = 0; first < changes.length; first += CHANGES_PER_LINE) {
+      const some = changes.slice(first, first + CHANGES_PER_LINE)
+      this.#log.info({ ...auditedClient(ownClient), route: setting, [field]: some, count: some.length }, message)
+    }
   }
 
   /** Writes a line about credentials that a client has got. */

@@ -19,6 +19,8 @@ export type SaslStep =
       readonly expiresMs: number | null
       /** Whether the credential was deleted since. */
       readonly isRevoked?: () => boolean
+      /** Whether the user has another password by now. */
+      readonly isOutdated?: () => boolean
     }
   /** `message` is for the client and does not tell whether the user exists; `user` is for the log. */
   | { readonly kind: 'failed'; readonly message: string; readonly user: string }
@@ -61,9 +63,11 @@ function authenticated(
   used: ScramCredential,
   token: Buffer,
 ): SaslStep | null {
-  if (credentials.find(user, mechanism)?.storedKey.equals(used.storedKey) !== true) return null
+  const isOutdated = (): boolean => credentials.find(user, mechanism)?.storedKey.equals(used.storedKey) !== true
+  if (isOutdated()) return null
   const generation = credentials.generationOf(user, mechanism)
-  return { kind: 'authenticated', token, user, expiresMs: null, isRevoked: () => credentials.generationOf(user, mechanism) !== generation }
+  const isRevoked = (): boolean => credentials.generationOf(user, mechanism) !== generation
+  return { kind: 'authenticated', token, user, expiresMs: null, isRevoked, isOutdated }
 }
 
 export class ScramExchange implements SaslExchange {

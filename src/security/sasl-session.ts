@@ -53,6 +53,7 @@ export class SaslSession {
   /** On the monotonic clock. */
   #expiresMs = Infinity
   #isRevoked: (() => boolean) | undefined
+  #isOutdated: (() => boolean) | undefined
 
   /** `authenticated` is called after the first authentication. */
   constructor(options: SaslOptions, client: string, authenticated: () => void) {
@@ -64,6 +65,10 @@ export class SaslSession {
 
   get principal(): Principal {
     return this.#principal ?? anonymous
+  }
+
+  get hasFormerPassword(): boolean {
+    return this.#isOutdated?.() === true
   }
 
   get mechanisms(): readonly string[] {
@@ -116,6 +121,7 @@ export class SaslSession {
     )
     this.#expiresMs = clock.monotonic() + lifetimeMs
     this.#isRevoked = step.isRevoked
+    this.#isOutdated = step.isOutdated
     if (this.#principal === null) {
       this.#principal = { type: 'User', name: step.user }
       this.#authenticated()

@@ -9,9 +9,15 @@ const fileBytesMax = 16 * 1024 * 1024
 
 /**
  * Each user has a line, in which a comma is part of the password; or a single line lists all users, separated by commas. Lines that begin
- * with # are comments. Throws SecuritySettingError, whose message quotes nothing of the list.
+ * with # are comments. Throws SecuritySettingError, whose message quotes nothing of the list. `onDoubt` gets a warning for each line that
+ * was probably meant otherwise.
  */
-export function usersIn(setting: string, log: Pick<Logger, 'warn'>, mayBeEmpty = true): readonly Login[] {
+export function usersIn(
+  setting: string,
+  log: Pick<Logger, 'warn'>,
+  mayBeEmpty = true,
+  onDoubt?: (warning: string) => void,
+): readonly Login[] {
   const isFile = isUsersFile(setting)
   const content = isFile ? fileOf(setting) : setting
   if (!mayBeEmpty && content.trim() === '')
@@ -20,12 +26,17 @@ export function usersIn(setting: string, log: Pick<Logger, 'warn'>, mayBeEmpty =
     .split(/\r\n|\r|\n/)
     .map((text, index) => ({ text: text.trim(), where: `line ${index + 1} of sasl.users` }))
     .filter(({ text }) => text !== '' && !text.startsWith('#'))
+  const checked = (logins: readonly Login[], where: string): readonly Login[] => {
+    if (logins.some(([name, password]) => /\s$/.test(name) || /^\s/.test(password)))
+      onDoubt?.(`${where} has a blank beside its colon, which counts as a part of the name or the password`)
+    return logins
+  }
   return lines.flatMap(({ text, where }) => {
     const list = text.includes(',') ? listIn(text) : null
     if (list !== null && list.length > 1 && lines.length === 1 && isClearList(text, list[0]![0])) {
       const message = 'the file of sasl.users has one line with commas: it counts as several users, not as a password with a comma'
       if (isFile) log.warn({ users: list.length }, message)
-      return list
+      return checked(list, where)
     }
     if (list !== null || (text.includes(',') && !isFile && lines.length === 1)) {
       throw new SecuritySettingError(
@@ -34,7 +45,7 @@ export function usersIn(setting: string, log: Pick<Logger, 'warn'>, mayBeEmpty =
     }
     const login = loginIn(text)
     if (login === null) throw new SecuritySettingError(`${where} is not name:password`)
-    return [login]
+    return checked([login], where)
   })
 }
 

@@ -8,6 +8,7 @@ import type { Principal } from '../security/principal.ts'
 import type { Logger, RateLimiter } from '../logging/logging.ts'
 import type { AddressQuotas } from '../quotas/address-quotas.ts'
 import type { Windows } from '../quotas/rates.ts'
+import type { SignedIn } from '../security/principal.ts'
 import { AdmissionControl } from './admission.ts'
 import type { AdmissionLimits, Gate, RefusalReason } from './admission.ts'
 import { AuthenticationQueue } from './authentication-queue.ts'
@@ -187,6 +188,13 @@ export class KafkaServer {
   /** Connections of clients together with those that wait or whose TLS handshake is in progress. The limits count all. */
   get admitted(): number {
     return this.#admission.count
+  }
+
+  /** The connections that have signed in with a password that their user no longer has. */
+  formerLogins(): SignedIn[] {
+    return [...this.#connections.keys()].flatMap(({ authentication, ip }) =>
+      authentication?.hasFormerPassword === true ? { user: authentication.principal.name, address: ip } : [],
+    )
   }
 
   /** Serves the clients of a listener, which may be one of several; the server closes it, and `tls`, when it stops. */

@@ -47,7 +47,10 @@ export async function openDeadLetterTopic(
   // A refusal drops dead letters, so read the journal again first: the topic may just have been created or enabled.
   if (topics.byName(name)?.configs[ENABLED] !== 'true') await leaders.refresh('dead letters')
   if (topics.byName(name) === null && config['errors.deadletterqueue.auto.create.topics.enable']) {
-    const outcome = await topics.create({ name, partitions: -1, replicationFactor: -1, configs: CREATED_WITH }, { timeoutMs: TIMEOUT_MS })
+    const outcome = await topics.create(
+      { name, partitions: -1, replicationFactor: -1, configs: CREATED_WITH },
+      { timeoutMs: TIMEOUT_MS, isByUse: true },
+    )
     if (outcome.kind === 'error' && outcome.code !== KafkaError.TOPIC_ALREADY_EXISTS)
       return outcome.code === KafkaError.REQUEST_TIMED_OUT ? unavailable(outcome.message) : refused(outcome.message)
   }

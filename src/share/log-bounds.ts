@@ -58,6 +58,14 @@ export class LogBounds {
     return highWatermark === NO_END ? null : { logStartOffset: log.logStartOffset, highWatermark, leaderEpoch: log.leaderEpoch }
   }
 
+  /** Returns the bounds of all partitions of a topic, after a look for rows that other programs have appended. */
+  async ofTopic({ id, partitions }: TopicRecord): Promise<(Bounds | null)[]> {
+    const all = Array.from({ length: partitions }, (_, partition) => partition)
+    const polls = Promise.all(all.map(async partition => await this.#cluster.topics.partition(id, partition)?.refresh?.()))
+    const [areCurrent] = await Promise.all([polls, this.load(new Set([id]))])
+    return all.map(partition => (areCurrent[partition] === false ? null : this.of(id, partition)))
+  }
+
   async #ask(leader: Incarnation, shards: readonly TopicShard[]): Promise<void> {
     const asked = [...Map.groupBy(shards, ({ topic }) => topic)]
     const replicaId = this.#ends === 'in memory' ? OWN_REPLICA : -1

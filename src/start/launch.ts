@@ -22,6 +22,8 @@ import { slowLaneWarnings } from '../cost/budget.ts'
 import { costCeiling } from '../cost/ceiling.ts'
 import { withStoreDefaults } from '../cost/providers.ts'
 import type { Providers } from '../cost/providers.ts'
+import { ownFiles } from '../declarations/own-files.ts'
+import type { OwnFiles } from '../declarations/own-files.ts'
 import { withDeadPorts } from '../doctor/addresses.ts'
 import type { Logger } from '../logging/logging.ts'
 import { Metrics } from '../metrics/metrics.ts'
@@ -59,6 +61,7 @@ export interface Ending {
 
 interface Settings extends LoadedConfig {
   readonly providers: Providers
+  readonly files: OwnFiles
   /** The size of the smallest segment that the store has refused, in an earlier incarnation of this broker. */
   readonly refusedSegmentBytes?: number
   /** The `cuts` of the last NetworkHealedError of this process. */
@@ -77,7 +80,7 @@ export async function launch(read: LoadedConfig, host: Host): Promise<LaunchedBr
   const given = withContainerDefaults(read, brokerLimit())
   for (const { settings, message } of given.warnings) host.log.warn({ settings }, message)
   const { loaded: withDefaults, providers } = await withStoreDefaults(given, realEnv.variables)
-  const loaded = { ...withDefaults, providers }
+  const loaded = { ...withDefaults, providers, files: ownFiles(withDefaults.config) }
   const ceiling = costCeiling(loaded, providers)
   if (ceiling !== null) host.log.info(ceiling.fields, ceiling.message)
   for (const { settings, message } of slowLaneWarnings(loaded.config, providers)) host.log.warn({ settings }, message)
@@ -255,7 +258,7 @@ async function rejoin(settings: Settings, host: Host, { reason, pauses, check, s
  * port is opened.
  */
 async function open(settings: Settings, host: Host, beforeStart?: (store: ObjectStore) => Promise<void>): Promise<Started> {
-  const { config, origins, providers, refusedSegmentBytes = Infinity, earlierCuts = 0 } = settings
+  const { config, origins, providers, files, refusedSegmentBytes = Infinity, earlierCuts = 0 } = settings
   const { log, hasProcessMetrics, beforeJoin } = host
   const onWait = (err: unknown): void => log.warn({ err }, 'the start waits for credentials for the store')
   const store = await openStoreAtStart(config.store, realEnv, storeOptions(config), onWait)
@@ -264,6 +267,7 @@ async function open(settings: Settings, host: Host, beforeStart?: (store: Object
       config,
       origins,
       providers,
+      files,
       refusedSegmentBytes,
       earlierCuts,
       env: realEnv,

@@ -3,14 +3,13 @@
  * because the first coordinator may have the oldest settings of the cluster. A declaration that cannot be applied remains a failing duty
  * until it can. Files of declarations use the same rules.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
 import type { Env } from '../../storage/env.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import { isAttached } from '../../storage/journal/locations.ts'
-import { retentionRuleOf, lossBetween } from '../../storage/retention-rule.ts'
-import type { RetentionRule } from '../../storage/retention-rule.ts'
 import { Duties } from '../../storage/tasks/duties.ts'
 import type { Duty } from '../../storage/tasks/duties.ts'
 import { messageOf } from '../../storage/tasks/message-of.ts'
@@ -19,7 +18,12 @@ import { TimeSlice } from '../../storage/tasks/time-slices.ts'
 import type { Config } from '../config/settings.ts'
 import type { Logger } from '../logging/logging.ts'
 import type { ChangeOptions } from '../metadata/metadata-limits.ts'
-import { effectiveTopicConfig, topicConfigDefinition } from './topic-configs.ts'
+import type { Operation } from '../security/acls.ts'
+import type { AuditLog } from '../security/audit-log.ts'
+import type { Authorizer } from '../security/authorizer.ts'
+import { specOf } from './declared-names.ts'
+import { isEmpty, lossOf, withLongerLife } from './loss-guard.ts'
+import type { TopicBounds } from './loss-guard.ts'
 import type { TopicDeclaration } from './topic-declarations.ts'
 import type { Topics } from './topics.ts'
 
@@ -31,6 +35,14 @@ interface Services {
   readonly journal: Journal
   readonly topics: Topics
   readonly links: { refusalToCreate(topic: string): Promise<{ readonly message: string } | null> | null }
+  readonly authorizer: Authorizer | null
+  readonly audit: AuditLog
+  readonly boundsOf: (topic: TopicRecord) => Promise<TopicBounds>
+}
+
+export interface ApplyOptions extends ChangeOptions {
+  /** Called for each change that was made. */
+  readonly noteChange?: (operation: Operation) => void
 }
 
 type Configs = Readonly<Record<string, string>>
@@ -60,7 +72,7 @@ export async function createMissing(declarations: readonly TopicDeclaration[], b
   const timeSlice = new TimeSlice(broker.env.clock)
   for (let first = 0; first < declarations.length && !scope.isClosed; first += AT_ONCE) {
     const missing = declarations.slice(first, first + AT_ONCE).filter(({ name }) => broker.topics.byName(name) === null)
-    await Promise.allSettled(missing.map(declaration => create(declaration, broker, {})))
+    await Promise.allSettled(missing.map(declaration => create(declaration, broker, audited('declarations.file', declaration, broker))))
     if (timeSlice.isOver) await timeSlice.next()
   }
 }
@@ -73,7 +85,7 @@ function dutyOf(declaration: TopicDeclaration, broker: Services): Duty {
     // The pause before the first attempt. `declareTopics` ends it with `wake`, which then resolves after that attempt.
     delayMs: Infinity,
     begin: () => async () => {
-      const problems = await applyDeclaration(declaration, broker)
+      const problems = await applyDeclaration(declaration, broker, audited('topic.declarations', declaration, broker))
       if (problems.length > 0) throw new Error(problems.join(' '))
       return 'done'
     },
@@ -85,14 +97,18 @@ function dutyOf(declaration: TopicDeclaration, broker: Services): Duty {
   }
 }
 
+function audited(setting: string, { name }: TopicDeclaration, { authorizer, audit }: Services): ApplyOptions {
+  return authorizer === null ? {} : { noteChange: operation => audit.topicDeclared(setting, operation, name) }
+}
+
 /** Returns what could not be applied, as sentences. Other brokers may apply the same declaration meanwhile. */
-export async function applyDeclaration(declaration: TopicDeclaration, broker: Services, options: ChangeOptions = {}): Promise<string[]> {
+export async function applyDeclaration(declaration: TopicDeclaration, broker: Services, options: ApplyOptions = {}): Promise<string[]> {
   const refusal = broker.topics.byName(declaration.name) === null ? await create(declaration, broker, options) : null
   // A user who may create a topic has no right to alter one that another client has created first.
   if (refusal !== null && options.owner !== undefined) return [refusal]
   const topic = broker.topics.byName(declaration.name)
   if (topic === null) return refusal === null && options.validateOnly === true ? [] : [refusal ?? 'The topic was deleted meanwhile.']
-  const problems = [await addPartitions(declaration, topic, broker, options), await setConfigs(declaration, broker, options)]
+  const problems = [await addPartitions(declaration, topic, broker, options), await setConfigs(declaration, topic, broker, options)]
   return problems.filter(problem => problem !== null)
 }
 
@@ -101,18 +117,13 @@ export function changedConfigs({ configs }: TopicDeclaration, current: Configs):
   return Object.entries(configs).filter(([key, value]) => !isInForce(key, value, current))
 }
 
-async function create(
-  { name, partitions, configs }: TopicDeclaration,
-  { journal, links, topics }: Services,
-  options: ChangeOptions,
-): Promise<string | null> {
-  // An empty topic would hide the deletion from consumers, and take the name that an undelete needs.
-  if (journal.state.softDeletedTopics.values().some(({ deletion }) => deletion.name === name))
-    return `${name} is deleted, and its records are kept. Undelete it, purge it, or remove its declaration.`
-  const ofLink = await links.refusalToCreate(name)
+async function create(declaration: TopicDeclaration, { journal, links, topics }: Services, options: ApplyOptions): Promise<string | null> {
+  const spec = specOf(declaration, journal.state)
+  if ('kind' in spec) return spec.message
+  const ofLink = await links.refusalToCreate(spec.name)
   if (ofLink !== null) return ofLink.message
-  const spec = { name, partitions: partitions ?? -1, replicationFactor: -1, configs: new Map(Object.entries(configs)) }
   const outcome = await topics.create(spec, options)
+  if (outcome.kind === 'ok') options.noteChange?.('CREATE')
   return outcome.kind === 'ok' ? null : outcome.message
 }
 
@@ -120,40 +131,59 @@ async function addPartitions(
   { name, partitions }: TopicDeclaration,
   topic: TopicRecord,
   { topics }: Services,
-  options: ChangeOptions,
+  options: ApplyOptions,
 ): Promise<string | null> {
   if (partitions === null || partitions === topic.partitions) return null
   if (partitions < topic.partitions)
     return `${name} has ${topic.partitions} partitions, and partitions cannot be removed. Declare ${topic.partitions} instead of ${partitions}.`
   const outcome = await topics.addPartitions(name, partitions, null, options)
+  if (outcome.kind === 'ok') options.noteChange?.('ALTER')
   return outcome.kind === 'ok' || topics.byName(name)?.partitions === partitions ? null : outcome.message
 }
 
-/** Sets all declared configs or none, since one may protect what another removes. Other configs of the topic stay. */
-async function setConfigs(declaration: TopicDeclaration, { topics, config }: Services, options: ChangeOptions): Promise<string | null> {
+/**
+ * Sets all declared configs. If that would delete records, it sets only those that keep records longer, since the others may rely on a
+ * refused one. Other configs of the topic stay.
+ */
+async function setConfigs(
+  declaration: TopicDeclaration,
+  topic: TopicRecord,
+  broker: Services,
+  options: ApplyOptions,
+): Promise<string | null> {
+  const { topics, config } = broker
   const { name, allowsDataLoss } = declaration
+  const wantedFrom = (current: Configs): Configs => ({ ...current, ...Object.fromEntries(changedConfigs(declaration, current)) })
+  const isUnguarded = allowsDataLoss || isAttached(topic)
+  // A record that arrives after this look is treated as if the declaration had come first.
+  const wasEmpty =
+    !isUnguarded &&
+    lossOf(topic.configs, wantedFrom(topic.configs), config) !== null &&
+    isEmpty(topic, await broker.boundsOf(topic), config)
+  let refusal: string | null = null
   const outcome = await topics.alterConfigs(
     name,
     current => {
-      const changes = changedConfigs(declaration, current)
-      if (changes.length === 0) return { code: KafkaError.NONE, message: '' }
-      const wanted = { ...current, ...Object.fromEntries(changes) }
-      const isGuarded = !allowsDataLoss && !isAttached(topics.byName(name)!)
-      const loss = isGuarded ? lossBetween(retentionRuleWith(current, config), retentionRuleWith(wanted, config)) : null
-      if (loss === null) return wanted
-      const advice = 'If that is intended, declare it with allow.data.loss=true (in a file or the Helm chart: allowDataLoss).'
-      return { code: KafkaError.POLICY_VIOLATION, message: `The configs of ${name} are not changed, because ${loss}. ${advice}` }
+      const wanted = wantedFrom(current)
+      const loss = isUnguarded || (wasEmpty && topics.byName(name)?.id === topic.id) ? null : lossOf(current, wanted, config)
+      const next = loss === null ? wanted : withLongerLife(current, wanted, config)
+      refusal = loss === null ? null : refusalOf(name, loss, next, options)
+      return isDeepStrictEqual(next, current) ? { code: KafkaError.NONE, message: '' } : next
     },
     options,
   )
-  return outcome.kind === 'ok' || outcome.code === KafkaError.NONE ? null : outcome.message
+  if (outcome.kind === 'ok') options.noteChange?.('ALTER_CONFIGS')
+  return outcome.kind === 'ok' || outcome.code === KafkaError.NONE ? refusal : outcome.message
+}
+
+function refusalOf(name: string, loss: string, kept: Configs, { validateOnly }: ApplyOptions): string {
+  const advice = 'If that is intended, declare it with allow.data.loss=true (in a file or the Helm chart: allowDataLoss).'
+  const policy = kept['cleanup.policy'] === '' ? ': its cleanup.policy is empty, so nothing is removed' : ''
+  const meanwhile = validateOnly === true ? '' : ` Until then, only changes that keep records longer are made${policy}.`
+  return `The configs of ${name} are not changed, because ${loss}. ${advice}${meanwhile}`
 }
 
 /** An attached topic stores `latest` as the version that it stood for. */
 function isInForce(key: string, value: string, current: Configs): boolean {
   return current[key] === value || (key === 'bayou.attach.from' && value === 'latest' && current[key]?.startsWith('version:') === true)
-}
-
-function retentionRuleWith(own: Configs, config: Config): RetentionRule {
-  return retentionRuleOf(name => effectiveTopicConfig(topicConfigDefinition(name)!, own, config))
 }

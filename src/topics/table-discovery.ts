@@ -64,7 +64,7 @@ async function attachAll(
       continue
     }
     const configs = new Map([['bayou.attach.table', address]])
-    const outcome = await topics.create({ name, partitions: -1, replicationFactor: -1, configs })
+    const outcome = await topics.create({ name, partitions: -1, replicationFactor: -1, configs }, { isByUse: true })
     // Another broker may have attached the table first.
     if (outcome.kind === 'error' && topics.byName(name)?.configs['bayou.attach.table'] !== address) problems.set(address, outcome.message)
   }

@@ -32,6 +32,7 @@ import {
   partitionCountProblem,
 } from '../metadata/metadata-limits.ts'
 import type { ChangeOptions } from '../metadata/metadata-limits.ts'
+import { DeclaredNames } from './declared-names.ts'
 import { inheritedAfter, withGivenFormats } from './inherited-formats.ts'
 import { newTopic, usedTopic } from './new-topic.ts'
 import type { TopicSpec } from './new-topic.ts'
@@ -67,6 +68,7 @@ const retentionConfigs: ReadonlySet<string> = new Set(['cleanup.policy', 'retent
 const notHosted = error(KafkaError.UNKNOWN_TOPIC_OR_PARTITION, 'This server does not host this topic-partition.')
 
 export class Topics {
+  readonly declared = new DeclaredNames()
   readonly #deps: TopicsDependencies
   readonly #rules: readonly TopicRule[]
   /** Topics that are being created because they are used. Concurrent requests for one of them wait for the same creation. */
@@ -110,9 +112,12 @@ export class Topics {
   }
 
   /** Checks the specification and creates the topic, unless `validateOnly` is set. The topic is durable and usable when this resolves. */
-  async create(spec: TopicSpec, options: ChangeOptions = {}): Promise<TopicOutcome> {
+  async create(asked: TopicSpec, options: ChangeOptions = {}): Promise<TopicOutcome> {
     const { journal, config, env, log } = this.#deps
     const { clock } = env
+    const declared = options.isByUse ? this.declared.specByUse(asked.name, journal.state) : null
+    if (declared !== null && 'kind' in declared) return declared
+    const spec = declared ?? asked
     const filled = { ...spec, configs: withDefaults(this.#rules, spec.name, spec.configs) }
     const checked = newTopic(filled, config, assignableBrokers(journal.state, this.#deps.engine.lane.brokerId))
     if (checked.kind === 'error') return checked
@@ -124,7 +129,7 @@ export class Topics {
     if (attachment.kind === 'error') return attachment
     const { configs } = attachment
     const id = newTopicId(env)
-    const owner = isInternalTopic(name) ? undefined : options.owner
+    const owner = isInternalTopic(name) || declared !== null ? undefined : options.owner
     let isVacant = true
     const build = (state: JournalState): TopicRecord | { kind: 'refused'; reason: TopicError } => {
       // Groups and transactions must work in a full cluster, too: their topics are created in any case.
@@ -200,7 +205,7 @@ export class Topics {
     await (isAttached(topic) ? attached.topics.opened(topic.id) : engine.tableCreated(topic.id, TABLE_WAIT_MS))
   }
 
-  /** Returns a topic that is used, and creates it with default configs if it does not exist. */
+  /** Returns a topic that is used, and creates it if it does not exist: as it is declared, or else with the defaults. */
   async autoCreate(name: string, owner?: Owner): Promise<TopicOutcome> {
     const existing = this.byName(name)
     if (existing !== null) return { kind: 'ok', topic: existing }

@@ -13,7 +13,6 @@ import { ProducerIds } from '../metadata/producer-ids.ts'
 import { ResourceConfigs } from '../resource-configs/resource-configs.ts'
 import { Topics } from '../topics/topics.ts'
 import { Users } from '../metadata/users.ts'
-import type { ConfiguredUsers } from '../metadata/users.ts'
 import { Zones, routesByZone } from '../cluster/zones.ts'
 import { QuotaStore } from '../metadata/quota-store.ts'
 import type { Config } from '../config/settings.ts'
@@ -28,8 +27,8 @@ import type { Loggers } from '../logging/loggers.ts'
 import { Announcer } from '../peers/announcer.ts'
 import { ClientQuotas } from '../quotas/client-quotas.ts'
 import type { Windows } from '../quotas/rates.ts'
-import type { Acl } from '../security/acls.ts'
 import { Authorizer } from '../security/authorizer.ts'
+import { LogBounds } from '../share/log-bounds.ts'
 import { TurnAllowance } from '../../storage/tasks/time-slices.ts'
 import { AuditLog } from '../security/audit-log.ts'
 import { JOURNAL_POLL_MS } from './engine-options.ts'
@@ -46,11 +45,10 @@ export function startCoordinators(
   { store, engine, journal, peers, watched, attached, member, schemas, budget }: Storage,
   loggers: Loggers,
   endpoints: readonly BoundEndpoint[],
-  configured: { readonly users: ConfiguredUsers; readonly acls: readonly Acl[] },
 ): Broker & { readonly coordinators: Coordinators } {
   const topics = new Topics({ journal, engine, member, attached, config, env, log })
   const resourceConfigs = new ResourceConfigs({ journal, clock: env.clock, config, origins })
-  const acls = new AclStore(journal, env.clock, configured.acls)
+  const acls = new AclStore(journal, env.clock)
   const quotaStore = new QuotaStore(journal, env.clock)
   const producerIds = new ProducerIds(journal, engine.incarnation)
   const self = { ...engine.lane, ...registrationOf(config, endpoints) }
@@ -116,12 +114,13 @@ export function startCoordinators(
     engine,
     journal,
     topics,
+    boundsOf: topic => new LogBounds({ env, journal, topics, leaders, peers }).ofTopic(topic),
     deletedTopics: new DeletedTopics({ store: main, journal, engine, attached, config, env, log }),
     links,
     schemas,
     resourceConfigs,
     peers,
-    users: new Users(journal, env.clock, configured.users),
+    users: new Users(journal, env.clock, new Map()),
     acls,
     quotaStore,
     quotas: new ClientQuotas({

@@ -15,6 +15,7 @@ import { ParquetWorkers } from '../../storage/parquet/threads/parquet-workers.ts
 import { ThreadedRecordJobs } from '../../storage/partition/record-jobs.ts'
 import type { TopicLogConfig } from '../../storage/partition/types.ts'
 import { TableReads } from '../../storage/partition/table-reads.ts'
+import type { OwnFiles } from '../declarations/own-files.ts'
 import { Attachments } from '../topics/attachments.ts'
 import { storeOptions } from '../config/store-settings.ts'
 import { InheritedFormats } from '../topics/inherited-formats.ts'
@@ -60,6 +61,8 @@ export interface BrokerParts {
   readonly refusedSegmentBytes?: number
   /** The `cuts` of the last NetworkHealedError of this process. */
   readonly earlierCuts?: number
+  /** What earlier incarnations of this process have read from its files. */
+  readonly files?: OwnFiles
   /** Tests the store while the journal is read. Nothing else is written until it resolves. If it rejects, the start fails. */
   readonly probe?: () => Promise<void>
 }

@@ -10,21 +10,27 @@ import type { Broker } from '../api/common/services.ts'
 import { noDeclarations } from '../declarations/declarations.ts'
 import { canFollow, followFile } from '../declarations/followed-file.ts'
 import type { Copy, OwnCopy } from '../declarations/own-copy.ts'
+import type { OwnFiles } from '../declarations/own-files.ts'
 import type { Admin } from '../http/api/admin.ts'
 import type { Reconciler } from '../http/api/declarations/reconciler.ts'
-import { configuredAcls } from '../metadata/acl-store.ts'
-import { configuredUsers } from '../metadata/users.ts'
 import { loadInSlices } from '../runtime/load-in-slices.ts'
-import { warnOfIdleAcls } from '../security/acl-warnings.ts'
-import { isUsersFile } from '../security/user-list.ts'
+import { enforceUsers } from './enforce-files.ts'
 
 const COMPARE_MS = 2000
 /** A kubelet needs a minute or two to update a volume. Copies that differ for longer than this are a failure. */
 const DIFFERENT_MS_MAX = 300_000
+/** How often the first coordinator looks in its memory for declared topics that were deleted. */
+const LOOK_MS = 10_000
 const RETRY_MS = 1000
 const RETRY_MS_MAX = 30_000
 
-export function startDeclarations(broker: Broker, own: OwnCopy, admin: Admin, scope: Scope): void {
+export function startDeclarations(
+  broker: Broker,
+  { declarations: own, users }: OwnFiles,
+  enforceCopy: () => void,
+  admin: Admin,
+  scope: Scope,
+): void {
   const { config, env, log, engine } = broker
   // Every broker runs these duties, in a single term.
   const duties = new Duties({ env, warn: (message, fields) => log.warn(fields, message) })
@@ -32,24 +38,23 @@ export function startDeclarations(broker: Broker, own: OwnCopy, admin: Admin, sc
   const applying = new Applying(broker, own, admin)
   engine.duties.include(() => [...duties.list().filter(({ reason }) => reason !== null), ...applying.failures])
 
-  const users = config['sasl.users']
-  if (isUsersFile(users) && canFollow(users)) {
+  if (users.isFollowed) {
     const load = async (): Promise<void> => {
-      // A script that has failed to write the file must not end all sessions.
-      const mayBeEmpty = !broker.users.hasConfigured
-      broker.users.configure(await configuredUsers(config, log, mayBeEmpty)(engine.clusterId))
+      users.reload(log)
+      const hashed = await users.hash(engine.clusterId)
+      if (hashed.changes.length > 0) enforceUsers(broker, users, hashed)
       log.info({ setting: 'sasl.users' }, 'a file was read again')
     }
-    duties.add(followFile('sasl.users', users, load, log), scope)
+    duties.add(followFile('sasl.users', config['sasl.users'], load, log), scope)
   }
 
   const path = config['declarations.file']
   if (path === '') return
   const handles = engine.isReadOnly ? [] : [engine.duties.add(applying, scope), duties.add(comparing(broker, own, admin), scope)]
   const load = async (): Promise<void> => {
-    if (!(await own.reload())) return
-    broker.acls.configure([...configuredAcls(config), ...own.current.declarations.acls])
-    warnOfIdleAcls(broker.acls.all(), broker.authorizer !== null, log)
+    const { current } = own
+    await own.reload(env.clock).finally(enforceCopy)
+    if (own.current === current) return
     log.info({ setting: 'declarations.file' }, 'a file was read again')
     for (const handle of handles) void handle.wake()
   }
@@ -79,19 +84,21 @@ class Applying implements Duty {
     const { env, leaders } = this.#broker
     return async () => {
       const copy = this.#own.current
-      const { acls: _, ...stored } = copy.declarations
-      if (Object.values(stored).every(entries => entries.length === 0)) return { restMs: Infinity }
+      const { topics, schemas, derived, quotas } = copy.declarations
+      if ([topics, schemas, derived, quotas].every(entries => entries.length === 0)) return { restMs: Infinity }
       if (this.#work?.term !== term || this.#work.copy !== copy) {
         await loadInSlices(env.clock, import.meta.url, '../http/api/declarations/reconciler.ts')
         const loaded = await import('../http/api/declarations/reconciler.ts')
         this.#work = { term, copy, reconciler: new loaded.Reconciler(copy.declarations, await this.#admin.parts()!), passes: 0 }
       }
+      const { reconciler } = this.#work
+      reconciler.reopenMissing()
+      if (reconciler.isDone) return { restMs: LOOK_MS }
       await leaders.refresh('declarations')
       const waitsFor = await awaitedBrokers(copy, this.#admin)
       if (waitsFor !== null) return { restMs: COMPARE_MS, waitsFor }
-      const { reconciler } = this.#work
       await reconciler.pass(term.signal)
-      return { restMs: reconciler.isDone ? Infinity : backoffMs(env, ++this.#work.passes, RETRY_MS, RETRY_MS_MAX) }
+      return { restMs: reconciler.isDone ? LOOK_MS : backoffMs(env, ++this.#work.passes, RETRY_MS, RETRY_MS_MAX) }
     }
   }
 }

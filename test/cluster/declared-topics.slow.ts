@@ -73,6 +73,7 @@ test('what would lose data is reported and not done, and the broker serves', asy
   const cluster = await emptyCluster(t)
   await start(cluster, 'wide partitions=4; long retention.ms=-1; gone; free retention.ms=-1')
   let broker = cluster.brokers[0]!
+  await produce(apiAt(urlOf(broker)), 'long', ['kept'])
   const { id } = broker.services.topics.byName('gone')!
   await broker.services.topics.delete(id, { keepMs: 3_600_000 })
 

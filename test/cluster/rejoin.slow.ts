@@ -5,7 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
+import { login } from '../admin/support.ts'
 import { batchOf, createTopic, metadata, produce } from '../api/support.ts'
+import { newFolder, secured } from '../declarations/support.ts'
+import { writeVolume } from '../helm/volume.ts'
 import { eventually, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
 import { RawClient } from '../support/raw-client.ts'
@@ -13,12 +16,12 @@ import { RawClient } from '../support/raw-client.ts'
 const count = ({ log }: TestBroker, text: string): number => log.filter(({ msg }) => String(msg).includes(text)).length
 
 /** Broker 1 is the one with a short session. */
-async function scene(t: TestContext, env = {}) {
+async function scene(t: TestContext, env = {}, more: readonly string[] = []) {
   const store = mkdtempSync(join(tmpdir(), 'bayou-rejoin-'))
   const started: TestBroker[] = []
   t.after(() => Promise.all(started.map(broker => broker.kill())).then(() => rmSync(store, { recursive: true })))
   const start = async (id: number, sessionMs = 600_000): Promise<TestBroker> => {
-    const args = [`--node-id=${id}`, '--broker-heartbeat-interval-ms=300', `--broker-session-timeout-ms=${sessionMs}`]
+    const args = [`--node-id=${id}`, '--broker-heartbeat-interval-ms=300', `--broker-session-timeout-ms=${sessionMs}`, ...more]
     started.push(await startTestBroker({ store, args, env }))
     return started.at(-1)!
   }
@@ -58,6 +61,19 @@ test('a fenced broker serves again on its ports, each time as a new incarnation'
   t.after(() => client.close())
   await eventually('a record', async () => (await produce(client, topic, batchOf(['a']))).errorCode === 0)
   assert.deepEqual([await broker.stop(), count(broker, 'a bug')], [0, 0])
+})
+
+test('a broker that joins again keeps the last valid content of its files', async t => {
+  const folder = newFolder(t)
+  const acl = 'TOPIC:LITERAL:a ALLOW READ * User:ann'
+  writeVolume(folder, { file: `topics: [{ name: a }]\nacls: [${acl}]`, users: 'ann:secret' })
+  const files = [`--declarations-file=${folder}/file`, `--sasl-users=${folder}/users`]
+  const { broker, fence } = await scene(t, {}, [...files, ...Object.entries(secured).flat()])
+  writeVolume(folder, { file: `acls: [${acl.replace('READ', 'Read')}]`, users: '' })
+  await fence()
+  broker.process.kill('SIGCONT')
+  await eventually('its return', () => count(broker, 'ready') > 1 || count(broker, 'joining the cluster failed') > 0)
+  assert.equal((await fetch(`${broker.http}/api/v1/topics/a/records`, { headers: login('ann', 'secret') })).status, 200)
 })
 
 test('the earlier incarnations of a broker are freed', async t => {

@@ -69,7 +69,7 @@ async function scene(t: TestContext) {
       const credential = scramCredential('SCRAM-SHA-256', pbkdf2Sync(PASSWORD, salt, 4096, 32, 'sha256'), salt, 4096)
       await new Users(journal, realEnv.clock, new Map()).alter([{ user, mechanism: 'SCRAM-SHA-256', credential }])
     },
-    right: (acl: string) => new AclStore(journal, realEnv.clock, []).create([parseAcl(acl)!]),
+    right: (acl: string) => new AclStore(journal, realEnv.clock).create([parseAcl(acl)!]),
   }
   return { broker, behind, connect, status }
 }

@@ -1,21 +1,27 @@
 /** `bayou apply` against a broker with ACLs. The tests build on each other. */
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { after, test } from 'node:test'
+import pino from 'pino'
 import { stringify } from 'yaml'
-import { urlOf } from '../admin/support.ts'
+import { changeDerivation } from '../../src/http/api/derived/changes.ts'
+import { apiAt, login, urlOf } from '../admin/support.ts'
 import { bayou, fails } from '../cli/support.ts'
-import { flags } from '../derive/support.ts'
+import { flags, send, statusWhen } from '../derive/support.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { avro, secured, shop } from './support.ts'
 
-const cluster = await TestCluster.start(1, { flags: { ...flags, ...secured, '--sasl-users': 'root:secret, ann:secret' } })
+const cluster = await TestCluster.start(0, { flags: { ...flags, ...secured, '--sasl-users': 'root:secret, ann:secret' } })
 after(() => cluster.stop())
-const broker = cluster.brokers[0]!
+const logged: string[] = []
+const broker = await cluster.add(0, {}, { log: pino({}, { write: line => void logged.push(line) }) })
 const { topics, schemas, journal } = broker.services
 
+const root = apiAt(urlOf(broker), login('root', 'secret'))
+const environmentOf = (user: string) => ({ BAYOU_URL: urlOf(broker), BAYOU_USER: user, BAYOU_PASSWORD: 'secret' })
+
 function apply(file: object, more = '', user = 'root') {
-  const environment = { BAYOU_URL: urlOf(broker), BAYOU_USER: user, BAYOU_PASSWORD: 'secret' }
-  return bayou(environment, `apply -f - ${more}`.trim(), { input: stringify(file, { lineWidth: 0 }) })
+  return bayou(environmentOf(user), `apply -f - ${more}`.trim(), { input: stringify(file, { lineWidth: 0 }) })
 }
 
 async function prints(result: ReturnType<typeof apply>, code: number, ...patterns: readonly RegExp[]): Promise<void> {
@@ -45,12 +51,16 @@ test('a dry run and a second run write nothing, and an empty file deletes nothin
   )
   await prints(apply(shop), 0, /^5 applied, 0 unchanged/m)
   assert.partialDeepStrictEqual(topics.byName('masked'), { partitions: 2, derivation: { owner: 'root' } })
+  assert.match(logged.join(''), /"allowed":\["CREATE TOPIC orders"\].*"administration"/)
   await prints(apply({}), 0)
   await writesNothing(() => prints(apply(shop), 0, /^0 applied, 5 unchanged\.\n$/))
 })
 
-test('one problem keeps the whole file from being applied', () =>
-  writesNothing(async () => {
+test('one problem keeps the whole file from being applied', async () => {
+  // The guard against loss protects only a topic that has records.
+  await send(root, 'orders', [Buffer.from('\0\0\0\0\u0001\u0002a\u0002b')])
+  await statusWhen(root, 'masked', ({ lag }) => lag === 0)
+  await writesNothing(async () => {
     const fresh = { name: 'fresh' }
     await fails(apply({ topics: [fresh, { nme: 'x' }] }), 2, /line 3: topics\[1\]\.nme/)
     await fails(apply({}, '-f other'), 2, /one file at a time/)
@@ -74,7 +84,8 @@ test('one problem keeps the whole file from being applied', () =>
     ]
     await prints(apply(file), 1, ...problems, /Its owner is ann/, /^0 applied, 1 to apply, 6 refused/m)
     await prints(apply({ derived: [{ name: 'orders', sql: 'FROM masked' }] }), 1, /is an ordinary topic/)
-  }))
+  })
+})
 
 test('the caller needs the right for each change, and learns nothing without one', async () => {
   await fails(apply(shop, '', 'ann'), 1, /needs DESCRIBE on the cluster/)
@@ -117,4 +128,35 @@ test('changes that depend on each other are applied, and the former file undoes 
   await prints(apply(shop), 0, /^2 applied, 3 unchanged/m)
   assert.partialDeepStrictEqual(topics.byName('masked')?.derivation, { sql: 'SELECT id FROM orders', onError: 'list' })
   assert.match((await schemas.latest('orders-value'))!.text, /city/)
+})
+
+test('the output says what stays of an earlier file, and its advice changes that', async () => {
+  const { schemas: reverted } = shop
+  const [, method, path] = /^note: line 2: .*version 2 stays the latest.* (DELETE) (\S+)$/m.exec((await apply({ schemas: reverted })).out)!
+  const ask = (to: string) => fetch(`${urlOf(broker)}${to}`, { method: method!, headers: login('root', 'secret') })
+  // It refers to that version.
+  await ask('/subjects/lists')
+  assert.equal((await ask(path!)).status, 200)
+  await prints(apply({ schemas: reverted }), 0, /^0 applied, 1 unchanged\.\n$/)
+
+  const removed = ["GROUP:PREFIXED:it's DENY READ 10.0.0.0/8 User:CN=a b", 'TOPIC:LITERAL:pii-* DENY READ * User:*']
+  await prints(apply({ acls: removed }), 0, /^note: line 3: .*star/m)
+  await prints(apply({ topics: shop.topics }), 0, /^0 applied, 1 unchanged\.\n$/)
+  await prints(apply({ derived: shop.derived }), 0, /^0 applied, 1 unchanged\.\nnote: The ACL TOPIC:LITERAL:masked .*\n$/)
+  for (const [, command] of (await apply({ acls: shop.acls })).out.matchAll(/To remove it: bayou (.*)/g)) {
+    const words = execFileSync('sh', ['-c', `printf '%s\\n' ${command} --yes`], { encoding: 'utf8' })
+    await prints(bayou(environmentOf('root'), words.trimEnd().split('\n')), 0, /Deleted 1 ACL/)
+  }
+  await prints(apply({ acls: shop.acls }), 0, /^0 applied, 1 unchanged\.\n$/)
+})
+
+test('the caller takes over a derived topic only if its owner may not run it', async () => {
+  const ownedBy = (owner: string) => changeDerivation(broker.services, topics.byName('masked')!, current => ({ ...current, owner }))
+  await prints(apply({ acls: ['TOPIC:LITERAL:* ALLOW ALL * User:bob'] }), 0)
+  await ownedBy('bob')
+  await prints(apply({ derived: shop.derived }), 0, /^0 applied, 1 unchanged/)
+  await ownedBy('ANONYMOUS')
+  await statusWhen(root, 'masked', ({ state }) => state === 'stopped')
+  await prints(apply({ derived: shop.derived }), 0, /owner: ANONYMOUS -> root/, /^1 applied/m)
+  assert.partialDeepStrictEqual(topics.byName('masked')?.derivation, { owner: 'root', state: 'running' })
 })

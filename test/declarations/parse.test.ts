@@ -2,10 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
-import { stringify } from 'yaml'
+import { parse as parseYaml, stringify } from 'yaml'
 import { loadConfig } from '../../src/config/load.ts'
 import { noDeclarations } from '../../src/declarations/declarations.ts'
 import { parseDeclarations } from '../../src/declarations/parse.ts'
+import { parseYamlFile } from '../../src/declarations/yaml-file.ts'
+import { literalWarnings } from '../../src/security/acl-warnings.ts'
 
 const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
 const { config } = loadConfig({ flags: { '--authorizer-class-name': authorizer }, environment: {} })
@@ -42,7 +44,45 @@ test('values stay as they were written, with any line ending', () => {
       ],
       acls: [{ principal: 'User:ann', line: 11 }],
     })
-  for (const text of ['# nothing', '{}', 'topics:\nacls: []']) assert.deepEqual(parse(text), noDeclarations)
+  for (const text of ['# nothing\n{}', 'topics:']) assert.deepEqual(parse(text), noDeclarations)
+  assert.deepEqual(parse('topics:\nacls: []'), { ...noDeclarations, listsAcls: true })
+})
+
+test('a file with only comments is an empty one', () => {
+  for (const text of ['', ' \n', '# Generated.\n', '\uFEFF# a\r\n\r\n# b', '# a\n---\n'])
+    assert.partialDeepStrictEqual(parse(text), { acls: null, problem: parse('').problem })
+  assert.match(parse('').problem, /it is empty/)
+})
+
+test('merges, aliases and keys mean what they mean to the library', () => {
+  for (const text of [
+    'a: &a { x: one, y: one }\nb: &b { y: two, z: two }\nc: { x: own, <<: [*b, *a] }\nd: { <<: &e { <<: *a, w: four } }\nf: *e',
+    'a: &a one\nb: *a\nc: &a two\nd: [*a, ~, { *a : b }, k: v]\n__proto__: { "<<": x }\n? e\n',
+  ])
+    assert.deepEqual(parseYamlFile(text).value, parseYaml(text, { merge: true }))
+})
+
+test('a list or a star that is taken literally gets a warning with its line, and nothing else does', () => {
+  const warningsOf = (acl: string) => literalWarnings(parse(`# a\nacls:\n- '${acl}'`).acls)
+  for (const [acl, warning] of [
+    ['TOPIC:LITERAL:a DENY READ * User:b,User:c', /one user/],
+    ['TOPIC:LITERAL:a DENY READ * User:b User:c', /one user/],
+    ['TOPIC:LITERAL:a DENY READ * User:b, c', /one user/],
+    ['TOPIC:LITERAL:a DENY READ * User: b', /blank/],
+    ['TOPIC:LITERAL:a DENY READ * User:svc-*', /star/],
+    ['TOPIC:PREFIXED:pii-* DENY READ * User:b', /star/],
+    ['TOPIC:PREFIXED:* DENY READ * User:b', /star/],
+    ['GROUP:LITERAL:shop-* ALLOW READ * User:b', /star/],
+    ['TOPIC:LITERAL:a,b DENY READ * User:b', /no topic/],
+  ] as const)
+    assert.match(warningsOf(acl).join(), new RegExp(`^line 3: .*${warning.source}`))
+  for (const acl of [
+    'TOPIC:LITERAL:* ALLOW READ * User:*',
+    'TOPIC:PREFIXED:pii-a.b_ DENY READ 10.0.0.0/8 User:CN=*.example.org,O=Shop, Inc',
+    'GROUP:LITERAL:a b,c ALLOW READ * User:Ann Lee',
+    'CLUSTER:LITERAL:kafka-cluster ALLOW DESCRIBE * User:ann@example.org',
+  ])
+    assert.deepEqual(warningsOf(acl), [], acl)
 })
 
 test('a problem names its line', () => {

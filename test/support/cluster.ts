@@ -69,7 +69,7 @@ export class TestCluster {
   }
 
   /** Starts a broker, which replaces one with the same id. All brokers know of it when this resolves. */
-  async add(nodeId: number, flags: Flags = {}, parts: Pick<BrokerParts, 'refusal'> = {}): Promise<ClusterBroker> {
+  async add(nodeId: number, flags: Flags = {}, parts: Partial<Pick<BrokerParts, 'refusal' | 'log'>> = {}): Promise<ClusterBroker> {
     const host = this.#hostOf(nodeId)
     const common = { ...defaults, '--listen': `${host}:0` }
     const { config, origins } = loadConfig({ flags: { ...common, ...this.#flags, '--node-id': `${nodeId}`, ...flags }, environment: {} })

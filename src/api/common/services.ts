@@ -2,6 +2,7 @@
 import type { Env } from '../../../storage/env.ts'
 import type { Packing } from '../../../storage/cluster/packing.ts'
 import type { StorageEngine } from '../../../storage/engine/engine.ts'
+import type { TopicRecord } from '../../../storage/journal/entries.ts'
 import type { Journal } from '../../../storage/journal/journal.ts'
 import type { SchemaRegistry } from '../../../storage/schemas/registry.ts'
 import type { SchemaLookup } from '../../../storage/schemas/schema-lookup.ts'
@@ -14,6 +15,7 @@ import type { ProducerIds } from '../../metadata/producer-ids.ts'
 import type { QuotaStore } from '../../metadata/quota-store.ts'
 import type { ResourceConfigs } from '../../resource-configs/resource-configs.ts'
 import type { DeletedTopics } from '../../topics/deleted-topics.ts'
+import type { TopicBounds } from '../../topics/loss-guard.ts'
 import type { Topics } from '../../topics/topics.ts'
 import type { Users } from '../../metadata/users.ts'
 import type { Zones } from '../../cluster/zones.ts'
@@ -60,6 +62,8 @@ export interface Broker {
   readonly engine: StorageEngine
   readonly journal: Journal
   readonly topics: Topics
+  /** Asks the leaders of a topic where its partitions begin and end. */
+  readonly boundsOf: (topic: TopicRecord) => Promise<TopicBounds>
   readonly deletedTopics: DeletedTopics
   readonly links: Links
   readonly schemas: SchemaLookup &

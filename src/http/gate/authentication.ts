@@ -25,6 +25,8 @@ export interface Identity {
   readonly isOAuth?: true
   /** Whether the user was deleted since, or the token has expired. The gate then closes its open requests. */
   isRevoked(): boolean
+  /** Whether the user has another password by now. */
+  readonly isOutdated?: (() => boolean) | undefined
   /** Issues a token for the Iceberg catalog (see `issueToken`). Only users with a password have this function. */
   readonly newToken?: () => string | null
 }
@@ -74,6 +76,7 @@ interface Login {
   /** The user's stored keys at the time of the check. */
   readonly keys: string
   readonly isRevoked: () => boolean
+  readonly isOutdated?: (() => boolean) | undefined
 }
 
 const refused: Refusal = { reason: 'authentication is needed' }
@@ -172,9 +175,10 @@ function basicCheck(accounts: () => Accounts | null, clock: Clock): Check {
   /** Remembered logins, by a keyed hash of name and password. */
   const logins = new Map<string, Login>()
   const secret = randomBytes(32)
-  const identityOf = ({ user, isRevoked }: Omit<Login, 'keys'>, { users }: Accounts): Identity => ({
+  const identityOf = ({ user, isRevoked, isOutdated }: Omit<Login, 'keys'>, { users }: Accounts): Identity => ({
     principal: { type: 'User', name: user },
     isRevoked,
+    isOutdated,
     newToken: () => issueToken(user, users, clock.now()),
   })
   return async (authorization, address, isCatalog) => {
@@ -207,7 +211,7 @@ function basicCheck(accounts: () => Accounts | null, clock: Clock): Check {
       const step = await new PlainExchange(known.users).step(token)
       if (step.kind !== 'authenticated') return refused
       isRight = true
-      const right = { user: step.user, keys, isRevoked: step.isRevoked ?? (() => false) }
+      const right = { user: step.user, keys, isRevoked: step.isRevoked ?? (() => false), isOutdated: step.isOutdated }
       if (logins.size < loginsMax) {
         if (!logins.has(id)) clock.schedule(rememberMs, () => logins.delete(id))
         logins.set(id, right)

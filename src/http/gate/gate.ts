@@ -10,6 +10,7 @@ import type { Config } from '../../config/settings.ts'
 import { RateLimiter } from '../../logging/logging.ts'
 import type { Logger } from '../../logging/logging.ts'
 import { principalText } from '../../security/principal.ts'
+import type { SignedIn } from '../../security/principal.ts'
 import { ApiError } from '../api/contract/api-error.ts'
 import { readBody } from '../json-body.ts'
 import { nobody } from './authentication.ts'
@@ -209,6 +210,10 @@ export class Gate {
       throw new ApiError(415, 'NOT_JSON', 'the body must be JSON', 'Send the header Content-Type: application/json.')
   }
 
+  formerLogins(): SignedIn[] {
+    return this.#holdings.formerLogins()
+  }
+
   #assertExposed({ key, rule: { exposes } }: Route, caller: Caller, dialect: Dialect): void {
     const { allows, hint } = caller.permission
     if (caller.isAllowed(exposes)) return
@@ -222,6 +227,7 @@ export class Gate {
     return this.#holdings.open(holder, bodyBytes, {
       signal,
       isRevoked: () => caller.identity.isRevoked(),
+      formerLogin: () => (caller.identity.isOutdated?.() === true ? { user: caller.principal.name, address: caller.address } : null),
       close: reason => {
         // Unlike a normal close, a reset frees what the kernel has buffered for a client that does not read.
         this.connections.reset(socket)

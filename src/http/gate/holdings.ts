@@ -4,6 +4,7 @@
  * refused, and its responses that are not being read are closed.
  */
 import type { Clock, Timer } from '../../../storage/env.ts'
+import type { SignedIn } from '../../security/principal.ts'
 import { ApiError } from '../api/contract/api-error.ts'
 
 const MIB = 1024 * 1024
@@ -35,6 +36,8 @@ export interface OpenRequest {
   /** Closes its connection. */
   close(reason: 'unread' | 'revoked'): void
   isRevoked(): boolean
+  /** Returns its client if that has signed in with a password that the user no longer has. */
+  formerLogin?(): SignedIn | null
 }
 
 /** Bytes that count until they are released or the request ends. */
@@ -89,6 +92,10 @@ export class Holdings {
 
   get usedBytes(): number {
     return this.#usedBytes
+  }
+
+  formerLogins(): SignedIn[] {
+    return [...this.#entries].flatMap(({ request }) => request.formerLogin?.() ?? [])
   }
 
   /** Admits a request with a body of `bodyBytes`. Throws ApiError if its holder may not take more memory. */

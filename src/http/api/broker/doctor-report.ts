@@ -7,7 +7,7 @@ import { checkDuties } from '../../../doctor/duties.ts'
 import { ordered, sentence } from '../../../doctor/finding.ts'
 import type { Finding } from '../../../doctor/finding.ts'
 import { checkLags } from '../../../doctor/lag.ts'
-import { checkSecurity } from '../../../doctor/security.ts'
+import { checkFormerLogins, checkLiterals, checkSecurity } from '../../../doctor/security.ts'
 import { checkTables } from '../../../doctor/tables.ts'
 import { ownSoftware } from '../../../front/own-software.ts'
 import type { ClientUse } from '../../../metrics/client-usage.ts'
@@ -20,7 +20,7 @@ export interface DoctorReport {
   readonly clients: readonly ClientUse[]
 }
 
-export async function doctorReport({ broker, source, storeMonitor, groupLags }: AdminParts): Promise<DoctorReport> {
+export async function doctorReport({ broker, source, storeMonitor, groupLags, literals, formerLogins }: AdminParts): Promise<DoctorReport> {
   const { config, configOrigins, endpoints, metrics } = broker
   const { clock } = broker.env
   const lags = groupLags.current(LOAD_WAIT_MS)
@@ -39,6 +39,8 @@ export async function doctorReport({ broker, source, storeMonitor, groupLags }: 
       ...checkAdvertised(endpoints),
       ...checkCuts(broker.node.id, broker.peers.tunnels?.nodeIds ?? []),
       ...checkSecurity(config, name => (configOrigins[name] ?? 'default') !== 'default', clock.now()),
+      ...checkLiterals(literals()),
+      ...checkFormerLogins(broker.node.id, formerLogins()),
       ...checkTables(source.topics()),
       ...checkHeldBack(broker.waitingClients.heldBack()),
       ...checkHeldBack(broker.waitingConsumers.heldBack()),

@@ -26,7 +26,7 @@ import { viewOf } from '../../../sql/views.ts'
 import { onCluster, onTopic } from '../../gate/caller.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { sqlRoutes } from '../contract/sql.ts'
-import { appendedWarnings, chainOf, failureWarnings, lacksOf } from '../derived/lacks.ts'
+import { appendedWarnings, chainOf, failureWarnings, hidingSources, lacksOf } from '../derived/lacks.ts'
 import type { Operations } from '../kafka/calls.ts'
 import { timeOf } from '../kafka/partitions.ts'
 import type { BrokerContext } from './context.ts'
@@ -143,7 +143,7 @@ export async function answerQuery(query: Query, context: BrokerContext, checked?
   try {
     const answer = await parts.sql.run(work, context.signal, caller.holder)
     warnings.push(...(await failureWarnings(chainOf(found, broker), context)).values())
-    return { ...answer, warnings: [...new Set([...warnings, ...answer.warnings])] }
+    return { ...answer, warnings: [...new Set([...warnings.map(hidingSources(found, context)), ...answer.warnings])] }
   } catch (error) {
     if (error instanceof SqlError && ['failed', 'crashed'].includes(error.kind)) broker.log.warn({ err: error }, 'an SQL query has failed')
     throw apiErrorOf(error)

@@ -20,6 +20,13 @@ export const declarationRoutes = {
     summary: 'Compare a file of declarations with the cluster, and apply the differences unless one has a problem',
     exposes: 'change',
     input: z.strictObject({ text: z.string().describe('The file, in YAML or JSON; at most 2 MiB.'), dryRun: z.boolean().default(false) }),
-    output: z.object({ differences: z.array(difference), unchanged: z.int().describe('The number of entries without a difference.') }),
+    output: z.object({
+      differences: z.array(difference),
+      unchanged: z.int().describe('The number of entries without a difference.'),
+      notes: z
+        .array(z.string())
+        .optional()
+        .describe('What stays although the file lacks it, and ACLs that are taken literally. Brokers before 0.7.0 send none.'),
+    }),
   },
 } as const satisfies Routes

@@ -53,7 +53,6 @@ export async function planSteps(entries: readonly Entry[], context: Omit<PlanCon
     quota: new Set(),
     acls: new Set(),
   }
-  const planContext = { ...context, pending }
   const timeSlice = new TimeSlice(context.clock)
   const steps: Step[] = []
   for (const entry of entries) {
@@ -62,7 +61,7 @@ export async function planSteps(entries: readonly Entry[], context: Omit<PlanCon
     const { kind, name, line } = entry
     const blank = { kind, name, line, isNew: false, changes: [], isApplied: false, warnings: [] }
     try {
-      const plan = await entry.plan(planContext)
+      const plan = await entry.plan({ ...context, pending, note: text => context.note(`line ${line}: ${text}`) })
       if (plan === null) continue
       const { isNew, changes, problems = [], warnings = [] } = plan
       const difference = { ...blank, isNew, changes: [...changes], warnings: [...warnings], problem: problems.join(' ') || null }

@@ -10,7 +10,7 @@ import type { BrokerContext } from '../broker/context.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { Input } from '../contract/routes.ts'
 import { inJob } from '../derived/define.ts'
-import { derivedOperations, requireWrites } from '../derived/operations.ts'
+import { derivedOperations, requireWrites, takeOver } from '../derived/operations.ts'
 import { HINTS } from '../derived/altered-hints.ts'
 import { checkedInput } from '../kafka/input.ts'
 import { InvalidEntry, changeText } from './plan.ts'
@@ -22,7 +22,10 @@ export async function planDerived(declaration: DerivedDeclaration, context: Plan
   context.caller.require(onTopic('DESCRIBE_CONFIGS', name), 'a declaration')
   const topic = context.parts.broker.topics.byName(name)
   if (topic === null) return await planNew(declaration, context)
-  if (topic.derivation === undefined) throw conflict(`${name} is an ordinary topic. Purge it if it is unused, or declare another name.`)
+  if (topic.derivation === undefined)
+    throw conflict(
+      `${name} is an ordinary topic. If it is unused, run "bayou topics delete ${name} --purge". Otherwise declare another name.`,
+    )
   return await planChange(declaration, topic, topic.derivation, context)
 }
 
@@ -56,15 +59,18 @@ async function planChange(
   if (hints !== '' && !`${topic.configs[HINTS]},`.startsWith(`${hints},`))
     throw conflict(`Its ${HINTS} also holds the types of its query. Put the declared hints first in it with bayou topics alter.`)
   const ofTopic = await planTopic({ ...declaration, configs }, context)
-  const setsQuery = sql !== current.sql.trim() || skipFiltered !== skipped || (declaration.owner ?? current.owner) !== current.owner
-  if (!setsQuery && onError === current.onError) return ofTopic
+  const setsQuery = sql !== current.sql.trim() || skipFiltered !== skipped
+  const ownerName = declaration.owner ?? context.defaultOwner ?? successorOf(topic, current, context)
+  const setsOwner = setsQuery || ownerName !== current.owner
+  if (!setsOwner && onError === current.onError) return ofTopic
 
   context.caller.require(onTopic('ALTER_CONFIGS', name), 'this change')
   const owner = context.asOwner(declaration.owner)
-  if (setsQuery) requireWrites(name, owner)
+  if (setsOwner) requireWrites(name, owner)
+  if (setsOwner && !setsQuery) for (const source of sourcesOf(current, context)) owner.caller.require(onTopic('READ', source), 'its owner')
   const fields = [
     ['sql', current.sql.trim(), sql],
-    ['owner', current.owner, setsQuery ? owner.caller.principal.name : current.owner],
+    ['owner', current.owner, setsOwner ? owner.caller.principal.name : current.owner],
     ['skipFiltered', String(skipped ?? 'unset'), String(skipFiltered ?? 'unset')],
     ['onError', current.onError, onError],
   ] as const
@@ -79,12 +85,27 @@ async function planChange(
     async apply() {
       // Refused partitions or configs must not hold up the query, which may mask a further field.
       const [outcome] = await Promise.allSettled([ofTopic?.apply()])
+      // The query is not compiled again for a new owner, since a star would then pass on further fields.
+      if (setsOwner && !setsQuery) await takeOver(topic, owner)
       const change = { topic: name, from, onError, ...(setsQuery && { sql, skipFiltered }) }
-      const warnings = await run('PATCH /derived-topics/:topic', change, owner)
+      const warnings = setsQuery || onError !== current.onError ? await run('PATCH /derived-topics/:topic', change, owner) : []
       if (outcome.status === 'rejected') throw outcome.reason
       return warnings
     },
   }
+}
+
+/** Returns the caller of `bayou apply` if the owner lacks the rights to run the query, as after ACLs were turned on, and else the owner. */
+function successorOf({ name }: TopicRecord, current: Derivation, context: PlanContext): string {
+  const { principal } = context.caller
+  const access = context.parts.broker.authorizer?.accessOf({ type: 'User', name: current.owner }, current.host)
+  if (access === undefined || principal.type !== 'User') return current.owner
+  const mayRun = access.can('WRITE', 'TOPIC', name) && sourcesOf(current, context).every(source => access.can('READ', 'TOPIC', source))
+  return mayRun ? current.owner : principal.name
+}
+
+function sourcesOf({ sources }: Derivation, { parts }: PlanContext): string[] {
+  return sources.map(({ id, name }) => parts.broker.topics.byId(id)?.name ?? name)
 }
 
 /** Returns the warnings of the query. Checks only its syntax if a source or its schema has a declaration that is still pending. */

@@ -1,11 +1,13 @@
 /** The operation behind `bayou apply`. */
 import { readDeclarations } from '../../../declarations/declarations.ts'
+import { literalWarnings } from '../../../security/acl-warnings.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { declarationRoutes } from '../contract/declarations.ts'
 import { invalid } from '../kafka/calls.ts'
 import type { Operations } from '../kafka/calls.ts'
 import { applySteps, entriesOf, planSteps } from './apply.ts'
+import { unlistedAcls } from './unlisted-acls.ts'
 
 export const declarationOperations: Operations<keyof typeof declarationRoutes, BrokerContext> = {
   async 'POST /declarations'({ text, dryRun }, context) {
@@ -18,8 +20,9 @@ export const declarationOperations: Operations<keyof typeof declarationRoutes, B
     }
     await parts.broker.leaders.refresh('declarations')
     const entries = entriesOf(read)
-    const steps = await planSteps(entries, { ...context, asOwner })
+    const notes = [...literalWarnings(read.acls), ...(await unlistedAcls(read, context))]
+    const steps = await planSteps(entries, { ...context, asOwner, note: note => notes.push(note) })
     if (!dryRun && steps.every(({ difference }) => difference.problem === null)) await applySteps(steps, context)
-    return { differences: steps.map(({ difference }) => difference), unchanged: entries.length - steps.length }
+    return { differences: steps.map(({ difference }) => difference), unchanged: entries.length - steps.length, notes }
   },
 }

@@ -17,6 +17,10 @@ export interface PlanContext extends BrokerContext {
   readonly pending: Readonly<Record<Difference['kind'], ReadonlySet<string>>>
   /** Returns the context of a derived topic's owner. Throws ApiError if the caller cannot act as that user. */
   asOwner(owner: string | undefined): BrokerContext
+  /** The owner of every derived topic whose entry names none. Without it, such a topic keeps an owner who may still run it. */
+  readonly defaultOwner?: string | undefined
+  /** Tells of something that stays although the file seems to change it. */
+  note(text: string): void
 }
 
 /** The entry is wrong in any state of the cluster, as a query with a syntax error is. */

@@ -14,6 +14,8 @@ import type { Entry, Step } from './apply.ts'
 
 export class Reconciler {
   readonly #parts: AdminParts
+  readonly #entries: readonly Entry[]
+  readonly #notes = new Set<string>()
   /** The entries that are not yet in force. Later passes leave the others alone. */
   #open: readonly Entry[]
   #failures = new Map<Entry, DutyStatus>()
@@ -21,7 +23,7 @@ export class Reconciler {
   constructor(declarations: Declarations, parts: AdminParts) {
     this.#parts = parts
     // Each broker enforces the ACLs of its own copy. They are not stored.
-    this.#open = entriesOf({ ...declarations, acls: [] })
+    this.#open = this.#entries = entriesOf({ ...declarations, acls: [] })
   }
 
   get isDone(): boolean {
@@ -30,6 +32,14 @@ export class Reconciler {
 
   get failures(): DutyStatus[] {
     return [...this.#failures.values()]
+  }
+
+  /** Opens the entries of topics that were deleted since they were applied. Clients cannot create these names by their use. */
+  reopenMissing(): void {
+    const open = new Set(this.#open)
+    const isMissing = ({ kind, name }: Entry): boolean =>
+      (kind === 'topic' || kind === 'derived') && this.#parts.broker.topics.byName(name) === null
+    this.#open = this.#entries.filter(entry => open.has(entry) || isMissing(entry))
   }
 
   /** Tries the open entries. A conflict with the cluster holds up only its own entry, and an invalid entry holds up all. */
@@ -47,7 +57,9 @@ export class Reconciler {
     signal.addEventListener('abort', end)
     try {
       const context = contextFor(peerBroker)
-      const steps = await planSteps(this.#open, { ...context, asOwner })
+      // Without ACLs the owner does not matter, and a broker that a rollout has yet to replace must not reset it.
+      const defaultOwner = context.caller.hasAcls ? unrestrictedUser(this.#parts)?.name : undefined
+      const steps = await planSteps(this.#open, { ...context, asOwner, defaultOwner, note: text => this.#note(text) })
       if (!steps.some(({ isInvalid }) => isInvalid)) await applySteps(steps, context)
       signal.throwIfAborted()
       this.#record(steps)
@@ -55,6 +67,11 @@ export class Reconciler {
       signal.removeEventListener('abort', end)
       end()
     }
+  }
+
+  #note(reason: string): void {
+    if (!this.#notes.has(reason)) this.#parts.broker.log.warn({ reason }, 'a declaration does not undo an earlier one')
+    this.#notes.add(reason)
   }
 
   #record(steps: readonly Step[]): void {

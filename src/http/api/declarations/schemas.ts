@@ -7,6 +7,8 @@ import { onSubject, requireReferences } from '../../gate/subject-access.ts'
 import { InvalidEntry, changeText } from './plan.ts'
 import type { Plan, PlanContext } from './plan.ts'
 
+const REQUESTS_MAX = 5
+
 export async function planSchema(declaration: SchemaDeclaration, context: PlanContext): Promise<Plan | null> {
   try {
     return await plan(declaration, context)
@@ -17,7 +19,8 @@ export async function planSchema(declaration: SchemaDeclaration, context: PlanCo
   }
 }
 
-async function plan(declaration: SchemaDeclaration, { caller, parts, pending }: PlanContext): Promise<Plan | null> {
+async function plan(declaration: SchemaDeclaration, context: PlanContext): Promise<Plan | null> {
+  const { caller, parts, pending } = context
   const { subject, type, schema: text, references, compatibility } = declaration
   caller.require(onSubject('read', subject), 'a declaration')
   const registry = await parts.broker.schemas.builtIn()
@@ -29,7 +32,14 @@ async function plan(declaration: SchemaDeclaration, { caller, parts, pending }: 
   })
   const submission: Submission = { type, text, references, maySee: other => caller.may(onSubject('read', other)) }
   const awaited = references.find(one => pending.schema.has(one.subject) && state.find(one.subject, one.version) === undefined)
-  const registers = awaited !== undefined || !(await isRegistered(registry, subject, submission))
+  const known = awaited === undefined ? await versionWith(registry, subject, submission) : null
+  const registers = known === null
+  const later = state.versionsOf(subject).flatMap(({ version }) => (known !== null && version > known ? version : []))
+  if (later.length > 0) {
+    const requests = later.map(version => `DELETE /subjects/${encodeURIComponent(subject)}/versions/${version}`)
+    const advice = `To go back, send the schema registry ${requests.slice(-REQUESTS_MAX).join(', ')}${later.length > REQUESTS_MAX ? ', and so on' : ''}`
+    context.note(`This schema is version ${known} of ${subject}, and version ${later.at(-1)} stays the latest. ${advice}`)
+  }
   const level = state.configs.get(subject)?.level
   const setsLevel = compatibility !== undefined && compatibility !== level
   if (!registers && !setsLevel) return null
@@ -56,12 +66,11 @@ async function plan(declaration: SchemaDeclaration, { caller, parts, pending }: 
   }
 }
 
-async function isRegistered(registry: SchemaRegistry, subject: string, submission: Submission): Promise<boolean> {
+async function versionWith(registry: SchemaRegistry, subject: string, submission: Submission): Promise<number | null> {
   try {
-    await registry.find(subject, submission, false)
-    return true
+    return (await registry.find(subject, submission, false)).version
   } catch (error) {
-    if (error instanceof Refusal && (error.kind === 'no-subject' || error.kind === 'no-schema')) return false
+    if (error instanceof Refusal && (error.kind === 'no-subject' || error.kind === 'no-schema')) return null
     throw error
   }
 }

@@ -2,6 +2,7 @@
 import { KafkaError } from '../../../../protocol/errors.ts'
 import { failure } from '../../../calls/calls.ts'
 import { ownerOf } from '../../../quotas/shares.ts'
+import type { Operation } from '../../../security/acls.ts'
 import { topicNamedBy } from '../../../security/subject-topics.ts'
 import { attaches } from '../../../topics/attachments.ts'
 import { applyDeclaration, changedConfigs } from '../../../topics/declared-topics.ts'
@@ -40,14 +41,17 @@ export async function planTopic(declaration: TopicDeclaration, { caller, parts: 
     ],
     problems: await applyDeclaration(declaration, broker, { owner, validateOnly: true }),
     async apply() {
-      if (caller.principal.type === 'User') {
+      const isUser = caller.principal.type === 'User'
+      if (isUser) {
         // The rights were checked for the difference to that state.
         if (broker.topics.byName(name) !== topic) throw new ApiError(409, 'NOT_AS_DECLARED', 'It was changed meanwhile.', 'Try again.')
         if (added > 0 && !broker.quotas.mutations(caller, true).take(added))
           throw failure(KafkaError.THROTTLING_QUOTA_EXCEEDED, `topic ${name}`)
-        for (const need of needs) caller.noteChange(need)
+        for (const need of needs) caller.noteChange(need.operation === 'CREATE' ? onTopic('CREATE', name) : need)
       }
-      const problems = await applyDeclaration(declaration, broker, { owner })
+      // A broker tries a refused entry again and again, so it logs only the changes that it makes.
+      const noteChange = (operation: Operation): void => caller.noteChange(onTopic(operation, name))
+      const problems = await applyDeclaration(declaration, broker, { owner, ...(!isUser && { noteChange }) })
       if (problems.length > 0) throw new ApiError(409, 'NOT_AS_DECLARED', problems.join(' '))
       return []
     },

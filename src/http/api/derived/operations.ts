@@ -25,6 +25,7 @@ import { define, inJob, queryOf, startsOf } from './define.ts'
 import type { Definition } from './define.ts'
 import { impactOf } from './descendants.ts'
 import { lastFailures } from './failures.ts'
+import { hidingSources } from './lacks.ts'
 import { historyWarnings } from './retention.ts'
 import { feeds, keyConflict } from './rules.ts'
 import { alteredShapeOf, shapeOf } from './shape.ts'
@@ -75,7 +76,7 @@ export const derivedOperations: Operations<keyof typeof derivedRoutes, BrokerCon
         throw new ApiError(
           409,
           'SOURCE_DELETED',
-          `topic ${name}: its source ${sourceName} was deleted`,
+          `topic ${name}: its source ${hidingSources([topic], context)(sourceName)} was deleted`,
           'Undelete it, or set the query again with alter.',
         )
       if (skipLost) starts.set(id, await startsOf(source, 'earliest', context))
@@ -114,7 +115,7 @@ async function create(input: Checked<'POST /derived-topics'>, context: BrokerCon
       409,
       'TOPIC_ALREADY_EXISTS',
       `topic ${name}: it is in topic.declarations, which has made an ordinary topic of it`,
-      'If that is unused, delete it and try again. The declaration then applies to the derived topic.',
+      `If that is unused, run "bayou topics delete ${name} --purge" and try again. The declaration then applies to the derived topic.`,
     )
   if ([...topics.all()].filter(isDerived).length >= DERIVED_MAX)
     throw new ApiError(403, 'POLICY_VIOLATION', `a cluster has at most ${DERIVED_MAX} derived topics`)
@@ -178,6 +179,17 @@ async function alter({ topic: name, sql, from, onError, skipFiltered }: Checked<
   )
   const status = { ...(await statusOf(altered, context)), configs: { ...altered.configs } }
   return shape === null ? status : { ...status, warnings: await warningsOf(shape, altered, context) }
+}
+
+/** Makes the caller the owner, whose rights must have been checked. A stopped topic runs again. */
+export async function takeOver(topic: TopicRecord, context: BrokerContext): Promise<void> {
+  const { principal, clientHost: host } = context.caller
+  const owned = (current: Derivation): Derivation => ({
+    ...inState(current, current.state === 'paused' ? 'paused' : 'running'),
+    owner: principal.name,
+    host,
+  })
+  await change(topic, owned, 'got another owner', context)
 }
 
 /** Checks a new query against the topic and its descendants, and changes nothing. */

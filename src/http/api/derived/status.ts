@@ -16,7 +16,7 @@ import { ApiError } from '../contract/api-error.ts'
 import type { DerivedTopic } from '../contract/derived.ts'
 import { LATEST, offsetsAt } from '../kafka/partitions.ts'
 import { filterWarnings } from './deletes.ts'
-import { chainOf, failureWarnings, lacksOf } from './lacks.ts'
+import { chainOf, failureWarnings, hidingSources, lacksOf } from './lacks.ts'
 import { connectAs, positionsOf } from './progress.ts'
 import { historyWarnings } from './retention.ts'
 
@@ -26,13 +26,14 @@ export async function visibleDerived({ caller, parts }: BrokerContext): Promise<
 }
 
 /** Returns why each derived topic has stopped or what holds it up, by topic id. */
-export async function problemsOf(topics: readonly TopicRecord[], { parts }: BrokerContext): Promise<Map<TopicId, string>> {
-  const reports = topics.length === 0 ? [] : await askAll(parts, 'derived')
+export async function problemsOf(topics: readonly TopicRecord[], context: BrokerContext): Promise<Map<TopicId, string>> {
+  const reports = topics.length === 0 ? [] : await askAll(context.parts, 'derived')
   const heldUp = new Map(reports.flatMap(({ report }) => Object.entries(report ?? {})))
   return new Map(
-    topics.flatMap(({ id, derivation }) => {
+    topics.flatMap(topic => {
+      const { id, derivation } = topic
       const problem = derivation!.state === 'running' ? heldUp.get(id) : derivation!.reason
-      return problem === undefined ? [] : [[id, problem] as const]
+      return problem === undefined ? [] : [[id, hidingSources([topic], context)(problem)] as const]
     }),
   )
 }
@@ -61,14 +62,20 @@ export async function statusesOf(topics: readonly TopicRecord[], context: Broker
   const statuses: DerivedTopic[] = []
   await atOnce(8, topics, async topic => {
     const { sql, state, owner, onError } = topic.derivation!
+    const hide = hidingSources([topic], context)
     const sources: DerivedTopic['sources'] = []
-    for (const source of topic.derivation!.sources) sources.push(await progressIn(source, topic, context))
+    for (const source of topic.derivation!.sources) {
+      const progress = await progressIn(source, topic, context)
+      sources.push({ ...progress, name: hide(progress.name) })
+    }
     const sum = (part: 'lag' | 'failed'): number | null =>
       sources.reduce<number | null>((all, one) => (all === null || one[part] === null ? null : all + one[part]), 0)
     const seesQuery = caller.permission.allows('records') && caller.may(onTopic('DESCRIBE_CONFIGS', topic.name))
     const shown = { problem: problems.get(topic.id) ?? null, sql: seesQuery ? sql : null, owner: `User:${owner}` }
     const lacks = lacksIn(topic)
-    const warnings = [...lacks, ...unprovedWarnings(topic, seesQuery), ...fieldWarnings(topic, notes.get(topic.id) ?? {}, context)]
+    const warnings = [...lacks, ...unprovedWarnings(topic, seesQuery), ...fieldWarnings(topic, notes.get(topic.id) ?? {}, context)].map(
+      hide,
+    )
     statuses.push({ name: topic.name, state, ...shown, onError, sources, lag: sum('lag'), failed: sum('failed'), warnings })
   })
   return statuses.sort((a, b) => (a.name < b.name ? -1 : 1))

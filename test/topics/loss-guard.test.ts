@@ -1,0 +1,44 @@
+/** What a declaration may change in a topic that exists. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import * as fc from 'fast-check'
+import { loadConfig } from '../../src/config/load.ts'
+import { isEmpty, lossOf, withLongerLife } from '../../src/topics/loss-guard.ts'
+
+const { config } = loadConfig({ flags: {}, environment: {} })
+
+test('the part that keeps records longer deletes nothing that the topic or its declaration keeps', () => {
+  const limit = fc.constantFrom('-1', '1000', '9000000000')
+  const lag = fc.constantFrom('0', '1000', '9000000000')
+  const configs = fc.record(
+    {
+      'cleanup.policy': fc.constantFrom('', 'delete', 'compact', 'compact,delete'),
+      'retention.ms': limit,
+      'retention.bytes': limit,
+      'bayou.table.retention.ms': fc.oneof(limit, fc.constant('-2')),
+      'min.compaction.lag.ms': lag,
+      'delete.retention.ms': lag,
+      'bayou.current.table': fc.constantFrom('true', 'false'),
+    },
+    { requiredKeys: [], noNullPrototype: true },
+  )
+  const keepsBoth = fc.property(configs, configs, (current, declared) => {
+    const wanted = { ...current, ...declared }
+    const kept = withLongerLife(current, wanted, config)
+    assert.deepEqual([lossOf(current, kept, config), lossOf(wanted, kept, config)], [null, null])
+    assert.deepEqual(withLongerLife(kept, { ...kept, ...declared }, config), kept, 'a second pass changes nothing')
+  })
+  fc.assert(keepsBoth, { seed: 176, numRuns: 1000 })
+})
+
+test('a topic is empty only if all leaders say so, and its tables keep no earlier rows', () => {
+  const [unused, trimmed, used] = [
+    [0, 0],
+    [5, 5],
+    [4, 5],
+  ].map(([logStartOffset, highWatermark]) => ({ logStartOffset, highWatermark }))
+  const emptiness = (configs: object) => [unused, trimmed, used, null].map(one => isEmpty({ configs }, [unused, one], config))
+  assert.deepEqual(emptiness({}), [true, true, false, false])
+  for (const configs of [{ 'bayou.table.retention.ms': '-1' }, { 'bayou.current.table': 'true' }])
+    assert.deepEqual(emptiness(configs), [true, false, false, false])
+})
