@@ -272,7 +272,7 @@ test('each change by a file has a line in the audit log, and what stays or is ta
   const audited = lines.filter(({ route }) => route === 'declarations.file' || route === 'sasl.users')
   assert.deepEqual(
     audited
-      .flatMap(line => ((line.allowed ?? line.acls ?? line.users) as string[]).map(change => `${line.msg}: ${change}`))
+      .flatMap(line => ((line.allowed ?? line.acls ?? line.users) as string[]).map(change => `${String(line.msg)}: ${change}`))
       .filter(text => !text.includes('CLUSTER') && !text.endsWith('TOPIC s'))
       .toSorted(),
     [

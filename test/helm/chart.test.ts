@@ -246,7 +246,7 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     for (const name of ['http.api', 'table.value.format', 'table.key.format'] as const) assert.equal(config[name], expected[name])
     const secured = [
       'listeners.kafka.protocol=SASL_PLAINTEXT',
-      'config.listeners=CLIENT://:9092,config.listener\\.security\\.protocol\\.map=CLIENT:SASL_PLAINTEXT',
+      'config.listener\\.security\\.protocol\\.map=PLAINTEXT:SASL_PLAINTEXT',
       'extraEnv[0].name=KAFKA_LISTENER_SECURITY_PROTOCOL_MAP,extraEnv[0].value=PLAINTEXT:SASL_PLAINTEXT',
       'extraEnv[0].name=BAYOU_LISTENERS,extraEnv[0].valueFrom.configMapKeyRef.key=listeners',
     ]

@@ -9,7 +9,7 @@
 
 {{/* Whether the Kafka port has neither authentication nor encryption. The settings in config and extraEnv can override listeners.kafka. */}}
 {{- define "bayou.isKafkaOpen" -}}
-{{- $listeners := values (pick .Values.config "listeners" "listener.security.protocol.map") -}}
+{{- $listeners := values (pick .Values.config "listener.security.protocol.map") -}}
 {{- range .Values.extraEnv -}}
 {{- if regexMatch "^(BAYOU|KAFKA)_(LISTENERS|LISTENER_SECURITY_PROTOCOL_MAP)$" .name }}{{ $listeners = append $listeners (dig "value" "SASL or unknown" .) }}{{ end -}}
 {{- end -}}

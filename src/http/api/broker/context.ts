@@ -34,9 +34,9 @@ export function contextOf(parts: AdminParts, caller: Caller, kafka: LocalConnect
 }
 
 /** The caller for work that does not come through the HTTP port. */
-export function ownCaller({ broker }: AdminParts, principal: Principal, audited: CallerParts['audited']): Caller {
+export function ownCaller({ broker }: AdminParts, principal: Principal, audited: CallerParts['audited'], address = '127.0.0.1'): Caller {
   const identity = { principal, isRevoked: () => false }
-  return new Caller({ identity, address: '127.0.0.1', permission: unrestricted, audited, authority: broker, clock: broker.env.clock })
+  return new Caller({ identity, address, permission: unrestricted, audited, authority: broker, clock: broker.env.clock })
 }
 
 /** A user who may do everything: the first super user, or the anonymous one if there are no ACLs. Null if there is none. */

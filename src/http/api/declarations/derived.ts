@@ -6,6 +6,7 @@ import { planOf } from '../../../sql/derive/plan.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import { applyDeclaration } from '../../../topics/declared-topics.ts'
 import { onTopic } from '../../gate/caller.ts'
+import { ownCaller } from '../broker/context.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { ApiError } from '../contract/api-error.ts'
 import type { Input } from '../contract/routes.ts'
@@ -98,9 +99,10 @@ async function planChange(
 /** Returns the caller of `bayou apply` if the owner lacks the rights to run the query, as after ACLs were turned on, and else the owner. */
 function successorOf({ name }: TopicRecord, current: Derivation, context: PlanContext): string {
   const { principal } = context.caller
-  const access = context.parts.broker.authorizer?.accessOf({ type: 'User', name: current.owner }, current.host)
-  if (access === undefined || principal.type !== 'User') return current.owner
-  const mayRun = access.can('WRITE', 'TOPIC', name) && sourcesOf(current, context).every(source => access.can('READ', 'TOPIC', source))
+  if (principal.type !== 'User') return current.owner
+  const audited = { api: 'Apply', route: 'POST /declarations' }
+  const owner = ownCaller(context.parts, { type: 'User', name: current.owner }, audited, current.host.replace(/^\//, ''))
+  const mayRun = owner.may(onTopic('WRITE', name)) && sourcesOf(current, context).every(source => owner.may(onTopic('READ', source)))
   return mayRun ? current.owner : principal.name
 }
 

@@ -37,8 +37,9 @@ function textOf(acl: Acl): string {
 function removalOf({ type, pattern, name, permission, operation, host, principal }: Acl): string {
   const flag = flags[type]
   if (flag === undefined && type !== 'CLUSTER') return 'use kafka-acls.sh'
+  const entry = ['--principal', principal, '--operation', operation.toLowerCase(), '--host', host]
   const words = [
-    ...['--principal', principal, '--operation', operation.toLowerCase(), '--host', host],
+    ...entry,
     ...(flag === undefined ? ['--cluster'] : [flag, name]),
     ...(pattern === 'PREFIXED' ? ['--prefixed'] : []),
     ...(permission === 'DENY' ? ['--deny'] : []),
