@@ -30,7 +30,7 @@ export async function checkBucket(store: ObjectStore, env: Env): Promise<Finding
 /** Throws StoreError. */
 export async function checkRules(store: ObjectStore): Promise<Finding[]> {
   const bucket = bucketOf(store)
-  return bucket === null ? [] : (await Promise.all([checkLifeCycle(bucket), checkVersions(bucket), checkPruning(bucket)])).flat()
+  return bucket === null ? [] : (await Promise.all([checkLifeCycle(bucket, store), checkVersions(bucket), checkPruning(bucket)])).flat()
 }
 
 /** Makes no request. */
@@ -58,15 +58,16 @@ export function checkReplication(store: ObjectStore, sinceMs = -Infinity): Findi
   return [{ id, severity: 'warning', subject, message, advice }]
 }
 
-async function checkLifeCycle(bucket: BucketStore): Promise<Finding[]> {
+async function checkLifeCycle(bucket: BucketStore, store: ObjectStore): Promise<Finding[]> {
   const actions = await bucket.lifeCycleActions().catch(refusalOf)
-  if (actions instanceof StoreError) return bucket.url.startsWith('s3://') ? await announcedExpiries(bucket) : [unknownRules(actions)]
+  if (actions instanceof StoreError)
+    return bucket.url.startsWith('s3://') ? await announcedExpiries(bucket, store) : [unknownRules(actions)]
   const harmful = actions.filter(
     ({ prefix, storageClass }) =>
       (storageClass === undefined || archiveClasses.has(storageClass)) &&
       lastingFolders.some(folder => folder.startsWith(prefix) || prefix.startsWith(folder)),
   )
-  const oldest = harmful.length === 0 ? null : await oldestObject(bucket)
+  const oldest = harmful.length === 0 ? null : await oldestObject(store)
   return harmful.map(action => {
     const { rule, prefix, storageClass } = action
     const what = `${storageClass === undefined ? 'deletes' : `moves to ${storageClass}`} the objects below ${bucket.url}/${prefix}`
@@ -92,15 +93,15 @@ function whenOf({ prefix, when }: LifeCycleAction, oldest: ObjectMeta | null): s
 }
 
 /** For credentials that may not read the rules. */
-async function announcedExpiries(bucket: BucketStore): Promise<Finding[]> {
+async function announcedExpiries(bucket: BucketStore, store: ObjectStore): Promise<Finding[]> {
   const { expiries } = bucket.signs
   // In a store that no broker has used, only the objects of the tests can show a rule.
-  const folders = (await oldestObject(bucket)) === null ? [...lastingFolders, 'probe/'] : lastingFolders
+  const folders = (await oldestObject(store)) === null ? [...lastingFolders, 'probe/'] : lastingFolders
   const standing = await Promise.all(
     folders.map(async folder => {
       const announced = expiries.get(folder)
       if (announced === undefined) return []
-      if ((await bucket.head(announced.key)) !== null) return expiries.has(folder) ? [announced] : []
+      if ((await store.head(announced.key)) !== null) return expiries.has(folder) ? [announced] : []
       // An object that is gone cannot show whether the rule still holds, so it counts only this once.
       if (expiries.get(folder) === announced) expiries.delete(folder)
       return [announced]
@@ -116,8 +117,8 @@ async function announcedExpiries(bucket: BucketStore): Promise<Finding[]> {
   )
 }
 
-async function oldestObject(bucket: BucketStore): Promise<ObjectMeta | null> {
-  return (await bucket.head(journalKey(1))) ?? (await bucket.head(laneStoreLabelKey))
+async function oldestObject(store: ObjectStore): Promise<ObjectMeta | null> {
+  return (await store.head(journalKey(1))) ?? (await store.head(laneStoreLabelKey))
 }
 
 function expiry(message: string): Finding {

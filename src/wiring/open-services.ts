@@ -1,5 +1,6 @@
 /** The third step of a start: the services on top of the storage. */
 import type { Registration } from '../../storage/journal/cluster-changes.ts'
+import { metered } from '../../storage/objects/metered-store.ts'
 import { Slots } from '../../storage/tasks/slots.ts'
 import { registry } from '../api/registry.ts'
 import type { BoundEndpoint, Broker } from '../api/common/services.ts'
@@ -115,7 +116,15 @@ export function startCoordinators(
     journal,
     topics,
     boundsOf: topic => new LogBounds({ env, journal, topics, leaders, peers }).ofTopic(topic),
-    deletedTopics: new DeletedTopics({ store: main, journal, engine, attached, config, env, log }),
+    deletedTopics: new DeletedTopics({
+      store: metered(main, env.clock, metrics.store.operation),
+      journal,
+      engine,
+      attached,
+      config,
+      env,
+      log,
+    }),
     links,
     schemas,
     resourceConfigs,

@@ -3,6 +3,7 @@
  * which so sees every try.
  */
 import type { Env } from '../../storage/env.ts'
+import { bucketOf } from '../../storage/objects/bucket/bucket-store.ts'
 import { metered } from '../../storage/objects/metered-store.ts'
 import type { StoreCause, StoreObservation } from '../../storage/objects/metered-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
@@ -40,7 +41,11 @@ export function openStoreStack({ config, env, metrics, store: main, providers = 
     // Tries that the store turns away must not slow the lane down after it has recovered.
     if (request.outcome !== 'throttled' && request.outcome !== 'unavailable') budget?.count(request)
   }
-  const lanes = openLaneStores(main, config, env, one => metered(one, env.clock, observe))
+  const lanes = openLaneStores(main, config, env, one => {
+    const bucket = bucketOf(one)
+    if (bucket !== null) bucket.observeUpkeep = metrics.store.operation
+    return metered(one, env.clock, observe)
+  })
   const store = new WatchedStore(lanes, env.clock, () => lanes.own?.silentMs ?? 0)
   return { store, lanes, budget, tablesFor: cause => store.over(metered(main, env.clock, observe, cause)) }
 }

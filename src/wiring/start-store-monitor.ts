@@ -50,9 +50,10 @@ export function startStoreMonitor(
   const audit = new JournalAudit({ store, env, journal, hasLane, signal: scope.signal })
   let isStopping = false
   const ofJournal = journalCheck({ audit, schemas, clock, own: engine.incarnation, brokers, isStopping: () => isStopping })
+  const counted = (one: ObjectStore): ObjectStore => metered(one, clock, metrics.store.operation, 'metadata')
   const guaranteesOf = (one: ObjectStore, subject: string): StoreCheck =>
     guaranteesCheck({
-      store: metered(one, clock, metrics.store.operation, 'metadata'),
+      store: counted(one),
       subject,
       isCloud: Boolean(one === main ? providers?.main : providers?.lane),
       env,
@@ -70,14 +71,14 @@ export function startStoreMonitor(
     if (clock.monotonic() < roomAtMs) return
     roomAtMs = Infinity
     const shards = engine.storedShards().filter(shard => isFirstShard(shard) && !isAttached(shard.record))
-    await giveUpWindows([...shards], main, (message, fields) => log.warn(fields, message))
+    await giveUpWindows([...shards], counted(main), (message, fields) => log.warn(fields, message))
     roomAtMs = clock.monotonic() + ROOM_EVERY_MS
   }
   monitor.start([
     spaceCheck(isFull, clock, () => scope.spawn(makeRoom)),
 
     clockCheck(main, `broker ${brokerId}`),
-    ...stores.flatMap(named => [rulesCheck(...named), replicationCheck(...named, clock)]),
+    ...stores.flatMap(([one, subject]) => [rulesCheck(counted(one), subject), replicationCheck(one, subject, clock)]),
     ...(engine.isReadOnly ? [] : [ofJournal, ...stores.map(named => guaranteesOf(...named))]),
   ])
   const gauge: Gauge<'code' | 'severity'> = new Gauge({

@@ -44,7 +44,7 @@ export class MeteredStore implements ObjectStore {
   readonly description: string
   readonly url: string
   readonly endpoint: string | null
-  readonly #inner: ObjectStore
+  readonly inner: ObjectStore
   readonly #clock: Pick<Clock, 'monotonic'>
   readonly #observe: (observation: StoreObservation) => void
   readonly #cause: StoreCause | undefined
@@ -54,22 +54,22 @@ export class MeteredStore implements ObjectStore {
     this.description = inner.description
     this.url = inner.url
     this.endpoint = inner.endpoint
-    this.#inner = inner
+    this.inner = inner
     this.#clock = clock
     this.#observe = observe
     this.#cause = cause
   }
 
   async get(key: string, bytesMax?: number): Promise<Uint8Array | null> {
-    return this.#run('get', key, this.#inner.get(key, bytesMax), readOutcome, readBytes)
+    return this.#run('get', key, this.inner.get(key, bytesMax), readOutcome, readBytes)
   }
 
   async getRange(key: string, start: number, endExclusive: number): Promise<Uint8Array | null> {
-    return this.#run('getRange', key, this.#inner.getRange(key, start, endExclusive), readOutcome, readBytes)
+    return this.#run('getRange', key, this.inner.getRange(key, start, endExclusive), readOutcome, readBytes)
   }
 
   async head(key: string): Promise<ObjectMeta | null> {
-    return this.#run('head', key, this.#inner.head(key), readOutcome, () => 0)
+    return this.#run('head', key, this.inner.head(key), readOutcome, () => 0)
   }
 
   async putIfAbsent(key: string, body: readonly Uint8Array[], signal?: AbortSignal): Promise<PutOutcome> {
@@ -77,7 +77,7 @@ export class MeteredStore implements ObjectStore {
     return this.#run(
       'putIfAbsent',
       key,
-      this.#inner.putIfAbsent(key, body, signal),
+      this.inner.putIfAbsent(key, body, signal),
       outcome => outcome.kind,
       () => bytes,
     )
@@ -88,7 +88,7 @@ export class MeteredStore implements ObjectStore {
     return this.#run(
       'put',
       key,
-      this.#inner.put(key, body),
+      this.inner.put(key, body),
       () => 'ok',
       () => bytes,
     )
@@ -99,7 +99,7 @@ export class MeteredStore implements ObjectStore {
     return this.#run(
       step.kind === 'abort' ? 'delete' : 'put',
       key,
-      multipart(this.#inner, key, step),
+      multipart(this.inner, key, step),
       () => 'ok',
       () => bytes,
     )
@@ -109,7 +109,7 @@ export class MeteredStore implements ObjectStore {
     return this.#run(
       'list',
       prefix,
-      this.#inner.list(prefix, options),
+      this.inner.list(prefix, options),
       () => 'ok',
       () => 0,
     )
@@ -119,18 +119,18 @@ export class MeteredStore implements ObjectStore {
     return this.#run(
       'delete',
       keys[0] ?? '',
-      this.#inner.delete(keys),
+      this.inner.delete(keys),
       () => 'ok',
       () => 0,
     )
   }
 
   async deletionRules(folders: readonly string[]): Promise<readonly DeletionRules[]> {
-    return (await this.#inner.deletionRules?.(folders)) ?? []
+    return (await this.inner.deletionRules?.(folders)) ?? []
   }
 
   async close(): Promise<void> {
-    await this.#inner.close()
+    await this.inner.close()
   }
 
   async #run<T>(
@@ -147,11 +147,14 @@ export class MeteredStore implements ObjectStore {
       this.#observe({ cause, operation, outcome: outcomeOf(result), ms: this.#clock.monotonic() - started, bytes: bytesOf(result) })
       return result
     } catch (error) {
-      const outcome = error instanceof StoreError ? error.kind : 'error'
-      this.#observe({ cause, operation, outcome, ms: this.#clock.monotonic() - started, bytes: 0 })
+      this.#observe({ cause, operation, outcome: outcomeOfError(error), ms: this.#clock.monotonic() - started, bytes: 0 })
       throw error
     }
   }
+}
+
+export function outcomeOfError(error: unknown): StoreObservation['outcome'] {
+  return error instanceof StoreError ? error.kind : 'error'
 }
 
 function causeOf(operation: StoreOperation, key: string): StoreCause {

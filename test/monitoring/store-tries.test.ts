@@ -3,22 +3,24 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { loadConfig } from '../../src/config/load.ts'
 import { noProviders } from '../../src/cost/providers.ts'
+import { checkRules } from '../../src/doctor/bucket.ts'
 import { Metrics } from '../../src/metrics/metrics.ts'
 import { openStoreStack } from '../../src/wiring/open-store-stack.ts'
+import { BucketStore } from '../../storage/objects/bucket/bucket-store.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { RetryingStore } from '../../storage/objects/retrying-store.ts'
 import { SimulatedEnv } from '../support/env.ts'
 
-function throttledStack() {
+function throttledStack(open = (before, _env) => new MemoryStore({ before })) {
   const [env, metrics, bucket] = [new SimulatedEnv(1), new Metrics({ process: false }), { refusals: 0 }]
   const before = (): void => {
     if (bucket.refusals-- > 0) throw new StoreError('throttled', 'SlowDown')
   }
   const { config } = loadConfig({ flags: { '--store': 'memory:', '--cost-budget-dollars': '100' }, environment: {} })
-  const store = new RetryingStore(new MemoryStore({ before }), env)
+  const store = new RetryingStore(open(before, env), env)
   const counts = async () => (await metrics.registry.getSingleMetricAsString('bayou_store_operations_total')).match(/\{.*/g)
-  return { env, bucket, counts, stack: openStoreStack({ config, env, metrics, store, providers: noProviders }) }
+  return { env, store, bucket, counts, stack: openStoreStack({ config, env, metrics, store, providers: noProviders }) }
 }
 
 test('each try is counted once, under its cause', async () => {
@@ -49,4 +51,30 @@ test('requests of every cause show whether the store answers', async () => {
   assert.ok(stack.store.silentMs > 0)
   await env.run(stack.tablesFor('reads').get('topics/a'))
   assert.equal(stack.store.silentMs, 0)
+})
+
+test('requests for the rules and versions of a bucket are counted too', async () => {
+  const { env, store, bucket, counts } = throttledStack((before, bucketEnv) => {
+    const answering = result => async () => before() ?? result
+    const versions = {
+      async *list() {
+        yield await answering([{ key: 'topics/a/file', id: '1' }])()
+      },
+      delete: answering(undefined),
+    }
+    const service = { lifeCycleActions: answering([]), expiringPrefixes: answering(null), deletionRules: answering({}), versions }
+    return new BucketStore(service, '', { root: 's3://bucket/', endpoint: 'memory' }, bucketEnv)
+  })
+  store.inner.signs.isVersioned = true
+  const ask = () => Promise.allSettled([checkRules(store), store.deletionRules([]), store.inner.deleteVersions('topics/a/')])
+  bucket.refusals = 4
+  await env.run(ask())
+  await env.run(ask())
+  assert.deepEqual((await counts())!.sort(), [
+    '{cause="metadata",operation="delete",outcome="ok"} 1',
+    '{cause="metadata",operation="get",outcome="ok"} 3',
+    '{cause="metadata",operation="get",outcome="throttled"} 3',
+    '{cause="metadata",operation="list",outcome="ok"} 1',
+    '{cause="metadata",operation="list",outcome="throttled"} 1',
+  ])
 })

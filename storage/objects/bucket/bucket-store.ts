@@ -9,6 +9,8 @@ import { retry } from '../../tasks/retry.ts'
 import type { BucketRules, DeletionRules } from '../deletion-rules.ts'
 import type { HttpResponse } from '../http/http-response.ts'
 import { assertKey, assertPrefix, assertRange, bodyBytes, isKey } from '../keys.ts'
+import { MeteredStore, outcomeOfError } from '../metered-store.ts'
+import type { StoreObservation } from '../metered-store.ts'
 import { bodyOf } from '../multipart.ts'
 import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome } from '../object-store.ts'
 import { StoreError } from '../object-store.ts'
@@ -21,7 +23,7 @@ import { PAGE_OBJECTS } from './listing.ts'
 import type { Listing } from './listing.ts'
 import { ServerSigns } from './server-signs.ts'
 import { Versions } from './versions.ts'
-import type { VersionService } from './versions.ts'
+import type { Meter, VersionService } from './versions.ts'
 
 /** What an enabled life-cycle rule does to current objects without tags, or to some of them. */
 export interface LifeCycleAction {
@@ -95,8 +97,8 @@ export async function openBucketStore(service: BucketService, prefix: string, pl
 
 /** Null for a directory. */
 export function bucketOf(store: ObjectStore): BucketStore | null {
-  const inner = store instanceof RetryingStore ? store.inner : store
-  return inner instanceof BucketStore ? inner : null
+  if (store instanceof RetryingStore || store instanceof MeteredStore) return bucketOf(store.inner)
+  return store instanceof BucketStore ? store : null
 }
 
 export class BucketStore implements ObjectStore {
@@ -104,6 +106,8 @@ export class BucketStore implements ObjectStore {
   readonly url: string
   readonly endpoint: string | null
   readonly signs: ServerSigns
+  /** Gets the requests for rules and versions, which a `MeteredStore` above this store does not see. Must not throw. */
+  observeUpkeep: (observation: StoreObservation) => void = () => undefined
   readonly #service: BucketService
   readonly #versions: Versions | null
   readonly #answers = new ObjectAnswers()
@@ -112,6 +116,14 @@ export class BucketStore implements ObjectStore {
   /** Monotonic time at which the store last accepted a write. */
   #writtenAtMs = -Infinity
 
+  readonly #upkeep: Meter = async (operation, request, wasSent = () => true) => {
+    const startedMs = this.#clock.monotonic()
+    const outcome = await request.then(result => (wasSent(result) ? 'ok' : null), outcomeOfError)
+    const ms = this.#clock.monotonic() - startedMs
+    if (outcome !== null && outcome !== 'unsupported') this.observeUpkeep({ cause: 'metadata', operation, outcome, ms, bytes: 0 })
+    return await request
+  }
+
   constructor(service: BucketService, prefix: string, { root, endpoint, description }: BucketPlace, env: BucketEnv) {
     const { clock } = env
     this.description = description ?? `${root} at ${endpoint}`
@@ -119,7 +131,7 @@ export class BucketStore implements ObjectStore {
     this.endpoint = endpoint
     this.signs = new ServerSigns(clock)
     this.#service = service
-    this.#versions = service.versions === undefined ? null : new Versions(service.versions, env)
+    this.#versions = service.versions === undefined ? null : new Versions(service.versions, env, this.#upkeep)
     this.#prefix = prefix
     this.#clock = clock
   }
@@ -218,7 +230,7 @@ export class BucketStore implements ObjectStore {
    * for this service. Throws StoreError, such as `denied` if the configuration of the bucket may not be read.
    */
   async foldersWithLastingVersions(folders: readonly string[]): Promise<string[] | null> {
-    const expiring = (await this.#service.expiringPrefixes?.()) ?? null
+    const expiring = this.#service.expiringPrefixes === undefined ? null : await this.#upkeep('get', this.#service.expiringPrefixes())
     return expiring && folders.filter(folder => !expiring.some(prefix => (this.#prefix + folder).startsWith(prefix)))
   }
 
@@ -237,13 +249,13 @@ export class BucketStore implements ObjectStore {
   async lifeCycleActions(): Promise<LifeCycleAction[]> {
     const root = this.#prefix
     if (this.#service.lifeCycleActions === undefined) throw new StoreError('unsupported', 'this service does not show them')
-    return (await this.#service.lifeCycleActions())
+    return (await this.#upkeep('get', this.#service.lifeCycleActions()))
       .filter(({ prefix }) => root.startsWith(prefix) || prefix.startsWith(root))
       .map(action => ({ ...action, prefix: action.prefix.slice(root.length) }))
   }
 
   async deletionRules(folders: readonly string[]): Promise<readonly DeletionRules[]> {
-    const rules = await this.#service.deletionRules(this.#prefix, folders).catch((error: unknown) => {
+    const rules = await this.#upkeep('get', this.#service.deletionRules(this.#prefix, folders)).catch((error: unknown) => {
       if (!(error instanceof StoreError)) throw error
       return { problem: error.message.replace(/[.\s]+$/, '') }
     })

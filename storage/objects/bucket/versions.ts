@@ -1,6 +1,6 @@
 /** What a bucket with versioning needs beyond other stores (docs/internals/adr/0117-a-versioned-bucket-keeps-dead-keys.md). */
 import { StoreError } from '../object-store.ts'
-import type { ObjectMeta } from '../object-store.ts'
+import type { ObjectMeta, StoreOperation } from '../object-store.ts'
 import type { BucketEnv } from './bucket-client.ts'
 import type { Listing } from './listing.ts'
 
@@ -17,6 +17,9 @@ export interface VersionService {
   delete(versions: readonly ObjectVersion[]): Promise<void>
 }
 
+/** Reports a request and returns its result. `wasSent` tells whether a result has needed one. */
+export type Meter = <T>(operation: StoreOperation, request: Promise<T>, wasSent?: (result: T) => boolean) => Promise<T>
+
 /** One of so many writes prunes its key. Chance needs no state, so it also works for many keys, and across restarts. */
 const WRITES_PER_PRUNING = 100
 const VERSIONS_KEPT = 10
@@ -29,14 +32,16 @@ export class Versions {
   refusal: StoreError | null = null
   readonly #service: VersionService
   readonly #env: BucketEnv
+  readonly #meter: Meter
   /** Monotonic. Infinity during a pruning. */
   #pausedUntilMs = -Infinity
   /** Prefixes whose last listing has timed out. */
   readonly #slow = new Set<string>()
 
-  constructor(service: VersionService, env: BucketEnv) {
+  constructor(service: VersionService, env: BucketEnv, meter: Meter) {
     this.#service = service
     this.#env = env
+    this.#meter = meter
   }
 
   /** To be called after each write of a key whose old versions have no value. Now and then it deletes these. Rejects only for a bug. */
@@ -45,9 +50,9 @@ export class Versions {
     if (clock.monotonic() < this.#pausedUntilMs || this.#env.random() * WRITES_PER_PRUNING >= 1) return
     this.#pausedUntilMs = Infinity
     try {
-      for await (const page of this.#service.list({ prefix: name, after: undefined })) {
+      for await (const page of this.#pages(name)) {
         const old = page.filter(({ key, isLatest }) => key === name && !isLatest).slice(VERSIONS_KEPT)
-        if (old.length > 0) await this.#service.delete(old)
+        if (old.length > 0) await this.#meter('delete', this.#service.delete(old))
         break
       }
       this.refusal = null
@@ -85,10 +90,10 @@ export class Versions {
   async deleteWithoutMarker(name: string): Promise<boolean> {
     if (this.refusal !== null) return false
     try {
-      for await (const page of this.#service.list({ prefix: name, after: undefined })) {
+      for await (const page of this.#pages(name)) {
         const own = page.filter(({ key }) => key === name)
         if (own.length === 0) break
-        await this.#service.delete(own)
+        await this.#meter('delete', this.#service.delete(own))
         return true
       }
     } catch (error) {
@@ -101,11 +106,20 @@ export class Versions {
   async deleteAll(prefix: string): Promise<void> {
     // A page is deleted after the next one was read, because the request for that names the last version of this one.
     let before: readonly ObjectVersion[] = []
-    for await (const page of this.#service.list({ prefix, after: undefined })) {
-      if (before.length > 0) await this.#service.delete(before)
+    for await (const page of this.#pages(prefix)) {
+      if (before.length > 0) await this.#meter('delete', this.#service.delete(before))
       before = page
     }
-    if (before.length > 0) await this.#service.delete(before)
+    if (before.length > 0) await this.#meter('delete', this.#service.delete(before))
+  }
+
+  async *#pages(prefix: string): AsyncGenerator<readonly ObjectVersion[]> {
+    const pages = this.#service.list({ prefix, after: undefined })[Symbol.asyncIterator]()
+    for (;;) {
+      const next = await this.#meter('list', pages.next(), ({ done }) => done !== true)
+      if (next.done === true) return
+      yield next.value
+    }
   }
 
   async #listCurrent(listing: Listing): Promise<ObjectMeta[]> {
