@@ -15,11 +15,20 @@ const ROUNDS = 3
 const TIMEOUT_MS = 10_000
 /** Several times what S3 Standard takes within its region. */
 const SLOW_WRITE_MS = 200
+const PAUSE_MS = 3000
 const body = [new Uint8Array(1024)]
 
 type StoreCheckStep = 'write' | 'read' | 'list' | 'delete'
 
+/** A moment of load slows a few writes too, so a slow store is measured again after a pause. */
 export async function checkStore(store: ObjectStore, env: Env): Promise<Finding[]> {
+  const findings = await checkOnce(store, env)
+  if (!findings.some(({ id, severity }) => id === 'store.latency' && severity === 'warning')) return findings
+  await env.clock.sleep(PAUSE_MS)
+  return await checkOnce(store, env)
+}
+
+async function checkOnce(store: ObjectStore, env: Env): Promise<Finding[]> {
   const findings = await withTimeout(env.clock, TIMEOUT_MS, tryRequests(store, env))
   return findings ?? [storeFailure(new StoreError('timeout', `no answer within ${TIMEOUT_MS / 1000} s`), store.description)]
 }

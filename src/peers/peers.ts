@@ -7,6 +7,7 @@ import type { IncarnationRecord } from '../../storage/journal/cluster-state.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import type { BatchMemory } from '../../storage/partition/batch-memory.ts'
 import type { Incarnation } from '../../storage/types.ts'
+import { isStartingOrStopping } from '../cluster/restarts.ts'
 import type { Address } from '../config/setting.ts'
 import { RateLimiter } from '../logging/logging.ts'
 import type { Logger } from '../logging/logging.ts'
@@ -21,7 +22,7 @@ export interface PeersOptions {
   /** `inter.broker.listener.name`. If a broker has no such listener, all of its listeners are tried. */
   readonly listenerName: string
   readonly clock: Clock
-  readonly log: Pick<Logger, 'warn'>
+  readonly log: Pick<Logger, 'info' | 'warn'>
   readonly metrics: { peerRequestFailed(api: string): void }
   /** Returns the counter for the bytes of requests to a broker and of their responses, if they are counted. */
   readonly trafficOf?: (to: IncarnationRecord) => ((bytes: number) => void) | undefined
@@ -33,6 +34,7 @@ const forwardingName = 'forwarding'
 const idleMs = 30_000
 /** When lifelines fall silent, a connection is kept if bytes have arrived within this time: the network may only be congested. */
 const flowingMs = 3000
+const repeatedWithinMs = 300_000
 
 export class Peers {
   /** Set when this broker accepts connections. */
@@ -49,12 +51,14 @@ export class Peers {
   readonly #failing = new Map<Incarnation, { readonly fromMs: number; readonly toMs: number }>()
   #sweep: Timer | null = null
   readonly #logLimiter: RateLimiter
+  readonly #firstFailures: RateLimiter
   readonly #unwatch: () => void
   #isClosed = false
 
   constructor(options: PeersOptions) {
     this.#options = options
     this.#logLimiter = new RateLimiter(options.clock)
+    this.#firstFailures = new RateLimiter(options.clock, repeatedWithinMs)
     this.#unwatch = options.journal.watch(() => {
       for (const to of this.#connections.keys()) if (!isLive(options.journal.state, to)) this.#disconnect(to, 'the broker is gone')
     })
@@ -174,11 +178,14 @@ export class Peers {
   }
 
   #report(to: Incarnation, api: string, error: unknown): void {
-    const { journal, log, metrics } = this.#options
+    const { journal, log, metrics, clock } = this.#options
     metrics.peerRequestFailed(api)
     const admitted = !this.#isClosed && isLive(journal.state, to) ? this.#logLimiter.admit(String(to)) : null
     const fields = { nodeId: journal.state.incarnations.get(to)?.brokerId, api, reason: String(error) }
-    if (admitted !== null) log.warn({ ...fields, ...admitted }, 'a request to another broker failed')
+    if (admitted === null) return
+    // Senders repeat their requests or do without them, so only failures that go on are a warning.
+    const mayPass = isStartingOrStopping(journal.state, to, clock.now()) || this.#firstFailures.admit(String(to)) !== null
+    log[mayPass ? 'info' : 'warn']({ ...fields, ...admitted }, 'a request to another broker failed')
   }
 
   #connection(to: Incarnation, name: string): PeerConnection {

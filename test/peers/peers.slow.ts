@@ -10,6 +10,7 @@ import { DescribeAcls } from '../../protocol/messages/29-describe-acls.ts'
 import { AlterClientQuotas } from '../../protocol/messages/49-alter-client-quotas.ts'
 import { encodeRequestFrame } from '../../protocol/messages/header.ts'
 import { EndStream } from '../../src/front/envelope.ts'
+import { silentLogger } from '../../src/logging/logging.ts'
 import { PeerIdentity, addresseeOf, peerProtocol } from '../../src/peers/identity.ts'
 import { PeerConnection, PeerError } from '../../src/peers/peer-connection.ts'
 import { Peers } from '../../src/peers/peers.ts'
@@ -51,7 +52,7 @@ async function register(): Promise<PeerIdentity> {
 }
 
 function peersOf(identity: PeerIdentity, listenerName = ''): Peers {
-  return new Peers({ identity, journal, listenerName, clock, log: { warn: () => {} }, metrics: { peerRequestFailed: () => {} } })
+  return new Peers({ identity, journal, listenerName, clock, log: silentLogger(), metrics: { peerRequestFailed: () => {} } })
 }
 
 const ask = (peers: Peers) => peers.send(target, DescribeAcls, 3, everyAcl)

@@ -11,17 +11,16 @@ import type { BrokerContext } from './context.ts'
 import { formatFindings } from './format-advice.ts'
 import { linkStatuses } from './links.ts'
 import { transactionFindings } from './long-transactions.ts'
-import { overviewOf } from './overview.ts'
+import { isServing, troublesOf } from './overview.ts'
 import { askAll } from './reports.ts'
 import { problemsOf, visibleDerived } from '../derived/status.ts'
 
 export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
   const { parts } = context
-  // The reports have the errors of the store as findings, with their advice.
-  const overview = overviewOf(parts, { withStoreErrors: false })
-  const [{ health }, store, answers, formats, transactions, credentials] = await Promise.all([
-    overview,
-    overview.then(known => parts.storeCheck.findings(known.health.status === 'ok')),
+  const asking = askAll(parts, 'status')
+  const [statuses, store, answers, formats, transactions, credentials] = await Promise.all([
+    asking,
+    asking.then(known => parts.storeCheck.findings(troublesOf(parts, known).length === 0)),
     askAll(parts, 'doctor'),
     formatFindings(context),
     transactionFindings(context),
@@ -30,12 +29,14 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
   const reports = answers.flatMap(({ report }) => report ?? [])
   const ofBrokers = reports.flatMap(({ findings }) => findings)
   const about = (kind: string): Finding[] => ofBrokers.filter(({ id }) => id.startsWith(`${kind}.`))
-  const cluster = health.reasons.map((reason): Finding => ({
+  const cluster = troublesOf(parts, statuses).map(({ reason, isRestart }): Finding => ({
     id: 'cluster.health',
-    severity: health.status === 'down' ? 'error' : 'warning',
+    severity: !isServing(statuses) ? 'error' : isRestart ? 'info' : 'warning',
     subject: 'cluster',
     message: sentence(reason),
-    advice: 'Read the log of that broker. If it runs but does not answer, check its setting advertise.',
+    advice: isRestart
+      ? 'It is starting or stopping. Ask again in a minute.'
+      : 'Read the log of that broker. If it runs but does not answer, check its setting advertise.',
   }))
   const clients = [
     ...about('client'),
@@ -45,7 +46,9 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
     ),
   ]
   return ordered([
-    ...orFine([...about('cluster'), ...cluster], ok('cluster.health', 'cluster', 'All brokers are ready.')),
+    ...(cluster.length > 0
+      ? [...about('cluster'), ...cluster]
+      : orFine(about('cluster'), ok('cluster.health', 'cluster', 'All brokers are ready.'))),
     ...checkSettings(parts.broker.journal.state),
     ...store,
     ...about('store'),

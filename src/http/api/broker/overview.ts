@@ -1,5 +1,6 @@
 /** The state of the whole cluster, from the reports of its brokers. It needs no leader and no store, so it also works in an outage. */
 import { nodeOf } from '../../../cluster/leaders.ts'
+import { isStartingOrStopping } from '../../../cluster/restarts.ts'
 import { monthlyBill } from '../../../cost/bill.ts'
 import type { Usage } from '../../../cost/bill.ts'
 import { storePrices } from '../../../cost/prices.ts'
@@ -8,27 +9,47 @@ import type { AdminParts } from './parts.ts'
 import { placementOf } from './placement.ts'
 import { askAll } from './reports.ts'
 
-export async function overviewOf(parts: AdminParts, { withStoreErrors = true } = {}): Promise<Overview> {
-  const { broker } = parts
-  const answers = await askAll(parts, 'status')
-  const reports = answers.flatMap(({ report }) => report ?? [])
-  const reasons = answers.flatMap(({ broker: { brokerId: id }, report }) => {
-    if (report === null) return [`broker ${id} does not answer`]
+interface Trouble {
+  readonly reason: string
+  /** The broker is away for an ordinary start or stop, which needs nobody. */
+  readonly isRestart: boolean
+}
+
+type Statuses = Awaited<ReturnType<typeof askAll<'status'>>>
+
+export function troublesOf({ broker: { journal, env } }: AdminParts, answers: Statuses): Trouble[] {
+  return answers.flatMap(({ broker: { brokerId: id, incarnation }, report }) => {
+    const isPassing = isStartingOrStopping(journal.state, incarnation, env.clock.now())
+    if (report === null) return [{ reason: `broker ${id} does not answer`, isRestart: isPassing }]
     const { status, troubledTables, unserved = [] } = report
-    return [
-      ...(status.notReady === null ? [] : [`broker ${id} is not ready: ${status.notReady}`]),
+    const isRestart = status.notReady === 'stopping' || (status.notReady === 'recovering' && isPassing)
+    const others = [
       ...unserved.map(what => `broker ${id} cannot serve ${what}`),
       ...(troubledTables === 0 ? [] : [`broker ${id} cannot keep ${troubledTables} of its tables up to date`]),
     ]
+    return [
+      ...(status.notReady === null ? [] : [{ reason: `broker ${id} is not ready: ${status.notReady}`, isRestart }]),
+      ...others.map(reason => ({ reason, isRestart: false })),
+    ]
   })
-  if (withStoreErrors) reasons.push(...new Set(reports.flatMap(({ storeErrors = [] }) => storeErrors.map(text => text.replace(/\.$/, '')))))
+}
+
+export function isServing(answers: Statuses): boolean {
+  return answers.some(({ report }) => report?.status.notReady === null)
+}
+
+export async function overviewOf(parts: AdminParts): Promise<Overview> {
+  const { broker } = parts
+  const answers = await askAll(parts, 'status')
+  const reports = answers.flatMap(({ report }) => report ?? [])
+  const reasons = troublesOf(parts, answers).map(({ reason }) => reason)
+  reasons.push(...new Set(reports.flatMap(({ storeErrors = [] }) => storeErrors.map(text => text.replace(/\.$/, '')))))
   const isStoreFull = reports.some(report => report.isStoreFull === true)
-  const isServing = reports.some(({ status }) => status.notReady === null)
   const topics = [...broker.topics.all()].filter(({ internal }) => !internal)
   return {
     clusterId: broker.clusterId,
     store: broker.storeLocation,
-    health: { status: !isServing ? 'down' : reasons.length > 0 ? 'degraded' : 'ok', reasons, ...(isStoreFull && { isStoreFull }) },
+    health: { status: !isServing(answers) ? 'down' : reasons.length > 0 ? 'degraded' : 'ok', reasons, ...(isStoreFull && { isStoreFull }) },
     topics: topics.length,
     partitions: topics.reduce((sum, { partitions }) => sum + partitions, 0),
     groups: reports.reduce((sum, { groups }) => sum + groups, 0),
