@@ -35,8 +35,8 @@ export function GroupView({ id }: { id: string }): ReactNode {
       <Loaded query={query} missing={missing}>
         {group => (
           <>
-            {group.causes?.map(({ topic, message, advice }) => (
-              <Notice key={topic} tone="warning" title={message}>
+            {group.causes?.map(({ topic, message, advice, isFault }) => (
+              <Notice key={topic} tone={isFault === false ? 'plain' : 'warning'} title={message}>
                 {advice}
               </Notice>
             ))}

@@ -367,6 +367,21 @@ describe('the console', needsBrowser, () => {
     assert.ok(await isLagInSight('Lag by partition'))
     assert.deepEqual((await rowsOf(page, 'Lag by partition').locator('td').allInnerTexts()).slice(3), ['3', '10', '3 h', '7'])
 
+    // A real cause takes five minutes.
+    const causes = [true, false].map(isFault => ({
+      kind: 'no-member',
+      topic: `${isFault}`,
+      message: `Fault: ${isFault}`,
+      advice: '',
+      isFault,
+    }))
+    const detail = { ...(await api.call('GET /groups/:group', { group: id })), causes }
+    await page.route('**/api/v1/groups/*', route => route.fulfill({ json: detail }))
+    await page.reload()
+    await sees(page.locator('.notice.warning'), 'Fault: true')
+    await sees(page.locator('.notice.plain'), 'Fault: false')
+    await page.unrouteAll()
+
     await button(page, 'Reset offsets').click()
     await sees(page, 'Stop its consumers first')
     await consumer.disconnect()
