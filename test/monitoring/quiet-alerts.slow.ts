@@ -1,12 +1,8 @@
 /** The alerts of groups over days, with their real waits: which histories wake somebody, and which do not. */
-import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { test } from 'node:test'
-import { parse } from 'yaml'
-import { folderWith } from '../support/certificates.ts'
 import { unless } from '../support/tools.ts'
+import { assertRuleTests, rules } from './faults/rules.ts'
 
 const skip = unless(spawnSync('promtool', ['--version']).status === 0, 'Prometheus is not installed')
 const [HOUR, DAY, STEP] = [60, 1440, 5]
@@ -54,8 +50,7 @@ function seriesOf([group, { from = 0, isActive, cause, expiresFrom = Infinity }]
 }
 
 test('only groups that are in use raise alerts', { skip }, async t => {
-  const { groups } = parse(readFileSync(join(import.meta.dirname, '../../helm/bayou/files/alerts.yaml'), 'utf8'))
-  const rules = groups[0].rules.filter(({ alert }) => alert.startsWith('BayouGroup'))
+  const ofGroups = rules.filter(({ alert }) => alert.startsWith('BayouGroup'))
   const fired = Object.entries(histories).flatMap(([group, { fires }]) =>
     fires.map(name => ({ labels: `{alertname="BayouGroup${name}",group="${group}"}`, value: 1 })),
   )
@@ -63,10 +58,19 @@ test('only groups that are in use raise alerts', { skip }, async t => {
   const interval = `${STEP}m`
   const checks = [{ expr, eval_time: `${END}m`, exp_samples: fired }]
   const tests = [{ interval, input_series: Object.entries(histories).flatMap(seriesOf), promql_expr_test: checks }]
-  const folder = await folderWith(t, {
-    'rules.json': JSON.stringify({ groups: [{ name: 'groups', rules }] }),
-    'tests.json': JSON.stringify({ rule_files: ['rules.json'], evaluation_interval: interval, tests }),
-  })
-  const { status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', join(folder, 'tests.json')], { encoding: 'utf8' })
-  assert.equal(status, 0, stdout + stderr)
+  await assertRuleTests(t, ofGroups, interval, tests)
+})
+
+test('a short trial in the first minutes of a cluster is no service, whenever it begins', { skip }, async t => {
+  const rule = rules.find(({ alert }) => alert === 'BayouGroupHasNoMember')
+  const tests = [0, 1, 2, 3, 4].map(from => ({
+    interval: '1m',
+    input_series: [
+      { series: 'bayou_group_active{job="bayou",group="service"}', values: `_x${from} 1x40` },
+      { series: 'bayou_group_active{job="bayou",group="trial"}', values: `_x${from} 1x6 0x33` },
+      { series: 'bayou_group_lag_cause{job="bayou",group="trial",topic="t",cause="no-member"}', values: `_x${from + 7} 1x33` },
+    ].map(one => ({ ...one, values: one.values.replace('_x0 ', '') })),
+    promql_expr_test: [{ expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: '40m', exp_samples: [] }],
+  }))
+  await assertRuleTests(t, [rule], '1m', tests)
 })

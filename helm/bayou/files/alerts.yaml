@@ -200,8 +200,8 @@ groups:
         expr: |
           max by (job, namespace, group, topic) (bayou_group_lag_cause{job="bayou", cause="no-member"}) > 0
             unless on (job, namespace, group) (
-              sum_over_time(max by (job, namespace, group) (bayou_group_active{job="bayou"})[12h:5m])
-                < on (job, namespace) group_left count_over_time(count by (job, namespace) (bayou_group_active{job="bayou"})[12h:5m]) / 2
+              sum_over_time(max by (job, namespace, group) (bayou_group_active{job="bayou"})[12h:2m])
+                < on (job, namespace) group_left count_over_time(count by (job, namespace) (bayou_group_active{job="bayou"})[12h:2m]) / 2
             )
             or max by (job, namespace, group, topic) (bayou_group_lag_cause{job="bayou", cause="not-assigned"}) > 0
         for: 10m
@@ -244,8 +244,8 @@ groups:
         expr: |
           max by (job, namespace, group, topic) (bayou_group_lag_retention_ratio{job="bayou"}) > 0.8
             unless on (job, namespace, group) (
-              sum_over_time(max by (job, namespace, group) (bayou_group_active{job="bayou"})[12h:5m])
-                < on (job, namespace) group_left count_over_time(count by (job, namespace) (bayou_group_active{job="bayou"})[12h:5m]) / 2
+              sum_over_time(max by (job, namespace, group) (bayou_group_active{job="bayou"})[12h:2m])
+                < on (job, namespace) group_left count_over_time(count by (job, namespace) (bayou_group_active{job="bayou"})[12h:2m]) / 2
                 unless sum_over_time(max by (job, namespace, group) (max_over_time(bayou_group_active{job="bayou"}[1h]))[8d:1h]) >= 3
             )
         for: 5m
