@@ -1,14 +1,13 @@
 /** Provokes the fault of each alert in whole brokers, and lets promtool evaluate the chart's rules on all that was scraped meanwhile. */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
-import { parse } from 'yaml'
 import { folderWith } from '../support/certificates.ts'
 import { unless } from '../support/tools.ts'
 import { Recording, SCRAPE_MS } from './faults/recording.ts'
+import { RULE_FILE, rules } from './faults/rules.ts'
 import { HEALTHY_MINUTES, scenes } from './faults/scenes.ts'
 import type { Scene } from './faults/scenes.ts'
 import { Site } from './faults/site.ts'
@@ -17,9 +16,6 @@ import { FaultyWorld } from './faults/world.ts'
 /** An alert must fire without a gap for this long. */
 const STEADY_MINUTES = 2
 const skip = unless(spawnSync('promtool', ['--version']).status === 0, 'Prometheus is not installed')
-const file = join(import.meta.dirname, '../../helm/bayou/files/alerts.yaml')
-const rules: { alert: string; expr: string }[] = parse(readFileSync(file, 'utf8')).groups.flatMap(group => group.rules)
-const metricNames = new Set(rules.flatMap(({ expr }) => expr.match(/\w+(?=\{)/g)!))
 
 const alertsOf = ({ faults }: Scene): [string, number][] => faults.flatMap(({ fires }) => Object.entries(fires))
 const selectorOf = (alert: string): string => alert.replace(/^(\w+) ?(.*)/, 'ALERTS{alertstate="firing",alertname="$1",$2}')
@@ -38,7 +34,7 @@ function play(t: TestContext, { start = site => site.start(1), faults }: Scene, 
     const provocations = []
     for (const fault of faults) provocations.push(await fault.prepare(site))
     await world.clock.sleep(SCRAPE_MS)
-    const recording = new Recording(site, metricNames)
+    const recording = new Recording(site)
     await world.clock.sleep(HEALTHY_MINUTES * 60_000 + 5000)
     await Promise.all([world.clock.sleep(minutes * 60_000 + SCRAPE_MS), ...provocations.map(provoke => provoke())])
     // A fault may damage the write-ahead log.
@@ -66,7 +62,7 @@ for (const scene of scenes) {
     const noOthers = nothing(end, selectors.map(selector => `count_over_time(${selector}[1d])`).join(' unless '))
     const interval = `${SCRAPE_MS}ms`
     const tests = [{ interval, input_series: series, promql_expr_test: [silentBefore, ...firing, noOthers] }]
-    const folder = await folderWith(t, { 'tests.json': JSON.stringify({ rule_files: [file], evaluation_interval: interval, tests }) })
+    const folder = await folderWith(t, { 'tests.json': JSON.stringify({ rule_files: [RULE_FILE], evaluation_interval: interval, tests }) })
     const { status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', join(folder, 'tests.json')], { encoding: 'utf8' })
     const changing = series.filter(({ values }) => new Set(values.match(/[\d.]+/g)).size > 1).map(one => `${one.series} ${one.values}`)
     assert.equal(status, 0, [stdout, stderr, ...changing].join('\n'))

@@ -1,4 +1,4 @@
-/** A cluster in virtual time, with its applications. No supervisor starts its brokers again. */
+/** A cluster with its applications. No supervisor starts its brokers again. */
 import assert from 'node:assert/strict'
 import { ListOffsets } from '../../../protocol/messages/02-list-offsets.ts'
 import { OffsetCommit } from '../../../protocol/messages/08-offset-commit.ts'
@@ -6,10 +6,10 @@ import { ConsumerGroupHeartbeat } from '../../../protocol/messages/68-consumer-g
 import { record } from '../../current/support.ts'
 import { Cluster } from '../../together/cluster.ts'
 import { Kafka } from '../../together/kafka.ts'
-import type { Flags } from '../../together/world.ts'
+import type { Flags, World } from '../../together/world.ts'
 import type { FaultyWorld } from './world.ts'
 
-const WITHOUT_IDEMPOTENCE = { transactionalId: null, producerId: -1, producerEpoch: -1 }
+export const WITHOUT_IDEMPOTENCE = { transactionalId: null, producerId: -1, producerEpoch: -1 }
 
 export interface Consumer {
   /** Returns the next offset to commit. `end` is the last stable offset. */
@@ -18,21 +18,32 @@ export interface Consumer {
   isRunning: boolean
 }
 
-export class Site extends Cluster {
-  readonly world: FaultyWorld
+export class Site<In extends World = FaultyWorld> extends Cluster {
+  readonly world: In
   /** The HTTP ports that Prometheus has discovered. */
   readonly targets = new Set<number>()
 
-  constructor(world: FaultyWorld, name: string) {
+  constructor(world: In, name: string) {
     super(world, name, {})
     this.world = world
   }
 
   async start(nodeId: number, flags: Flags = {}): Promise<void> {
     const small = { '--offsets-topic-num-partitions': '1', '--transaction-state-log-num-partitions': '1' }
-    const broker = await this.world.start(this.store, nodeId, { ...small, ...flags })
+    await this.startWithDefaults(nodeId, { ...small, ...flags })
+  }
+
+  async startWithDefaults(nodeId: number, flags: Flags): Promise<void> {
+    const broker = await this.world.start(this.store, nodeId, flags)
     this.brokers.set(nodeId, broker)
     this.targets.add(broker.httpPort)
+  }
+
+  /** The test's clients no longer turn to it, as behind a Service. */
+  async stop(nodeId: number): Promise<void> {
+    const broker = this.brokers.get(nodeId)!
+    this.brokers.delete(nodeId)
+    await broker.stop()
   }
 
   async kill(nodeId: number): Promise<void> {
@@ -68,7 +79,7 @@ export class Site extends Cluster {
   }
 
   /** Links to a new cluster, which has a topic of the same name. Returns that cluster. */
-  async link(name: string, settings = {}): Promise<Site> {
+  async link(name: string, settings = {}): Promise<Site<In>> {
     const source = new Site(this.world, name)
     await source.start(1)
     await source.create(name)

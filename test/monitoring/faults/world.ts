@@ -21,6 +21,7 @@ import { RetryingStore } from '../../../storage/objects/retrying-store.ts'
 import { VirtualNetwork } from '../../simulation/cluster/lifelines.ts'
 import { StoreBehindLine } from '../../simulation/slow/line.ts'
 import type { Line } from '../../simulation/slow/line.ts'
+import type { DeltaReader } from '../../support/delta-reader.ts'
 import { Machine } from '../../together/virtual/machine.ts'
 import { VirtualWorld } from '../../together/virtual/world.ts'
 
@@ -35,8 +36,8 @@ export class FaultyWorld extends VirtualWorld {
   readonly #networks = new Map<Machine, PeerNetwork>()
   readonly #members = new Map<Machine, ClusterMember>()
 
-  constructor() {
-    super(1, null, process.env['TRACE'] === undefined ? undefined : line => process.stderr.write(`${line}\n`))
+  constructor(seed = 1, python: DeltaReader | null = null) {
+    super(seed, python, process.env['TRACE'] === undefined ? undefined : line => process.stderr.write(`${line}\n`))
     const [networks, members] = [this.#networks, this.#members]
     Peers.prototype.openLifeline = (to, signal) => networks.get(Machine.current!)!.connect(to, signal)
     Peers.prototype.isRefusedBy = broker => networks.get(Machine.current!)!.refuses(broker)
@@ -77,7 +78,7 @@ export class FaultyWorld extends VirtualWorld {
     const metrics = new Metrics({ process: false })
     new Gauge({ name: 'process_start_time_seconds', help: 'Virtual', registers: [metrics.registry] }).set(env.clock.now() / 1000)
     const service = serviceOver((parts.store as RetryingStore).inner, () => this.clock.now() + this.storeClockAheadMs)
-    const bucket = new BucketStore(service, '', { root: parts.store.url, endpoint: 'memory' }, env)
+    const bucket = new BucketStore(service, '', { root: parts.store.url, endpoint: 'http://memory.invalid' }, env)
     return (running = await super.startBroker({ ...parts, metrics, store: new RetryingStore(bucket, env) }))
   }
 }

@@ -52,6 +52,8 @@ export class VirtualWorld implements World, Network {
   readonly clock: Clock
   readonly hosts: AnyHost[] = []
   readonly bugs: string[] = []
+  /** The warnings and errors in the logs of all brokers. */
+  readonly warnings: string[] = []
   readonly #folder = mkdtempSync(join(FAST_FOLDERS, 'bayou-together-'))
   readonly #stores = new Map<string, MemoryStore>()
   readonly #servers: ReturnType<typeof replaceSockets>
@@ -185,6 +187,7 @@ export class VirtualWorld implements World, Network {
   #loggerOf(port: number): Logger {
     const write = (line: string): void => {
       this.#trace?.(`${(this.env.nowMs / 1000).toFixed(3)} broker ${port}: ${line.trimEnd()}`)
+      if (/^\{"level":[456]0/.test(line)) this.warnings.push(line)
       if (BUG.test(line)) this.bugs.push(line)
     }
     const { err } = pino.stdSerializers
