@@ -2,7 +2,7 @@
  * Reads a YAML file, and finds the line of each of its values. The library's own check of keys and expansion of aliases take quadratic time,
  * and its merges exponential time, so they are done here.
  */
-import { LineCounter, isAlias, isCollection, isMap, isNode, isScalar, isSeq, parseDocument, visit } from 'yaml'
+import { CST, Composer, Lexer, LineCounter, Parser, isAlias, isCollection, isMap, isNode, isScalar, isSeq, visit } from 'yaml'
 import type { Alias, Document, Node } from 'yaml'
 
 export type Path = readonly PropertyKey[]
@@ -19,6 +19,8 @@ const LENGTH_MAX = 16 * 1024 * 1024
 const DEPTH_MAX = 16
 /** What a value counts beside its text. */
 const VALUE_LENGTH = 8
+/** Each takes memory in the library's syntax tree. A valid file of 2 MiB has fewer. */
+const TOKENS_MAX = 600_000
 
 class InvalidNode extends Error {
   /** Null if the problem is that of the whole file. */
@@ -33,11 +35,13 @@ class InvalidNode extends Error {
 /** Returns an error message if the text is invalid YAML or exceeds the limits. */
 export function parseYamlFile(text: string): YamlFile | string {
   const lineCounter = new LineCounter()
-  const document = parseDocument(text, { lineCounter, prettyErrors: false, merge: true, uniqueKeys: false, logLevel: 'error' })
   const lineAt = (offset = 0): number => Math.max(1, lineCounter.linePos(offset).line)
+  const tokens = tokensOf(text, lineCounter)
+  if (typeof tokens === 'string') return `line ${lineCounter.lineStarts.length}: ${tokens}`
+  const [document, second] = documentsOf(tokens, text.length)
   const trouble = document.errors[0] ?? document.warnings.find(({ code }) => code === 'TAG_RESOLVE_FAILED')
-  if (trouble !== undefined)
-    return `line ${lineAt(trouble.pos[0])}: ${trouble.code === 'MULTIPLE_DOCS' ? 'a file can have only one YAML document' : trouble.message}`
+  if (trouble !== undefined) return `line ${lineAt(trouble.pos[0])}: ${trouble.message}`
+  if (second !== undefined) return `line ${lineAt(second.range[0])}: a file can have only one YAML document`
 
   const lineOf = (path: Path): number => {
     let node: unknown = document.contents
@@ -56,6 +60,37 @@ export function parseYamlFile(text: string): YamlFile | string {
   } catch (error) {
     if (!(error instanceof InvalidNode)) throw error
     return isNode(error.node) ? `line ${lineAt(error.node.range?.[0])}: ${error.message}` : error.message
+  }
+}
+
+/** Stops at the first error outside of a document, and returns a message as soon as the text exceeds a limit. */
+function tokensOf(text: string, lineCounter: LineCounter): CST.Token[] | string {
+  const parser = new Parser(lineCounter.addNewLine)
+  lineCounter.addNewLine(0)
+  const tokens: CST.Token[] = []
+  let count = 0
+  for (const lexeme of new Lexer().lex(text)) {
+    tokens.push(...parser.next(lexeme))
+    if (tokens.at(-1)?.type === 'error') return tokens
+    // The stack also has the document, and the value that is being read.
+    if (parser.stack.length > DEPTH_MAX + 3) return `it has more than ${DEPTH_MAX} levels`
+    if (lexeme !== CST.SCALAR && lexeme.trim() !== '' && ++count > TOKENS_MAX)
+      return `it has more than ${TOKENS_MAX} values and punctuation marks`
+  }
+  return [...tokens, ...parser.end()]
+}
+
+function documentsOf(tokens: readonly CST.Token[], length: number): [Document.Parsed, Document.Parsed | undefined] {
+  // The library makes an Error of each mistake, and there may be one for each token.
+  const { stackTraceLimit } = Error
+  Error.stackTraceLimit = 0
+  try {
+    // The further tags of YAML 1.1 are of no use here, and !!omap takes quadratic time.
+    const composer = new Composer({ schema: 'core', resolveKnownTags: false, merge: true, uniqueKeys: false })
+    const [first, second] = composer.compose(tokens, true, length)
+    return [first!, second]
+  } finally {
+    Error.stackTraceLimit = stackTraceLimit
   }
 }
 

@@ -19,8 +19,11 @@ test('a file is refused at about the cost of the largest valid one', () => {
   const valid = parsed(stringify({ topics }))
   assert.equal(valid.read.topics.length, topics.length)
   for (const [what, text] of Object.entries({
-    keys: lines(60_000, i => `k${i}: 1`),
-    aliases: `a: &a 1\nb:\n${lines(80_000, () => '- *a')}`,
+    keys: lines(30_000, i => `k${i}: 1`),
+    levels: '['.repeat(2_000_000),
+    errors: ']'.repeat(2_000_000),
+    pairs: `%YAML 1.1\n---\ntopics: !!omap\n${lines(30_000, i => `- k${i}:`)}`,
+    aliases: `a: &a 1\nb:\n${lines(50_000, () => '- *a')}`,
     merges: `a0: &a0 { x: 1 }\n${lines(9, i => `a${i + 1}: &a${i + 1} { <<: [${`*a${i},`.repeat(6)}] }`)}`,
   })) {
     const { read, cost } = parsed(text)
