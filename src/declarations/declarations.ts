@@ -45,6 +45,8 @@ export interface InvalidFile {
   readonly acls: Declarations['acls'] | null
   /** Set if the file has a list under `acls`, and all of it is valid. */
   readonly listsAcls?: true
+  /** The names under `topics` and `derived`, if the file's sections can be told apart. */
+  readonly names?: readonly string[]
 }
 
 export interface ParseJob {

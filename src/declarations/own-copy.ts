@@ -21,9 +21,9 @@ export class OwnCopy {
   current: Copy = { digest: '', declarations: noDeclarations }
   /** The ACLs that the audit log knows. Null until a broker has started. */
   auditedAcls: Declarations['acls'] | null = null
+  /** What brokers can use of the versions since `current`, which are invalid. */
+  newer: { readonly digest: string; readonly acls?: Declarations['acls']; readonly names: readonly string[] } | null = null
   readonly #config: Config
-  /** Set while the file is invalid, but an invalid version has had a valid list of ACLs. */
-  #newer: { readonly digest: string; readonly acls: Declarations['acls'] } | null = null
   #isOpen = false
 
   constructor(config: Config) {
@@ -32,7 +32,7 @@ export class OwnCopy {
 
   /** An error in another section does not hold up the ACLs, because a broker that starts has no earlier ones (ADR 177). */
   get acls(): Declarations['acls'] {
-    return (this.#newer ?? this.current.declarations).acls
+    return this.newer?.acls ?? this.current.declarations.acls
   }
 
   /**
@@ -65,12 +65,13 @@ export class OwnCopy {
       const read = await readDeclarations({ text, config: this.#config }, clock)
       if ('problem' in read) {
         // An invalid file without the section may have been cut off before it.
-        if (read.listsAcls === true && digest !== this.#newer?.digest) this.#newer = { digest, acls: read.acls! }
+        const acls = read.listsAcls === true ? { acls: read.acls! } : {}
+        if (read.names !== undefined && digest !== this.newer?.digest) this.newer = { ...this.newer, digest, names: read.names, ...acls }
         return read
       }
       this.current = { digest, declarations: read }
     }
-    this.#newer = null
+    this.newer = null
     return null
   }
 

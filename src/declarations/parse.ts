@@ -43,6 +43,7 @@ const subject = z
   .max(schemaLimits.subjectLength)
   .regex(/^(?!:[.*])\P{Cc}+$/u, { error: 'must be a name without a context or control characters' })
 
+const named = z.object({ name: z.string() })
 const topicEntry = z.strictObject({
   name: z.string(),
   partitions: z.string().optional(),
@@ -105,8 +106,10 @@ export function parseDeclarations(text: string, config: Config): Declarations | 
   }
 
   let ofAcls: Omit<InvalidFile, 'problem'> = { acls: null }
+  let ofNames: Pick<InvalidFile, 'names'> = {}
   try {
     const lists = checked(sections, file.value, [])
+    ofNames = { names: [...(lists.topics ?? []), ...(lists.derived ?? [])].flatMap(entry => named.safeParse(entry).data?.name ?? []) }
     const read = <Written, Entry>(
       section: keyof typeof lists,
       shape: z.ZodType<Written>,
@@ -147,7 +150,7 @@ export function parseDeclarations(text: string, config: Config): Declarations | 
   } catch (error) {
     if (!(error instanceof Invalid)) throw error
     const problem = `line ${file.lineOf(error.path)}: ${z.core.toDotPath([...error.path]) || 'the file'}: ${error.message}`
-    return { problem: problem.slice(0, PROBLEM_LENGTH_MAX), ...ofAcls }
+    return { problem: problem.slice(0, PROBLEM_LENGTH_MAX), ...ofAcls, ...ofNames }
   }
 }
 

@@ -22,7 +22,7 @@ import type { Operation } from '../security/acls.ts'
 import type { AuditLog } from '../security/audit-log.ts'
 import type { Authorizer } from '../security/authorizer.ts'
 import { specOf } from './declared-names.ts'
-import { isEmpty, lossOf, withLongerLife } from './loss-guard.ts'
+import { isEmpty, leftPolicy, lossOf, withLongerLife } from './loss-guard.ts'
 import type { TopicBounds } from './loss-guard.ts'
 import type { TopicDeclaration } from './topic-declarations.ts'
 import type { Topics } from './topics.ts'
@@ -86,7 +86,8 @@ function dutyOf(declaration: TopicDeclaration, broker: Services): Duty {
     delayMs: Infinity,
     begin: () => async () => {
       const problems = await applyDeclaration(declaration, broker, audited('topic.declarations', declaration, broker))
-      if (problems.length > 0) throw new Error(problems.join(' '))
+      const problem = problems.join(' ') || leftPolicy(declaration, broker.topics.byName(declaration.name))
+      if (problem !== null) throw new Error(problem)
       return 'done'
     },
     failed(error) {
@@ -118,11 +119,13 @@ export function changedConfigs({ configs }: TopicDeclaration, current: Configs):
 }
 
 async function create(declaration: TopicDeclaration, { journal, links, topics }: Services, options: ApplyOptions): Promise<string | null> {
-  const spec = specOf(declaration, journal.state)
-  if ('kind' in spec) return spec.message
-  const ofLink = await links.refusalToCreate(spec.name)
+  const { name } = declaration
+  // An empty topic would hide the deletion from consumers, and take the name that an undelete needs.
+  if (journal.state.softDeletedTopics.values().some(({ deletion }) => deletion.name === name))
+    return `${name} is deleted, and its records are kept. Run "bayou topics undelete ${name}" or "bayou topics purge ${name}", or remove its declaration.`
+  const ofLink = await links.refusalToCreate(name)
   if (ofLink !== null) return ofLink.message
-  const outcome = await topics.create(spec, options)
+  const outcome = await topics.create(specOf(declaration), options)
   if (outcome.kind === 'ok') options.noteChange?.('CREATE')
   return outcome.kind === 'ok' ? null : outcome.message
 }

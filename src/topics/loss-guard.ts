@@ -5,6 +5,7 @@ import { lossBetween, retentionRuleOf } from '../../storage/retention-rule.ts'
 import type { RetentionRule } from '../../storage/retention-rule.ts'
 import type { Config } from '../config/settings.ts'
 import { effectiveTopicConfig, topicConfigDefinition, topicConfigProblem } from './topic-configs.ts'
+import type { TopicDeclaration } from './topic-declarations.ts'
 
 type Configs = Readonly<Record<string, string>>
 
@@ -13,7 +14,11 @@ export type TopicBounds = readonly (Pick<PartitionLog, 'logStartOffset' | 'highW
 
 /** Says what a topic with records would no longer keep. Null if it would keep at least as much. */
 export function lossOf(current: Configs, wanted: Configs, config: Config): string | null {
-  return lossBetween(ruleOf(current, config), ruleOf(wanted, config))
+  const [before, after] = [ruleOf(current, config), ruleOf(wanted, config)]
+  const loss = lossBetween(before, after)
+  return loss !== null && before.retention === undefined && after.retention !== undefined
+    ? `with delete in its cleanup.policy, ${loss}`
+    : loss
 }
 
 /** Whether neither the topic nor its tables can have a record. */
@@ -35,6 +40,12 @@ export function withLongerLife(current: Configs, wanted: Configs, config: Config
     if (keepsLonger && topicConfigProblem(new Map(Object.entries(next)), config) === null) kept = next
   }
   return kept
+}
+
+/** Names the empty policy that `withLongerLife` may have left, once the declaration that was refused no longer names a policy. */
+export function leftPolicy({ name, configs }: TopicDeclaration, topic: TopicRecord | null): string | null {
+  if (topic?.configs['cleanup.policy'] !== '' || configs['cleanup.policy'] !== undefined) return null
+  return `${name} has an empty cleanup.policy, as a refused declaration leaves it, so its records never expire. Declare the cleanup.policy that it should have, with allowDataLoss, or declare the empty one.`
 }
 
 function ruleOf(own: Configs, config: Config): RetentionRule {

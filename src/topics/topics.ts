@@ -115,7 +115,7 @@ export class Topics {
   async create(asked: TopicSpec, options: ChangeOptions = {}): Promise<TopicOutcome> {
     const { journal, config, env, log } = this.#deps
     const { clock } = env
-    const declared = options.isByUse ? this.declared.specByUse(asked.name, journal.state) : null
+    const declared = options.isByUse ? this.declared.specByUse(asked.name) : null
     if (declared !== null && 'kind' in declared) return declared
     const spec = declared ?? asked
     const filled = { ...spec, configs: withDefaults(this.#rules, spec.name, spec.configs) }

@@ -19,23 +19,34 @@ export function enforceUsers(broker: Broker, own: OwnUsers, { users, changes }: 
 
 /** Enforces the copy now. The returned function does so again if the copy has changed. */
 export function enforcingCopy(broker: Broker, own: OwnCopy): () => void {
-  let { current, acls } = own
+  let { current, newer } = own
   enforceCopy(broker, own)
   return () => {
-    if (own.current !== current || own.acls !== acls) enforceCopy(broker, own)
-    ;({ current, acls } = own)
+    if (own.current !== current || own.newer !== newer) enforceCopy(broker, own)
+    ;({ current, newer } = own)
   }
 }
 
 function enforceCopy(broker: Broker, own: OwnCopy): void {
   const { config, acls, topics, audit, log } = broker
   const { declarations } = own.current
-  topics.declared.set([...topicDeclarations(config), ...declarations.topics], declarations.derived)
+  const reserved = [...declarations.derived.map(({ name }) => name), ...(own.newer?.names ?? [])]
+  topics.declared.set([...topicDeclarations(config), ...declarations.topics], reserved)
   acls.configure([...configuredAcls(config), ...own.acls])
   if (own.auditedAcls !== null) {
     const [before, after] = [textsOf(own.auditedAcls), textsOf(own.acls)]
-    audit.fileChanged('declarations.file', 'ACLs deleted', 'acls', [...before].filter(text => !after.has(text)))
-    audit.fileChanged('declarations.file', 'ACLs created', 'acls', [...after].filter(text => !before.has(text)))
+    audit.fileChanged(
+      'declarations.file',
+      'ACLs deleted',
+      'acls',
+      [...before].filter(text => !after.has(text)),
+    )
+    audit.fileChanged(
+      'declarations.file',
+      'ACLs created',
+      'acls',
+      [...after].filter(text => !before.has(text)),
+    )
   }
   own.auditedAcls = own.acls
   warnOfIdleAcls(acls.all(), broker.authorizer !== null, log)

@@ -109,6 +109,14 @@ test('what would lose data is reported and not done, and the broker serves', asy
   assert.equal(broker.services.topics.byName('gone')!.id, id)
 })
 
+test('the use of a deleted topic creates it as declared', async t => {
+  const broker = await start(await emptyCluster(t), 'a partitions=2 retention.ms=-1')
+  const { topics } = broker.services
+  await topics.delete(topics.byName('a')!.id, { keepMs: 3_600_000 })
+  await produce(apiAt(urlOf(broker)), 'a', ['served'])
+  assert.deepEqual(shapeOf(broker, 'a'), [2, { 'retention.ms': '-1' }])
+})
+
 test('an invalid declaration ends the start before it replaces a broker', async t => {
   const cluster = await emptyCluster(t)
   const broker = await start(cluster, 'a')

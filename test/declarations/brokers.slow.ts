@@ -177,6 +177,10 @@ test('a topic that a client has created first gets its configs, or at least keep
   for (const id of [0, 1]) write(id, { topics: names.map(name => ({ name, configs })) })
   await reports(first, /^declared-topic failing line \d+: The configs of used are not changed.*nothing is removed\.$/)
   assert.deepEqual(configsOfAll(), [configs, { 'cleanup.policy': '' }, configs])
+  for (const id of [0, 1]) write(id, { topics: names.map(name => ({ name })) })
+  await reports(first, /^declared-topic failing line \d+: used has an empty cleanup.policy[^\n]*$/)
+  for (const id of [0, 1]) write(id, { topics: [{ name: 'used', configs: { 'cleanup.policy': 'delete' } }] })
+  await reports(first, /because with delete in its cleanup.policy, retention.ms would delete/)
   for (const id of [0, 1]) write(id, { topics: names.map(name => ({ name, configs, allowDataLoss: true })) })
   await eventually('the compaction', () => topics.byName('used')!.configs['cleanup.policy'] === 'compact')
   assert.deepEqual(configsOfAll(), [configs, configs, configs])
@@ -208,7 +212,6 @@ test('the use of a declared name creates nothing but the declared topic, and eac
   await eventually('the derived topic', () => topics.byName('paid')?.derivation)
 
   await topics.delete(topics.byName('a.b')!.id, { keepMs: 3_600_000 })
-  assert.equal(await use(broker, 'a.b'), KafkaError.UNKNOWN_TOPIC_OR_PARTITION)
   await follow(/a.b is deleted.* or "bayou (.*)"/)
   await eventually('the new topic', () => topics.byName('a.b')?.partitions === 2)
 })
@@ -243,7 +246,7 @@ test('a derived topic from before the ACLs gets the super user as its owner, and
   assert.doesNotMatch(await seenBy(ann), /secret-source/)
 })
 
-test('running and restarted brokers enforce the same ACLs of a file with a bad topic', async t => {
+test('running and restarted brokers enforce the same ACLs of a file with a bad topic, and reserve its name', async t => {
   const { write, start } = await podsOf(t)
   const [kept, revoked] = ['ann', 'bob'].map(user => `TOPIC:LITERAL:orders ALLOW READ * User:${user}`)
   const usersAt = ({ services }: ClusterBroker) => [...services.acls.all().values()].flat().map(({ principal }) => principal)
@@ -253,8 +256,11 @@ test('running and restarted brokers enforce the same ACLs of a file with a bad t
   const restarted = await start(1, bad)
   await reports(running, /declared-file failing .*retention.ms/)
   assert.deepEqual([running, restarted].map(usersAt), [['User:ann'], ['User:ann']])
+  for (const { services } of [running, restarted])
+    assert.partialDeepStrictEqual(await services.topics.autoCreate('orders'), { code: KafkaError.LEADER_NOT_AVAILABLE })
   write(0, { acls: [kept, revoked] })
   await eventually('the former file', () => usersAt(running).length === 2)
+  assert.equal((await running.services.topics.autoCreate('orders')).kind, 'ok')
 })
 
 test('each change by a file has a line in the audit log, and what stays or is taken literally has a warning', async t => {

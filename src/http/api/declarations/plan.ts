@@ -20,7 +20,7 @@ export interface PlanContext extends BrokerContext {
   /** The owner of every derived topic whose entry names none. Without it, such a topic keeps an owner who may still run it. */
   readonly defaultOwner?: string | undefined
   /** Tells of something that stays although the file seems to change it. */
-  note(text: string): void
+  readonly note: (text: string) => void
 }
 
 /** The entry is wrong in any state of the cluster, as a query with a syntax error is. */

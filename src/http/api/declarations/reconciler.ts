@@ -34,7 +34,7 @@ export class Reconciler {
     return [...this.#failures.values()]
   }
 
-  /** Opens the entries of topics that were deleted since they were applied. Clients cannot create these names by their use. */
+  /** Opens the entries of topics that were deleted since they were applied. Nothing else would create a derived one again. */
   reopenMissing(): void {
     const open = new Set(this.#open)
     const isMissing = ({ kind, name }: Entry): boolean =>

@@ -6,22 +6,27 @@ import type { Operation } from '../../../security/acls.ts'
 import { topicNamedBy } from '../../../security/subject-topics.ts'
 import { attaches } from '../../../topics/attachments.ts'
 import { applyDeclaration, changedConfigs } from '../../../topics/declared-topics.ts'
+import { leftPolicy } from '../../../topics/loss-guard.ts'
 import type { TopicDeclaration } from '../../../topics/topic-declarations.ts'
 import { onCluster, onTopic } from '../../gate/caller.ts'
 import type { Caller, Need } from '../../gate/caller.ts'
-import type { BrokerContext } from '../broker/context.ts'
 import { ApiError } from '../contract/api-error.ts'
 import { changeText } from './plan.ts'
-import type { Plan } from './plan.ts'
+import type { Plan, PlanContext } from './plan.ts'
 
-export async function planTopic(declaration: TopicDeclaration, { caller, parts: { broker } }: BrokerContext): Promise<Plan | null> {
+export async function planTopic(declaration: TopicDeclaration, { caller, parts: { broker }, note }: PlanContext): Promise<Plan | null> {
   const { name } = declaration
   caller.require(onTopic('DESCRIBE_CONFIGS', name), 'a declaration')
   const topic = broker.topics.byName(name)
   const partitions = declaration.partitions ?? topic?.partitions ?? broker.config['num.partitions']
   const added = partitions - (topic?.partitions ?? 0)
   const configs = changedConfigs(declaration, topic?.configs ?? {})
-  if (added === 0 && configs.length === 0) return null
+  const isUser = caller.principal.type === 'User'
+  // It holds up no file of `bayou apply`, since a user may have set that policy.
+  const left = leftPolicy(declaration, topic)
+  if (left !== null && isUser) note(left)
+  const lasting = left === null || isUser ? [] : [left]
+  if (added === 0 && configs.length === 0 && lasting.length === 0) return null
 
   const needs =
     topic === null
@@ -41,7 +46,6 @@ export async function planTopic(declaration: TopicDeclaration, { caller, parts: 
     ],
     problems: await applyDeclaration(declaration, broker, { owner, validateOnly: true }),
     async apply() {
-      const isUser = caller.principal.type === 'User'
       if (isUser) {
         // The rights were checked for the difference to that state.
         if (broker.topics.byName(name) !== topic) throw new ApiError(409, 'NOT_AS_DECLARED', 'It was changed meanwhile.', 'Try again.')
@@ -51,7 +55,7 @@ export async function planTopic(declaration: TopicDeclaration, { caller, parts: 
       }
       // A broker tries a refused entry again and again, so it logs only the changes that it makes.
       const noteChange = (operation: Operation): void => caller.noteChange(onTopic(operation, name))
-      const problems = await applyDeclaration(declaration, broker, { owner, ...(!isUser && { noteChange }) })
+      const problems = [...(await applyDeclaration(declaration, broker, { owner, ...(!isUser && { noteChange }) })), ...lasting]
       if (problems.length > 0) throw new ApiError(409, 'NOT_AS_DECLARED', problems.join(' '))
       return []
     },
