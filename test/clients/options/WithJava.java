@@ -7,6 +7,7 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Future;
@@ -93,6 +94,7 @@ public class WithJava {
             if (job.get("settings").has("app.assign")) consumer.assign(partitions);
             else consumer.subscribe(topics);
             List<Object> received = new ArrayList<>();
+            var times = new HashSet<Long>();
             for (int left = job.get("count").asInt(); left > 0; ) {
                 if (System.currentTimeMillis() > startedMs + job.get("timeoutMs").asLong()) throw new IllegalStateException(left + " records are missing");
                 var records = consumer.poll(Duration.ofSeconds(1));
@@ -103,7 +105,7 @@ public class WithJava {
                     checksum.update((record.key() + "|" + record.value() + "|" + headerText + "|" + record.timestamp()).getBytes(StandardCharsets.UTF_8));
                     boolean isAborted = "aborted".equals(record.key());
                     received.add(List.of(topics.indexOf(record.topic()), record.partition(), record.offset(), checksum.getValue(), isAborted));
-                    if (!isAborted) left--;
+                    if (!isAborted && times.add(record.timestamp())) left--;
                 }
                 if (!records.isEmpty() && job.get("settings").has("app.commit")) consumer.commitSync();
             }

@@ -20,7 +20,7 @@ export interface Job {
   readonly partitions: number
   /** The path of the producer's `Call`s, as JSON. */
   readonly file: string
-  /** The consumer ends after so many records that were not aborted, or fails after `timeoutMs`. */
+  /** The consumer ends after so many different records that were not aborted, which it tells by their timestamps, or fails after `timeoutMs`. */
   readonly count: number
   readonly timeoutMs: number
 }

@@ -25,7 +25,7 @@ const caseOf = (scene: Case['scene']): Case => ({
 function runOf(times: readonly number[], request: Partial<Exchange>, received: readonly Received[] = []): Run {
   let nowMs = 0
   const exchanges = times.map(ms => ({ apiKey: 1, port: 1, sentMs: nowMs, answeredMs: (nowMs += ms), ...request }))
-  return { producer: measure([], [], 0, 0), consumer: measure(exchanges, [], 0, nowMs), received }
+  return { producer: measure('memory', [], [], 0, 0), consumer: measure('memory', exchanges, [], 0, nowMs), received }
 }
 
 test('each pair of values is in a row', () => {
@@ -37,8 +37,8 @@ test('each pair of values is in a row', () => {
 })
 
 test('waits on a backlog, and none at the end, are faults', () => {
-  const short = { fetch: { maxWaitMs: 1000, minBytes: 1000, bytes: 900 } }
-  const [quick, waiting] = [runOf([5, 5, 5, 1000], short), runOf([1000, 1000, 1000, 1000], short)]
+  const short = { fetch: { maxWaitMs: 500, minBytes: 1000, bytes: 900 } }
+  const [quick, waiting] = [runOf([5, 5, 5, 500], short), runOf([500, 500, 500, 500], short)]
   assert.deepEqual(slowness(caseOf('memory'), quick, waiting), ['consumer: waits on a backlog'])
   assert.deepEqual(slowness(caseOf('end'), waiting, quick), ['consumer: does not wait at the end'])
   assert.deepEqual(slowness(caseOf('memory'), quick, quick), [])
@@ -61,4 +61,20 @@ test('a record that is lost, repeated, changed or at another offset is a fault',
     [isWrong(right), isWrong(), isWrong(right, right), isWrong([0, 0, 0, sum + 1, false]), isWrong([0, 0, 1, sum, false])],
     [false, true, true, true, true],
   )
+})
+
+test('a timeout excuses only repeated records, and only of a producer without idempotence', () => {
+  const calls: Call[] = [{ rows: [1, 2].map(ms => [0, 0, 'k', 'v', null, ms]), isAborted: false, pauseMs: 0 }]
+  const runWith = (timeouts: number, ...times: number[]): Run => {
+    const received = times.map((ms, offset): Received => [0, 0, offset, checksumOf('k', 'v', null, ms), false])
+    const run = runOf([], {}, received)
+    return { ...run, producer: { ...run.producer, timeouts } }
+  }
+  const isWrong = (library: Case['library'], bayou: Run, kafkaTimeouts = 0): boolean =>
+    wrongRecords({ ...caseOf('table'), library }, calls, runWith(kafkaTimeouts, 1, 2), bayou).length > 0
+  assert.ok(!isWrong('kafkajs', runWith(1, 1, 1, 2)))
+  assert.ok(isWrong('kafkajs', runWith(1, 1, 1)), 'lost')
+  assert.ok(isWrong('kafkajs', runWith(1, 1, 3, 2)), 'unknown')
+  assert.ok(isWrong('kafkajs', runWith(0, 1, 1, 2), 1), 'a timeout of the other side')
+  assert.ok(isWrong('java', runWith(1, 1, 1, 2)), 'idempotent')
 })

@@ -25,7 +25,8 @@ import type { Measures, Run } from './verdict.ts'
 
 /** A case is slow only if it is so in this many rounds. Later rounds have fewer cases at once. */
 const ROUNDS = 3
-const TIMEOUT_MS = 120_000
+/** If a consumer's minimum exceeds its limits, Kafka lets each fetch of a backlog wait: two minutes in all with the default of kafkajs. */
+const TIMEOUT_MS = 300_000
 const { values: flags } = parseArgs({
   options: {
     seed: { type: 'string', default: '1' },
@@ -79,8 +80,8 @@ async function begin(one: Case, side: Side, label: string, file: string, count: 
       for (const [role, all] of Object.entries(exchanges)) console.log([`${label} ${side.name} ${role}`, ...all.map(told)].join('\n'))
     }
     return {
-      producer: measure(exchanges.producer, [], produced.startedMs, produced.endedMs),
-      consumer: measure(exchanges.consumer, exchanges.producer, fromMs, consumed.endedMs),
+      producer: measure(one.scene, exchanges.producer, [], produced.startedMs, produced.endedMs),
+      consumer: measure(one.scene, exchanges.consumer, exchanges.producer, fromMs, consumed.endedMs),
       received: consumed.received!,
     }
   }

@@ -13,8 +13,8 @@ const REQUESTS_MIN = 5
 const WRITES = new Set([0, 8, 11, 14, 22, 24, 26, 68])
 /** A request that takes longer waits for more than a write. */
 const WRITE_MS_MAX = 500
-/** On a busy machine, a shorter wait cannot be told from a read of a table. */
-const WAIT_MS_MIN = 1000
+/** On a busy machine, a shorter wait cannot be told from a read. Java and librdkafka wait for 500 ms by default. */
+const WAIT_MS_MIN: Readonly<Record<Case['scene'], number>> = { end: 500, memory: 500, table: 1000 }
 /** A front ends the wait of a kafkajs consumer when its heartbeat is due (ADR 95). */
 const HEARTBEAT_MS = 3000
 /** Heartbeat, ConsumerGroupHeartbeat and OffsetCommit, which timers send. */
@@ -41,7 +41,13 @@ export interface Run {
 }
 
 /** `others`: the requests of a client whose writes this one waits for. */
-export function measure(own: readonly Exchange[], others: readonly Exchange[], fromMs: number, toMs: number): Measures {
+export function measure(
+  scene: Case['scene'],
+  own: readonly Exchange[],
+  others: readonly Exchange[],
+  fromMs: number,
+  toMs: number,
+): Measures {
   let [writeMs, coveredMs] = [0, fromMs]
   for (const { apiKey, sentMs, answeredMs } of [...own, ...others].toSorted((a, b) => a.sentMs - b.sentMs)) {
     if (!WRITES.has(apiKey) || answeredMs === undefined) continue
@@ -55,7 +61,7 @@ export function measure(own: readonly Exchange[], others: readonly Exchange[], f
   const filled = within.filter(({ fetch }) => (fetch?.bytes ?? 0) > 0)
   const isShort = ({ fetch }: Exchange): boolean => fetch!.bytes < fetch!.minBytes
   const waited = Map.groupBy(
-    filled.filter(one => isShort(one) && hasExpired(one) && one.fetch!.maxWaitMs >= WAIT_MS_MIN),
+    filled.filter(one => isShort(one) && hasExpired(one) && one.fetch!.maxWaitMs >= WAIT_MS_MIN[scene]),
     ({ port }) => port,
   )
   return {
@@ -70,23 +76,22 @@ export function measure(own: readonly Exchange[], others: readonly Exchange[], f
 
 /** Returns what is wrong with the records. No noise explains that, so it counts at once. */
 export function wrongRecords({ scene, library, producer }: Case, calls: readonly Call[], kafka: Run, bayou: Run): string[] {
-  // After a timeout, a producer without idempotence may store its records twice. `slowness` then has the case repeated.
   const isIdempotent = producer['app.transactions'] ?? producer['idempotent'] ?? producer['enable.idempotence'] ?? library === 'java'
-  if (isIdempotent === false && kafka.producer.timeouts + bayou.producer.timeouts > 0) return []
+  // After a timeout, a producer without idempotence may store records twice and in another order. `slowness` then has the case repeated.
+  const mayRepeat = (run: Run): boolean => isIdempotent === false && run.producer.timeouts > 0
   const inOrder = <T extends readonly [number, number, ...unknown[]]>(all: readonly T[]): T[] =>
     all.toSorted((a, b) => a[0] - b[0] || a[1] - b[1])
   const committed = ({ received }: Run): Received[] => inOrder(received.filter(([, , , , isAborted]) => !isAborted))
   const rows = inOrder(calls.flatMap(call => (call.isAborted ? [] : call.rows)))
-  const sent = rows.map(([topic, partition, ...record]) => [topic, partition, checksumOf(...record)])
-  const faults = Object.entries({ kafka, bayou })
-    .filter(
-      ([, run]) =>
-        !isDeepStrictEqual(
-          committed(run).map(([topic, partition, , checksum]) => [topic, partition, checksum]),
-          sent,
-        ),
-    )
-    .map(([name]) => `${name} has not delivered the records that were sent`)
+  const sent = rows.map(([topic, partition, ...record]) => `${topic}/${partition}/${checksumOf(...record)}`)
+  const faults = Object.entries({ kafka, bayou }).flatMap(([name, run]) => {
+    const got = committed(run).map(([topic, partition, , checksum]) => `${topic}/${partition}/${checksum}`)
+    const [ofSent, ofGot] = [new Set(sent), new Set(got)]
+    const [lost, unknown] = [ofSent.difference(ofGot).size, ofGot.difference(ofSent).size]
+    if (mayRepeat(run) ? lost + unknown === 0 : isDeepStrictEqual(got, sent)) return []
+    return `${name} has not delivered the records as they were sent: ${lost} lost, ${unknown} unknown, ${got.length - ofGot.size} repeated`
+  })
+  if (mayRepeat(kafka) || mayRepeat(bayou)) return faults
   // Tables have no aborted records, so a consumer of uncommitted records gets those only from memory.
   const expected = scene === 'table' ? committed(kafka) : inOrder(kafka.received)
   return isDeepStrictEqual(inOrder(bayou.received), expected)

@@ -54,7 +54,7 @@ async function consume(job: Job): Promise<Omit<Outcome, 'id'>> {
   const consumer = clientOf(job).consumer({ ...(job.settings as Partial<ConsumerConfig>), groupId: job.name })
   const received: Received[] = []
   const done = Promise.withResolvers<number>()
-  let left = job.count
+  const times = new Set<string>()
   const take = (topic: string, partition: number, { offset, key, value, headers, timestamp }: KafkaMessage): void => {
     const isAborted = String(key) === ABORTED_KEY
     received.push([
@@ -64,13 +64,13 @@ async function consume(job: Job): Promise<Omit<Outcome, 'id'>> {
       checksumOf(key, value, headers?.['header'] ?? null, timestamp),
       isAborted,
     ])
-    if (!isAborted && --left === 0) done.resolve(Date.now())
+    if (!isAborted && times.add(timestamp).size === job.count) done.resolve(Date.now())
   }
   const handler: ConsumerRunConfig =
     job.settings['app.eachMessage'] === true
       ? { eachMessage: async ({ topic, partition, message }) => take(topic, partition, message) }
       : { eachBatch: async ({ batch }) => batch.messages.forEach(message => take(batch.topic, batch.partition, message)) }
-  const timer = setTimeout(() => done.reject(new Error(`${left} records are missing`)), job.timeoutMs)
+  const timer = setTimeout(() => done.reject(new Error(`${job.count - times.size} records are missing`)), job.timeoutMs)
   consumer.on('consumer.crash', ({ payload }) => done.reject(payload.error))
   try {
     await consumer.subscribe({ topics: [...job.topics], fromBeginning: true })

@@ -53,21 +53,22 @@ def received_of(job, message):
 
 
 def consume(job):
-    started_ms, received, left = now_ms(), [], job["count"]
+    started_ms, received, times = now_ms(), [], set()
     consumer = Consumer({**config_of(job), "group.id": job["name"], "auto.offset.reset": "earliest"})
     try:
         if "app.assign" in job["settings"]:
             consumer.assign([TopicPartition(topic, partition) for topic in job["topics"] for partition in range(job["partitions"])])
         else:
             consumer.subscribe(job["topics"])
-        while left > 0:
+        while (left := job["count"] - len(times)) > 0:
             if now_ms() > started_ms + job["timeoutMs"]:
                 raise TimeoutError(f"{left} records are missing")
             before = len(received)
             for message in consumer.consume(min(left, 500), 0.1):
                 if message.error() is None:
                     received.append(received_of(job, message))
-                    left -= not received[-1][4]
+                    if not received[-1][4]:
+                        times.add(message.timestamp()[1])
                 elif message.error().code() != KafkaError._PARTITION_EOF:
                     raise KafkaException(message.error())
             if len(received) > before and "app.commit" in job["settings"]:
