@@ -38,7 +38,8 @@ export async function locateFiles(
     if (unknown.length === 0) return [...unreadable.values()]
     await atOnce(FILES_AT_ONCE, unknown, async file => {
       try {
-        const found = await parquet.offsetRange({ file: await open(file), withSlices })
+        // Spark's footers lack the null count of large values, but its commits have it.
+        const found = await parquet.offsetRange({ file: await open(file), withSlices, mayHaveTombstones: file.nullValues !== 0 })
         const { rows, rowsWithoutOffset, minOffset, maxOffset, minTimestampMs, maxTimestampMs, slices } = found
         table.provideRange(file.path, minOffset < 0 ? { kind: 'none' } : { kind: 'known', first: minOffset, last: maxOffset }, {
           records: rows,

@@ -19,15 +19,15 @@ export interface FoundSlices {
   readonly otherRows: number
 }
 
-/** Throws ParquetFormatError, UnsupportedColumnError, and whatever the reader rejects with. */
-export async function findSlices(file: OpenFile): Promise<FoundSlices> {
+/** Without `countsTombstones`, each `nullValues` is 0. Throws ParquetFormatError, UnsupportedColumnError, and whatever the reader rejects with. */
+export async function findSlices(file: OpenFile, countsTombstones: boolean): Promise<FoundSlices> {
   if (file.slices !== null) return { slices: file.slices, otherRows: 0 }
   const found = new Map<number, { -readonly [K in keyof FileSlice]: FileSlice[K] }>()
   const { rows, rowGroups } = file.footer
   const rowBytes = rowGroups.reduce((sum, group) => sum + group.uncompressedBytes, 0) / Math.max(1, rows)
   let otherRows = 0
   // Values are most of the file, and are read only to count tombstones.
-  const mayHaveNulls = rowGroups.some(group => nullCountOf(group, 'value') !== 0)
+  const mayHaveNulls = countsTombstones && rowGroups.some(group => nullCountOf(group, 'value') !== 0)
   await everyRow(file, new Set(['partition', 'offset', 'timestamp', ...(mayHaveNulls ? (['value'] as const) : [])]), (view, row) => {
     const partition = partitionAt(view, row)
     const offset = offsetAt(view, row)

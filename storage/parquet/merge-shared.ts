@@ -105,7 +105,7 @@ export class SharedSources {
     for (const file of sources.files) {
       const only = file.slices === null ? onlyPartitionOf(file) : null
       if (only !== null) sources.#unshared.add(file)
-      for (const { partition } of only === null ? (await findSlices(file)).slices : [{ partition: only }]) {
+      for (const { partition } of only === null ? (await findSlices(file, false)).slices : [{ partition: only }]) {
         const sharing = sources.#byPartition.get(partition)
         if (sharing === undefined) sources.#byPartition.set(partition, [file])
         else sharing.push(file)

@@ -10,10 +10,9 @@ import type { FileSlice } from './file-slices.ts'
 import { columnChunk, integerStatistics, schemaElement, topLevelColumns } from './format/footer.ts'
 import type { ParquetFooter, RowGroup } from './format/footer.ts'
 import { numberField, structField, structList } from './format/thrift-compact.ts'
-import { forEachOrdered, openFile, rowGroupOffsets } from './ordered-rows.ts'
+import { everyRow, openFile, rowGroupOffsets } from './ordered-rows.ts'
 import type { OpenFile } from './ordered-rows.ts'
-import { timestampMsAt } from './row-view.ts'
-import { rowGroupBytesDefault, rowGroupRowsDefault } from './row-group-sizes.ts'
+import { offsetAt, timestampMsAt } from './row-view.ts'
 
 export interface OffsetRange {
   readonly rows: number
@@ -33,7 +32,7 @@ export interface OffsetRange {
  * `withSlices` also finds the rows of each partition (`slices`), for tables that have the partition as an ordinary column. Throws
  * ParquetFormatError, UnsupportedColumnError, and whatever the reader rejects with.
  */
-export async function offsetRange(reader: RangeReader, withSlices = false): Promise<OffsetRange> {
+export async function offsetRange(reader: RangeReader, withSlices = false, mayHaveTombstones = true): Promise<OffsetRange> {
   const file = await openFile(reader)
   const groups = await rowGroupOffsets(file)
   const known = groups.filter(group => group.max >= group.min)
@@ -46,7 +45,7 @@ export async function offsetRange(reader: RangeReader, withSlices = false): Prom
     maxOffset: known.length === 0 ? -1 : Math.max(...known.map(group => group.max)),
     minTimestampMs,
     maxTimestampMs,
-    ...(withSlices ? { slices: (await findSlices(file)).slices } : {}),
+    ...(withSlices ? { slices: (await findSlices(file, mayHaveTombstones)).slices } : {}),
   }
 }
 
@@ -104,16 +103,11 @@ function timestampTicksPerMs(footer: ParquetFooter): number | null {
 async function timestampsInColumn(file: OpenFile): Promise<Bounds> {
   let min = Infinity
   let max = -Infinity
-  const columns = new Set(['offset', 'timestamp'] as const)
-  const everything = { fromOffset: 0, endOffset: Number.MAX_SAFE_INTEGER, chunkBytes: rowGroupBytesDefault, chunkRows: rowGroupRowsDefault }
-  await forEachOrdered([file], { ...everything, columns }, (view, order) => {
-    for (const row of order) {
-      const timestamp = timestampMsAt(view, row)
-      if (timestamp === -1) continue
-      min = Math.min(min, timestamp)
-      max = Math.max(max, timestamp)
-    }
-    return true
+  await everyRow(file, new Set(['offset', 'timestamp']), (view, row) => {
+    const timestamp = timestampMsAt(view, row)
+    if (timestamp === -1 || (offsetAt(view, row) ?? -1) < 0) return
+    min = Math.min(min, timestamp)
+    max = Math.max(max, timestamp)
   })
   return max === -Infinity ? [null, null] : [min, max]
 }

@@ -132,7 +132,8 @@ const jobs = {
     pool: 'own',
     priority: 'urgent',
     code: () => import('./offset-range.ts'),
-    run: ({ offsetRange }, request: OneFile & { readonly withSlices?: boolean }, { files }) => offsetRange(files[0]!, request.withSlices),
+    run: ({ offsetRange }, request: OneFile & { readonly withSlices?: boolean; readonly mayHaveTombstones?: boolean }, { files }) =>
+      offsetRange(files[0]!, request.withSlices, request.mayHaveTombstones),
   }),
   /** Finds records of a file by their timestamps, with a result for each query. */
   findTimes: job({

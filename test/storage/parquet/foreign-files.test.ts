@@ -22,8 +22,10 @@ import {
   vectorFromArray,
 } from 'apache-arrow'
 import type { DataType, Vector } from 'apache-arrow'
+import { EnabledStatistics } from 'parquet-wasm'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import type { ParquetCompression } from '../../../storage/parquet/parquet-library.ts'
+import { fileOf } from './foreign-tables.ts'
 import { libraryFile } from './library-files.ts'
 import { plainFile } from './sample-records.ts'
 
@@ -215,3 +217,14 @@ test('a column of a type that makes no sense is an error, not garbage', async ()
 function range(from: number, to: number): number[] {
   return Array.from({ length: to - from }, (_, i) => from + i)
 }
+
+test('without statistics, the bounds of timestamps cover all partitions, although their offsets repeat', async () => {
+  const columns = {
+    partition: vectorFromArray([0, 0, 1, 1, 1], new Int32()),
+    offset: vectorFromArray([0n, 1n, 0n, 1n, null], new Int64()),
+    timestamp: vectorFromArray([2000, 3000, 1000, 9000, 20_000], new TimestampMillisecond()),
+  }
+  const file = fileOf(columns, builder => builder.setStatisticsEnabled(EnabledStatistics.None))
+  const { minTimestampMs, maxTimestampMs } = await parquet.offsetRange({ file, withSlices: true })
+  assert.deepEqual([minTimestampMs, maxTimestampMs], [1000, 9000])
+})
