@@ -22,7 +22,7 @@ import type { FilePlace, RowSource, TablePlaces } from './places.ts'
 import { ReadBudget, rowGroupBytes, wholeRowGroups } from './read-budget.ts'
 import type { ReadShare } from './read-budget.ts'
 import { ReadSet, ReadPosition } from './read-set.ts'
-import { TableFiles } from './table-files.ts'
+import { TableFiles, isLargeAndForeign } from './table-files.ts'
 import { TimeSearches } from './time-searches.ts'
 import type { OffsetAndTimestamp, PartitionLog } from './types.ts'
 
@@ -84,6 +84,8 @@ interface PartitionReads {
   isReadingAhead: boolean
   /** Average bytes per offset in the last chunk. */
   offsetBytes: number
+  /** Size of the largest chunk so far; 0 before the first one. */
+  chunkBytesMax: number
 }
 
 export class TableReads implements ColdReads {
@@ -196,7 +198,7 @@ export class TableReads implements ColdReads {
     if (partitions === undefined) this.#partitions.set(table, (partitions = new Map()))
     let partition = partitions.get(log.partition)
     if (partition === undefined) {
-      partition = { chunks: new Map(), loading: new Map(), reader: null, isReadingAhead: false, offsetBytes: 0 }
+      partition = { chunks: new Map(), loading: new Map(), reader: null, isReadingAhead: false, offsetBytes: 0, chunkBytesMax: 0 }
       partitions.set(log.partition, partition)
     }
     return partition
@@ -219,6 +221,7 @@ export class TableReads implements ColdReads {
       try {
         const range = await this.#files.searching(log, table => this.#decodeChunk(reading, table, from, partition.offsetBytes))
         if (range !== null && range.next > from) partition.offsetBytes = range.bytes / (range.next - from)
+        partition.chunkBytesMax = Math.max(partition.chunkBytesMax, range?.bytes ?? 0)
         const chunk = new Chunk(range ?? { from, next: endOffset, batches: [], bytes: 0, rowsAsOf: -1 }, loading.readers)
         if (chunk.range.batches.length > 0) this.cache.add(chunk, partition.chunks)
         return chunk
@@ -303,9 +306,16 @@ function heldBytes({ chunks, loading }: PartitionReads, offset: Offset): number 
   return bytes + (loading.get(next)?.bytes ?? 0)
 }
 
-function expectedBytes({ log, share, endOffset }: Reading, table: DeltaTable, { offsetBytes }: PartitionReads, from: Offset): number {
-  const { bytes } = planChunk(table.snapshot, log.partition, from, endOffset, share.chunk, offsetBytes)
-  return Math.max(1, Math.min(bytes, share.chunk.max, rowGroupBytes))
+function expectedBytes(
+  { log, share, endOffset }: Reading,
+  table: DeltaTable,
+  { offsetBytes, chunkBytesMax }: PartitionReads,
+  from: Offset,
+): number {
+  const { parts, bytes } = planChunk(table.snapshot, log.partition, from, endOffset, share.chunk, offsetBytes)
+  // A chunk of our files ends with a row group. In those of other programs, it depends on the order of the rows, so only experience tells.
+  const isForeign = parts.some(({ files }) => files.some(isLargeAndForeign))
+  return Math.max(1, Math.min(bytes, share.chunk.max, isForeign ? chunkBytesMax || Infinity : rowGroupBytes))
 }
 
 /** Copies only the fields of `FilePlace`, leaving out the other fields of a `TableFile`. */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Binary, Int32, Int64, vectorFromArray } from 'apache-arrow'
-import { Compression } from 'parquet-wasm'
+import { Compression, EnabledStatistics } from 'parquet-wasm'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { recordsOf } from '../../../protocol/records/record.ts'
 import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
@@ -16,6 +16,7 @@ import { ReadSet } from '../../../storage/partition/read-set.ts'
 import { TableReads } from '../../../storage/partition/table-reads.ts'
 import { sharedLayout } from '../../../storage/table-layout.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
+import { seededRandom } from '../../support/env.ts'
 import { location, topicId } from '../delta/support.ts'
 import { fileOf } from '../parquet/foreign-tables.ts'
 
@@ -23,8 +24,24 @@ const MiB = 1024 * 1024
 const RECORD_BYTES = 8192
 const upTo = (count: number) => Array.from({ length: count }, (_, i) => i)
 
+/** The orders in which other programs write the rows of the files that they replace. */
+const orders = {
+  'newest first': <Row>(files: Row[][]) => files.toReversed().flat(),
+  'files at random': <Row>(files: Row[][]) => shuffled(files).flat(),
+  'rows at random': <Row>(files: Row[][]) => shuffled(files.flat()),
+}
+
+function shuffled<T>(all: readonly T[]): T[] {
+  const random = seededRandom(1)
+  const ranks = new Map(all.map(one => [one, random()]))
+  return all.toSorted((a, b) => ranks.get(a)! - ranks.get(b)!)
+}
+
 /** `files`: for each file, the records that it has of each partition. Each of the `groups` reads another part of the table. */
-async function replay(files: readonly (readonly number[])[], { consumers = 1, groups = 1, readBytes = MiB, isOptimized = false } = {}) {
+async function replay(
+  files: readonly (readonly number[])[],
+  { consumers = 1, groups = 1, readBytes = MiB, optimized = undefined, fetchedMax = 1.3 } = {},
+) {
   const env = new SimEnv(1)
   const store = new MemoryStore({ clock: env.clock })
   const parquet = new InlineParquet()
@@ -46,21 +63,27 @@ async function replay(files: readonly (readonly number[])[], { consumers = 1, gr
     seen.stored += bytes.length
     return addOfFile(path, {}, bytes.length, 1, written)
   }
-  /** One row group with the rows of all files, the newest file first, and pages of 4 MiB. The log does not say whose rows it has. */
-  const optimize = async () => {
+  /** One row group with the rows of all files. The log does not say whose rows it has. Spark leaves large values without statistics. */
+  const optimize = async ({ order = 'newest first', pageRows = 512, hasStatistics = true }) => {
     const rowsOf = (counts: readonly number[]) =>
       counts.flatMap((count, partition) => upTo(count).map(() => ({ partition, offset: ends[partition]!++ })))
-    const rows = files.map(rowsOf).toReversed().flat()
+    const rows = orders[order](files.map(rowsOf))
     const column = (type, cell) => vectorFromArray(rows.map(cell), type)
     const columns = {
       partition: column(new Int32(), ({ partition }) => partition),
       offset: column(new Int64(), ({ offset }) => BigInt(offset)),
       value: column(new Binary(), ({ partition, offset }) => Buffer.alloc(RECORD_BYTES, `${partition}/${offset};`)),
     }
-    const bytes = fileOf(columns, builder => builder.setCompression(Compression.UNCOMPRESSED).setWriteBatchSize(512))
+    const bytes = fileOf(columns, builder =>
+      builder
+        .setCompression(Compression.UNCOMPRESSED)
+        .setWriteBatchSize(pageRows)
+        .setColumnStatisticsEnabled('value', hasStatistics ? EnabledStatistics.Page : EnabledStatistics.None),
+    )
     await store.put(`${location}/part-0.parquet`, [bytes])
     seen.stored = bytes.length
-    return { path: 'part-0.parquet', partitionValues: {}, size: bytes.length, modificationTime: 1, dataChange: true }
+    const stats = JSON.stringify({ numRecords: rows.length, nullCount: { value: 0 } })
+    return { path: 'part-0.parquet', partitionValues: {}, size: bytes.length, modificationTime: 1, dataChange: true, stats }
   }
   const counted = async (key: string, got: Promise<Uint8Array | null>) => {
     const bytes = await got
@@ -116,7 +139,7 @@ async function replay(files: readonly (readonly number[])[], { consumers = 1, gr
   const run = async () => {
     await table.create({ topicId, layout: sharedLayout }, env.uuid())
     const adds = []
-    if (isOptimized) adds.push(await optimize())
+    if (optimized !== undefined) adds.push(await optimize(optimized))
     else for (const counts of files) adds.push(await write(counts))
     await table.commit({ commitId: env.uuid(), operation: 'WRITE', adds, removes: [], txns: [] })
     const startedMs = env.clock.monotonic()
@@ -126,7 +149,7 @@ async function replay(files: readonly (readonly number[])[], { consumers = 1, gr
   }
   const ms = await env.run(run())
   const result = { ...seen, ms, fetchedRatio: seen.fetched / seen.stored, decodedRatio: seen.decoded / seen.stored }
-  assert.ok(result.fetchedRatio <= (isOptimized ? 2 : 1.3), `fetched ${result.fetchedRatio} times the files`)
+  assert.ok(result.fetchedRatio <= fetchedMax, `fetched ${result.fetchedRatio} times the files`)
   assert.ok(result.decodedRatio <= 1.3, `decoded ${result.decodedRatio} times the files`)
   return result
 }
@@ -174,9 +197,21 @@ for (const [files, partitions, records, consumers] of [
 ] as const) {
   test(`after an OPTIMIZE of ${files} files into one row group, ${consumers} consumers fetch it at most twice`, async t => {
     const layout = upTo(files).map(() => upTo(partitions).map(() => records))
-    t.diagnostic(`fetched ${(await replay(layout, { isOptimized: true, consumers })).fetchedRatio} times`)
+    t.diagnostic(`fetched ${(await replay(layout, { optimized: {}, fetchedMax: 2, consumers })).fetchedRatio} times`)
   })
 }
+
+test('a file in the order of Spark, without statistics of its values, is fetched about once', async t => {
+  const optimized = { order: 'files at random', pageRows: 128, hasStatistics: false }
+  const layout = upTo(24).map(() => upTo(12).map(() => 60))
+  t.diagnostic(`fetched ${(await replay(layout, { optimized })).fetchedRatio} times`)
+})
+
+test('after a Z-ORDER, each chunk reads the whole file, but none is evicted before it is read', async () => {
+  const optimized = { order: 'rows at random', pageRows: 128 }
+  const { decodedRatio } = await replay([upTo(6).map(() => 1900)], { optimized, fetchedMax: 8 })
+  assert.ok(decodedRatio <= 1.05, `decoded ${decodedRatio} times the file`)
+})
 
 test('partitions with large files of their own take turns', async () => {
   const { firstFetches, fetches } = await replay(own(12, 2000))
