@@ -8,8 +8,12 @@ const releasedBytesMin = 256 * 1024
  * in buffers that live for milliseconds. All views on the memory are empty afterwards, so the caller must own it.
  */
 export function release(bytes: Uint8Array): void {
-  const { buffer } = bytes
-  if (buffer instanceof ArrayBuffer && buffer.byteLength >= releasedBytesMin) buffer.transfer(0)
+  if (isReleasable(bytes)) (bytes.buffer as ArrayBuffer).transfer(0)
+}
+
+/** Whether `release` would free anything. Other bytes should not be kept for it, because that hides them from the garbage collector. */
+export function isReleasable({ buffer }: Uint8Array): boolean {
+  return buffer instanceof ArrayBuffer && buffer.byteLength >= releasedBytesMin
 }
 
 /** Below this size, the call costs more than the garbage. */

@@ -11,7 +11,7 @@ import { isLibraryTrap } from '../errors.ts'
 import { InlineParquet } from '../inline-parquet.ts'
 import { libraryMemoryBytes } from '../library-on-demand.ts'
 import { parquetJobs } from '../parquet-jobs.ts'
-import { release } from '../release.ts'
+import { isReleasable, release } from '../release.ts'
 import type { Ask, BatchChunk, FromWorker, ToWorker } from './worker-messages.ts'
 
 if (parentPort === null) throw new Error('parquet-worker runs in a worker thread')
@@ -118,7 +118,7 @@ async function work({ job, name, options, files, batches }: Job): Promise<unknow
     if (file instanceof Uint8Array) return rangeReaderOf(file)
     const read = async (start: number, end: number, isScattered = false): Promise<Uint8Array> => {
       const bytes = (await question(job, { kind: 'range', file: index, start, end, isScattered })) as Uint8Array
-      if (releasesFiles) toRelease.push(bytes)
+      if (releasesFiles && isReleasable(bytes)) toRelease.push(bytes)
       return bytes
     }
     return { ...file, read, spent: release }
