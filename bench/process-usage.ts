@@ -68,10 +68,10 @@ export class UsageSampler {
   }
 }
 
-/** Resident memory in MB (10^6 bytes). */
-export async function residentMb(pid: number): Promise<number> {
+/** Resident memory in MB (10^6 bytes): now, or with `VmHWM` at its peak since the start of the process. */
+export async function residentMb(pid: number, field: 'VmRSS' | 'VmHWM' = 'VmRSS'): Promise<number> {
   const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '')
-  return (Number(/^VmRSS:\s+(\d+) kB/m.exec(status)?.[1] ?? 0) * 1024) / 1e6
+  return (Number(new RegExp(`^${field}:\\s+(\\d+) kB`, 'm').exec(status)?.[1] ?? 0) * 1024) / 1e6
 }
 
 /** CPU seconds of the whole process since its start. */

@@ -21,6 +21,7 @@ import { httpShareCases } from './http-shares.ts'
 import { icebergCases } from './iceberg.ts'
 import { jsonCases } from './json.ts'
 import { latencyCases } from './latency.ts'
+import { optimizeCases } from './optimize.ts'
 import { otherWriterCases } from './other-writers.ts'
 import { produceCases } from './produce.ts'
 import { backfillCases } from './backfill.ts'
@@ -47,6 +48,7 @@ export const cases: readonly Case[] = [
   ...currentTableCases,
   ...derivedCases,
   ...otherWriterCases,
+  ...optimizeCases,
   ...eventCases,
   ...jsonCases,
   ...backfillCases,

@@ -127,7 +127,7 @@ async function startScript(
 }
 
 /** Options of delta-rs: the endpoint of the store, and conditional PUTs for commits. */
-function storageOptions(store: BenchStore): Readonly<Record<string, string>> {
+export function storageOptions(store: BenchStore): Readonly<Record<string, string>> {
   if (store.name === 'dir') return {}
   return { ...store.env, AWS_ALLOW_HTTP: 'true', AWS_VIRTUAL_HOSTED_STYLE_REQUEST: 'false', aws_conditional_put: 'etag' }
 }
