@@ -40,7 +40,7 @@ function shuffled<T>(all: readonly T[]): T[] {
 /** `files`: for each file, the records that it has of each partition. Each of the `groups` reads another part of the table. */
 async function replay(
   files: readonly (readonly number[])[],
-  { consumers = 1, groups = 1, readBytes = MiB, optimized = undefined, fetchedMax = 1.3 } = {},
+  { consumers = 1, groups = 1, readBytes = MiB, optimized = null, fetchedMax = 1.3 } = {},
 ) {
   const env = new SimEnv(1)
   const store = new MemoryStore({ clock: env.clock })
@@ -139,7 +139,7 @@ async function replay(
   const run = async () => {
     await table.create({ topicId, layout: sharedLayout }, env.uuid())
     const adds = []
-    if (optimized !== undefined) adds.push(await optimize(optimized))
+    if (optimized !== null) adds.push(await optimize(optimized))
     else for (const counts of files) adds.push(await write(counts))
     await table.commit({ commitId: env.uuid(), operation: 'WRITE', adds, removes: [], txns: [] })
     const startedMs = env.clock.monotonic()
