@@ -378,7 +378,7 @@ export const suites: readonly Suite[] = [
     more: [
       stage('helm-upgrades', 230, 'test/helm/upgrades.sh'),
       stage('monitoring', 120, `BAYOU_TEST_HELM=$(test/helm/helm.sh) ${tests(...matching('test/monitoring/*.slow.ts', '**/week.*'))}`),
-      stage('ordinary-week', 100, `FUZZ_SEED=$((FRESH_SEED + 1)) ${tests('test/monitoring/week.slow.ts')}`),
+      stage('ordinary-week', 120, `FUZZ_SEED=$((FRESH_SEED + 1)) ${tests('test/monitoring/week.slow.ts')}`),
       stage('ordinary-minio', 240, '.ci/on-minio.sh node test/monitoring/ordinary/main.ts --minutes 3 --seed $((FRESH_SEED + 1))'),
     ],
   },

@@ -1,6 +1,6 @@
 /**
  * A week of a healthy cluster raises no alert, and no warning of the doctor or in a log. `FUZZ_SEED` and `FUZZ_RUNS` draw other orders of its events.
- * The brokers run for the busy part of each day. The rest of the day passes on the wall clocks alone, because heartbeats would take hours.
+ * The brokers run for the busy part of each day. The rest of the day passes on the wall clocks alone, because a whole week of their timers would take hours.
  */
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
@@ -18,8 +18,6 @@ import { VirtualClients } from './ordinary/virtual-clients.ts'
 const skip = noDeltaReaders || unless(spawnSync('promtool', ['--version']).status === 0, 'Prometheus is not installed')
 const MINUTE_MS = 60_000
 const pace = { writeMs: MINUTE_MS, doctorMs: MINUTE_MS, watchMs: 50, whileMs: 3 * MINUTE_MS }
-/** With the defaults, heartbeats would take a third of the time of this test. */
-const SLOW_HEARTBEATS = { '--broker-heartbeat-interval-ms': '10000', '--broker-session-timeout-ms': '45000' }
 
 interface Week {
   readonly recording: Recording
@@ -35,7 +33,7 @@ interface Input {
 
 async function playWeek(world: FaultyWorld, seed: number): Promise<Week> {
   const site = new Site(world, 'main')
-  const flags = { '--backup-target': site.backups, '--backup-interval-ms': `${DAY_MS / 2}`, ...SLOW_HEARTBEATS }
+  const flags = { '--backup-target': site.backups, '--backup-interval-ms': `${DAY_MS / 2}` }
   const routine = new Routine(site, new VirtualClients(site), pace, flags)
   const findings: string[] = []
   routine.onFinding = finding => findings.push(finding)
@@ -77,7 +75,7 @@ async function assertAlerts(t: TestContext, some: typeof rules, { series, stepMs
   await assertRuleTests(t, some, `${every * stepMs}ms`, [{ interval: `${stepMs}ms`, input_series: series, promql_expr_test: [check] }])
 }
 
-// The weeks are played before the first test begins, because the hooks of the runner would double their cost.
+// The weeks are played before the first test begins, because the async hooks of the runner would add a quarter to their cost.
 const weeks = new Map<number, Week>()
 const first = Number(process.env['FUZZ_SEED'] ?? 1)
 for (let seed = first; seed < first + Number(process.env['FUZZ_RUNS'] ?? 1) && !skip; seed++) {
