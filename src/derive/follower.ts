@@ -190,7 +190,7 @@ export class Follower implements Supervised {
     const gone = this.#derivation.sources.find((_, index) => this.#sources[index] === undefined)
     if (gone !== undefined)
       throw new StopError(
-        `its source ${gone.name} was deleted. Undelete it and run bayou derive resume ${name}, or set the query again with bayou derive alter ${name}`,
+        `its source ${gone.name} was deleted. Undelete it and run bayou derive resume ${name}, or set the query again with bayou derive alter ${name} 'QUERY'`,
       )
     const plan = planOf(this.#derivation)
     if (plan.v > skippingFormat) throw new Error('a newer release has compiled its query')

@@ -4,7 +4,7 @@ import { Play } from './model/play.ts'
 import { Site } from './model/site.ts'
 import { newFolder } from './support.ts'
 
-const [firstSeed = 1, lastSeed = 6] = process.env['BAYOU_TEST_DECLARATION_SEEDS']?.split('-').map(Number) ?? []
+const [firstSeed = 1, lastSeed = 8] = process.env['BAYOU_TEST_DECLARATION_SEEDS']?.split('-').map(Number) ?? []
 const trace = process.env['TRACE'] === undefined ? undefined : (line: string) => void process.stderr.write(`${line}\n`)
 
 for (let seed = firstSeed; seed <= lastSeed; seed++)

@@ -27,7 +27,7 @@ export class Play {
     const random = seededRandom(seed)
     this.#site = site
     this.#below = count => Math.floor(random() * count)
-    this.#newest = valid(drawDeclared(this.#below))
+    this.#newest = valid({ ...drawDeclared(this.#below), hasDerived: false })
   }
 
   async run(): Promise<void> {
@@ -37,6 +37,7 @@ export class Play {
     for (let step = 0; step < STEPS; step++) {
       await this.#step()
       await clock.sleep([0, 300, 2000, READ_MS + 2000][this.#below(4)]!)
+      for (const pod of pods) if (!pod.isAway) this.#checkAccess(pod)
     }
     await this.#settle()
     if (this.#newest.declared === null) {
@@ -56,8 +57,8 @@ export class Play {
     const dice = below(12)
     if (dice < 2) this.#change(valid(drawDeclared(below)))
     else if (dice < 4) this.#change(broken(drawDeclared(below), below))
-    else if (dice < 6) await this.#use(pod, name)
-    else if (dice < 7) await this.#use(pod, DERIVED)
+    else if (dice < 5) await this.#use(pod, name)
+    else if (dice < 7) await this.#useDerived(pod)
     else if (dice < 9) await this.#produce(pod, name)
     else if (present.length < this.#site.pods.length) await this.#rejoining
     // A process does not start unless it can read all ACLs and users.
@@ -89,9 +90,20 @@ export class Play {
   async #use(pod: Pod, name: string): Promise<void> {
     const { kafka, brokers } = this.#site.cluster
     this.played.push(`a client asks ${pod.id} for ${name}`)
-    this.#mayBeTaken ||= name === DERIVED && pod.mayHave('namesDerived').some(isNamed => isNamed !== true)
     const request = { topics: [{ name }], allowAutoTopicCreation: true }
     await kafka.call(async () => brokers.get(pod.id)?.kafkaPort, Metadata, 9, request, 'LEADER_NOT_AVAILABLE')
+  }
+
+  async #useDerived(pod: Pod): Promise<void> {
+    // Most clients come with the release that declares the topic. One that comes before it takes the name for the rest of the run.
+    if (this.#below(4) > 0) {
+      this.#change(valid({ ...drawDeclared(this.#below), hasDerived: true }))
+      await this.#site.clock.sleep(READ_MS)
+    }
+    this.#mayBeTaken ||= pod.mayHave('namesDerived').some(isNamed => isNamed !== true)
+    await this.#use(pod, DERIVED)
+    const topic = pod.running.services.topics.byName(DERIVED)
+    assert.ok(this.#mayBeTaken || topic === null || topic.derivation !== undefined, `a client has taken the declared name ${DERIVED}`)
   }
 
   async #produce(pod: Pod, topic: string): Promise<void> {
