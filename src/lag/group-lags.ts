@@ -33,8 +33,6 @@ const REUSE_FACTOR = 10
 const REUSE_MS_MAX = 10_000
 /** As JSON, so many fit into a string of the protocol. */
 const QUESTIONS_PER_REQUEST = 400
-/** A group that returns after this time starts afresh. A consumer that keeps crashing returns sooner: Kubernetes waits five minutes. */
-const REST_MS = 1_800_000
 
 export interface LagSources extends ShareCluster {
   readonly config: Config
@@ -155,7 +153,7 @@ export class GroupLags {
       const before = this.#readers.get(key)
       const members = memberCounts.get(group) ?? null
       const activeMs = members === 0 ? partitions.reduce((ms, one) => Math.max(ms, one.committedMs ?? 0), before?.activeMs ?? 0) : nowMs
-      const hasReturned = before?.members === 0 && members !== 0 && nowMs - before.activeMs >= REST_MS
+      const restedMs = before?.members === 0 && members !== 0 ? nowMs - before.activeMs : 0
       const reader = { group, topic, members, use, activeMs, positions: new Map<number, Position>() }
       for (const { partition, offset, committedMs, lagIn } of partitions) {
         const log = topic.bounds.of(topicId, partition)
@@ -164,7 +162,7 @@ export class GroupLags {
         const seen = { offset, committedMs, isAssigned: use === 'assigned', records: lagIn(log), logStartOffset, highWatermark }
         const position = before?.positions.get(partition) ?? new Position(partition, seen, nowMs)
         position.observe(seen, nowMs)
-        if (hasReturned) position.excuse(nowMs)
+        position.returnAfter(restedMs, nowMs)
         reader.positions.set(partition, position)
       }
       const isWhole = reader.positions.size === partitions.length

@@ -2,6 +2,11 @@
 import type { TimedOffset } from '../../storage/parquet/time-query.ts'
 import type { Answer } from './record-times.ts'
 
+/** A group that returns after this time starts afresh. A consumer that keeps crashing returns sooner: Kubernetes waits five minutes. */
+const REST_MS = 1_800_000
+/** After this time it starts afresh once for each offset, as a job does that runs every few minutes. */
+const SHORT_REST_MS = 60_000
+
 export interface Observation {
   /** Null if nothing is committed. */
   readonly offset: number | null
@@ -23,7 +28,8 @@ export class Position {
   deletedUnread = 0
   #countedTo = 0
   #wasAssigned = false
-  /** When the group was last seen with nothing to read, came back after a long rest, or the transaction that held it ended. */
+  #hasReturned = false
+  /** When the group was last seen with nothing to read, came back after a rest, or the transaction that held it ended. */
   #excusedMs = 0
   #next: TimedOffset | null = null
   /** No record that waits for the group lies between its offset and this one. */
@@ -44,6 +50,7 @@ export class Position {
       this.movedMs = Math.min(nowMs, seen.committedMs ?? nowMs)
       this.#next = null
       this.#emptyTo = 0
+      this.#hasReturned = false
     }
     // A consumer without a commit may have begun at the end, so only the records that arrive later are known to wait for it.
     if (offset === null && seen.isAssigned && !this.#wasAssigned) {
@@ -57,11 +64,13 @@ export class Position {
     this.seen = seen
     if (this.isBehind) return
     this.#lastAgeMs = null
-    this.excuse(nowMs)
+    this.#excusedMs = nowMs
   }
 
-  /** The time before `nowMs` does not count as a stall. */
-  excuse(nowMs: number): void {
+  /** The group has a member again. If it has rested, the time before `nowMs` does not count as a stall. */
+  returnAfter(restedMs: number, nowMs: number): void {
+    if (restedMs < (this.#hasReturned ? REST_MS : SHORT_REST_MS)) return
+    this.#hasReturned = true
     this.#excusedMs = nowMs
   }
 

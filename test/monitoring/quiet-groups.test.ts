@@ -122,6 +122,18 @@ test('a nightly job is no warning by day, and has five minutes for its first com
   assert.equal((await shown('nightly', 'reports')).cause, 'stuck-partition')
 })
 
+test('a job that runs every ten minutes is not stuck when it starts, unless its last run has committed nothing', async () => {
+  await topicWithOldRecords('mails')
+  await commit('cron', 'mails', 1)
+  for (const expected of [undefined, 'stuck-partition']) {
+    aheadMs += 600_000
+    assert.equal((await shown('cron', 'mails')).cause, 'no-member')
+    await subscribe('cron', 'mails')
+    assert.equal((await shown('cron', 'mails')).cause, expected)
+    await client.send(ConsumerGroupHeartbeat, 1, { groupId: 'cron', memberId: 'one', memberEpoch: -1 })
+  }
+})
+
 test('a subscribed topic that the leader assigns to nobody has lag, and that cause', async () => {
   for (const name of ['orders', 'refunds']) await topicWithOldRecords(name)
   const groupId = 'service'
