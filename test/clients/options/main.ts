@@ -133,7 +133,13 @@ async function play(all: readonly Case[], kafka: Side, bayou: Bayou, round: numb
   const { table = [], others = [] } = Object.groupBy(all, ({ scene }) => (scene === 'table' ? 'table' : 'others'))
   const rests = new Map<Case, () => Promise<string[]>>()
   await each(table, async one => rests.set(one, await beginBoth(one, [kafka, bayou], round)))
-  if (rests.size > 0) await bayou.restart(round === 1)
+  if (rests.size > 0) {
+    // Only Bayou restarts, and its first read of a table starts the Parquet threads. Whatever the options are, the case that comes first
+    // would be slow in each round. So a copy of it reads before all others, and only its records are judged.
+    const warmUp = await beginBoth({ ...table[0]!, name: `${table[0]!.name}-warm-up` }, [kafka, bayou], round)
+    await bayou.restart(round === 1)
+    await warmUp()
+  }
   await each([...rests.keys()], one => finish(one, rests.get(one)!))
   if (rests.size > 0 && (await bayou.tableBytes()) === 0) faults.push('no backlog was read from a table')
   await each(others, async one => await finish(one, await beginBoth(one, [kafka, bayou], round)))
