@@ -121,7 +121,7 @@ function expanded(document: Document): unknown {
     const [own, merged] = [new Map<string, unknown>(), new Map<string, unknown>()]
     for (const pair of node.items) {
       const [key, value] = [valueOf(pair.key, depth + 1) ?? '', valueOf(pair.value, depth + 1)]
-      // The library gives the key << a symbol as its value.
+      // The yaml package parses the merge key << as a symbol.
       if (typeof key === 'symbol') {
         for (const source of [value].flat()) {
           if (typeof source !== 'object' || source === null) throw new InvalidNode(pair.key, 'only maps can be merged')

@@ -1,7 +1,7 @@
 /** Warns of ACLs that have no effect, or probably another one than was meant. */
 import type { Logger } from '../logging/logging.ts'
 import { canMatch } from './acl-hosts.ts'
-import { entryText, everyone, patternText, wildcard } from './acls.ts'
+import { aclText, everyone, wildcard } from './acls.ts'
 import type { Acl } from './acls.ts'
 import type { AclEntries } from './authorizer.ts'
 
@@ -10,7 +10,7 @@ const warningsMax = 20
 
 export function warnOfIdleAcls(acls: AclEntries, hasAuthorizer: boolean, log: Pick<Logger, 'warn'>): void {
   const idle = [...acls].flatMap(([pattern, entries]) =>
-    entries.filter(({ host }) => !hasAuthorizer || !canMatch(host)).map(entry => `${patternText(pattern)} ${entryText(entry)}`),
+    entries.filter(({ host }) => !hasAuthorizer || !canMatch(host)).map(entry => aclText({ ...pattern, ...entry })),
   )
   if (idle.length === 0) return
   const message = hasAuthorizer
@@ -25,7 +25,7 @@ export function literalWarnings(acls: readonly (Acl & { readonly line?: number }
   for (const acl of acls) {
     const doubt = doubtOf(acl)
     if (doubt === null) continue
-    const text = `${patternText(acl)} ${entryText(acl)}`.slice(0, 300)
+    const text = aclText(acl).slice(0, 300)
     if (warnings.push(`${acl.line === undefined ? '' : `line ${acl.line}: `}In "${text}", ${doubt}.`) === warningsMax) break
   }
   return warnings

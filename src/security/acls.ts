@@ -61,6 +61,11 @@ export function entryText({ permission, operation, host, principal }: AclEntry):
   return `${permission} ${operation} ${host} ${principal}`
 }
 
+/** The form in which settings and files have an ACL. */
+export function aclText(acl: Acl): string {
+  return `${patternText(acl)} ${entryText(acl)}`
+}
+
 /** Returns null for a text that `patternText` did not write. */
 export function parsePattern(text: string): ResourcePattern | null {
   const [, type = '', pattern = '', name = ''] = /^([A-Z_]+):([A-Z]+):([^]*)$/.exec(text) ?? []

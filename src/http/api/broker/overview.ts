@@ -11,7 +11,7 @@ import { askAll } from './reports.ts'
 
 interface Trouble {
   readonly reason: string
-  /** The broker is away for an ordinary start or stop, which needs nobody. */
+  /** The broker is starting or stopping as usual, so the operator need not act. */
   readonly isRestart: boolean
 }
 

@@ -4,7 +4,7 @@ import { inChunks } from '../../../calls/calls.ts'
 import type { QuotaAlteration } from '../../../metadata/quota-store.ts'
 import { entityText } from '../../../quotas/quota-entity.ts'
 import { canMatch } from '../../../security/acl-hosts.ts'
-import { entryText, patternText } from '../../../security/acls.ts'
+import { aclText } from '../../../security/acls.ts'
 import type { Acl } from '../../../security/acls.ts'
 import { onCluster } from '../../gate/caller.ts'
 import type { BrokerContext } from '../broker/context.ts'
@@ -38,7 +38,7 @@ export async function planAcls(acls: readonly Acl[], context: BrokerContext): Pr
   const timeSlice = new TimeSlice(clock)
   for (const acl of acls) {
     if (!canMatch(acl.host)) throw new InvalidEntry(`The host ${acl.host} is neither *, an IP address nor a network.`)
-    if (!parts.broker.acls.has(acl)) missing.set(`${patternText(acl)} ${entryText(acl)}`, acl)
+    if (!parts.broker.acls.has(acl)) missing.set(aclText(acl), acl)
     if (timeSlice.isOver) await timeSlice.next()
   }
   if (missing.size === 0) return null

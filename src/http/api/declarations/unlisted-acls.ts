@@ -1,7 +1,7 @@
 /** Tells the user of `bayou apply` about stored ACLs that the file does not list. Their lines may have been removed, which revokes nothing. */
 import { TimeSlice } from '../../../../storage/tasks/time-slices.ts'
 import type { Declarations } from '../../../declarations/declarations.ts'
-import { entryText, patternText } from '../../../security/acls.ts'
+import { aclText } from '../../../security/acls.ts'
 import type { Acl, ResourceType } from '../../../security/acls.ts'
 import type { BrokerContext } from '../broker/context.ts'
 
@@ -11,7 +11,7 @@ const flags: Partial<Record<ResourceType, string>> = { TOPIC: '--topic', GROUP: 
 /** A file without the section `acls` is compared only with the ACLs of its own topics. The caller must be allowed to list ACLs. */
 export async function unlistedAcls({ acls, listsAcls, topics, derived }: Declarations, { parts, clock }: BrokerContext): Promise<string[]> {
   const store = parts.broker.acls
-  const listed = new Set(acls.map(textOf))
+  const listed = new Set(acls.map(aclText))
   const names = new Set([...topics, ...derived].map(({ name }) => name))
   const unlisted: Acl[] = []
   const timeSlice = new TimeSlice(clock)
@@ -19,19 +19,15 @@ export async function unlistedAcls({ acls, listsAcls, topics, derived }: Declara
     if (listsAcls !== true && !(pattern.type === 'TOPIC' && names.has(pattern.name))) continue
     for (const entry of entries) {
       const acl = { ...pattern, ...entry }
-      if (!listed.has(textOf(acl)) && !store.isConfigured(acl)) unlisted.push(acl)
+      if (!listed.has(aclText(acl)) && !store.isConfigured(acl)) unlisted.push(acl)
       if (timeSlice.isOver) await timeSlice.next()
     }
   }
   const notes = unlisted
     .slice(0, NAMED_MAX)
-    .map(acl => `The ACL ${textOf(acl)} is not in the file, and stays. To remove it: ${removalOf(acl)}`)
+    .map(acl => `The ACL ${aclText(acl)} is not in the file, and stays. To remove it: ${removalOf(acl)}`)
   const more = unlisted.length - notes.length
   return more === 0 ? notes : [...notes, `${more} more ACLs are not in the file, and stay. To see all: bayou acls list`]
-}
-
-function textOf(acl: Acl): string {
-  return `${patternText(acl)} ${entryText(acl)}`
 }
 
 function removalOf({ type, pattern, name, permission, operation, host, principal }: Acl): string {
