@@ -7,7 +7,7 @@
 import { join } from 'node:path'
 import { encodeBatch } from '../protocol/records/encoder.ts'
 import { iterateBatches, lastOffset } from '../protocol/records/batch.ts'
-import { InlineCheckpointEngine } from '../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../test/support/inline-checkpoint-engine.ts'
 import type { EngineDependencies } from '../storage/engine/engine-dependencies.ts'
 import { StorageEngine } from '../storage/engine/engine.ts'
 import { Journal } from '../storage/journal/journal.ts'

@@ -1,7 +1,7 @@
 /** A topic whose table has as many files as a case needs. They exist only in its log. */
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { encodeCommit } from '../../storage/delta/actions.ts'
-import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../test/support/inline-checkpoint-engine.ts'
 import { loadTable } from '../../storage/delta/load.ts'
 import { encodeStats } from '../../storage/delta/stats.ts'
 import { withValueFields } from '../../storage/delta/value-columns.ts'

@@ -2,7 +2,7 @@
 import kafkajs from 'kafkajs'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { mergedBytesMax } from '../../storage/delta/file-weight.ts'
-import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../test/support/inline-checkpoint-engine.ts'
 import type { TableFile } from '../../storage/delta/snapshot.ts'
 import { DeltaTable } from '../../storage/delta/table.ts'
 import { listPages } from '../../storage/objects/list-pages.ts'

@@ -1,6 +1,6 @@
 /**
  * Runs the jobs that read and write Delta checkpoints in two threads: one for large logs, whose jobs take seconds, and one for all
- * others. Each table has at most a few jobs in the queues. Simulations use `InlineCheckpointEngine`, which needs no thread.
+ * others. Each table has at most a few jobs in the queues.
  */
 import type { Clock } from '../env.ts'
 import { messageOf } from '../tasks/message-of.ts'

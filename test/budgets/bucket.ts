@@ -1,6 +1,6 @@
 /** Whole brokers in virtual time on a simulated S3, and a count of what they ask it. */
 import type { BrokerParts, RunningBroker } from '../../src/broker.ts'
-import { FaultyStore } from '../../storage/objects/faulty-store.ts'
+import { FaultyStore } from '../support/faulty-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { probeStore } from '../../storage/objects/probe.ts'
 import { SimulatedS3 } from '../simulation/simulated-s3.ts'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeCommit } from '../../storage/delta/actions.ts'
-import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../support/inline-checkpoint-engine.ts'
 import { loadTable } from '../../storage/delta/load.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 import { deltaCommitKey } from '../../storage/paths.ts'

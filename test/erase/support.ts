@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBatch } from '../../protocol/records/encoder.ts'
-import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../support/inline-checkpoint-engine.ts'
 import { loadTable } from '../../storage/delta/load.ts'
 import { stateOf } from '../../storage/delta/table-state.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'

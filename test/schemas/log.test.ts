@@ -1,7 +1,7 @@
 /** The registry's log: several writers, faults of the store, snapshots and damage. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { FaultyStore } from '../../storage/objects/faulty-store.ts'
+import { FaultyStore } from '../support/faulty-store.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { schemaLogKey, schemaSnapshotPrefix } from '../../storage/paths.ts'

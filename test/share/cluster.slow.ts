@@ -12,7 +12,7 @@ import { ClaimShareState, StoreShareState } from '../../src/share/peer-requests.
 import { stateRecord } from '../../src/share/records.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { shardConfig, shardIdsOf } from '../../storage/journal/shards.ts'
-import { downRule } from '../../storage/objects/faulty-store.ts'
+import { downRule } from '../support/faulty-store.ts'
 import { batchOf, fetchOne, freshName, produceOk, readFrom, recordsIn } from '../api/support.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'

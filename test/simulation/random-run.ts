@@ -1,6 +1,6 @@
 /** A run in which the seed decides everything: settings, faults, load, crashes, pauses, take-overs. */
-import type { FaultRule } from '../../storage/objects/faulty-store.ts'
-import { downRule } from '../../storage/objects/faulty-store.ts'
+import type { FaultRule } from '../support/faulty-store.ts'
+import { downRule } from '../support/faulty-store.ts'
 import { Consumer, Deleter, Producer } from './clients.ts'
 import { finale } from './finale.ts'
 import type { TopicLedger } from './ledger.ts'

@@ -3,7 +3,7 @@
  * at any await point. Clients send it requests that take time and whose responses may never arrive.
  */
 import { ClusterMember } from '../../storage/cluster/member.ts'
-import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../support/inline-checkpoint-engine.ts'
 import { TableUpkeep } from '../../storage/delta/upkeep.ts'
 import { StorageEngine } from '../../storage/engine/engine.ts'
 import { SupersededError } from '../../storage/recovery/recovery.ts'
@@ -11,8 +11,8 @@ import type { EngineObserver, EngineOptions } from '../../storage/engine/engine-
 import type { LedShard } from '../../storage/shard/led-shard.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { Journal } from '../../storage/journal/journal.ts'
-import { FaultyStore } from '../../storage/objects/faulty-store.ts'
-import type { FaultRule } from '../../storage/objects/faulty-store.ts'
+import { FaultyStore } from '../support/faulty-store.ts'
+import type { FaultRule } from '../support/faulty-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { RetryingStore } from '../../storage/objects/retrying-store.ts'

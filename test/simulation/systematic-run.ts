@@ -3,7 +3,7 @@
  * runs for k = 1, 2, … until the script ends before the fault, which covers every await point of append → lane → flush → commit →
  * checkpoint → collect.
  */
-import type { FaultRule } from '../../storage/objects/faulty-store.ts'
+import type { FaultRule } from '../support/faulty-store.ts'
 import { Consumer, Producer } from './clients.ts'
 import { finale } from './finale.ts'
 import type { BrokerSettings, SimBroker } from './sim-broker.ts'

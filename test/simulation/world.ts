@@ -2,7 +2,7 @@
 import { crc32c } from '../../protocol/records/crc32c.ts'
 import type { EngineDependencies } from '../../storage/engine/engine-dependencies.ts'
 import type { JournalTrimOptions } from '../../storage/journal/trimmer.ts'
-import type { FaultRule } from '../../storage/objects/faulty-store.ts'
+import type { FaultRule } from '../support/faulty-store.ts'
 import { shardsLevel } from '../../storage/journal/cluster-changes.ts'
 import { newLocation } from '../../storage/journal/locations.ts'
 import { shardConfig } from '../../storage/journal/shards.ts'

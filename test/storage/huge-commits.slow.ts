@@ -1,7 +1,7 @@
 /** A commit of another program with very many files takes many turns of the event loop, and readers see all of it or nothing. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../support/inline-checkpoint-engine.ts'
 import { DeltaTable } from '../../storage/delta/table.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import { testEnv } from '../support/env.ts'

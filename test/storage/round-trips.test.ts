@@ -1,11 +1,11 @@
 /** Requests in a row: each one takes the same virtual time, so the time of a step counts them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { InlineCheckpointEngine } from '../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../support/inline-checkpoint-engine.ts'
 import { DeltaTable } from '../../storage/delta/table.ts'
 import { Journal } from '../../storage/journal/journal.ts'
 import { fenceLane } from '../../storage/lane/fence.ts'
-import { FaultyStore } from '../../storage/objects/faulty-store.ts'
+import { FaultyStore } from '../support/faulty-store.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { probeStore } from '../../storage/objects/probe.ts'

@@ -3,7 +3,7 @@ import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../src/topics/topic-names.
 import type { BundleId } from '../../storage/journal/cluster-changes.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { SLOTS, internalBundleAt } from '../../storage/journal/internal-bundles.ts'
-import { FaultyStore } from '../../storage/objects/faulty-store.ts'
+import { FaultyStore } from './faulty-store.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import type { Broker } from '../../src/api/common/services.ts'

@@ -1,7 +1,7 @@
 /** What happens to the brokers of a cluster. Each accident begins at once and goes on beside the next ones. */
 import type { BundleId } from '../../../storage/journal/cluster-changes.ts'
 import { isLive } from '../../../storage/journal/cluster-state.ts'
-import { downRule } from '../../../storage/objects/faulty-store.ts'
+import { downRule } from '../../support/faulty-store.ts'
 import { laneCheckpointKey, laneSegmentKey } from '../../../storage/paths.ts'
 import { newestTwo } from '../disk.ts'
 import { describe } from '../sim-broker.ts'

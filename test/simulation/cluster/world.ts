@@ -1,7 +1,7 @@
 /** A world in which several brokers serve at once, and clients look for the leader of their partition. */
 import { bundleOf } from '../../../storage/journal/cluster-state.ts'
 import type { JournalState } from '../../../storage/journal/state.ts'
-import type { FaultRule } from '../../../storage/objects/faulty-store.ts'
+import type { FaultRule } from '../../support/faulty-store.ts'
 import type { PartitionLedger, TopicLedger } from '../ledger.ts'
 import type { BrokerSettings, SimBroker } from '../sim-broker.ts'
 import { World } from '../world.ts'

@@ -1,10 +1,10 @@
 /** The brokers of the scenario: real engines with real Parquet, slow maintenance, and a store that loses replies to writes of the table. */
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { StorageEngine } from '../../../storage/engine/engine.ts'
 import type { EngineDependencies } from '../../../storage/engine/engine-dependencies.ts'
 import type { Clock } from '../../../storage/env.ts'
-import { FaultyStore } from '../../../storage/objects/faulty-store.ts'
-import type { FaultRule } from '../../../storage/objects/faulty-store.ts'
+import { FaultyStore } from '../../support/faulty-store.ts'
+import type { FaultRule } from '../../support/faulty-store.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { rangeReaderOf } from '../../../storage/parquet/byte-source.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'

@@ -1,5 +1,5 @@
 /** The kinds of slowness. Each begins at once, hits the `victims`, and resolves when it has ended, after `ms`. */
-import type { FaultRule } from '../../../storage/objects/faulty-store.ts'
+import type { FaultRule } from '../../support/faulty-store.ts'
 import type { SimEnv } from '../sim-env.ts'
 import { produceOnce } from '../wide/producers.ts'
 import { Line } from './line.ts'

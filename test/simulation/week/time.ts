@@ -1,6 +1,6 @@
 /** The clock of a `Week`, and the time that its checkpoints take. */
 import type { CheckpointAnswer, CheckpointJob } from '../../../storage/delta/checkpoint-jobs.ts'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import type { Clock } from '../../../storage/env.ts'
 import { SimEnv, simEpochMs } from '../sim-env.ts'
 

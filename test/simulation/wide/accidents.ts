@@ -1,7 +1,7 @@
 /** What happens to whole brokers. Half of the accidents hit a broker that coordinates. */
 import { internalBundle } from '../../../storage/journal/cluster-changes.ts'
 import type { BundleId } from '../../../storage/journal/cluster-changes.ts'
-import { downRule } from '../../../storage/objects/faulty-store.ts'
+import { downRule } from '../../support/faulty-store.ts'
 import type { Host } from './network.ts'
 import type { WideWorld } from './world.ts'
 

@@ -1,7 +1,7 @@
 /** Replaces what a broker has outside of its `Env` and its store, sockets and threads, so that `startBroker` runs in virtual time. */
 import { syncBuiltinESMExports } from 'node:module'
 import net from 'node:net'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { ThreadedCheckpointEngine } from '../../../storage/delta/checkpoint-engine.ts'
 import { isLive } from '../../../storage/journal/cluster-state.ts'
 import { ParquetWorkers } from '../../../storage/parquet/threads/parquet-workers.ts'

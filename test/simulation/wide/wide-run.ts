@@ -1,7 +1,7 @@
 /** One run of whole brokers: a load, accidents, the comparison with the ledgers, and a count of the requests at rest. */
 import { CreateTopics } from '../../../protocol/messages/19-create-topics.ts'
 import { shardConfig } from '../../../storage/journal/shards.ts'
-import type { FaultRule } from '../../../storage/objects/faulty-store.ts'
+import type { FaultRule } from '../../support/faulty-store.ts'
 import { compareAll, unrest } from '../cluster/finale.ts'
 import { TopicLedger } from '../ledger.ts'
 import { describe } from '../sim-broker.ts'

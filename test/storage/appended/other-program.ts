@@ -3,7 +3,7 @@ import { Binary, Int32, Int64, Table, tableFromIPC, tableToIPC, vectorFromArray 
 import type { AddFile, Commit } from '../../../storage/delta/actions.ts'
 import { encodeCommit } from '../../../storage/delta/actions.ts'
 import { isOwnCommit } from '../../../storage/delta/foreign-files.ts'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { readCommit } from '../../../storage/delta/load.ts'
 import { checkpointKey } from '../../../storage/delta/log-files.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'

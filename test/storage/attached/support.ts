@@ -5,7 +5,7 @@ import type { AttachedReadsDependencies } from '../../../storage/attached/attach
 import type { AttachConfig } from '../../../storage/attached/source-schema.ts'
 import type { AddFile, Commit } from '../../../storage/delta/actions.ts'
 import { encodeCommit } from '../../../storage/delta/actions.ts'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import type { Env } from '../../../storage/env.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { rangeReaderOf, readFooter } from '../../../storage/parquet/byte-source.ts'

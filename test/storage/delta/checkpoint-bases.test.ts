@@ -15,7 +15,7 @@ import {
   vectorFromArray,
 } from 'apache-arrow'
 import { parseCommit } from '../../../storage/delta/actions.ts'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { unpacked } from '../../../storage/delta/log-text.ts'
 import { checkpointKey } from '../../../storage/delta/log-files.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'

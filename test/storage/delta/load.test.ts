@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { loadTable } from '../../../storage/delta/load.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { head } from './checkpoint-forms.ts'

@@ -1,7 +1,7 @@
 /** Typed columns join the schema of a table with the commit that brings their first files. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
 import { valueFieldsOf } from '../../../storage/delta/value-columns.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'

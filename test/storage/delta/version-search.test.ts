@@ -1,7 +1,7 @@
 /** Where the partitions of a split topic end at each version of its table. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { loadTable } from '../../../storage/delta/load.ts'
 import { versionsOfTopic } from '../../../storage/delta/version-search.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'

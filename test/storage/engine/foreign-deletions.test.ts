@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { TableUpkeep } from '../../../storage/delta/upkeep.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'

@@ -1,6 +1,6 @@
 /** The offsets of a version never pass over a transaction that it lacks, also while added partitions split the topic. */
 import assert from 'node:assert/strict'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { versionsOfTopic } from '../../../storage/delta/version-search.ts'
 import { simulated } from './split-scene.ts'
 

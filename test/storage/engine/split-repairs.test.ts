@@ -1,7 +1,7 @@
 /** Other programs replace commits of a split topic, or delete its files, its log or its folder. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { flushAppId } from '../../../storage/delta/app-ids.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
 import { TableUpkeep } from '../../../storage/delta/upkeep.ts'

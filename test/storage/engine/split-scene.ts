@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { recordsOf } from '../../../protocol/records/record.ts'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { loadTable, readCommit } from '../../../storage/delta/load.ts'
 import type { Snapshot } from '../../../storage/delta/snapshot.ts'
 import type { ShardRequest } from '../../../storage/shard/shard-network.ts'

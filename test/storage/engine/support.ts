@@ -1,6 +1,6 @@
 /** A storage engine in a simulated environment, with control over every store call of each broker. */
 import { encodeCommit } from '../../../storage/delta/actions.ts'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { addOf } from '../../../storage/delta/lost-log.ts'
 import type { DeltaTable } from '../../../storage/delta/table.ts'
 import type { Env } from '../../../storage/env.ts'

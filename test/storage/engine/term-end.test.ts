@@ -1,7 +1,7 @@
 /** The parts of a `LedShard` follow its table, and its end waits for them. `test/simulation/returns/` ends a term at every await point. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'

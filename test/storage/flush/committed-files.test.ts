@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { flushAppId } from '../../../storage/delta/app-ids.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
 import { CommittedFiles, CommittedFileCache } from '../../../storage/flush/committed-files.ts'

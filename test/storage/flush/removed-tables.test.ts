@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { recordsOf } from '../../../protocol/records/record.ts'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'

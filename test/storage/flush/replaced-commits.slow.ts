@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { recordsOf } from '../../../protocol/records/record.ts'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { encodeStats } from '../../../storage/delta/stats.ts'
 import { removalOf } from '../../../storage/maintenance/rewriting.ts'
 import { bodyBytes } from '../../../storage/objects/keys.ts'

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { Journal } from '../../../storage/journal/journal.ts'
-import { FaultyStore } from '../../../storage/objects/faulty-store.ts'
+import { FaultyStore } from '../../support/faulty-store.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import { RetryingStore } from '../../../storage/objects/retrying-store.ts'

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
-import { InlineCheckpointEngine } from '../../../storage/delta/inline-checkpoint-engine.ts'
+import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import type { TableFile } from '../../../storage/delta/snapshot.ts'
 import { encodeCommit } from '../../../storage/delta/actions.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { FaultyStore } from '../../../storage/objects/faulty-store.ts'
+import { FaultyStore } from '../../support/faulty-store.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import type { ListOptions, ObjectMeta, PutOutcome } from '../../../storage/objects/object-store.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'

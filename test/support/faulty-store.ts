@@ -2,12 +2,20 @@
  * A store that misbehaves by rule and by seed, for simulation: it delays, fails before the effect, loses the reply after it, lands a
  * write long after its reply was lost, is down for a while, and dies with its process. Under a simulated clock every run can be replayed.
  */
-import type { Env } from '../env.ts'
-import { assertNever } from '../types.ts'
-import { joinBody } from './keys.ts'
-import { multipart } from './multipart.ts'
-import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome, StoreErrorKind, StoreOperation } from './object-store.ts'
-import { StoreError } from './object-store.ts'
+import type { Env } from '../../storage/env.ts'
+import { assertNever } from '../../storage/types.ts'
+import { joinBody } from '../../storage/objects/keys.ts'
+import { multipart } from '../../storage/objects/multipart.ts'
+import type {
+  ListOptions,
+  MultipartStep,
+  ObjectMeta,
+  ObjectStore,
+  PutOutcome,
+  StoreErrorKind,
+  StoreOperation,
+} from '../../storage/objects/object-store.ts'
+import { StoreError } from '../../storage/objects/object-store.ts'
 
 /** The first rule that matches an operation decides it. Chances are in [0, 1] and exclude each other in the order given here. */
 export interface FaultRule {
