@@ -197,6 +197,8 @@ export class HttpPool {
     exchange.isSuspect = silentMs >= silence.silenceMs + uploadMs && silence.isDead(connection)
     // Two checks must agree: if this process has stood still, its timers fire before it reads what has arrived.
     if (!wasSuspect || !exchange.isSuspect) return this.#checkIn(exchange, Math.min(leftMs, LATE_CHECK_MS))
+    // The upload may only have been slow. Without more time, each repetition would end here too.
+    if (sentBytes > smallWriteBytes) patience.timedOut(sentBytes)
     addresses?.failed(connection.address)
     silence.closeWith(connection, new HttpTimeoutError(`no answer within ${Math.round(silentMs)} ms, nor on other connections`))
   }
