@@ -272,9 +272,9 @@ class GatedStore implements ObjectStore {
     return this.#inner.head(key)
   }
 
-  async putIfAbsent(key: string, body: readonly Uint8Array[]): Promise<PutOutcome> {
+  async putIfAbsent(key: string, body: readonly Uint8Array[], signal?: AbortSignal): Promise<PutOutcome> {
     await this.#gate('putIfAbsent', key)
-    return this.#inner.putIfAbsent(key, body)
+    return this.#inner.putIfAbsent(key, body, signal)
   }
 
   async put(key: string, body: readonly Uint8Array[]): Promise<void> {

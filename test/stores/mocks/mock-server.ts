@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import { createServer as createSecureServer } from 'node:https'
-import type { AddressInfo } from 'node:net'
+import type { AddressInfo, Socket } from 'node:net'
 
 export interface Call {
   readonly method: string
@@ -25,6 +25,10 @@ export interface MockServer {
   readonly endpoint: string
   /** Is asked first. */
   rule: (call: Call) => Reply | undefined | void
+  /** Holds a request up before anything answers it. */
+  delay: (call: Call, socket: Socket) => Promise<unknown> | void
+  /** The connections that it has accepted and that are still open. */
+  readonly sockets: ReadonlySet<Socket>
   /** While it is set, a proxy gives this reply to every request. */
   proxyReply: Reply | null
   close(): void
@@ -40,6 +44,7 @@ export async function serve(
     const body = Buffer.concat(await request.toArray())
     const [path, search] = request.url!.split('?') as [string, string?]
     const call = { method: request.method!, path, query: new URLSearchParams(search), headers: request.headers, body }
+    await mock.delay(call, request.socket)
     const [status, content = '', headers] = mock.proxyReply ?? mock.rule(call) ?? (await answer(call))
     const own = mock.proxyReply === null ? ownHeaders : {}
     response.writeHead(status, { 'content-length': Buffer.byteLength(content), ...own, ...headers }).end(content)
@@ -47,10 +52,14 @@ export async function serve(
   const listener = (request: IncomingMessage, response: ServerResponse): void =>
     void handle(request, response).catch((error: unknown) => response.writeHead(500).end(String(error)))
   const server = tls === undefined ? createServer(listener) : createSecureServer({ cert: tls.cert, key: tls.key }, listener)
+  const sockets = new Set<Socket>()
+  server.on('connection', (socket: Socket) => sockets.add(socket.once('close', () => sockets.delete(socket))))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const mock: MockServer = {
     endpoint: `${tls === undefined ? 'http' : 'https'}://127.0.0.1:${(server.address() as AddressInfo).port}`,
     rule: () => undefined,
+    delay: () => undefined,
+    sockets,
     proxyReply: null,
     close: () => server.close().closeAllConnections(),
   }
