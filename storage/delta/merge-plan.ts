@@ -13,10 +13,7 @@
  * A run ends where the timestamps reach a new day in UTC (`day-ends.ts`). No further files will join it then, so it is merged once more,
  * whatever its sizes.
  */
-import type { AddFile } from './actions.ts'
-import type { TableChange } from './change.ts'
 import { dayEndsOf } from './day-ends.ts'
-import { DeltaError } from './errors.ts'
 import { mergedBytesMax, weightOf } from './file-weight.ts'
 import { newestRecordMs } from './snapshot.ts'
 import { isOwnDataFile } from '../paths.ts'
@@ -49,8 +46,6 @@ export interface MergePlan {
   /** By first offset. Shared files are in the order in which they were written. */
   readonly files: readonly TableFile[]
   readonly bytes: number
-  /** Undefined if a file has no such statistic. */
-  readonly records: number | undefined
   readonly first: number
   readonly last: number
 }
@@ -167,40 +162,6 @@ function blockOf(first: number, last: number): { readonly size: number; readonly
 }
 
 /**
- * Returns the commit that replaces the files of a plan by `outputs`, which must hold exactly the rows of the inputs. With `dataChange`, the
- * commit claims to change data, which makes jobs of other writers on the same files fail.
- * @throws DeltaError `invalid` if the number of rows differs.
- */
-export function mergeChange(
-  plan: MergePlan,
-  outputs: readonly AddFile[],
-  commitId: string,
-  nowMs: number,
-  dataChange = false,
-): TableChange {
-  if (plan.records !== undefined) {
-    const records = outputs.reduce((sum, add) => sum + (recordsOf(add) ?? Number.NaN), 0)
-    if (records !== plan.records) throw new DeltaError('invalid', `merged ${plan.records} rows into ${records}`)
-  }
-  return {
-    commitId,
-    operation: 'OPTIMIZE',
-    operationParameters: { predicate: '[]', targetSize: String(plan.bytes) },
-    ...(dataChange && { needsNoFeed: true }),
-    adds: outputs.map(add => ({ ...add, dataChange })),
-    removes: plan.files.map(file => ({
-      path: file.path,
-      dataChange,
-      deletionTimestamp: nowMs,
-      extendedFileMetadata: true,
-      partitionValues: file.partitionValues,
-      size: file.objectBytes,
-    })),
-    txns: [],
-  }
-}
-
-/**
  * Runs of mergeable neighbours, each of at most `limit` bytes. A run ends where one more file would exceed its size, number, time span or day.
  */
 function* runs(
@@ -247,21 +208,10 @@ export function isMergeable(file: TableFile): boolean {
 /** Returns the plan that replaces exactly these consecutive files. */
 export function planOf(run: readonly TableFile[]): MergePlan {
   let bytes = 0
-  let records: number | undefined = 0
   let last = -1
   for (const file of run) {
     bytes += weightOf(file)
     last = Math.max(last, file.last)
-    records = records === undefined || file.records === undefined ? undefined : records + file.records
   }
-  return { files: run, bytes, records, first: run[0]?.first ?? 0, last }
-}
-
-function recordsOf(add: AddFile): number | undefined {
-  try {
-    const stats = JSON.parse(add.stats ?? '{}') as { numRecords?: unknown }
-    return typeof stats.numRecords === 'number' ? stats.numRecords : undefined
-  } catch {
-    return undefined
-  }
+  return { files: run, bytes, first: run[0]?.first ?? 0, last }
 }

@@ -73,7 +73,7 @@ export class ThreadedRecordJobs implements RecordJobs {
   }
 }
 
-/** Runs the jobs on the calling thread, for tests and simulations under a seed. */
+/** Runs the jobs on the calling thread, for commands and simulations. */
 export const inlineRecordJobs: RecordJobs = {
   async run(name, ...given) {
     return runRecordJob({ name, given }) as ReturnType<Functions[typeof name]>

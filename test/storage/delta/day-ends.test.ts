@@ -1,12 +1,12 @@
 /** Merges keep the days of `timestamp` apart, and leave a bounded number of files whatever the timestamps are. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { mergeChange, planMerge } from '../../../storage/delta/merge-plan.ts'
+import { planMerge } from '../../../storage/delta/merge-plan.ts'
 import { creation } from '../../../storage/delta/schema.ts'
 import { Snapshot } from '../../../storage/delta/snapshot.ts'
 import { encodeStats } from '../../../storage/delta/stats.ts'
 import { seededRandom } from '../../support/env.ts'
-import { addOf, topicId } from './support.ts'
+import { addOf, mergeChange, topicId } from './support.ts'
 
 const DAY = 86_400_000
 const START = 20_000 * DAY

@@ -6,7 +6,7 @@ import { after, before, describe, test } from 'node:test'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import type { RecordToEncode } from '../../../protocol/records/encoder.ts'
 import type { AddFile } from '../../../storage/delta/actions.ts'
-import { mergeChange, planMerge } from '../../../storage/delta/merge-plan.ts'
+import { planMerge } from '../../../storage/delta/merge-plan.ts'
 import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import { flushAppId } from '../../../storage/delta/app-ids.ts'
 import { DeltaTable } from '../../../storage/delta/table.ts'
@@ -21,7 +21,7 @@ import { bodyBytes } from '../../../storage/objects/keys.ts'
 import { deltaCommitKey } from '../../../storage/paths.ts'
 import { DeltaReader, engines, noDeltaReaders } from '../../support/delta-reader.ts'
 import { testEnv } from '../../support/env.ts'
-import { location, topicId } from './support.ts'
+import { location, mergeChange, topicId } from './support.ts'
 
 /** One topic's table on a directory, with a flusher that writes real files, and what every version should hold. */
 class Topic {

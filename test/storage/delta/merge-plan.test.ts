@@ -2,11 +2,11 @@ import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
 import * as fc from 'fast-check'
 import type { AddFile } from '../../../storage/delta/actions.ts'
-import { mergeChange, planMerge } from '../../../storage/delta/merge-plan.ts'
+import { planMerge } from '../../../storage/delta/merge-plan.ts'
 import type { MergePlanOptions } from '../../../storage/delta/merge-plan.ts'
 import { tableProtocol, topicMetadata } from '../../../storage/delta/schema.ts'
 import { Snapshot } from '../../../storage/delta/snapshot.ts'
-import { addOf, topicId } from './support.ts'
+import { addOf, mergeChange, topicId } from './support.ts'
 
 /** A table in memory that is flushed and compacted without files. */
 class Model {
@@ -153,19 +153,5 @@ describe('the plan of a merge', () => {
   test('records out of order of time keep no files from being merged', () => {
     const scattered = run((add, n) => ({ ...add, modificationTime: n % 2 === 0 ? 1_700_000_000_000 : 5 + n * 1e9 }), { spanMs: 1000 })
     assert.deepEqual([scattered?.files.length, scattered?.first], [40, 0])
-  })
-
-  test('never commits a merge that lost or gained rows', () => {
-    const model = new Model()
-    for (let n = 0; n < 40; n++) model.flush(1000)
-    const plan = planMerge(model.snapshot, 0)
-    assert.ok(plan !== null)
-    assert.equal(plan.records, 400)
-    assert.throws(() => mergeChange(plan, [addOf(0, 0, 398, 'm')], 'id', 1), { kind: 'invalid' })
-    const change = mergeChange(plan, [addOf(0, 0, 399, 'm')], 'id', 7)
-    assert.ok(
-      change.adds.every(add => !add.dataChange) && change.removes.every(remove => !remove.dataChange && remove.deletionTimestamp === 7),
-    )
-    assert.deepEqual(change.removes[0]?.partitionValues, { partition: '0' })
   })
 })

@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import type { AddFile } from '../../../storage/delta/actions.ts'
 import { parseCommit } from '../../../storage/delta/actions.ts'
 import type { CommitOutcome, TableChange } from '../../../storage/delta/change.ts'
-import { mergeChange, planMerge } from '../../../storage/delta/merge-plan.ts'
+import { planMerge } from '../../../storage/delta/merge-plan.ts'
 import { InlineCheckpointEngine } from '../../support/inline-checkpoint-engine.ts'
 import type { Snapshot } from '../../../storage/delta/snapshot.ts'
 import { flushAppId } from '../../../storage/delta/app-ids.ts'
@@ -19,7 +19,7 @@ import { StoreError } from '../../../storage/objects/object-store.ts'
 import { RetryingStore } from '../../../storage/objects/retrying-store.ts'
 import { deltaCommitKey, deltaLogPrefix } from '../../../storage/paths.ts'
 import { SimulatedEnv } from '../../support/env.ts'
-import { addOf, foreign, location, topicId } from './support.ts'
+import { addOf, foreign, location, mergeChange, topicId } from './support.ts'
 
 const partitions = [0, 1]
 const rounds = 12

@@ -3,8 +3,10 @@ import { crc32 } from 'node:zlib'
 import type { AddFile, Commit, RemoveFile } from '../../../storage/delta/actions.ts'
 import { encodeCommit } from '../../../storage/delta/actions.ts'
 import type { TableChange } from '../../../storage/delta/change.ts'
+import type { MergePlan } from '../../../storage/delta/merge-plan.ts'
 import { encodeStats } from '../../../storage/delta/stats.ts'
 import { flushAppId } from '../../../storage/delta/app-ids.ts'
+import { removalOf } from '../../../storage/maintenance/rewriting.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { partitionedLayout } from '../../../storage/old-formats/partitioned-tables.ts'
 import { deltaCommitKey } from '../../../storage/paths.ts'
@@ -31,6 +33,23 @@ export function removeOf(add: AddFile, dataChange = false): RemoveFile {
     extendedFileMetadata: true,
     partitionValues: add.partitionValues,
     size: add.size,
+  }
+}
+
+/** The change of a merge of the plan's files into `outputs`. */
+export function mergeChange(
+  plan: Pick<MergePlan, 'files' | 'bytes'>,
+  outputs: readonly AddFile[],
+  commitId: string,
+  nowMs: number,
+): TableChange {
+  return {
+    commitId,
+    operation: 'OPTIMIZE',
+    operationParameters: { predicate: '[]', targetSize: String(plan.bytes) },
+    adds: outputs.map(add => ({ ...add, dataChange: false })),
+    removes: plan.files.map(file => removalOf(file, false, nowMs)),
+    txns: [],
   }
 }
 

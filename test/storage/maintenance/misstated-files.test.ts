@@ -1,7 +1,6 @@
 /** Files whose statistics have the bounds of their timestamps as those of their offsets, which earlier versions sometimes wrote. */
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
-import { mergeChange } from '../../../storage/delta/merge-plan.ts'
 import { fileStats } from '../../../storage/flush/file-stats.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
@@ -11,7 +10,7 @@ import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { RowColumns } from '../../../storage/parquet/row-columns.ts'
 import type { WrittenFile } from '../../../storage/parquet/topic-file-writer.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
-import { location } from '../delta/support.ts'
+import { location, mergeChange } from '../delta/support.ts'
 import { TestBroker } from '../engine/support.ts'
 import { offsetsOf, read } from '../partition/support.ts'
 
@@ -44,7 +43,7 @@ test('consumers find the rows of such a file, and it is written again for other 
     const parquet = joinBody(wrong.parquet!)
     await store.put(`${location}/${path}`, [parquet])
     const common = { path, partitionValues: { partition: '0' }, modificationTime: 1, dataChange: false }
-    const plan = { partition: 0, files: [file], bytes: file.bytes, records: 3, first: 0, last: 2 }
+    const plan = { files: [file], bytes: file.bytes }
     await table.commit(mergeChange(plan, [{ ...common, size: parquet.length, stats: fileStats(wrong) }], env.uuid(), 1))
     await broker.engine.close(1000)
 
