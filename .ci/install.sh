@@ -9,6 +9,7 @@ scripts/fetch-kafka-clients.sh 3.9.1
 test/support/delta-python.sh
 test/helm/helm.sh
 test/support/conda.sh kubernetes kubernetes-server etcd
+test/support/conda.sh kubectl kubernetes-client
 test/support/conda.sh mc minio-client
 test/support/conda.sh compose docker-compose
 test/support/conda.sh actionlint actionlint

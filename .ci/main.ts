@@ -1,16 +1,18 @@
-/** Prints the plan and runs it. `.ci/run` has the arguments. A failure does not stop later stages. The last line is `N passed, N failed`. */
+/** Runs the stages. `.ci/run` has the arguments. A failure does not stop later stages. The last line is `N passed, N failed`. */
+import { spawnSync } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { changesSince, hasCommit, positionOf } from './history.ts'
-import type { Changes } from './history.ts'
-import { costOf, everything, planFor, withAllParts } from './plan.ts'
-import type { PlanStep } from './plan.ts'
-import { quickSuites } from './quick.ts'
-import { countsOf, reportOf, rowOf } from './report.ts'
-import { runSteps } from './runner.ts'
-import { install, root, suites } from './stages.ts'
+import { lastRelease } from '../test/releases/releases.ts'
+import { called } from './choice.ts'
+import { full } from './full.ts'
+import { changedSince, quickSuites } from './quick.ts'
+import { countsOf, reportOf } from './report.ts'
+import { runSuites } from './runner.ts'
+import { root } from './stage.ts'
+import type { Suite } from './stage.ts'
+import { install, usual } from './usual.ts'
 
 /** Tests take their first seed from these. */
 const SEED_VARIABLES = ['FUZZ_SEED', 'DELTA_SEED', 'SPARK_SEED']
@@ -20,65 +22,29 @@ const { values: options, positionals: names } = parseArgs({
   options: {
     all: { type: 'boolean' },
     list: { type: 'boolean' },
-    long: { type: 'string' },
     quick: { type: 'boolean' },
-    seed: { type: 'string' },
-    since: { type: 'string' },
-    turn: { type: 'string' },
+    seed: { type: 'string', default: '0' },
+    since: { type: 'string', default: 'main' },
   },
 })
-for (const flag of ['turn', 'seed'] as const) {
-  if (!/^\d{1,6}$/.test(options[flag] ?? '0')) refuse(`--${flag} needs a whole number below 1,000,000: ${options[flag]}`)
-}
-const isByName = options.all === true || names.length > 0
-if ([isByName, options.quick, options.long !== undefined].filter(Boolean).length > 1)
-  refuse('choose one: --quick, --long, or names and --all')
-const position = positionOf(root)
-const turn = Number(options.turn ?? position.turn)
-const seed = Number(options.seed ?? 0)
-const minutes = (seconds: number): string => `${Math.round(seconds / 60)} min`
-const all = everything(options.quick ? quickSuites([...changesFrom('main').keys()]) : suites)
-const steps = chosenSteps()
+if (!/^\d{1,6}$/.test(options.seed)) refuse(`--seed needs a whole number below 1,000,000: ${options.seed}`)
+if (options.quick && (options.all || names.length > 0)) refuse('--quick takes neither --all nor names')
 
-console.log(`This commit and the next ${position.commitsLeft} have turn ${position.turn}.`)
-console.log(`The plan for turn ${turn} takes about ${minutes(costOf(steps))}:`)
-for (const step of steps) console.log(`${rowOf(step)}  ${step.reason}`)
-if (options.list && !options.all) {
-  for (const step of all) if (!steps.some(({ stage }) => stage === step.stage)) console.log(`${rowOf(step)}  -`)
-}
-console.log(howToRepeat())
-if (!options.list) await runPlan()
+const suites = chosenSuites()
+if (options.list) for (const { name, stages } of suites) for (const stage of stages) console.log(`${name.padEnd(13)}${stage.name}`)
+else await run()
 
-function chosenSteps(): PlanStep[] {
-  if (options.quick) return all
-  if (options.long !== undefined) {
-    const long = stepsCalled(options.long.split(',').filter(name => name !== ''))
-    return all.filter(step => step.reason === 'always' || long.includes(step))
+function chosenSuites(): readonly Suite[] {
+  if (options.quick) {
+    const hasBase = spawnSync('git', ['cat-file', '-e', `${options.since}^{commit}`], { cwd: root }).status === 0
+    if (!hasBase) refuse(`this clone has no ${options.since}: name another branch or commit with --since`)
+    return quickSuites(changedSince(root, options.since))
   }
-  if (!isByName) return planFor(suites, turn, changesFrom(position.base))
-  const asked = names.length > 0 ? stepsCalled([install.name, ...names]) : all
-  return options.all ? asked.flatMap(step => withAllParts(step, turn)) : asked
-}
-
-function stepsCalled(asked: readonly string[]): PlanStep[] {
-  const isCalled = ({ suite, stage }: PlanStep, name: string): boolean => name === stage.name || name === suite.name
-  const unknown = asked.filter(name => !all.some(step => isCalled(step, name)))
-  if (unknown.length > 0) refuse(`no stage or suite is called ${unknown.join(' or ')}; --list prints their names`)
-  return all.filter(step => asked.some(name => isCalled(step, name)))
-}
-
-function changesFrom(defaultBase: string): Changes {
-  const base = options.since ?? defaultBase
-  if (!hasCommit(root, base)) refuse(`this clone has no ${base}: name another branch or commit with --since`)
-  return changesSince(root, base)
-}
-
-function howToRepeat(): string {
-  const flags = [`--turn ${turn}`, ...(seed > 0 ? [`--seed ${seed}`] : [])]
-  if (options.quick) flags.push(`--quick --since ${options.since ?? 'main'}`)
-  else if (isByName) flags.push(...(options.all ? ['--all'] : []), ...names)
-  else flags.push(`--long=${steps.flatMap(({ reason, stage }) => (reason === 'always' ? [] : stage.name)).join()}`)
-  return `To repeat this plan: .ci/run ${flags.join(' ')}`
+  const both = [...usual, ...full]
+  if (names.length === 0) return options.all ? both : usual
+  const unknown = names.filter(name => called(both, [name]).length === 0)
+  if (unknown.length > 0) refuse(`no stage or suite is called ${unknown.join(' or ')}; --all --list prints their names`)
+  return called(both, [install.name, ...names])
 }
 
 function refuse(message: string): never {
@@ -86,13 +52,14 @@ function refuse(message: string): never {
   process.exit(2)
 }
 
-async function runPlan(): Promise<void> {
+async function run(): Promise<void> {
   const logs = mkdtempSync(join(tmpdir(), 'bayou-ci-'))
-  const variables: Record<string, string> = { TURN: String(turn), FRESH_SEED: String(seed) }
-  if (seed > 0) for (const name of SEED_VARIABLES) variables[name] = String(seed)
-  const outcomes = await runSteps(steps, { logs, variables, print: console.log })
+  const seed = String(Number(options.seed))
+  const variables: Record<string, string> = { FRESH_SEED: seed, TEST_RELEASE: lastRelease.commit }
+  if (seed !== '0') for (const name of SEED_VARIABLES) variables[name] = seed
+  console.log(`The output of each stage is in ${logs}.`)
+  const outcomes = await runSuites(suites, { logs, variables, print: console.log })
   console.log(reportOf(outcomes))
-  console.log(`\ncommit ${position.commit} took ${minutes(process.uptime())}; the output of each stage is in ${logs}`)
-  console.log(`${howToRepeat()}\n${countsOf(outcomes)}`)
+  console.log(`\nThe run took ${Math.round(process.uptime() / 60)} min, with the seed ${seed}.\n${countsOf(outcomes)}`)
   process.exitCode = outcomes.some(({ result }) => result === 'failed') ? 1 : 0
 }

@@ -1,9 +1,10 @@
 /** The stages of `.ci/run --quick`: `npm test`, types, lint, and the slow tests of the folders in which files have changed. */
-import { busyTests, codeChecks, featureTests, install, priorityTests, stage, suites, testsAtOnce } from './stages.ts'
-import type { Suite } from './stages.ts'
+import { execFileSync } from 'node:child_process'
+import { called } from './choice.ts'
+import { stage } from './stage.ts'
+import type { Suite } from './stage.ts'
+import { code, install, usual } from './usual.ts'
 
-/** About what a slow test file adds. */
-const SECONDS_PER_FILE = 8
 /** Folders of tests that are not named as their sources. */
 const otherNames: Readonly<Record<string, string>> = {
   topics: 'cluster',
@@ -18,31 +19,21 @@ const otherNames: Readonly<Record<string, string>> = {
 }
 
 export function quickSuites(changed: readonly string[]): Suite[] {
-  const folders = [...new Set(changed.flatMap(testFoldersOf))]
-  const files = featureTests.filter(file => testFoldersOf(file).some(folder => folders.includes(folder)))
-  const { guards = [], others = [] } = Object.groupBy(files, file => (priorityTests.includes(file) ? 'guards' : 'others'))
-  const slow = [
-    ...(others.length > 0 ? [stage('slow-tests', others.length * SECONDS_PER_FILE, busyTests(4, ...others))] : []),
-    ...(guards.length > 0 ? [stage('query-guards', guards.length * SECONDS_PER_FILE, testsAtOnce(1, ...guards))] : []),
-  ]
-  // A folder with a suite of its own gets the short stages that name it.
-  const withSuite = folders.filter(folder => folder !== 'test/support/' && !featureTests.some(file => file.startsWith(folder)))
-  const own = suites
-    .map(({ name, mode, always }) => ({ name, mode, always: always.filter(one => withSuite.some(folder => runs(one.command, folder))) }))
-    .filter(({ always }) => always.length > 0)
-  const first = [...(slow.length + own.length > 0 ? [install] : []), stage('npm-test', 380, 'npm test')]
-  return [
-    { name: 'newcomer', mode: 'alone', isAsNewcomer: true, always: first },
-    // Without the tools, which the checks of the code do not need.
-    { name: 'code', mode: 'background', isAsNewcomer: true, always: codeChecks },
-    { name: 'features', mode: 'foreground', always: slow },
-    ...own,
-  ]
+  const slow = called(usual, changed.flatMap(testFoldersOf))
+  const first = [...(slow.length > 0 ? [install] : []), stage('npm-test', 'npm test')]
+  return [{ name: 'newcomer', mode: 'alone', isAsNewcomer: true, stages: first }, code, ...slow]
 }
 
-/** Whether a command runs a file of the folder. */
-function runs(command: string, folder: string): boolean {
-  return command.split(/\s+/).some(word => word.startsWith(folder))
+/** Includes what is not committed. */
+export function changedSince(clone: string, base: string): string[] {
+  const paths = (...args: string[]): string[] =>
+    execFileSync('git', args, { cwd: clone, encoding: 'utf8', maxBuffer: 2 ** 26 })
+      .split('\0')
+      .slice(0, -1)
+  return [
+    ...paths('ls-files', '-z', '--others', '--exclude-standard'),
+    ...paths('diff', '-z', '--name-only', '--no-renames', '--merge-base', base, '--'),
+  ]
 }
 
 /** The folders that have the tests for a path, each with a final slash. They need not exist. */

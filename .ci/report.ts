@@ -1,21 +1,19 @@
-/** The end of the output of a run. The output is long, so this repeats what failed. */
-import type { PlanStep } from './plan.ts'
+/** The end of the output of a run: the time of each stage, the costliest last, and what failed. */
 import type { Outcome } from './runner.ts'
 
 const column = (seconds: number): string => `${Math.round(seconds)} s`.padStart(9)
 const having = (outcomes: readonly Outcome[], wanted: Outcome['result']): Outcome[] => outcomes.filter(({ result }) => result === wanted)
 
-export function rowOf({ suite, stage }: PlanStep): string {
-  return `  ${suite.name.padEnd(13)}${stage.name.padEnd(23)}${column(stage.seconds)}`
+function rowOf({ suite, stage, cpuSeconds, seconds, result }: Outcome): string {
+  return `${column(cpuSeconds)}${column(seconds)}  ${result.padEnd(9)}${suite.name.padEnd(13)}${stage.name}`
 }
 
 export function reportOf(outcomes: readonly Outcome[]): string {
-  const inOrder = outcomes.toSorted((a, b) => a.startedAt - b.startedAt)
   return [
+    '\n CPU time     took  result   suite        stage',
+    ...outcomes.toSorted((a, b) => a.cpuSeconds - b.cpuSeconds).map(rowOf),
     ...having(outcomes, 'failed').map(({ stage, output }) => `\n=== why ${stage.name} failed\n${excerptOf(output)}`),
     ...outcomes.flatMap(({ output }) => output.match(/^\S+: unsteady: .*/gm) ?? []),
-    '\n  suite        stage                    planned     took    began',
-    ...inOrder.map(one => `${rowOf(one)}${column(one.seconds)}${column(one.startedAt)}  ${one.result}`),
     ...having(outcomes, 'skipped').map(({ stage }) => `not run: ${stage.name} needs the data in ${stage.data}`),
     ...having(outcomes, 'failed').map(({ stage }) => `failed: ${stage.name}`),
   ].join('\n')

@@ -1,13 +1,11 @@
-/** Runs the stages of a plan, in the order and with the company that their modes ask for. */
+/** Runs suites, in the order and with the company that their modes ask for. */
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import { closeSync, existsSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { LANES, costOf } from './plan.ts'
-import type { PlanStep } from './plan.ts'
-import { root } from './stages.ts'
-import type { Mode } from './stages.ts'
+import { root } from './stage.ts'
+import type { Mode, Stage, Suite } from './stage.ts'
 
 export interface RunOptions {
   /** The folder for the output of each stage. */
@@ -16,84 +14,67 @@ export interface RunOptions {
   readonly print: (text: string) => void
 }
 
-export interface Outcome extends PlanStep {
+export interface Outcome {
+  readonly suite: Suite
+  readonly stage: Stage
   readonly result: 'passed' | 'failed' | 'skipped'
-  /** The seconds from the start of the run to that of the stage. */
-  readonly startedAt: number
   readonly seconds: number
+  /** Of all its processes that have ended before their parents. */
+  readonly cpuSeconds: number
   readonly output: string
 }
 
-const withTools = `export PATH=$PWD/node_modules/node/bin:$PATH NODE_COMPILE_CACHE=$PWD/node_modules/.cache/test TESTS_NEED_TOOLS=1
-BAYOU_PYTHON=$(test/support/delta-python.sh)
-export BAYOU_PYTHON`
+/** How many stages run at a time, in the order of the modes. Most stages wait for a part of their time, so two cores need more than two. */
+const LANES: Readonly<Record<Mode, number>> = { alone: 1, queued: 4, shared: 3 }
+/** Only ends a stage that hangs. */
+const STAGE_SECONDS_MAX = 3600
 
-export async function runSteps(steps: readonly PlanStep[], options: RunOptions): Promise<Outcome[]> {
+export async function runSuites(suites: readonly Suite[], options: RunOptions): Promise<Outcome[]> {
   const outcomes: Outcome[] = []
-  const inBackground = new Set<ChildProcess>()
-  const run = async (step: PlanStep, isInBackground = false): Promise<void> => {
-    const { name, data } = step.stage
-    const startedAt = process.uptime()
-    if (data !== undefined && !existsSync(join(root, data))) {
-      outcomes.push({ ...step, result: 'skipped', startedAt, seconds: 0, output: '' })
-      return
+  for (const [mode, lanes] of Object.entries(LANES)) {
+    const queue = suites
+      .filter(suite => suite.mode === mode)
+      .flatMap(suite => (mode === 'queued' ? suite.stages.map(stage => ({ ...suite, stages: [stage] })) : suite))
+      .values()
+    const lane = async (): Promise<void> => {
+      for (const suite of queue) for (const stage of suite.stages) outcomes.push(await run(suite, stage, options))
     }
-    const child = start(step, options, isInBackground)
-    if (isInBackground) {
-      inBackground.add(child)
-      setSessionNice(child, 19, options)
-    }
-    const result = (await exitCodeOf(child)) === 0 ? 'passed' : 'failed'
-    inBackground.delete(child)
-    const seconds = Math.round(process.uptime() - startedAt)
-    const output = readFileSync(join(options.logs, name), 'utf8')
-    outcomes.push({ ...step, result, startedAt, seconds, output })
-    options.print(`\n=== ${name}\n${output}=== ${result}: ${name} (${seconds} s, planned ${step.stage.seconds} s)`)
+    await Promise.all(Array.from({ length: lanes }, lane))
   }
-
-  const stepsOf = (mode: Mode): PlanStep[] => steps.filter(({ suite }) => suite.mode === mode)
-  for (const step of stepsOf('alone')) await run(step)
-  const fillers = stepsOf('background')
-  const fill = async (): Promise<void> => {
-    while (fillers.length > 0) await run(fillers.shift()!, true)
-  }
-  const background = fill()
-  for (const step of stepsOf('foreground')) await run(step)
-
-  // The lanes leave no idle time, so the stage that is still in the background becomes one of them.
-  for (const child of inBackground) setSessionNice(child, 0, options)
-  const queue = [...Map.groupBy(stepsOf('shared'), ({ suite }) => suite).values(), ...fillers.splice(0).map(step => [step])]
-  queue.sort((a, b) => costOf(b) - costOf(a))
-  const lane = async (): Promise<void> => {
-    while (queue.length > 0) for (const step of queue.shift()!) await run(step)
-  }
-  await Promise.all([background.then(lane), ...Array.from({ length: LANES - 1 }, lane)])
   return outcomes
 }
 
-function start({ suite, stage }: PlanStep, { logs, variables }: RunOptions, isInBackground: boolean): ChildProcess {
-  const script = [isInBackground ? 'renice -n 19 $$ >/dev/null' : '', suite.isAsNewcomer ? '' : withTools, stage.command].join('\n')
-  // It leaves room for the builds of a first run, and in the background for the wait for idle cores.
-  const limit = ['--verbose', '--kill-after=20', String((isInBackground ? 7200 : 1200) + 3 * stage.seconds)]
-  const file = openSync(join(logs, stage.name), 'w')
+async function run(suite: Suite, stage: Stage, { logs, variables, print }: RunOptions): Promise<Outcome> {
+  if (stage.data !== undefined && !existsSync(join(root, stage.data))) {
+    return { suite, stage, result: 'skipped', seconds: 0, cpuSeconds: 0, output: '' }
+  }
+  const beganAt = process.uptime()
+  const log = join(logs, stage.name.replaceAll('/', '-'))
+  const script = [`trap 'times >"$0.times"' EXIT`, suite.isAsNewcomer ? '' : 'source .ci/tools.sh', stage.command].join('\n')
+  const file = openSync(log, 'w')
   // In a session of its own, Linux gives a stage an equal share of the cores, whatever the priorities of its processes are.
-  const child = spawn('timeout', [...limit, 'bash', '-eo', 'pipefail', '-c', script], {
-    cwd: root,
-    env: { ...process.env, ...variables },
-    detached: true,
-    stdio: ['ignore', file, file],
-  })
+  const child = spawn(
+    'timeout',
+    ['--verbose', '--kill-after=20', String(STAGE_SECONDS_MAX), 'bash', '-eo', 'pipefail', '-c', script, log],
+    {
+      cwd: root,
+      env: { ...process.env, ...variables },
+      detached: true,
+      stdio: ['ignore', file, file],
+    },
+  )
   closeSync(file)
-  return child
+  const result = (await exitCodeOf(child)) === 0 ? 'passed' : 'failed'
+  const [seconds, cpuSeconds] = [process.uptime() - beganAt, cpuSecondsIn(`${log}.times`)]
+  const output = readFileSync(log, 'utf8')
+  print(`\n=== ${stage.name}\n${output}=== ${result}: ${stage.name} (${Math.round(seconds)} s, ${Math.round(cpuSeconds)} s of CPU time)`)
+  return { suite, stage, result, seconds, cpuSeconds, output }
 }
 
-/** Linux shares the cores among sessions first, and then among their processes. */
-function setSessionNice({ pid }: ChildProcess, nice: number, { print }: RunOptions): void {
-  try {
-    writeFileSync(`/proc/${pid}/autogroup`, String(nice))
-  } catch (error) {
-    print(`a stage keeps its share of the cores: ${(error as Error).message}`)
-  }
+/** Sums up the output of bash's `times`. A stage that was killed has none. */
+function cpuSecondsIn(file: string): number {
+  const times = existsSync(file) ? readFileSync(file, 'utf8') : ''
+  return times.matchAll(/(\d+)m(\d+)\D(\d+)s/g).reduce((sum, [, min, s, part]) => sum + 60 * Number(min) + Number(`${s}.${part}`), 0)
 }
 
 async function exitCodeOf(child: ChildProcess): Promise<number | null> {

@@ -1,4 +1,4 @@
-# Runs every stage of .ci/stages.ts with fresh seeds, in one job for each suite. The output of a job ends with the command that repeats it.
+# Runs both lists of CI with fresh seeds, in one job for each suite. The output of a job ends with its seed.
 name: Nightly
 
 on:
@@ -24,7 +24,7 @@ jobs:
           node-version: 24
           package-manager-cache: false
       - id: list
-        run: node --print "'suites=' + JSON.stringify(require('./.ci/stages.ts').suites.map(suite => suite.name))" >>"$GITHUB_OUTPUT"
+        run: node --print "'suites=' + JSON.stringify([...new Set([...require('./.ci/usual.ts').usual, ...require('./.ci/full.ts').full].map(suite => suite.name))])" >>"$GITHUB_OUTPUT"
 
   suite:
     needs: list
@@ -33,7 +33,7 @@ jobs:
       matrix:
         suite: ${{ fromJSON(needs.list.outputs.suites) }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 240
     # .ci/install.sh needs Debian and root. The reference deployment and the test of the image create namespaces.
     container:
       image: node:24-bookworm
@@ -54,6 +54,6 @@ jobs:
         with:
           init-shell: none
       # Tests count up from their first seed, so the seeds of two nights are far apart.
-      - run: .ci/run --all --seed "$((GITHUB_RUN_NUMBER * 1009 % 1000000))" "$SUITE"
+      - run: .ci/run --seed "$((GITHUB_RUN_NUMBER * 1009 % 1000000))" "$SUITE"
         env:
           SUITE: ${{ matrix.suite }}

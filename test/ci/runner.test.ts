@@ -1,48 +1,50 @@
 /** The runner of CI, with small commands as its stages. */
 import assert from 'node:assert/strict'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { everything } from '../../.ci/plan.ts'
 import { countsOf, reportOf } from '../../.ci/report.ts'
-import { runSteps } from '../../.ci/runner.ts'
-import type { Outcome } from '../../.ci/runner.ts'
-import { inParts, stage } from '../../.ci/stages.ts'
-import type { Mode, Stage, Suite } from '../../.ci/stages.ts'
+import { runSuites } from '../../.ci/runner.ts'
+import { stage } from '../../.ci/stage.ts'
 
-const suite = (mode: Mode, ...always: Stage[]): Suite => ({ name: mode, mode, always, isAsNewcomer: true })
-const noLinux = process.platform !== 'linux' && 'CI needs Linux'
-// Linux lets other users change the priority of a session only ten times a second.
-const noSessions = !(existsSync('/proc/self/autogroup') && process.getuid?.() === 0) && 'needs root and autogroups'
+const suite = (mode, ...stages) => ({ name: mode, mode, stages, isAsNewcomer: true })
+const skip = process.platform !== 'linux' && 'CI needs Linux'
 
-async function run(...suites: Suite[]): Promise<Outcome[]> {
+async function run(...suites) {
   const logs = mkdtempSync(join(tmpdir(), 'bayou-ci-test-'))
   try {
-    return await runSteps(everything(suites), { logs, variables: { TURN: '3', LOGS: logs }, print: () => undefined })
+    return await runSuites(suites, { logs, variables: { LOGS: logs }, print: () => undefined })
   } finally {
     rmSync(logs, { recursive: true })
   }
 }
 
-test('a failure stops no other stage, and a stage without its data is named', { skip: noLinux }, async () => {
+test('a failure stops no other stage, and a stage without its data is named', { skip }, async () => {
   const outcomes = await run(
-    suite('alone', inParts('broken', 7, ['true', 'echo because; false; echo unreached'])),
-    suite('shared', { ...stage('lacking', 1, 'false'), data: 'no/such/folder' }, { ...stage('supplied', 1, 'true'), data: 'test' }),
+    suite('alone', stage('test/broken', 'echo because; false; echo unreached')),
+    suite('shared', { ...stage('lacking', 'false'), data: 'no/such/folder' }, { ...stage('supplied', 'true'), data: 'test' }),
   )
   assert.equal(countsOf(outcomes), '1 passed, 1 failed, 1 skipped')
   const report = reportOf(outcomes)
-  assert.match(report, /why broken failed\nbecause\n\n/)
-  assert.match(report, /broken +7 s +\d+ s +\d+ s +failed/)
+  assert.match(report, /why test\/broken failed\nbecause\n\n/)
+  assert.match(report, /\d+ s +\d+ s +failed +alone +test\/broken/)
   assert.match(report, /^not run: lacking needs the data in no\/such\/folder$/m)
 })
 
-test('the background gets a full share of the cores when the foreground has ended', { skip: noSessions }, async () => {
-  const waitFor = (text: string, file: string): string => `until grep '${text}' ${file}; do ((SECONDS < 100)); sleep 0.05; done`
-  const own = '/proc/self/autogroup'
+test('the stages of a queued suite run beside each other, and those of a shared one in turn', { skip }, async () => {
+  const meet = (own, other) =>
+    stage(own, `touch "$LOGS/${own}.began"`, `until [[ -e "$LOGS/${other}.began" ]]; do ((SECONDS < 100)); sleep 0.02; done`)
   const outcomes = await run(
-    suite('background', stage('begun', 1, waitFor('nice 19', own), waitFor('nice 0', own)), stage('left', 1, `grep 'nice 0' ${own}`)),
-    suite('foreground', stage('front', 1, waitFor('nice 19', '"$LOGS/begun"'))),
+    suite('shared', stage('first', 'sleep 0.2; touch "$LOGS/first.ended"'), stage('second', 'test -e "$LOGS/first.ended"')),
+    suite('queued', meet('a', 'b'), meet('b', 'a')),
   )
-  assert.equal(countsOf(outcomes), '3 passed, 0 failed', reportOf(outcomes))
+  assert.equal(countsOf(outcomes), '4 passed, 0 failed', reportOf(outcomes))
+})
+
+test('the report has the CPU time of child processes, the costliest stage last', { skip }, async () => {
+  const spin = `${process.execPath} -e 'while (process.cpuUsage().user < 300_000);'`
+  const outcomes = await run(suite('alone', stage('busy', spin), stage('idle', 'sleep 0.3')))
+  assert.ok(outcomes[0].cpuSeconds >= 0.29, String(outcomes[0].cpuSeconds))
+  assert.match(reportOf(outcomes), /idle\n.*busy$/)
 })

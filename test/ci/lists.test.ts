@@ -4,8 +4,9 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { test } from 'node:test'
-import { everything } from '../../.ci/plan.ts'
-import { notInCi, root, suites } from '../../.ci/stages.ts'
+import { full, notInCi } from '../../.ci/full.ts'
+import { root } from '../../.ci/stage.ts'
+import { postponed, usual } from '../../.ci/usual.ts'
 import { bayouFaults, ingressFaults, processFaults } from '../failover/faults.ts'
 import { cases, isAppendVariant } from '../living/cases.ts'
 import { scenes } from '../reference/scenes.ts'
@@ -13,7 +14,8 @@ import { isSystematic, modes } from '../simulation/runs.ts'
 
 const read = (file: string): string => readFileSync(join(root, file), 'utf8')
 const matching = (...patterns: string[]): string[] => globSync(patterns, { cwd: root, exclude: ['**/node_modules/**'] })
-const commands = everything(suites).flatMap(({ stage }) => stage.command.split('\n'))
+const stages = [...usual, ...full].flatMap(suite => suite.stages)
+const commands = stages.flatMap(({ command }) => command.split('\n'))
 const callsOf = (program: string): string[] => commands.filter(command => command.includes(program))
 const wordsOf = (lines: readonly string[]): string[] => lines.flatMap(line => line.split(/\s+/))
 const patternsOf = (program: string): RegExp[] => callsOf(program).map(command => new RegExp(/--only '(.*)'/.exec(command)![1]!))
@@ -21,12 +23,11 @@ const patternsOf = (program: string): RegExp[] => callsOf(program).map(command =
 function assertCovered(names: readonly string[], isInStage: (name: string) => boolean): void {
   assert.ok(names.length > 0)
   const wrong = names.filter(name => isInStage(name) === name in notInCi)
-  assert.deepEqual(wrong, [], `in .ci/stages.ts, each of these needs either a stage or a reason: ${wrong.join(', ')}`)
+  assert.deepEqual(wrong, [], `in .ci/full.ts, each of these needs either a stage or a reason: ${wrong.join(', ')}`)
 }
 
 test('files that npm test leaves out or skips', () => {
-  // A run with a pattern has only some tests of its files.
-  const words = wordsOf(commands.filter(command => !command.includes('--test-name-pattern')))
+  const words = wordsOf(commands)
   const named = new Set([...words, ...wordsOf(words.filter(word => word.endsWith('.sh')).map(read))])
   const programs = matching(
     'test/**/*.slow.ts',
@@ -35,6 +36,23 @@ test('files that npm test leaves out or skips', () => {
   ).filter(file => !(/\/(run|all)\.ts$/.test(file) && /^export /m.test(read(file))))
   const needingTools = matching('test/!(ci)/**/*.test.ts').filter(file => /\b(noDeltaReaders|noHelm|unless\()/.test(read(file)))
   assertCovered([...programs, ...needingTools, ...matching('examples/*/run.sh')], file => named.has(file))
+})
+
+test('each run has each slow file once, except for the postponed ones', () => {
+  const run = wordsOf(usual.flatMap(suite => suite.stages.map(({ command }) => command))).filter(word => word.endsWith('.slow.ts'))
+  assert.deepEqual([...run, ...postponed].sort(), matching('test/**/*.slow.ts').sort())
+})
+
+test('no test of the log, the cluster, groups or transactions is postponed', () => {
+  const core = /\b(log|lane|journal|partition|engine|model|simulation|broker|cluster|front|peers|groups|transactions)\b/
+  assert.deepEqual(
+    postponed.filter(file => core.test(file)),
+    [],
+  )
+})
+
+test('each stage has a name of its own', () => {
+  assert.equal(new Set(stages.map(({ name }) => name)).size, stages.length)
 })
 
 test('of the quick tests, only that of kafkajs starts a broker in a child process', () => {
@@ -53,16 +71,9 @@ test('the files that stages and reasons name exist', () => {
 })
 
 test('the stages that read data from outside of the repository say so', () => {
-  for (const { stage } of everything(suites)) {
+  for (const stage of stages) {
     const programs = wordsOf([stage.command]).filter(word => /^[\w./-]+\.(ts|sh)$/.test(word))
     assert.equal(stage.data, /\.\.\/shared\/\w+/.exec(programs.map(read).join())?.[0], stage.name)
-  }
-})
-
-test('the patterns that divide a file into parts name its tests', () => {
-  for (const command of callsOf('--test-skip-pattern')) {
-    const [, patterns, file] = /--test-skip-pattern='(.*)' (\S+)$/.exec(command)!
-    for (const pattern of patterns!.split('|')) assert.ok(new RegExp(`^test\\('.*${pattern}`, 'm').test(read(file!)), pattern)
   }
 })
 
@@ -82,8 +93,8 @@ test('faults', () => {
   )
 })
 
-test('scenes of the reference deployment', () => {
-  const patterns = patternsOf('test/reference/main.ts')
+test('scenes of the reference deployment, beside the last release', () => {
+  const patterns = patternsOf('test/reference/main.ts --compare')
   assertCovered(
     scenes.map(({ name }) => name),
     name => patterns.some(pattern => pattern.test(name)),

@@ -1,0 +1,56 @@
+/** What `.ci/run` runs for each commit: every test file once, an upgrade from the last release, and a scene of the reference deployment. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { failover, matching, queuedFile, reference, root, stage, tests } from './stage.ts'
+import type { Suite } from './stage.ts'
+
+/** The slow files that do not fit into the hour, and run only with `--all`. None tests the log, the cluster, groups or transactions. */
+export const postponed: readonly string[] = ['test/hostile/large-fields.slow.ts']
+
+/** The first measure how long other clients wait. The last sees the process of a query lower its priority. */
+export const aloneFiles: readonly string[] = [...matching('test/hostile/*.slow.ts'), 'test/sql/guards.slow.ts']
+
+/** These take minutes. They start first, so that no core is idle at the end. */
+const longFiles = matching('test/{guides,helm,releases}/*.slow.ts')
+
+/** Some of their tests skip themselves in `npm test`, which has no Python and no other tools. */
+const quickWithTools = matching('test/!(ci)/**/*.test.ts').filter(file =>
+  /\b(noDeltaReaders|noHelm|unless\()/.test(readFileSync(join(root, file), 'utf8')),
+)
+
+const files = [...new Set([...longFiles, ...matching('test/**/*.slow.ts'), ...quickWithTools])].filter(file => !postponed.includes(file))
+
+/** Returns a suite for the files that must be alone, and one for the others. */
+export function suitesOfFiles(name: string, some: readonly string[]): Suite[] {
+  const { alone = [], others = [] } = Object.groupBy(some, file => (aloneFiles.includes(file) ? 'alone' : 'others'))
+  return [
+    { name, mode: 'alone', stages: alone.map(file => stage(file, tests(file))) },
+    { name, mode: 'queued', stages: others.map(queuedFile) },
+  ]
+}
+
+/** Precedes all others, also those that are asked for by name. */
+export const install = stage('install', '.ci/install.sh')
+
+export const code: Suite = {
+  name: 'code',
+  mode: 'queued',
+  isAsNewcomer: true,
+  stages: [stage('types', 'npm run --silent typecheck'), stage('lint', 'npm run --silent lint')],
+}
+
+export const usual: readonly Suite[] = [
+  {
+    name: 'newcomer',
+    mode: 'alone',
+    isAsNewcomer: true,
+    stages: [install, stage('npm-cit', 'if [[ $IS_FRESH_INSTALL ]]; then npm test; else npm cit; fi')],
+  },
+  {
+    name: 'programs',
+    mode: 'alone',
+    stages: [stage('rolling-upgrade', failover('rolling', '--upgrade')), stage('reference-scene', reference('store-outage'))],
+  },
+  code,
+  ...suitesOfFiles('slow-tests', files),
+]
