@@ -5,6 +5,8 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { folderOf, lastRelease } from '../releases/releases.ts'
 import { root } from '../support/source-scan.ts'
+import { differencesOf, isRegression } from './comparison.ts'
+import type { Difference } from './comparison.ts'
 import type { Order, Result } from './play.ts'
 import { judge, reportOf } from './report.ts'
 import { runInSandbox } from './sandbox.ts'
@@ -14,7 +16,7 @@ import { prepareTools, sandboxVariables } from './tools.ts'
 
 const USAGE = `node test/reference/main.ts
   --only PATTERN       the scenes whose names match
-  --compare            also play them with the last release and its chart
+  --compare            play each after the same scene on the last release, and fail if it is worse
   --targets            fail if a target for pauses or errors is missed; needs an idle machine
   --jobs N             deployments at a time (1)
   --fault-seconds N    when a fault ends although clients still wait (48)
@@ -23,6 +25,9 @@ const USAGE = `node test/reference/main.ts
 
 Scenes:
 ${scenes.map(({ name, about }) => `  ${name.padEnd(23)}${about}`).join('\n')}`
+
+/** A scene that is worse than on the last release is played this often on both, to tell a regression from noise. */
+const ROUNDS = 3
 
 function exit(message: string, code = 2): never {
   console.log(message)
@@ -54,7 +59,8 @@ console.log(`logs: ${folder}`)
 const tools = await prepareTools(folder)
 const versionOf = (name: string, checkout: string) => ({ name, checkout, results: new Map<string, Result>() })
 const current = versionOf('current', root)
-const versions = options.compare ? [current, versionOf(lastRelease.commit, folderOf(lastRelease))] : [current]
+const last = options.compare ? versionOf(lastRelease.commit, folderOf(lastRelease)) : null
+const differences = new Map<Scene, Difference[]>()
 
 async function play(order: Order): Promise<Result> {
   const env = { ...sandboxVariables(tools), FAULT_SECONDS: String(options.faultSeconds) }
@@ -66,23 +72,40 @@ async function play(order: Order): Promise<Result> {
   return { isAsPlanned: false, figures: {}, measures: {}, errors: [], alerts: [], violations }
 }
 
+async function playOn({ name, checkout, results }: typeof current, scene: string, round: number): Promise<Result> {
+  const beganMs = performance.now()
+  const result = await play({ scene, checkout, tools, values: options.set, logs: join(folder, `${scene}.${name}.${round}`) })
+  results.set(scene, result)
+  console.log(`${scene}, ${name}: ${result.violations.length} violations, ${Math.round((performance.now() - beganMs) / 1000)} s`)
+  return result
+}
+
+async function playRounds(scene: Scene): Promise<void> {
+  if (last === null) return void (await playOn(current, scene.name, 1))
+  const [ours, theirs]: [Result[], Result[]] = [[], []]
+  for (let round = 1; ; round++) {
+    theirs.push(await playOn(last, scene.name, round))
+    ours.push(await playOn(current, scene.name, round))
+    differences.set(scene, differencesOf(scene.name, ours, theirs))
+    const regressions = differences.get(scene)!.filter(isRegression)
+    // A violation gets no second try.
+    if (regressions.length === 0 || round === ROUNDS || ours.at(-1)!.violations.length > 0) return
+    for (const { text } of regressions) console.log(`${scene.name}: unsteady: played again (${text})`)
+  }
+}
+
 async function playAll(some: readonly Scene[], jobs: number): Promise<void> {
-  const queue = some.flatMap(scene => versions.map(version => ({ scene: scene.name, ...version }))).values()
+  const queue = some.values()
   const workers = Array.from({ length: jobs }, async () => {
-    for (const { scene, name, checkout, results } of queue) {
-      const beganMs = performance.now()
-      const result = await play({ scene, checkout, tools, values: options.set, logs: join(folder, `${scene}.${name}`) })
-      results.set(scene, result)
-      console.log(`${scene}, ${name}: ${result.violations.length} violations, ${Math.round((performance.now() - beganMs) / 1000)} s`)
-    }
+    for (const scene of queue) await playRounds(scene)
   })
   await Promise.all(workers)
 }
 
 for (const [jobs, some] of Map.groupBy(chosen, ({ isAlone }) => (isAlone === true ? 1 : options.jobs))) await playAll(some, jobs)
-for (const scene of chosen) console.log(`\n${reportOf(scene, versions)}`)
+for (const scene of chosen) console.log(`\n${reportOf(scene, last === null ? [current] : [current, last], differences.get(scene) ?? [])}`)
 
-const failed = chosen.filter(({ name }) => current.results.get(name)!.violations.length > 0)
+const failed = chosen.filter(scene => current.results.get(scene.name)!.violations.length > 0 || differences.get(scene)?.some(isRegression))
 const missed = chosen.filter(scene => scene.targets.some(target => !judge(scene, target, current).isMet))
 const namesOf = (some: readonly Scene[]): string => some.map(({ name }) => name).join(', ') || 'none'
 console.log(`\nfailed: ${namesOf(failed)}\ntargets missed${options.targets ? '' : ' (not judged)'}: ${namesOf(missed)}`)

@@ -1,12 +1,13 @@
 /** Prints the results of a scene, with the versions side by side. */
 import type { Figures } from './checker.ts'
+import type { Difference } from './comparison.ts'
 import type { Result } from './play.ts'
 import type { Scene } from './scenes.ts'
 import type { Target } from './targets.ts'
 
 export interface Version {
   readonly name: string
-  /** By the name of the scene. */
+  /** The last run, by the name of the scene. */
   readonly results: Map<string, Result>
 }
 
@@ -25,7 +26,7 @@ export function judge(scene: Scene, target: Target, { results }: Version): { rea
   return { isMet, text: isMet ? `met: ${rounded(value)} ≤ ${rounded(bound)}` : `MISSED: ${rounded(value)} > ${rounded(bound)}` }
 }
 
-export function reportOf(scene: Scene, versions: readonly Version[]): string {
+export function reportOf(scene: Scene, versions: readonly Version[], differences: readonly Difference[]): string {
   const resultOf = ({ results }: Version): Result => results.get(scene.name)!
   const row = (label: string, cell: (version: Version) => string): string =>
     [label.padEnd(33), ...versions.map(version => cell(version).padEnd(HEADER.length))].join(' | ').trimEnd()
@@ -37,6 +38,7 @@ export function reportOf(scene: Scene, versions: readonly Version[]): string {
     ...kinds.map(kind => row(kind, version => cellOf(resultOf(version).figures[kind]))),
     ...scene.targets.map(target => row(target.what, version => judge(scene, target, version).text)),
     ...versions.flatMap(version => remarksOf(resultOf(version)).map(remark => `${version.name}: ${remark}`)),
+    ...differences.map(({ text, reason }) => (reason === undefined ? `FAILED: ${text}` : `accepted: ${text}: ${reason}`)),
   ].join('\n  ')
 }
 
