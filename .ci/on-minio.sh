@@ -5,7 +5,7 @@ work=$(mktemp -d)
 node scripts/minio.ts --port 0 --dir "$work/data" >"$work/env" 2>&1 &
 minio=$!
 trap 'kill $minio; wait $minio || true; rm -rf "$work"' EXIT
-until grep -q AWS_SECRET_ACCESS_KEY "$work/env"; do
+until grep -qs AWS_SECRET_ACCESS_KEY "$work/env"; do
   kill -0 $minio || { cat "$work/env"; exit 1; }
   sleep 0.5
 done

@@ -149,7 +149,7 @@ describe('other writers of a table', { skip: noDeltaReaders }, () => {
     await goOn(100)
     const old = await version()
     await goOn(100)
-    await restore(reader, table, old)
+    await reader.ask({ op: 'restore', table, version: old })
     await goOn(100)
     const ledger = await workload.stop()
     const { partitions } = await reader.summary('deltalake', table, old)
@@ -290,15 +290,3 @@ describe('other writers of a table', { skip: noDeltaReaders }, () => {
     }
   })
 })
-
-/** delta-rs tries a RESTORE once: while the broker commits it may lose, and its user would try again. */
-async function restore(reader: DeltaReader, table: string, version: number): Promise<void> {
-  for (let tries = 1; ; tries++) {
-    try {
-      await reader.ask({ op: 'restore', table, version })
-      return
-    } catch (error) {
-      if (tries === 50 || !String(error).includes('Failed to commit transaction')) throw error
-    }
-  }
-}

@@ -22,6 +22,7 @@ import base64
 import glob
 import json
 import os
+import re
 import sys
 import time
 
@@ -223,60 +224,52 @@ def insert_select(table, sql, mode):
     write_deltalake(table, rows, mode=mode, schema_mode="merge", storage_options=options_for(table))
 
 
-def vacuum(command, commit_properties):
-    from deltalake.exceptions import CommitFailedError
-
+def vacuum(dt, command, commit_properties):
     options = dict(retention_hours=command.get("retention_hours", 0), enforce_retention_duration=False, full=command.get("full", False))
-    for tries_left in reversed(range(30)):
-        dt = delta_table(command["table"])
-        try:
-            return dt.vacuum(dry_run=False, commit_properties=commit_properties, **options)
-        except CommitFailedError as error:
-            # Its first commit gives up after 15 lost races, whatever `max_commit_retries` says.
-            if tries_left == 0 or not str(error).endswith(": 15"):
-                raise
-        except OSError as error:
-            # delta-rs names a file twice if two commits have removed it. MinIO deletes the files, but delta-rs cannot read its response.
-            paths = dt.vacuum(dry_run=True, **options)
-            if "missing field `Key`" not in str(error) or len(set(paths)) == len(paths):
-                raise
-            return paths
-
-
-def until_no_conflict(table, job):
-    """Runs a job again that has met a merge or a flush, as docs/OTHER-PROGRAMS.md tells users to."""
-    from deltalake.exceptions import CommitFailedError
-
-    for tries_left in reversed(range(30)):
-        try:
-            return job(delta_table(table))
-        except CommitFailedError as error:
-            if tries_left == 0 or "concurrent" not in str(error):
-                raise
+    try:
+        return dt.vacuum(dry_run=False, commit_properties=commit_properties, **options)
+    except OSError as error:
+        # delta-rs names a file twice if two commits have removed it. MinIO deletes the files, but delta-rs cannot read its response.
+        paths = dt.vacuum(dry_run=True, **options)
+        if "missing field `Key`" not in str(error) or len(set(paths)) == len(paths):
+            raise
+        return paths
 
 
 def change(command):
+    """Runs a job again that has met a commit of the broker, as docs/OTHER-PROGRAMS.md tells users to."""
+    from deltalake.exceptions import CommitFailedError
+
+    for tries_left in reversed(range(50)):
+        try:
+            return attempt(command)
+        except CommitFailedError as error:
+            # The message of a lost race for a version ends with the number of tries.
+            if tries_left == 0 or not re.search(r"concurrent|: \d+$", str(error)):
+                raise
+
+
+def attempt(command):
     from deltalake import CommitProperties
 
     op, dt = command["op"], delta_table(command["table"])
     # On a slow machine, a busy broker wins more than the 15 races for a version after which delta-rs gives up.
+    # OPTIMIZE, Z-ORDER, RESTORE and the first commit of VACUUM ignore this option.
     patient = CommitProperties(max_commit_retries=500)
     if op == "optimize":
-        return dt.optimize.compact(commit_properties=patient)
+        return dt.optimize.compact()
     if op == "zorder":
-        return dt.optimize.z_order(command["columns"], commit_properties=patient)
+        return dt.optimize.z_order(command["columns"])
     if op == "vacuum":
-        return vacuum(command, patient)
+        return vacuum(dt, command, patient)
     if op == "delete":
-        return until_no_conflict(command["table"], lambda dt: dt.delete(command["where"], commit_properties=patient))
+        return dt.delete(command["where"], commit_properties=patient)
     if op == "update":
-        return until_no_conflict(
-            command["table"], lambda dt: dt.update(updates=command["set"], predicate=command["where"], commit_properties=patient)
-        )
+        return dt.update(updates=command["set"], predicate=command["where"], commit_properties=patient)
     if op == "checkpoint":
         return dt.create_checkpoint()
     if op == "properties":
-        return dt.alter.set_table_properties(command["properties"], raise_if_not_exists=False)
+        return dt.alter.set_table_properties(command["properties"], raise_if_not_exists=False, commit_properties=patient)
     if op == "changes":
         import pyarrow
 
@@ -291,9 +284,9 @@ def change(command):
     if op == "files":
         return dt.file_uris()
     if op == "constraint":
-        return dt.alter.add_constraint({command["name"]: command["expression"]})
+        return dt.alter.add_constraint({command["name"]: command["expression"]}, commit_properties=patient)
     if op == "unconstrain":
-        return dt.alter.drop_constraint(command["name"])
+        return dt.alter.drop_constraint(command["name"], commit_properties=patient)
     if op == "txn":
         return dt.transaction_version(command["app"])
     raise ValueError(f"unknown op {op}")
