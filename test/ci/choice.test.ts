@@ -9,7 +9,7 @@ import { called } from '../../.ci/choice.ts'
 import { changedSince, quickSuites } from '../../.ci/quick.ts'
 import { stage } from '../../.ci/stage.ts'
 
-const namesOf = suites => suites.flatMap(({ stages }) => stages.map(({ name }) => name))
+const namesOf = (suites): string[] => suites.flatMap(({ stages }) => stages.map(({ name }) => name))
 
 test('a name is that of a suite, a stage or a folder', () => {
   const suites = [
@@ -23,7 +23,8 @@ test('a name is that of a suite, a stage or a folder', () => {
 })
 
 test('--quick has the slow tests of the folders that have changed', () => {
-  const foldersFor = (...changed) => [...new Set(namesOf(quickSuites(changed)).map(dirname))].filter(folder => folder !== '.').sort()
+  const foldersFor = (...changed) =>
+    [...new Set(namesOf(quickSuites(changed)).map(name => dirname(name)))].filter(folder => folder !== '.').sort()
   assert.deepEqual(namesOf(quickSuites(['README.md', 'docs/SQL.md', 'test/support/broker.ts'])), ['npm-test', 'types', 'lint'])
   assert.deepEqual(foldersFor('src/groups/classic/group.ts'), ['test/groups', 'test/groups/consumer'])
   assert.deepEqual(foldersFor('storage/erasure/driver.ts', 'storage/lane/lane.ts'), ['test/erase', 'test/storage/lane'])

@@ -45,7 +45,7 @@ export const notRun: readonly Entry[] = [
   { page: 'docs/CONSOLE.md', with: 'background-work', reason: 'test/admin/background-work.slow.ts asks this route' },
   { page: 'docs/CONSOLE.md', with: 'node --test', reason: 'runs other tests' },
   { page: 'docs/internals/TESTING.md', language: 'sh', reason: 'runs other tests' },
-  { page: 'docs/PERFORMANCE.md', with: 'npm run bench', runBy: '.ci/run' },
+  { page: 'docs/PERFORMANCE.md', with: 'npm run bench', runBy: '.ci/full.ts' },
   { page: 'bench/README.md', with: 'npm run bench', reason: 'need a quiet machine' },
   { page: 'docs/internals/ARCHITECTURE.md', language: '', reason: 'diagrams' },
   { page: 'docs/internals/CLUSTER.md', language: '', reason: 'diagrams' },
