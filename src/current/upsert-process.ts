@@ -72,8 +72,10 @@ export class UpsertProcess {
     if (known !== null && (known.failed.signal.aborted || this.#clock.monotonic() - known.startedMs > USE_MS)) await this.#end()
     const { folder, child, failed } = (this.#running ??= await this.#start())
     const job = new Job({ folder, child, signal: AbortSignal.any([caller, failed.signal]), scanBytesMax: Infinity })
+    child.watch()
     try {
       const result = await work(job)
+      child.unwatch()
       for (const name of await readdir(folder)) if (name !== 'spill') await rm(join(folder, name), { recursive: true })
       this.#idle = this.#clock.schedule(IDLE_MS, () => void this.close())
       return result

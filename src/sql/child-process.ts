@@ -52,7 +52,7 @@ export class DuckDbProcess {
   readonly #fail: (error: SqlError) => void
   readonly #closed = Promise.withResolvers<void>()
   #pending: PendingCall | null = null
-  /** A token that identifies the current loop of `#watchMemory`. Null while the process rests. */
+  /** A token that identifies the current loop of `#watchMemory`. Null while the process is not watched. */
   #watch: object | null = null
   #stderr = ''
   #isEnded = false
@@ -98,7 +98,7 @@ export class DuckDbProcess {
 
   /** Until `wake`, the process costs the broker no work, and does not keep it alive. */
   rest(): void {
-    this.#watch = null
+    this.unwatch()
     noteResting(this.#child, true)
     this.#keepAlive('unref')
   }
@@ -106,7 +106,16 @@ export class DuckDbProcess {
   wake(): void {
     this.#keepAlive('ref')
     noteResting(this.#child, false)
+    this.watch()
+  }
+
+  /** Checks the memory of the process until `unwatch`. That takes a few percent of a core. */
+  watch(): void {
     if (process.platform === 'linux' && this.#child.pid !== undefined) void this.#watchMemory(this.#child.pid, (this.#watch = {}))
+  }
+
+  unwatch(): void {
+    this.#watch = null
   }
 
   /** Sends a call to the process. Only one call may be pending at a time. */
