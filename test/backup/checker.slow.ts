@@ -14,6 +14,7 @@ import { Partitioners } from 'kafkajs'
 import { output } from '../cli/support.ts'
 import { eventually, startTestBroker } from '../support/broker.ts'
 import { freePorts, startDaemon } from '../support/daemon.ts'
+import { startEmbeddedBroker } from '../support/embedded-broker.ts'
 import { root } from '../support/source-scan.ts'
 import { kafkaOf, offsetsOf, recordsOf } from './support.ts'
 
@@ -130,7 +131,7 @@ test(`every restore is a consistent cut (FUZZ_SEED=${seed})`, { timeout: 120_000
     const copy = join(work, backup.id)
     await output({}, ['backup', 'restore', target, '--store', copy, '--id', backup.id])
     await using stack = new AsyncDisposableStack()
-    const broker = stack.adopt(await startTestBroker({ store: copy }), one => one.kill())
+    const broker = stack.adopt(await startEmbeddedBroker({ store: copy }), async one => void (await one.stop()))
     const client = stack.adopt(kafkaOf(broker.address).admin(), one => one.disconnect())
     const counts = new Map<string, number>()
     for (const topic of topics) for (const { value } of await recordsOf(broker, topic)) counts.set(value, (counts.get(value) ?? 0) + 1)

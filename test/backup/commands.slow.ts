@@ -16,20 +16,30 @@ import { openStore } from '../../storage/objects/open-store.ts'
 import { deltaCommitKey, schemaLogKey } from '../../storage/paths.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { bayou, fails, output } from '../cli/support.ts'
-import { eventually, startTestBroker } from '../support/broker.ts'
+import { eventually, patiently, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
+import { startEmbeddedBroker } from '../support/embedded-broker.ts'
+import type { EmbeddedBroker } from '../support/embedded-broker.ts'
 import { kafkaOf, offsetsOf, recordsOf, variablesOf } from './support.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'bayou-backups-'))
 after(() => rmSync(work, { recursive: true }))
 const NEVER = ['--table-flush-interval-ms', '3600000']
 
-async function serve(t: TestContext, name: string, args: string[] = []): Promise<TestBroker> {
-  const broker = await startTestBroker({ store: join(work, name), args: ['--sql-timeout-ms', '150000', ...args] })
+const optionsOf = (name: string, args: string[]) => ({ store: join(work, name), args: ['--sql-timeout-ms', '150000', ...args] })
+
+async function serve(t: TestContext, name: string, args: string[] = []): Promise<EmbeddedBroker> {
+  const broker = await startEmbeddedBroker(optionsOf(name, args))
+  t.after(() => broker.stop())
+  return broker
+}
+/** For a broker that is killed, or whose exit matters. */
+async function spawn(t: TestContext, name: string, args: string[] = []): Promise<TestBroker> {
+  const broker = await startTestBroker(optionsOf(name, args))
   t.after(() => broker.kill())
   return broker
 }
-const on = (broker: TestBroker, line: string | string[], input = '') => output(variablesOf(broker), line, { input })
+const on = (broker: EmbeddedBroker, line: string | string[], input = '') => output(variablesOf(broker), line, { input })
 const backup = (line: string) => bayou({}, `backup ${line.replaceAll('@', `${work}/`)}`)
 async function json<T = Manifest>(line: string): Promise<T> {
   const { code, out, error } = await backup(`${line} --json`)
@@ -38,7 +48,7 @@ async function json<T = Manifest>(line: string): Promise<T> {
 }
 const lines = (from: number, count: number) =>
   Array.from({ length: count }, (_, i) => `{"n":${from + i},"r":"${Math.random()}"}\n`).join('')
-const count = async (broker: TestBroker, table: string) =>
+const count = async (broker: EmbeddedBroker, table: string) =>
   Number(
     /\d+/.exec(
       await on(broker, ['sql', `SELECT count(*) AS n FROM ${table}`, '--json']).then(text =>
@@ -46,7 +56,7 @@ const count = async (broker: TestBroker, table: string) =>
       ),
     )![0],
   )
-const warningsOf = ({ log }: TestBroker) =>
+const warningsOf = ({ log }: EmbeddedBroker) =>
   log.filter(({ level, msg }) => (level === 'warn' || level === 'error') && !String(msg).includes('super user'))
 
 test('a restored cluster has everything, and one topic returns under a new name', { timeout: 200_000 }, async t => {
@@ -83,7 +93,7 @@ test('a restored cluster has everything, and one topic returns under a new name'
     'acls',
     'schemas',
   ]
-  const look = async (broker: TestBroker) => {
+  const look = async (broker: EmbeddedBroker) => {
     const admin = kafkaOf(broker.address).admin()
     const offsets = await offsetsOf(admin, 'billing', 'orders')
     await admin.disconnect()
@@ -101,7 +111,7 @@ test('a restored cluster has everything, and one topic returns under a new name'
 
   const { clusterId } = await json<{ clusterId: string }>(`restore @ta --store @a2 --at ${new Date(second.atMs - 1).toJSON()}`)
   assert.notEqual(clusterId, first.clusterId)
-  const restored = await serve(t, 'a2', settings)
+  const restored = await spawn(t, 'a2', settings)
   assert.deepEqual(await look(restored), seen)
   await on(restored, 'topics undelete gone')
   assert.equal(await on(restored, 'consume gone --until-end'), 'kept\n')
@@ -127,14 +137,14 @@ test('a restored cluster has everything, and one topic returns under a new name'
 })
 
 test('a killed cluster is backed up with the records behind an open transaction, and takes a topic while it is down', async t => {
-  const broker = await serve(t, 'b', [...NEVER, '--lane-store', join(work, 'b-lanes')])
+  const broker = await spawn(t, 'b', [...NEVER, '--lane-store', join(work, 'b-lanes')])
   await on(broker, 'produce events', 'before\n')
   const producer = kafkaOf(broker.address).producer({ transactionalId: 'open', createPartitioner: Partitioners.DefaultPartitioner })
   await producer.connect()
   await (await producer.transaction()).send({ topic: 'events', messages: [{ partition: 0, value: 'open' }] })
   await on(broker, 'produce events -p 0', 'behind\n')
   await producer.disconnect()
-  const values = async (from: TestBroker, topic: string) => (await recordsOf(from, topic)).map(({ value }) => value).sort()
+  const values = async (from: EmbeddedBroker, topic: string) => (await recordsOf(from, topic)).map(({ value }) => value).sort()
   await broker.kill()
   await json('create @tb --store @b')
   await json('restore @tb --store @b2')
@@ -163,7 +173,7 @@ test('damage is found and never restored, and an expiry keeps what other backups
   await store.delete([deltaCommitKey('topics/events', 0)])
   await fails(backup('create @c/inside --store @c'), 1, /overlap/)
   await fails(backup('create @c/inside --store @c --target-endpoint http://127.0.0.1:1'), 1, /overlap/)
-  await assert.rejects(serve(t, 'c', ['--backup-target', join(work, 'c/inside')]), /overlap/)
+  await assert.rejects(spawn(t, 'c', ['--backup-target', join(work, 'c/inside')]), /overlap/)
   await fails(backup('create @tc --store @nothing'), 1, /does not exist/)
   await fails(backup('create @tc --store @c --keep soon'), 2, /12h or 90d/)
   mkdirSync(join(work, 'used'))
@@ -240,7 +250,7 @@ test('the last complete backup does not expire while later ones lack files', asy
 })
 
 test('the coordinator makes backups on a schedule, and tells their age', async t => {
-  const broker = await serve(t, 'd', ['--backup-target', join(work, 'td'), '--backup-interval-ms', '2000', '--backup-retention-ms', '0'])
+  const broker = await spawn(t, 'd', ['--backup-target', join(work, 'td'), '--backup-interval-ms', '2000', '--backup-retention-ms', '0'])
   await on(broker, 'produce events', 'one\n')
   const complete = () => broker.log.filter(({ msg }) => msg === 'a backup is complete').length
   const goal = complete() + 2
@@ -253,7 +263,7 @@ test('the coordinator makes backups on a schedule, and tells their age', async t
 })
 
 test('a current-state table is restored, and goes on with the records that it lacked', async t => {
-  const broker = await serve(t, 'e', ['--table-flush-interval-ms', '200'])
+  const broker = await spawn(t, 'e', ['--table-flush-interval-ms', '200'])
   await on(broker, 'topics create users --partitions 1 --config cleanup.policy=compact --config bayou.current.table=true')
   const [store, checkpoints] = [await openStore(work, realEnv), new InlineCheckpointEngine()]
   const rowsIn = async (name: string) => {
@@ -261,14 +271,14 @@ test('a current-state table is restored, and goes on with the records that it la
     return [...(table?.snapshot.allFiles() ?? [])].reduce((sum, { records = 0 }) => sum + records, 0)
   }
   await on(broker, 'produce users -K =', 'a=1\nb=1\na=2\n')
-  await eventually('the table has two keys', async () => (await rowsIn('e')) === 2, 120_000)
+  await patiently('the table has two keys', async () => (await rowsIn('e')) === 2, 120_000)
   await on(broker, 'produce users -K =', 'c=1\n')
   await broker.kill()
   await json('create @te --store @e')
   await json('restore @te --store @e2')
   assert.equal(await rowsIn('e2'), await rowsIn('e'))
   const restored = await serve(t, 'e2', ['--table-flush-interval-ms', '200'])
-  await eventually('the table has three keys', async () => (await rowsIn('e2')) === 3, 120_000)
+  await patiently('the table has three keys', async () => (await rowsIn('e2')) === 3, 120_000)
   assert.deepEqual(warningsOf(restored), [])
 
   await on(restored, 'topics alter users --config cleanup.policy=compact,delete')
@@ -284,14 +294,14 @@ test('a restore warns of records that have expired since the backup, or keeps th
   await on(broker, 'topics create brief --config retention.ms=1')
   for (const topic of ['brief', 'usual', 'gone']) await on(broker, `produce ${topic}`, 'one\n')
   await on(broker, 'topics delete gone')
-  const keptUntil = async (one: TestBroker) => /"keptUntil":"?([^,"}]+)/.exec(await on(one, 'topics list --deleted --json'))![1]!
+  const keptUntil = async (one: EmbeddedBroker) => /"keptUntil":"?([^,"}]+)/.exec(await on(one, 'topics list --deleted --json'))![1]!
   const before = await keptUntil(broker)
   await json('create @tf --store @f')
   assert.match((await backup('restore @tf --store @f1')).error, /retention may delete most records .* in brief\. --keep-records/)
   assert.equal((await backup('restore @tf --store @f2 --keep-records')).error, '')
   const restored = await serve(t, 'f2', ['--log-retention-ms', '1', '--log-retention-check-interval-ms', '50'])
   await on(restored, 'produce new', 'one\n')
-  await eventually('retention', async () => (await recordsOf(restored, 'new')).length === 0)
+  await patiently('retention', async () => (await recordsOf(restored, 'new')).length === 0)
   for (const topic of ['brief', 'usual']) assert.equal((await recordsOf(restored, topic)).length, 1)
   assert.ok((await keptUntil(restored)) > before)
 })
@@ -303,7 +313,7 @@ test('no broker starts on a restore that has broken off, and only the same backu
   const batches = join(work, 'tg/backups', id, 'batches/0')
   renameSync(batches, `${batches}.away`)
   await fails(backup('restore @tg --store @g2'), 1, /is missing/)
-  await assert.rejects(serve(t, 'g2'), /a restore is filling this store/)
+  await assert.rejects(spawn(t, 'g2'), /a restore is filling this store/)
   renameSync(`${batches}.away`, batches)
   await json('create @tg --store @g')
   await fails(backup('restore @tg --store @g2'), 1, new RegExp(`Go on with --id ${id}`))

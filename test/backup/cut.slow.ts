@@ -16,13 +16,14 @@ import { InlineCheckpointEngine } from '../support/inline-checkpoint-engine.ts'
 import { Journal } from '../../storage/journal/journal.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 import { output } from '../cli/support.ts'
-import { eventually, startTestBroker } from '../support/broker.ts'
+import { eventually, patiently, startTestBroker } from '../support/broker.ts'
+import { startEmbeddedBroker } from '../support/embedded-broker.ts'
 import { kafkaOf, offsetsOf, recordsOf, variablesOf } from './support.ts'
 
 test('a transaction is in a backup if and only if it was decided at the cut', { timeout: 240_000 }, async t => {
   const work = mkdtempSync(join(tmpdir(), 'bayou-backups-'))
-  const start = async (name: string, args = '') => {
-    const broker = await startTestBroker({ store: join(work, name), args: `--sql-timeout-ms 150000 ${args}`.trim().split(' ') })
+  const start = async (args: string) => {
+    const broker = await startTestBroker({ store: join(work, 'store'), args: args.split(' ') })
     stack.defer(() => broker.kill())
     return broker
   }
@@ -30,8 +31,8 @@ test('a transaction is in a backup if and only if it was decided at the cut', { 
   stack.defer(() => rmSync(work, { recursive: true }))
   t.after(() => stack.disposeAsync())
   const settings = '--table-flush-interval-ms 100 --broker-session-timeout-ms 120000 --auto-leader-rebalance-enable false'
-  const coordinator = await start('store', `--node-id 1 ${settings}`)
-  const other = await start('store', `--node-id 2 ${settings}`)
+  const coordinator = await start(`--node-id 1 ${settings}`)
+  const other = await start(`--node-id 2 ${settings}`)
   await output(variablesOf(coordinator), 'topics create t --partitions 2 --config bayou.shard.partitions=1')
 
   const [store, plain] = await Promise.all([openStore(join(work, 'store'), env), openStore(join(work, 'store'), env)])
@@ -75,7 +76,7 @@ test('a transaction is in a backup if and only if it was decided at the cut', { 
   const third = await write(3)
   other.process.kill('SIGSTOP')
   const committing = third.commit()
-  await eventually('the decision is in its table', async () => {
+  await patiently('the decision is in its table', async () => {
     const table = await readTable(plain, env.clock, 'topics/__transaction_state', checkpoints)
     const states = table === null ? [] : await transactions.inTable(table, new Set(Array.from({ length: 2000 }, (_, id) => id)))
     return states.some(({ state }) => state === 'PrepareCommit')
@@ -94,7 +95,8 @@ test('a transaction is in a backup if and only if it was decided at the cut', { 
   ] as const) {
     await output({}, ['backup', 'restore', join(work, 'target'), '--store', join(work, id), '--id', id])
     assert.deepEqual(globSync(join(work, id, 'topics/__transaction_state/*')), [])
-    const restored = await start(id)
+    const restored = await startEmbeddedBroker({ store: join(work, id), args: ['--sql-timeout-ms', '150000'] })
+    stack.defer(async () => void (await restored.stop()))
     const numbers = Array.from({ length: last }, (_, i) => `${i + 1}`)
     assert.deepEqual(
       (await recordsOf(restored, 't')).map(({ value }) => value),
@@ -106,18 +108,18 @@ test('a transaction is in a backup if and only if it was decided at the cut', { 
     assert.equal(offsets.find(({ partition }) => partition === 0)!.offset, `${last}`)
     const table = await output(variablesOf(restored), ['sql', 'SELECT count(*) AS n FROM t', '--json'])
     assert.match(JSON.stringify((JSON.parse(table) as { rows: unknown }).rows), new RegExp(`\\b${2 * last}\\b`))
-    await restored.kill()
+    await restored.stop()
   }
 })
 
 test('between the checkpoints of the lanes and the cut, only new commits of busy tables are read', async t => {
   const work = mkdtempSync(join(tmpdir(), 'bayou-backups-'))
-  const broker = await startTestBroker({
+  const broker = await startEmbeddedBroker({
     store: join(work, 'store'),
     args: ['--table-flush-interval-ms=50', '--lane-checkpoint-interval-ms=100'],
   })
   t.after(async () => {
-    await broker.kill()
+    await broker.stop()
     rmSync(work, { recursive: true })
   })
   const flush = async (topic: string, value: string) => {

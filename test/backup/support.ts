@@ -2,11 +2,11 @@ import { Kafka, logLevel } from 'kafkajs'
 import type { Admin } from 'kafkajs'
 import { output } from '../cli/support.ts'
 import { eventually } from '../support/broker.ts'
-import type { TestBroker } from '../support/broker.ts'
+import type { EmbeddedBroker } from '../support/embedded-broker.ts'
 
 export const kafkaOf = (...addresses: string[]) =>
   new Kafka({ brokers: addresses, logLevel: logLevel.NOTHING, retry: { retries: 8, maxRetryTime: 500 } })
-export const variablesOf = ({ address, http }: TestBroker) => ({ BAYOU_BROKER: address, BAYOU_URL: http })
+export const variablesOf = ({ address, http }: EmbeddedBroker) => ({ BAYOU_BROKER: address, BAYOU_URL: http })
 
 export interface Row {
   readonly partition: number
@@ -15,7 +15,7 @@ export interface Row {
 }
 
 /** The committed records of a topic. */
-export async function recordsOf(broker: TestBroker, topic: string): Promise<Row[]> {
+export async function recordsOf(broker: EmbeddedBroker, topic: string): Promise<Row[]> {
   const lines = await output(variablesOf(broker), `consume ${topic} --until-end --json`)
   const rows = lines.split('\n').flatMap(line => (line === '' ? [] : [JSON.parse(line) as Row]))
   return rows

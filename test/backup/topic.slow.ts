@@ -7,40 +7,40 @@ import { after, before, test } from 'node:test'
 import { Partitioners } from 'kafkajs'
 import type { Message } from 'kafkajs'
 import { bayou, fails, output } from '../cli/support.ts'
-import { startTestBroker } from '../support/broker.ts'
-import type { TestBroker } from '../support/broker.ts'
+import { startEmbeddedBroker } from '../support/embedded-broker.ts'
+import type { EmbeddedBroker } from '../support/embedded-broker.ts'
 import { kafkaOf, variablesOf } from './support.ts'
 
 const work = mkdtempSync(join(tmpdir(), 'bayou-backups-'))
-const brokers: TestBroker[] = []
+const brokers: EmbeddedBroker[] = []
 after(async () => {
-  for (const broker of brokers) await broker.kill()
+  for (const broker of brokers) await broker.stop()
   rmSync(work, { recursive: true })
 })
 
 async function serve(name: string, ...args: string[]) {
   brokers.push(
-    await startTestBroker({ store: join(work, name), args: ['--table-value-format', 'auto', '--sql-timeout-ms', '150000', ...args] }),
+    await startEmbeddedBroker({ store: join(work, name), args: ['--table-value-format', 'auto', '--sql-timeout-ms', '150000', ...args] }),
   )
   return brokers.at(-1)!
 }
-async function registry({ http }: TestBroker, method: string, path: string, body?: object) {
+async function registry({ http }: EmbeddedBroker, method: string, path: string, body?: object) {
   const headers = { 'content-type': 'application/json' }
   const response = await fetch(`${http}${path}`, { method, headers, ...(body && { body: JSON.stringify(body) }) })
   return (await response.json()) as { id: number; guid: string }
 }
 const record = (name: string, ...fields: (string | object)[]) =>
   JSON.stringify({ type: 'record', name, fields: fields.map(field => (typeof field === 'string' ? { name: field, type: 'long' } : field)) })
-const register = async (broker: TestBroker, subject: string, schema: string, references: object[] = []) =>
+const register = async (broker: EmbeddedBroker, subject: string, schema: string, references: object[] = []) =>
   (await registry(broker, 'POST', `/subjects/${subject}/versions`, { schema, references })).id
 const framed = (id: number, ...longs: number[]) => Buffer.from([0, 0, 0, 0, id, ...longs.map(long => 2 * long)])
-const rows = async (broker: TestBroker, sql: string) =>
+const rows = async (broker: EmbeddedBroker, sql: string) =>
   (JSON.parse(await output(variablesOf(broker), ['sql', sql, '--json'])) as { rows: unknown }).rows
 const restore = (into: string, line: string) =>
   bayou({}, `backup restore ${join(work, 'target')} --store ${join(work, into)} --topic ${line}`)
 
-let first: TestBroker
-let second: TestBroker
+let first: EmbeddedBroker
+let second: EmbeddedBroker
 before(async () => {
   ;[first, second] = [await serve('first'), await serve('second')]
   assert.equal(await register(second, 'stock-value', record('Stock', 'amount', 'shelf')), 1)

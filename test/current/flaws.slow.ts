@@ -12,12 +12,9 @@ import { typingOf } from '../../storage/delta/typing.ts'
 import { TableUpkeep } from '../../storage/delta/upkeep.ts'
 import { deltaCommitKey } from '../../storage/paths.ts'
 import { alterTopic } from '../api/support.ts'
-import { eventually as within } from '../support/broker.ts'
+import { patiently } from '../support/broker.ts'
 import { change, client, clock, cluster, expectRows, kept, leader, upserted, other, produceAndUpsert, sql } from './maintained-tables.ts'
 import { record } from './support.ts'
-
-/** The process of an upsert has the lowest priority, and a table rests for twice as long as its upsert took. */
-const eventually = (what: string, check: () => Promise<boolean>) => within(what, check, 120_000)
 
 /** The fields of all answers that these tests read. */
 interface Answer {
@@ -45,8 +42,8 @@ const propertyOf = async (name: string) => (await load(`current/${name}`)).metad
 async function expectTold(name: string, flaw: RegExp, topics: number): Promise<void> {
   assert.match((await http(`/iceberg/v1/namespaces/current/tables/${name}`)).metadata.properties[flawsProperty]!, flaw)
   assert.match((await http(`/api/v1/topics/${name}/table`)).currentFlaws.join(), flaw)
-  await eventually('the gauge', async () => (await gauge('bayou_current_flawed_topics')) === topics)
-  await eventually('the finding', async () => {
+  await patiently('the gauge', async () => (await gauge('bayou_current_flawed_topics')) === topics)
+  await patiently('the finding', async () => {
     const { findings } = await http('/api/v1/doctor')
     return findings.some(({ subject, message }) => subject === `topic ${name}` && flaw.test(message))
   })
@@ -67,7 +64,7 @@ test('a deleted topic gets its last changes upserted, and its undelete tells of 
   await produceAndUpsert('stock', [record('a', { n: 1 }), record('b', { n: 1 })])
   await client.produce('stock', 0, [record('a', { n: 2 }), record('b', null)])
   await http('/api/v1/topics/stock', 'DELETE')
-  await eventually('the upsert', async () => [...(await load('current/stock')).allFiles()][0]!.records === 1)
+  await patiently('the upsert', async () => [...(await load('current/stock')).allFiles()][0]!.records === 1)
   assert.match((await http('/api/v1/deleted-topics/stock/undelete', 'POST', {})).warnings.join(), /Retention went on/)
   const { rows, tables } = await http('/api/v1/sql', 'POST', { sql: 'SELECT n FROM current.stock' })
   assert.deepEqual([rows, tables[0].files, tables[0].bytes > 0], [[[2]], 1, true])
@@ -95,19 +92,19 @@ test('records count as upserted, also if their upsert began during their flush',
     return await putIfAbsent(key, body)
   })
   await client.produce('overlapped', 0, [record('a', 'one')])
-  await eventually('the flush', async () => upserting !== undefined)
+  await patiently('the flush', async () => upserting !== undefined)
   await upserting
-  await eventually('the upserted offset', async () => (await upserted('overlapped')).txn(appIds.partition(0)) === 1)
+  await patiently('the upserted offset', async () => (await upserted('overlapped')).txn(appIds.partition(0)) === 1)
 })
 
 test('every reader is told of rows that were gone when their topic was typed, until they change', async () => {
   const id = await cluster.createTopic('typed', leader!, 1, { 'bayou.current.table': 'true' })
   await produceAndUpsert('typed', [record('a', { n: 1 }, Date.now() - 5000)])
   await leader!.engine.deleteRecords(id, 0, 1)
-  await eventually('the deletion', async () => (await load('topics/typed')).fileCount === 0)
+  await patiently('the deletion', async () => (await load('topics/typed')).fileCount === 0)
   await alterTopic(client.raw, { name: 'typed' }, 'bayou.value.format', 'auto')
   await produceAndUpsert('typed', [record('b', { n: 2 })])
-  await eventually('the property', async () => /have no columns/.test(await propertyOf('typed')))
+  await patiently('the property', async () => /have no columns/.test(await propertyOf('typed')))
   await expectTold('typed', /have no columns/, 1)
   await produceAndUpsert('typed', [record('a', { n: 3 })])
   assert.equal(await propertyOf('typed'), '')
@@ -130,7 +127,7 @@ test('a table is not replaced by a build from a topic whose rows another program
   await rewriteAsOther('current/pruned', 'OPTIMIZE')
   await client.produce('pruned', 0, [record('c', { n: 3 })])
   await sql('FROM pruned')
-  await eventually('the property', async () => /gets no more changes/.test(await propertyOf('pruned')))
+  await patiently('the property', async () => /gets no more changes/.test(await propertyOf('pruned')))
   assert.ok((await load('current/pruned')).hasFile('other.parquet'))
   assert.ok((await gauge('bayou_current_table_lag_seconds')) > 0)
 })
@@ -145,10 +142,10 @@ for (const [name, records, warning, inSql] of [
     await produceAndUpsert(name, [change('c', 1, 1, { n: 1 }), change('c', 2, 2, { n: 2 })].slice(0, records))
     await leader!.engine.deleteRecords(id, 0, 1)
     const rowsOf = async () => (await load(`topics/${name}`)).allFiles().reduce((sum, file) => sum + file.records!, 0)
-    await eventually('the deletion', async () => (await rowsOf()) === records - 1)
+    await patiently('the deletion', async () => (await rowsOf()) === records - 1)
     await alterTopic(client.raw, { name }, 'bayou.value.format', 'bytes')
     await produceAndUpsert(name, [change('c', 3, 3, { n: 3 })])
-    await eventually('the property', async () => warning.test(await propertyOf(name)))
+    await patiently('the property', async () => warning.test(await propertyOf(name)))
     assert.match((await sql(`FROM current.${name}`)).warnings.join(), inSql)
   })
 
@@ -158,7 +155,7 @@ test('the fields of a topic that has become bytes have their values before the n
   leader!.store.rules = [{ prefix: 'current/untyped/', operations: ['put'], failBefore: 1 }]
   t.after(() => (leader!.store.rules = []))
   await alterTopic(client.raw, { name: 'untyped' }, 'bayou.value.format', 'bytes')
-  await eventually('the way back', async () => typingOf((await load('topics/untyped')).metadata) === null)
+  await patiently('the way back', async () => typingOf((await load('topics/untyped')).metadata) === null)
   assert.deepEqual((await sql('SELECT sum(n)::INTEGER FROM current.untyped')).rows, [[3]])
 })
 
@@ -174,5 +171,5 @@ test('a DELETE of another program is noticed behind its checkpoint', async () =>
   assert.equal((await load('topics/hidden')).foreign.editedAt, 0)
   await cluster.move(id, other!)
   await alterTopic(client.raw, { name: 'hidden' }, 'bayou.current.table', 'true')
-  await eventually('the property', async () => /deleted or changed rows/.test(await propertyOf('hidden')))
+  await patiently('the property', async () => /deleted or changed rows/.test(await propertyOf('hidden')))
 })

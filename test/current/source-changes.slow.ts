@@ -7,7 +7,7 @@ import { shardIdsOf } from '../../storage/journal/shards.ts'
 import { alterTopic } from '../api/support.ts'
 import { withId } from '../schemas/messages.ts'
 import { RestClient } from '../schemas/support.ts'
-import { eventually } from '../support/broker.ts'
+import { patiently } from '../support/broker.ts'
 import { LEFT_OUT, change, client, cluster, expectRows, expectWarning, kept, leader, upserted, other } from './maintained-tables.ts'
 import { produceAndUpsert, sql } from './maintained-tables.ts'
 import { record } from './support.ts'
@@ -229,7 +229,7 @@ test('records that another shard has deleted before their upsert are warned of',
   const second = shardIdsOf(leader!.services.topics.byId(id)!)[1]!
   await cluster.move(second, other!)
   await other!.engine.deleteRecords(second, 1, 1)
-  await eventually('the deletion', async () => (await sql('FROM split')).rows.length === 1)
+  await patiently('the deletion', async () => (await sql('FROM split')).rows.length === 1)
   await alterTopic(client.raw, { name: 'split' }, 'bayou.current.table', 'true')
   await upserted('split')
   await expectWarning('split', /records have left the topic before they were merged/)

@@ -8,7 +8,7 @@ import { loadTable } from '../../storage/delta/load.ts'
 import { topicByName } from '../../storage/journal/state.ts'
 import { deltaCommitKey } from '../../storage/paths.ts'
 import { alterTopic } from '../api/support.ts'
-import { eventually } from '../support/broker.ts'
+import { patiently } from '../support/broker.ts'
 import { LEFT_OUT, change, client, clock, cluster, expectRows, expectWarning, kept, leader, upserted, other } from './maintained-tables.ts'
 import { produceAndUpsert, sql } from './maintained-tables.ts'
 import { compacted, record } from './support.ts'
@@ -141,15 +141,15 @@ test('rows that a second snapshot lacks are warned of, with and without the tabl
     assert.match((await sql(`FROM current.${name}`)).warnings[0]!, /older than the snapshot of/)
     if (configs === kept) {
       await upserted(name)
-      assert.match((await eventually('the finding', async () => (await findings())[0])).advice, /send a truncate/)
+      assert.match((await patiently('the finding', async () => (await findings())[0])).advice, /send a truncate/)
     }
     await client.produce(name, 1, [truncate])
     await client.produce(name, 0, [read(7000, 1)])
     assert.deepEqual(await sql(`FROM current.${name}`), { rows: [[1]], warnings: [] })
   }
   await expectRows('again', 'id', [[1]])
-  await eventually('no finding', async () => (await findings()).length === 0)
-  await eventually('the sample of a topic among several on another broker', async () => (await findings('debezium.table'))[0])
+  await patiently('no finding', async () => (await findings()).length === 0)
+  await patiently('the sample of a topic among several on another broker', async () => (await findings('debezium.table'))[0])
 })
 
 test('a NUMERIC without a scale is warned of while a row has it rounded', async () => {
@@ -178,7 +178,7 @@ test('a table that is begun after the start of its topic is gone warns until a w
   await client.produce('late', 0, [read(1, 1), read(1, 2)])
   await sql('FROM late')
   await leader!.engine.deleteRecords(topicByName(leader!.journal.state, 'late')!.id, 0, 1)
-  await eventually('the deletion', async () => (await sql('FROM late')).rows.length === 1)
+  await patiently('the deletion', async () => (await sql('FROM late')).rows.length === 1)
   await alterTopic(client.raw, { name: 'late' }, 'bayou.current.table', 'true')
   await upserted('late')
   await expectWarning('late', /records have left the topic before they were merged/)

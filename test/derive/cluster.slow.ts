@@ -8,7 +8,7 @@ import { bundlesOf } from '../../storage/journal/cluster-state.ts'
 import { apiAt } from '../admin/support.ts'
 import { output } from '../cli/support.ts'
 import { rowsOf } from '../sql/support.ts'
-import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
+import { eventually, freshStore, patiently, removeStore, startTestBroker } from '../support/broker.ts'
 import { startEmbeddedBroker } from '../support/embedded-broker.ts'
 import { abortSteps, apiOf, caughtUp, clusterOf, consumed, create, flags, send, stopped } from './support.ts'
 
@@ -98,14 +98,14 @@ test('an erasure follows into derived rows through every level, and a restored c
   assert.match((await api.call('POST /topics/:topic/erasures/preview', request)).sideEffects.join(), /erased too.*twice, third/)
   const { id } = await api.call('POST /topics/:topic/erasures', request)
   const erasureOf = async (topic: string) => (await api.call('GET /topics/:topic/erasures', { topic })).erasures[0]
-  await eventually('the rows to leave the last level', async () => ![undefined, 'rows'].includes((await erasureOf('third'))?.step), 400_000)
+  await patiently('the rows to leave the last level', async () => ![undefined, 'rows'].includes((await erasureOf('third'))?.step), 400_000)
   await api.call('POST /derived-topics/:topic/resume', { topic: 'third' })
   await send(api, 'people', range(5, 6))
   await caughtUp(api, 'twice')
   await caughtUp(api, 'third')
   const left = [0, 100, 2, 102, 4, 104, 5, 105]
   assert.deepEqual([await numbers('twice'), await numbers('third')], [left, left.map(n => 0 - n)])
-  const receipt = await eventually(
+  const receipt = await patiently(
     'the receipt',
     async () => ((await erasureOf('people')).endedAt === null ? null : erasureOf('people')),
     900_000,
@@ -114,10 +114,14 @@ test('an erasure follows into derived rows through every level, and a restored c
 })
 
 test('a query that never ends stops its topic', async t => {
-  const cluster = await clusterOf(t, 1, { flags: { '--sql-timeout-ms': '20000' } })
-  const api = apiOf(cluster.brokers[0]!)
+  const cluster = await clusterOf(t, 1)
+  let api = apiOf(cluster.brokers[0]!)
   await create(api, 'sizes', [{ id: 1 }])
   await api.call('POST /derived-topics', { name: 'endless', sql: 'SELECT id FROM sizes, range(id) AS r(n) WHERE hash(n) = id' })
+  await caughtUp(api, 'endless')
+  // On a busy machine, the definition would exceed so short a limit.
+  await cluster.brokers[0]!.stop()
+  api = apiOf(await cluster.add(0, { '--sql-timeout-ms': '4000' }))
   await send(api, 'sizes', [{ id: 1e15 }])
   // Which limit comes first depends on the speed of the disk.
   await stopped(api, 'endless', /runs longer than sql.timeout.ms|spills more than sql.spill.bytes.max/)

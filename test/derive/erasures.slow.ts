@@ -9,7 +9,7 @@ import { DirectoryStore } from '../../storage/objects/directory-store.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { apiAt } from '../admin/support.ts'
 import { bayou, output } from '../cli/support.ts'
-import { eventually } from '../support/broker.ts'
+import { patiently } from '../support/broker.ts'
 import { startEmbeddedBroker } from '../support/embedded-broker.ts'
 import { caughtUp, flags, send } from './support.ts'
 
@@ -44,11 +44,11 @@ test('erasures and the descendants of their topic', { concurrency: true }, async
   const trim = async (topic: string, before: number, left: number) => {
     await count(topic)
     await api.call('DELETE /topics/:topic/records', { topic, before })
-    await eventually('the rows to leave the table', async () => (await count(topic)) === left)
+    await patiently('the rows to leave the table', async () => (await count(topic)) === left)
   }
   /** The records of a topic when an erasure has taken its rows, and what its order leaves for the receipt. */
   const erased = async (topic: string) => {
-    const { id } = await eventually(
+    const { id } = await patiently(
       `an erasure in ${topic}`,
       async () => (await api.call('GET /topics/:topic/erasures', { topic })).erasures.find(({ step }) => step !== 'rows'),
       200_000,
@@ -120,7 +120,7 @@ test('erasures and the descendants of their topic', { concurrency: true }, async
     await purge('d')
     await purge('d2')
     await output({}, ['backup', 'restore', backups, '--store', store, '--topic', 'd'])
-    await eventually('the restored topic', () => count('d').catch(() => null))
+    await patiently('the restored topic', () => count('d').catch(() => null))
     await api.call('POST /topics/:topic/erasures', { topic: 'd', where: 'n = 1' })
     const { rows, gaps } = await erased('d1')
     assert.deepEqual(rows, ['bob 2'])

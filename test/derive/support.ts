@@ -7,7 +7,7 @@ import { LocalConnection } from '../../src/calls/local-connection.ts'
 import type { Api } from '../../src/http/api/contract/routes.ts'
 import { apiAt, quickFlags, urlOf } from '../admin/support.ts'
 import { TopicClient } from '../readers/support.ts'
-import { eventually } from '../support/broker.ts'
+import { patiently } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 import type { ClusterBroker, TestClusterOptions } from '../support/cluster.ts'
 
@@ -48,7 +48,7 @@ export function abortSteps(t: TestContext, count: number): () => boolean {
 }
 
 export function statusWhen(api: Api, topic: string, holds: (status) => boolean) {
-  return eventually(`the status of ${topic} with ${String(holds)}`, async () => {
+  return patiently(`the status of ${topic} with ${String(holds)}`, async () => {
     const status = await api.call('GET /derived-topics/:topic', { topic })
     return holds(status) ? status : null
   })

@@ -1,4 +1,4 @@
-/** `bayou erase` against brokers in processes of their own. It takes minutes of waiting: an erasure waits for its table to settle. */
+/** `bayou erase` against real brokers. It takes minutes of waiting: an erasure waits for its table to settle. */
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
@@ -15,8 +15,9 @@ import type { Erasure } from '../../src/http/api/contract/erasures.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { kafkaOf } from '../backup/support.ts'
 import { bayou, fails, output } from '../cli/support.ts'
-import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
+import { eventually, freshStore, patiently, removeStore, startTestBroker } from '../support/broker.ts'
 import { noDeltaReaders } from '../support/delta-reader.ts'
+import { startEmbeddedBroker } from '../support/embedded-broker.ts'
 import { objectsWith } from './search.ts'
 
 /** The lowest of all names, so that statistics have it. */
@@ -24,10 +25,11 @@ const secret = 'a-secret@example.org'
 /** The credentials of S3, if the stores are there. */
 const variables = process.env as Record<string, string>
 
-async function world(t: TestContext, url?: string) {
+/** Only a broker that `isKilled` has a process of its own, and can `restart`. */
+async function world(t: TestContext, { url, isKilled = false }: { url?: string; isKilled?: boolean } = {}) {
   // A deletion of rows that loses to another commit is repeated at this check.
   const args = ['--log-retention-check-interval-ms', '10000', '--sql-timeout-ms', '150000', '--sql-queries-max', '4']
-  const brokers = [await startTestBroker(url === undefined ? { args } : { store: url, args })]
+  const brokers = [await (isKilled ? startTestBroker : startEmbeddedBroker)(url === undefined ? { args } : { store: url, args })]
   const store = await openStore(brokers[0]!.store, realEnv)
   t.after(async () => {
     await brokers.at(-1)!.stop()
@@ -59,7 +61,7 @@ async function world(t: TestContext, url?: string) {
     const ends = [...(await txnsOf('topics'))].reduce((sum, [appId, end]) => sum + (/^bayou\/[\w-]{22}\/\d+$/.test(appId) ? end : 0), 0)
     const isUpserted = async () =>
       (await store.list(`current/${topic}/_delta_log/`)).length > 0 && (await txnsOf('current')).get(appIds.ends) === ends
-    await eventually('an upsert', isUpserted, 120_000)
+    await patiently('an upsert', isUpserted, 120_000)
     await load('current', topic)
   }
   const trim = async (topic: string) => {
@@ -74,7 +76,7 @@ async function world(t: TestContext, url?: string) {
 
 describe('erasure', { concurrency: true }, () => {
   test('records leave all objects, in all formats, although the broker is killed', async t => {
-    const { brokers, store, env, restart, produce, records, json, load } = await world(t)
+    const { brokers, store, env, restart, produce, records, json, load } = await world(t, { isKilled: true })
     const cases = [
       { topic: 'bytes-key', config: 'bayou.value.format=bytes', by: ['--key', secret] },
       { topic: 'bytes-where', config: 'bayou.shard.partitions=2', by: ['--where', `"user" = '${secret}' -- a comment`] },
@@ -108,7 +110,7 @@ describe('erasure', { concurrency: true }, () => {
     await sleep(killMs)
     await restart()
     for (const [at, { topic }] of cases.entries()) {
-      await eventually('the rows to leave', async () => (await json('erase', topic, '--receipt', ids[at]!)).step !== 'rows')
+      await patiently('the rows to leave', async () => (await json('erase', topic, '--receipt', ids[at]!)).step !== 'rows')
       const others = expected.get(topic)!.filter(line => !line.includes(secret))
       assert.deepEqual(await records(topic), others)
       await load('topics', topic)
@@ -140,7 +142,7 @@ describe('erasure', { concurrency: true }, () => {
   })
 
   test('rows leave the current-state table, also those whose records are gone', async t => {
-    const { brokers, store, env, restart, produce, json, load, sql, upserted, trim } = await world(t)
+    const { brokers, store, env, restart, produce, json, load, sql, upserted, trim } = await world(t, { isKilled: true })
     const kept = '-c bayou.current.table=true --partitions 4'
     const change = (op: string, lsn: number, id: string, email: string | null) =>
       `{"id":"${id}"}|${JSON.stringify({ before: null, after: email && { id, email }, source: { connector: 'postgresql', lsn }, op })}\n`
@@ -168,7 +170,7 @@ describe('erasure', { concurrency: true }, () => {
       await output(env, 'produce db -K |', { input }).then(() => upserted('db'))
     await trim('db')
     for (const topic of [...cases.map(one => one.topic), 'db'])
-      await eventually(
+      await patiently(
         'the records to leave',
         async () => (await sql(`SELECT count(*) FROM topics.${topic}`))[0]![0] === (topic === 'auto' ? 2 : 0),
       )
@@ -241,7 +243,7 @@ describe('erasure', { concurrency: true }, () => {
       others.map(line => line.replace('orders', 'earlier')),
     )
 
-    const restored = await world(t, copy)
+    const restored = await world(t, { url: copy })
     // A query waits only for a while. After that it is refused, and never answered with erased rows.
     const firstAnswer = async () => {
       const { code, out, error } = await bayou(restored.env, ['sql', 'SELECT "user" FROM current.orders ORDER BY 1', '--json'])

@@ -6,7 +6,7 @@ import { apiAt, newTopic } from '../admin/support.ts'
 import { variablesOf } from '../backup/support.ts'
 import { bayou, fails, output } from '../cli/support.ts'
 import { withSchema } from '../current/support.ts'
-import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
+import { freshStore, patiently, removeStore, startTestBroker } from '../support/broker.ts'
 
 // Records that are trimmed before their upsert leave at the next check.
 const broker = await startTestBroker({ args: ['--sql-timeout-ms', '150000', '--log-retention-check-interval-ms', '5000'] })
@@ -47,9 +47,9 @@ for (const { topic, format, value, field, never } of shapes)
     await run(`topics create ${topic} -p 1 -c bayou.value.format=${format} -c bayou.current.table=true`)
     const lines = [0, 1, 2].map(id => `${keyWithSchema(id, 'int32')}|${JSON.stringify(value({ id, email: `${id}@example.org` }))}\n`)
     await run(`produce ${topic} -K |`, lines.join(''))
-    await eventually('an upsert', async () => (await fetch(`${broker.http}/iceberg/v1/namespaces/current/tables/${topic}`)).ok)
+    await patiently('an upsert', async () => (await fetch(`${broker.http}/iceberg/v1/namespaces/current/tables/${topic}`)).ok)
     await run(`topics trim ${topic} --before 3 --yes`)
-    await eventually('the records to leave', async () => (await json<{ rows: unknown[] }>('sql', `FROM topics.${topic}`)).rows.length === 0)
+    await patiently('the records to leave', async () => (await json<{ rows: unknown[] }>('sql', `FROM topics.${topic}`)).rows.length === 0)
     const found = async (...by: string[]) =>
       (await json<ErasurePreview>('erase', topic, ...by, '--dry-run')).partitions.map(one => [one.firstOffset, one.lastOffset])
     assert.deepEqual(await found('--where', `${field} = '1@example.org'`), [[1, 1]])
@@ -69,7 +69,7 @@ test('rows leave a file that has a column which the table has lost', async () =>
     const { id } = (await (await fetch(`${broker.http}/subjects/${topic}-value/versions`, request)).json()) as { id: number }
     const valueOf = (key: string) => Buffer.from([0, 0, 0, 0, id, 2 * key.length, ...Buffer.from(key)]).toString('base64')
     await api.call('POST /topics/:topic/records', { topic, records: keys.map(key => ({ key, value: { base64: valueOf(key) } })) })
-    await eventually('an upsert', async () => {
+    await patiently('an upsert', async () => {
       await fetch(`${broker.http}/iceberg/v1/namespaces/current/tables/${topic}`)
       return (await api.call('GET /topics/:topic/table', { topic })).current?.rows === rows
     })
@@ -77,7 +77,7 @@ test('rows leave a file that has a column which the table has lost', async () =>
   await send({ name: 'nick' }, 2, 'ann', 'ben')
   await send({ name: 'handle', aliases: ['nick'] }, 3, 'cid')
   const { id } = await api.call('POST /topics/:topic/erasures', { topic, keys: ['ben'] })
-  await eventually('the rows to leave', async () => (await api.call('GET /topics/:topic/erasures/:id', { topic, id })).step !== 'rows')
+  await patiently('the rows to leave', async () => (await api.call('GET /topics/:topic/erasures/:id', { topic, id })).step !== 'rows')
   const { rows } = await json<{ rows: unknown[] }>('sql', `SELECT handle FROM current."${topic}" ORDER BY 1`)
   assert.deepEqual(rows, [['ann'], ['cid']])
 })
@@ -88,11 +88,11 @@ test('a restore finds an older row of an erased key, whose record neither the ba
   t.after(() => removeStore(target))
   const currentOf = async (name: string) => (await json<{ rows: unknown[] }>('sql', `SELECT decode(value) FROM current."${name}"`)).rows
   const upserted = (rows: number) =>
-    eventually('an upsert', async () => (await api.call('GET /topics/:topic/table', { topic })).current?.rows === rows)
+    patiently('an upsert', async () => (await api.call('GET /topics/:topic/table', { topic })).current?.rows === rows)
   await run(`produce ${topic} -K |`, 'alice|old\nbob|stays\n')
   await currentOf(topic).then(() => upserted(2))
   await run(`topics trim ${topic} --before 2 --yes`)
-  await eventually('the records to leave', async () => (await json<{ rows: unknown[] }>('sql', `FROM topics."${topic}"`)).rows.length === 0)
+  await patiently('the records to leave', async () => (await json<{ rows: unknown[] }>('sql', `FROM topics."${topic}"`)).rows.length === 0)
   await output(process.env as Record<string, string>, `backup create ${target} --store ${broker.store}`)
   await run(`produce ${topic} -K |`, 'alice|new\ncarol|later\n')
   await currentOf(topic).then(() => upserted(3))

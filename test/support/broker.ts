@@ -118,12 +118,27 @@ export async function removeStore(store: string): Promise<void> {
 }
 
 /** Waits until `check` returns something truthy. The deadline only ends a test that has failed, so it leaves room for a busy machine. */
-export async function eventually<T>(what: string, check: () => T | Promise<T>, ms = 120_000): Promise<NonNullable<T>> {
-  const end = performance.now() + ms
+export function eventually<T>(what: string, check: () => T | Promise<T>, ms = 120_000): Promise<NonNullable<T>> {
+  return poll(what, check, ms, () => 25)
+}
+
+/** As `eventually`, for a costly check of a state that lasts. The longer it has waited, the less often it checks. */
+export function patiently<T>(what: string, check: () => T | Promise<T>, ms = 120_000): Promise<NonNullable<T>> {
+  return poll(what, check, ms, waitedMs => Math.min(25 + waitedMs / 4, 1000))
+}
+
+async function poll<T>(
+  what: string,
+  check: () => T | Promise<T>,
+  ms: number,
+  pauseMs: (waitedMs: number) => number,
+): Promise<NonNullable<T>> {
+  const start = performance.now()
   for (;;) {
     const value = await check()
     if (value !== undefined && value !== null && value !== false) return value
-    if (performance.now() > end) throw new Error(`${what}: not within ${ms} ms`)
-    await new Promise(resolve => setTimeout(resolve, 25))
+    const waitedMs = performance.now() - start
+    if (waitedMs > ms) throw new Error(`${what}: not within ${ms} ms`)
+    await new Promise(resolve => setTimeout(resolve, pauseMs(waitedMs)))
   }
 }
