@@ -1,9 +1,13 @@
 /** Every route with every value of `http.api` and `http.auth`, without ACLs and with them. */
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
+import { ParquetWorkers } from '../../storage/parquet/threads/parquet-workers.ts'
 import { login, quickFlags, urlOf } from '../admin/support.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { gridRoutes } from './route-grid.ts'
+
+// Most of these brokers get no record, so they start their Parquet thread only if they need it.
+mock.method(ParquetWorkers.prototype, 'warm', () => {})
 
 const token = 'a-token-of-the-grid'
 const levels = {

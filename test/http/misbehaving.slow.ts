@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { after, test } from 'node:test'
 import { CODEC_ZSTD } from '../../protocol/records/batch.ts'
@@ -19,9 +20,15 @@ const subject = useBroker([
   ['ALLOW READ * User:alice', 'ALLOW WRITE * User:alice', 'ALLOW READ * User:bob'].map(entry => `TOPIC:LITERAL:* ${entry}`).join('\n'),
 ])
 const as = (user: string) => apiAt(subject.broker.http, login(user, `${user}-secret`))
-const residentMiB = () => Number(execFileSync('ps', ['-o', 'rss=', '-p', `${subject.broker.process.pid}`])) / 1024
 const sockets = new Set()
 after(() => sockets.forEach(socket => socket.destroy()))
+
+function residentMiB(): number {
+  const { pid } = subject.broker.process
+  // This is asked for each route, and a start of ps is costly.
+  if (process.platform === 'linux') return Number(/^VmRSS:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))![1]) / 1024
+  return Number(execFileSync('ps', ['-o', 'rss=', '-p', `${pid}`])) / 1024
+}
 
 /** Sends text as alice, and reads nothing of the response. */
 async function abandon(method: string, path: string, rest: string, times = 1) {
@@ -46,7 +53,8 @@ async function assertOthersAreServed(during: string) {
     assert.equal(response.status, 200, `${path} during ${during}: ${(await response.text()).slice(0, 200)}`)
   }
   assert.deepEqual(valuesOf(await as('bob').call('GET /topics/:topic/records', { topic: 'small' })), ['a'], during)
-  assert.ok(residentMiB() - startMiB < GROWTH_MIB_MAX, `${residentMiB() - startMiB} MiB more during ${during}`)
+  const growthMiB = residentMiB() - startMiB
+  assert.ok(growthMiB < GROWTH_MIB_MAX, `${growthMiB} MiB more during ${during}`)
 }
 
 test('requests that are not sent to their end, or whose responses are not read, on every route', async () => {
