@@ -20,7 +20,9 @@ import { recordsOf, variablesOf } from '../backup/support.ts'
 import { output } from '../cli/support.ts'
 import { eventually, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
+import { shareThreads } from './shared-threads.ts'
 
+shareThreads()
 const work = mkdtempSync(join(tmpdir(), 'bayou-objects-'))
 /** The store at two times. */
 const [early, late] = [join(work, 'early'), join(work, 'late')]

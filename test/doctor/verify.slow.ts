@@ -14,7 +14,9 @@ import { apiAt } from '../admin/support.ts'
 import { deleteByVector } from '../living/catalog/vectors.ts'
 import { TopicClient } from '../readers/support.ts'
 import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
+import { shareThreads } from './shared-threads.ts'
 
+shareThreads()
 const later = { ...realEnv, clock: { ...realEnv.clock, now: () => Date.now() + 3_600_000 } }
 let original = ''
 
