@@ -9,8 +9,10 @@ import { apiAt, login, urlOf } from '../admin/support.ts'
 import { bayou, fails } from '../cli/support.ts'
 import { flags, send, statusWhen } from '../derive/support.ts'
 import { TestCluster } from '../support/cluster.ts'
+import { shareParser } from './shared-parser.ts'
 import { avro, secured, shop } from './support.ts'
 
+shareParser()
 const cluster = await TestCluster.start(0, { flags: { ...flags, ...secured, '--sasl-users': 'root:secret, ann:secret' } })
 after(() => cluster.stop())
 const logged: string[] = []

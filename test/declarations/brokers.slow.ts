@@ -16,7 +16,10 @@ import { clusterOf, send, statusWhen } from '../derive/support.ts'
 import { writeVolume } from '../helm/volume.ts'
 import { eventually } from '../support/broker.ts'
 import type { ClusterBroker } from '../support/cluster.ts'
+import { shareParser } from './shared-parser.ts'
 import { avro, newFolder, secured, shop } from './support.ts'
+
+shareParser()
 
 async function podsOf(t: TestContext, flags: Record<string, string> = secured) {
   const cluster = await clusterOf(t, 0, { flags })
