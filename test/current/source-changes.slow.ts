@@ -224,9 +224,10 @@ test('a key that has moved to another partition has one row in the table, and a 
 
 test('records that another shard has deleted before their upsert are warned of', async () => {
   const id = await cluster.createTopic('split', leader!, 2, { ...unkept, 'bayou.shard.partitions': '1' })
+  const second = shardIdsOf(leader!.services.topics.byId(id)!)[1]!
+  await cluster.move(second, leader!)
   await client.produce('split', 1, [record('a', { n: 1 }), record('b', { n: 2 })])
   await sql('FROM split')
-  const second = shardIdsOf(leader!.services.topics.byId(id)!)[1]!
   await cluster.move(second, other!)
   await other!.engine.deleteRecords(second, 1, 1)
   await patiently('the deletion', async () => (await sql('FROM split')).rows.length === 1)
