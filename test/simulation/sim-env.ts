@@ -7,7 +7,6 @@
  */
 import type { Clock, Env, Timer } from '../../storage/env.ts'
 import type { ListOptions, ObjectMeta, ObjectStore, PutOutcome } from '../../storage/objects/object-store.ts'
-import { stopTrackingPromises } from './promise-tracking.ts'
 
 /** The wall clock of every world starts here. */
 export const simEpochMs = 1_700_000_000_000
@@ -90,7 +89,6 @@ export class SimEnv implements Env {
    * `limitMs` of virtual time (default one day), so that a lost wake-up is a failure and no endless test.
    */
   async run<T>(work: Promise<T>, limitMs = 86_400_000): Promise<T> {
-    stopTrackingPromises()
     const endMs = this.#nowMs + limitMs
     let settled = false
     const watched = work.finally(() => (settled = true))
