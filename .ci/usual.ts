@@ -5,13 +5,22 @@ import { failover, matching, queuedFile, reference, root, stage, tests } from '.
 import type { Suite } from './stage.ts'
 
 /** The slow files that do not fit into the hour, and run only with `--all`. None tests the log, the cluster, groups or transactions. */
-export const postponed: readonly string[] = ['test/hostile/large-fields.slow.ts']
+export const postponed: readonly string[] = [
+  'test/helm/upgrades.slow.ts',
+  'test/stores/administered.slow.ts',
+  'test/package/image.slow.ts',
+  'test/package/install.slow.ts',
+  'test/package/site.slow.ts',
+  'test/monitoring/week.slow.ts',
+  'test/clients/old-clients.slow.ts',
+  'test/hostile/large-fields.slow.ts',
+]
 
-/** The first measure how long other clients wait. The last sees the process of a query lower its priority. */
-export const aloneFiles: readonly string[] = [...matching('test/hostile/*.slow.ts'), 'test/sql/guards.slow.ts']
+/** Hostile clients measure how long others wait. The guards see the process of a query lower its priority. */
+const aloneFiles: readonly string[] = [...matching('test/hostile/*.slow.ts'), 'test/sql/guards.slow.ts']
 
-/** These take minutes. They start first, so that no core is idle at the end. */
-const longFiles = matching('test/{guides,helm,releases}/*.slow.ts')
+/** These folders have files that take minutes. They start first, so that no core is idle at the end. */
+const longFiles = matching('test/{budgets,guides,helm,monitoring,releases,together}/*.slow.ts')
 
 /** Some of their tests skip themselves in `npm test`, which has no Python and no other tools. */
 const quickWithTools = matching('test/!(ci)/**/*.test.ts').filter(file =>
