@@ -16,11 +16,18 @@ export const postponed: readonly string[] = [
   'test/hostile/large-fields.slow.ts',
 ]
 
-/** Hostile clients measure how long others wait. The guards see the process of a query lower its priority. */
-const aloneFiles: readonly string[] = [...matching('test/hostile/*.slow.ts'), 'test/sql/guards.slow.ts']
+const aloneFiles: readonly string[] = [
+  // They measure how long other clients wait.
+  ...matching('test/hostile/*.slow.ts'),
+  // It sees the process of a query lower its priority.
+  'test/sql/guards.slow.ts',
+  // They fill both cores with their own scenes, whose commands have deadlines.
+  'test/helm/first-install.slow.ts',
+  'test/guides/guides.slow.ts',
+]
 
 /** These folders have files that take minutes. They start first, so that no core is idle at the end. */
-const longFiles = matching('test/{budgets,guides,helm,monitoring,releases,together}/*.slow.ts')
+const longFiles = matching('test/{budgets,monitoring,releases,together}/*.slow.ts')
 
 /** Some of their tests skip themselves in `npm test`, which has no Python and no other tools. */
 const quickWithTools = matching('test/!(ci)/**/*.test.ts').filter(file =>

@@ -10,8 +10,8 @@ import { freePorts, startDaemon, whileRunning } from '../support/daemon.ts'
 import { unless } from '../support/tools.ts'
 import { helm, run } from './rendered.ts'
 
-const binaries = process.env['BAYOU_KUBERNETES'] ?? ''
-export const noKubernetes = unless(binaries !== '', 'BAYOU_KUBERNETES is not set; test/helm/upgrades.sh sets it')
+const binaries = process.env['BAYOU_TEST_KUBERNETES'] ?? ''
+export const noKubernetes = unless(binaries !== '', 'BAYOU_TEST_KUBERNETES is not set; test/helm/upgrades.sh sets it')
 
 export interface ControlPlane {
   /** Rejects unless the request succeeds. */
