@@ -49,7 +49,7 @@ describe('walks', { skip, concurrency: 3 }, () => {
       // The process of a query has a low priority, and waits for all programs of other walks.
       BAYOU_SQL_TIMEOUT_MS: '150000',
       NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
-      PATH: [bin, dirname(process.execPath), process.env['PATH']].join(':'),
+      PATH: [bin, dirname(process.execPath), join(root, 'node_modules', '.bin'), process.env['PATH']].join(':'),
       npm_config_update_notifier: 'false',
     }
   })
