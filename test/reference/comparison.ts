@@ -1,5 +1,6 @@
 /** Compares a scene with the same scene on the last release. The functions are pure. */
 import type { Result } from './play.ts'
+import { HELD_BY_SILENCE } from './targets.ts'
 
 export type Figure = 'errors' | 'pauseSeconds'
 
@@ -14,7 +15,7 @@ export interface Accepted {
 export const accepted: readonly Accepted[] = [
   {
     scenes: ['machine-vanishes', 'standby-freezes', 'standby-dies'],
-    kind: 'kafkajs transactional',
+    kind: HELD_BY_SILENCE,
     figures: ['errors', 'pauseSeconds'],
     reason: 'it knows all brokers, so that it survives a crash, and a silent one can hold it (ADR 168)',
   },
