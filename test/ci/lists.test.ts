@@ -51,8 +51,9 @@ test('no test of the log, the cluster, groups or transactions is postponed', () 
   )
 })
 
-test('each stage has a name of its own', () => {
-  assert.equal(new Set(stages.map(({ name }) => name)).size, stages.length)
+test('each name means one stage or one suite', () => {
+  const names = [...new Set([...usual, ...full].map(({ name }) => name)), ...stages.map(({ name }) => name)]
+  assert.equal(new Set(names).size, names.length)
 })
 
 test('of the quick tests, only that of kafkajs starts a broker in a child process', () => {
