@@ -1,4 +1,4 @@
-/** Every fenced block of the README and the guides is run by a walk, or is listed in not-run.ts. `run.sh` installs the programs and runs this. */
+/** Every fenced block of the README and the guides is run by a walk, or is listed in not-run.ts. */
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { homedir, tmpdir } from 'node:os'

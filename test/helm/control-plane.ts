@@ -11,7 +11,7 @@ import { unless } from '../support/tools.ts'
 import { helm, run } from './rendered.ts'
 
 const binaries = process.env['BAYOU_TEST_KUBERNETES'] ?? ''
-export const noKubernetes = unless(binaries !== '', 'BAYOU_TEST_KUBERNETES is not set; test/helm/upgrades.sh sets it')
+export const noKubernetes = unless(binaries !== '', 'BAYOU_TEST_KUBERNETES is not set; .ci/run test/helm sets it')
 
 export interface ControlPlane {
   /** Rejects unless the request succeeds. */

@@ -1,4 +1,4 @@
-/** The first days of a release, against a real control plane: MINIO.md, wrong values, and another store. `upgrades.sh` runs it. */
+/** The first days of a release, against a real control plane: MINIO.md, wrong values, and another store. */
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,7 +1,6 @@
 /**
  * `helm install` and `helm upgrade` from each release, against a real control plane, while a producer runs. No container may fail, the
  * rollout must end, and records and committed offsets must last. The autoscaler and declared topics are tested here, too.
- * `upgrades.sh` runs it.
  */
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
