@@ -72,7 +72,9 @@ export class Brokers {
       const host = await network.addHost(name, ...namesOf(`${name}.${spec.serviceName}`), ...namesOf(spec.serviceName))
       pods.push(new Pod(host, () => brokers.#specOf(index), followReadiness, headers))
     }
-    await Promise.all(pods.map(pod => pod.start()))
+    // The order of joining decides who leads what, and so which clients a fault hits. Two runs can only be compared if it is the same.
+    // The last pod gets the most coordinators, so scenes let it fail. That is pod 1, which the ids of most kafkajs clients choose.
+    for (const pod of [...pods.slice(2), ...pods.slice(0, 2)]) await pod.start()
     await brokers.whole()
     return brokers
   }

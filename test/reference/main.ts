@@ -26,8 +26,11 @@ const USAGE = `node test/reference/main.ts
 Scenes:
 ${scenes.map(({ name, about }) => `  ${name.padEnd(23)}${about}`).join('\n')}`
 
-/** A scene that is worse than on the last release is played this often on both, to tell a regression from noise. */
-const ROUNDS = 3
+/**
+ * A scene that is worse than on the last release is played this often on both, to tell a regression from noise. Whether a fault hits a
+ * client of kafkajs depends on the pod that the Service gave it. Such a figure fails by chance in at most one of 4 ** ROUNDS runs.
+ */
+const ROUNDS = 5
 
 function exit(message: string, code = 2): never {
   console.log(message)
