@@ -61,9 +61,9 @@ export const storeScenes: readonly Scene[] = [
       await reported(deployment, 'store.guarantees', brokers.pods.length)
       await Promise.all(brokers.pods.map(pod => pod.kill()))
       await store.administer(tools.mc, `admin decommission start company ${store.drivesOf('first')}`)
-      await until('the first pool is empty', async () =>
-        /Complete/.test(await store.administer(tools.mc, 'admin decommission status company')),
-      )
+      // While it moves objects, MinIO sometimes answers "please try again".
+      const status = (): Promise<string> => store.administer(tools.mc, 'admin decommission status company').catch(String)
+      await until('the first pool is empty', async () => /Complete/.test(await status()))
       await store.restart({ pools: ['second'] })
       await Promise.all(brokers.pods.map(pod => pod.start()))
     },

@@ -102,14 +102,14 @@ export class Store {
     return `https://minio-{1...${this.hosts.length}}:9000${this.#drives}/${pool}`
   }
 
-  /** Restarts all servers at once, with the present `keys`. Resolves when they serve. */
+  /** Restarts all servers at once, with the present `keys`. Resolves when they take writes. */
   async restart({ authority = this.authority, pools = this.#pools }): Promise<void> {
     await Promise.all(this.hosts.map(host => this.killServer(host)))
     this.#pools = pools
     await this.certify((this.authority = authority))
     this.s3 = this.#clientAt(this.hosts.at(-1)!)
     for (const host of this.hosts) this.startServer(host)
-    await this.#serving()
+    await this.whole()
   }
 
   /** Resolves when each server takes writes. Before that, one that has just started can report objects as missing (docs/MINIO.md). */
