@@ -10,6 +10,7 @@
  * id and has sent no such request since.
  */
 import { hash } from 'node:crypto'
+import { peersOf } from '../../storage/cluster/context.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import type { Incarnation } from '../../storage/types.ts'
 import type { Broker } from '../api/common/services.ts'
@@ -186,7 +187,11 @@ function noteUse(use: 'beside' | 'forwarding', call: Call, client: Client): void
     // the one node only when another one leaves, or other brokers lead.
     const others = client.isFirst && before === here ? candidatesOf(broker, asker, null) : null
     const brokers = (client.firstLeading ??= client.leading.brokers)
-    client.connection.staysHalfOpen = () => chosen() === here && (others?.every(isServing) !== true || client.leading.brokers !== brokers)
+    const isChosen = (): boolean => chosen() === here && (others?.every(isServing) !== true || client.leading.brokers !== brokers)
+    // During a drain the leaders change, so the broker that the client has asked may have chosen this one from an older state. kafkajs
+    // does not repeat the search for a transaction's coordinator.
+    const seesDrain = (): boolean => peersOf(broker.journal.state, here).some(({ status }) => status === 'draining')
+    client.connection.staysHalfOpen = () => isChosen() || (client.isTransactional && seesDrain())
     return
   }
   if (wasBeside && client.isFirst) {

@@ -249,3 +249,17 @@ test('kafkajs is not sent to a broker that has crashed', async t => {
   }
   await announceStop(journal, crashed, signal)
 })
+
+test('while another broker drains, a connection that a transaction has asked for its coordinator stays half open', async t => {
+  const clientId = await idAtHome(t, 'draining')
+  const asked = async (): Promise<RawClient> => {
+    const client = await at(t, 1, 0, clientId)
+    await client.send(FindCoordinator, 2, { key: 'x', keyType: 1 })
+    return client
+  }
+  const [early, late] = [await asked(), await asked()]
+  assert.equal(await staysHalfOpen(t, early, 1), false)
+  // Broker 2 may name broker 1 as the one node, if it has not yet read that broker 0 leads.
+  await brokers[1]!.journal.append(() => [{ type: 'incarnation-draining', incarnation: brokers[2]!.engine.incarnation }])
+  assert.ok(await staysHalfOpen(t, late, 1))
+})
