@@ -61,8 +61,12 @@ export const storeScenes: readonly Scene[] = [
       await reported(deployment, 'store.guarantees', brokers.pods.length)
       await Promise.all(brokers.pods.map(pod => pod.kill()))
       await store.administer(tools.mc, `admin decommission start company ${store.drivesOf('first')}`)
-      // While it moves objects, MinIO sometimes answers "please try again".
-      const status = (): Promise<string> => store.administer(tools.mc, 'admin decommission status company').catch(String)
+      const status = (): Promise<string> =>
+        store.administer(tools.mc, 'admin decommission status company').catch((error: unknown) => {
+          // MinIO sometimes answers so while it moves objects.
+          assert.match(String(error), /please try again/)
+          return ''
+        })
       await until('the first pool is empty', async () => /Complete/.test(await status()))
       await store.restart({ pools: ['second'] })
       await Promise.all(brokers.pods.map(pod => pod.start()))
