@@ -1,7 +1,8 @@
 /** A MinIO of four hosts that share one name, with TLS from a private authority and a versioned bucket. */
 import { execFile } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { randomUUID } from 'node:crypto'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { Agent } from 'node:https'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -112,12 +113,19 @@ export class Store {
     await this.whole()
   }
 
-  /** Resolves when each server takes writes. Before that, one that has just started can report objects as missing (docs/MINIO.md). */
+  /**
+   * Resolves when each server writes to each pool. Before that, one that has just started can report objects as missing (docs/MINIO.md).
+   * MinIO chooses the pool of a new object at random, and a server can have a quorum in one pool only.
+   */
   async whole(): Promise<void> {
     for (const host of this.hosts) {
       const client = this.#clientAt(host)
-      const object = { Bucket: this.bucket, Key: `plain/${host.name}`, Body: 'x' }
-      await until(`${host.name} takes writes`, () => client.putObject(object).then(Boolean, () => false))
+      for (const pool of this.#pools)
+        await until(`${host.name} writes to the ${pool} pool`, async () => {
+          const Key = `plain/${randomUUID()}`
+          const isWritten = await client.putObject({ Bucket: this.bucket, Key, Body: 'x' }).then(Boolean, () => false)
+          return isWritten && existsSync(join(host.folder, 'drives', pool, this.bucket, Key))
+        })
     }
   }
 
