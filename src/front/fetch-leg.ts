@@ -95,6 +95,8 @@ export class FetchLeg {
    * then asks for the records themselves.
    */
   #needsBytes = false
+  /** Set if a result was dropped. Its records do not wait for `minBytes` again, because other legs could end each such wait first. */
+  #hasWaited = false
   #answeredMs = -Infinity
   #kept: { readonly lease: Lease; readonly timer: Timer } | null = null
   /** The budget reserved for the result while the leg reads ahead. */
@@ -212,7 +214,7 @@ export class FetchLeg {
 
   #drop(): void {
     this.take().release()
-    this.isDue = true
+    this.isDue = this.#hasWaited = true
   }
 
   #settle(): void {
@@ -307,7 +309,8 @@ export class FetchLeg {
     let hasErrors = errorCode !== 0
     // As at the leader, a result that leaves records behind is not held back for `minBytes`.
     let isBehind = false
-    const mayBeTooLittle = (launch.isCutShort || this.#state !== 'fetching') && launch.request.minBytes > 1
+    const mayBeTooLittle = !this.#hasWaited && (launch.isCutShort || this.#state !== 'fetching') && launch.request.minBytes > 1
+    this.#hasWaited = false
     for (const { topic, topicId, partitions: results } of responses) {
       const name = topicKey(topic, topicId)
       for (const result of results) {

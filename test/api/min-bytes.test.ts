@@ -108,3 +108,26 @@ test('a backlog at one leader does not wait for another leader that has too litt
     )
   }
 })
+
+test('records that have waited do not wait again because a topic was created', async () => {
+  const topics = [
+    await fill(await topicAt(cluster, leader), values.slice(0, 1)),
+    await fill(await topicAt(cluster, front), values.slice(0, 4)),
+  ]
+  let client = await front.connect()
+  const countsOf = async (offsets: number[], maxWaitMs: number): Promise<number[]> => {
+    const asked = topics.map(({ id }, i) => ({
+      topicId: id,
+      partitions: [{ partition: 0, fetchOffset: offsets[i]!, partitionMaxBytes: 1 << 20 }],
+    }))
+    const { responses } = await client.send(Fetch, 16, { minBytes: tuned.minBytes, maxWaitMs, topics: asked })
+    return responses.map(({ partitions }) => recordsIn(partitions[0]!).length)
+  }
+  await eventually('a response before the end of the wait', async () => {
+    client = await front.connect()
+    return String(await countsOf([0, 0], 500)) === '0,4'
+  })
+  // The front gets the record of the other leader after this response, and may not pass on what it fetched before a change of topics.
+  await createTopic(client)
+  assert.deepEqual(await countsOf([0, 4], FOREVER), [1, 0])
+})
