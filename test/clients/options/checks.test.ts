@@ -44,6 +44,14 @@ test('waits on a backlog, and none at the end, are faults', () => {
   assert.deepEqual(slowness(caseOf('memory'), quick, quick), [])
 })
 
+test('a front may answer kafkajs once for each leader in each maximum wait', () => {
+  const clustered: Case = { ...caseOf('end'), library: 'kafkajs', brokers: 3 }
+  const short = { fetch: { maxWaitMs: 100, minBytes: 1000, bytes: 900 } }
+  const faultsOf = (...times: number[]): string[] => slowness(clustered, runOf([100, 100], short), runOf(times, short))
+  assert.deepEqual(faultsOf(30, 30, 40, 30, 30, 40), [])
+  assert.deepEqual(faultsOf(25, 25, 25, 25, 25, 25, 25, 25), ['consumer: does not wait at the end'])
+})
+
 test('only a write of a usual length excuses time', () => {
   const kafka = runOf([5, 5, 5, 5], { apiKey: 8 })
   assert.deepEqual(slowness(caseOf('memory'), kafka, runOf([400, 400, 400, 400], { apiKey: 8 })), [])

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { Fetch } from '../../../protocol/messages/01-fetch.ts'
+import { Heartbeat } from '../../../protocol/messages/12-heartbeat.ts'
 import { lastRelease, programOf } from '../../releases/releases.ts'
 import { eventually } from '../../support/broker.ts'
 import { startApplication } from './applications.ts'
@@ -69,7 +70,9 @@ async function begin(one: Case, side: Side, label: string, file: string, count: 
   return async () => {
     leadersMax = Math.max(await served(), leadersMax)
     const trickle = async () => {
-      await eventually('the first fetch', () => exchanges.consumer.some(({ apiKey }) => apiKey === Fetch.key))
+      // A front cannot know when the first heartbeat of kafkajs is due, and keeps its fetches short until then (ADR 95).
+      const steady = one.library === 'kafkajs' ? Heartbeat : Fetch
+      await eventually(`the first ${steady.name}`, () => exchanges.consumer.some(({ apiKey }) => apiKey === steady.key))
       return await run('producer')
     }
     const [consumed, produced] = await Promise.all([run('consumer'), backlog ?? trickle()])

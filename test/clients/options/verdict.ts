@@ -30,6 +30,8 @@ export interface Measures {
   readonly waits: number
   /** Fetches that returned fewer than their minimum of bytes before their maximum wait. */
   readonly early: number
+  /** How many maximum waits of a fetch can end within `ms`, one after the other. */
+  readonly periods: number
   /** Writes that the broker did not finish within their timeout. */
   readonly timeouts: number
 }
@@ -71,6 +73,7 @@ export function measure(
     waits: Math.max(0, ...waited.values().map(({ length }) => length)),
     timeouts: own.filter(({ hasTimedOut }) => hasTimedOut).length,
     early: filled.filter(one => isShort(one) && !hasExpired(one)).length,
+    periods: Math.ceil((toMs - fromMs) / Math.min(filled[0]?.fetch!.maxWaitMs ?? Infinity, HEARTBEAT_MS)),
   }
 }
 
@@ -111,8 +114,7 @@ export function slowness({ scene, brokers, library }: Case, kafka: Run, bayou: R
   // Batches from a table have other sizes, so the last read of a backlog may be short on only one side.
   if (scene !== 'end' && bayou.consumer.waits > kafka.consumer.waits + 1) faults.push('consumer: waits on a backlog')
   // kafkajs fetches through a front. Each leader waits by itself, so the wait of one may end soon after the front has answered for another.
-  const { waits, ms } = bayou.consumer
-  const excused = library === 'kafkajs' && brokers > 1 ? brokers * (waits + Math.ceil(ms / HEARTBEAT_MS)) : 1
+  const excused = library === 'kafkajs' && brokers > 1 ? brokers * bayou.consumer.periods : 1
   if (scene === 'end' && bayou.consumer.early > kafka.consumer.early + excused) faults.push('consumer: does not wait at the end')
   return faults
 }
