@@ -19,6 +19,12 @@ export const accepted: readonly Accepted[] = [
     figures: ['errors', 'pauseSeconds'],
     reason: 'it knows all brokers, so that it survives a crash, and a silent one can hold it (ADR 168)',
   },
+  {
+    scenes: ['machine-vanishes'],
+    kind: `guarded-${HELD_BY_SILENCE}`,
+    figures: ['pauseSeconds'],
+    reason: 'it also knows all brokers, and its guard ends the wait for a silent one only at the request timeout (ADR 168)',
+  },
 ]
 
 export interface Difference {
