@@ -43,11 +43,10 @@ test('a run that did not go as planned is no evidence', () => {
 
 test('accepted differences name scenes and kinds that exist', () => {
   for (const entry of accepted) {
-    for (const name of entry.scenes)
-      assert.ok(
-        scenes.some(scene => scene.name === name),
-        name,
-      )
-    assert.ok(usual.map(kindOf).includes(entry.kind), entry.kind)
+    for (const name of entry.scenes) {
+      const scene = scenes.find(one => one.name === name)
+      assert.ok(scene, name)
+      assert.ok([...(scene.usual ?? usual), ...(scene.clients ?? [])].map(kindOf).includes(entry.kind), `${name}: ${entry.kind}`)
+    }
   }
 })
