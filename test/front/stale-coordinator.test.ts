@@ -38,3 +38,10 @@ test('librdkafka is disconnected if it is silent after AddOffsetsToTxn, and the 
   await known.closed()
   assert.deepEqual([java.isOpen, ended.isOpen], [true, true])
 })
+
+test('the repetition of a refused AddOffsetsToTxn does not make the brokers known to its connection', async () => {
+  const client = await connect('librdkafka')
+  assert.notEqual((await addOffsets(client)).errorCode, 0)
+  await addOffsets(client)
+  await client.closed()
+})

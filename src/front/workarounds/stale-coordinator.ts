@@ -18,6 +18,8 @@ interface Watch {
   readonly transactionalId: string
   /** The group id and the live brokers at the time of the request. */
   readonly view: string
+  /** The last view in which a transaction of the connection went on. A request that was refused and is repeated proves nothing. */
+  known: string | undefined
   timer: Timer
 }
 
@@ -37,24 +39,25 @@ export class StaleCoordinators {
     const view = (): string => [groupId, ...leaders.brokers().map(({ incarnation }) => incarnation)].join()
     const previous = this.#last.get(connection)
     this.#stop(previous)
-    this.goesOn(transactionalId)
-    const known = previous?.view
+    this.#stop(this.#running.get(transactionalId))
     const check = (): void => {
-      if (!signal.aborted && (connection.idleMs < SILENCE_MS || view() === known)) {
+      if (!signal.aborted && (connection.idleMs < SILENCE_MS || view() === watch.known)) {
         watch.timer = env.clock.schedule(CHECK_MS, check)
         return
       }
       this.#stop(watch)
       if (!signal.aborted) connection.end('the client may wait for a coordinator that it has dropped')
     }
-    const watch: Watch = { transactionalId, view: view(), timer: env.clock.schedule(SILENCE_MS, check) }
+    const watch: Watch = { transactionalId, view: view(), known: previous?.known, timer: env.clock.schedule(SILENCE_MS, check) }
     this.#last.set(connection, watch)
     this.#running.set(transactionalId, watch)
   }
 
   /** Stops watching a transaction. To be called for TxnOffsetCommit and also EndTxn, because the former may go to another broker. */
   goesOn(transactionalId: string): void {
-    this.#stop(this.#running.get(transactionalId))
+    const watch = this.#running.get(transactionalId)
+    if (watch !== undefined) watch.known = watch.view
+    this.#stop(watch)
   }
 
   #stop(watch: Watch | undefined): void {
