@@ -6,6 +6,7 @@ import { Fetch } from '../../protocol/messages/01-fetch.ts'
 import { behindOneAddress, metric, topicAt } from '../front/support.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
+import type { RawClient } from '../support/raw-client.ts'
 import { batchOf, bytesOf, createTopic, fetchOne, produceOk, recordsIn } from './support.ts'
 import type { TestTopic } from './support.ts'
 
@@ -93,20 +94,24 @@ test('a front uses what it has read ahead, although that is less than min bytes'
   assert.equal(await fetched(), 18 * size)
 })
 
+/** Fetches the first partition of each topic in one request, and returns how many records each has. */
+async function countsOf(
+  client: RawClient,
+  topics: TestTopic[],
+  offsets: number[],
+  maxWaitMs: number,
+  partitionMaxBytes: number,
+): Promise<number[]> {
+  const asked = topics.map(({ id }, i) => ({ topicId: id, partitions: [{ partition: 0, fetchOffset: offsets[i]!, partitionMaxBytes }] }))
+  const { responses } = await client.send(Fetch, 16, { minBytes: tuned.minBytes, maxWaitMs, topics: asked })
+  return responses.map(({ partitions }) => recordsIn(partitions[0]!).length)
+}
+
 test('a backlog at one leader does not wait for another leader that has too little', async () => {
   const topics = [inMemory, await fill(await topicAt(cluster, front), values.slice(0, 1))]
   const client = await front.connect()
-  for (let next = 0; next < 15; next += 3) {
-    const asked = topics.map(({ id }, i) => ({
-      topicId: id,
-      partitions: [{ partition: 0, fetchOffset: i === 0 ? next : 0, partitionMaxBytes: tuned.partitionMaxBytes }],
-    }))
-    const { responses } = await client.send(Fetch, 16, { minBytes: tuned.minBytes, maxWaitMs: FOREVER, topics: asked })
-    assert.deepEqual(
-      responses.map(({ partitions }) => recordsIn(partitions[0]!).length),
-      [3, 0],
-    )
-  }
+  for (let next = 0; next < 15; next += 3)
+    assert.deepEqual(await countsOf(client, topics, [next, 0], FOREVER, tuned.partitionMaxBytes), [3, 0])
 })
 
 test('records that have waited do not wait again because a topic was created', async () => {
@@ -115,19 +120,11 @@ test('records that have waited do not wait again because a topic was created', a
     await fill(await topicAt(cluster, front), values.slice(0, 4)),
   ]
   let client = await front.connect()
-  const countsOf = async (offsets: number[], maxWaitMs: number): Promise<number[]> => {
-    const asked = topics.map(({ id }, i) => ({
-      topicId: id,
-      partitions: [{ partition: 0, fetchOffset: offsets[i]!, partitionMaxBytes: 1 << 20 }],
-    }))
-    const { responses } = await client.send(Fetch, 16, { minBytes: tuned.minBytes, maxWaitMs, topics: asked })
-    return responses.map(({ partitions }) => recordsIn(partitions[0]!).length)
-  }
   await eventually('a response before the end of the wait', async () => {
     client = await front.connect()
-    return String(await countsOf([0, 0], 500)) === '0,4'
+    return String(await countsOf(client, topics, [0, 0], 500, 1 << 20)) === '0,4'
   })
   // The front gets the record of the other leader after this response, and may not pass on what it fetched before a change of topics.
   await createTopic(client)
-  assert.deepEqual(await countsOf([0, 4], FOREVER), [1, 0])
+  assert.deepEqual(await countsOf(client, topics, [0, 4], FOREVER, 1 << 20), [1, 0])
 })
