@@ -102,6 +102,13 @@ const upgrades: readonly Upgrade[] = [
     reusesValues: true,
     events: 'stop 1 b9c9ac30, start 1 now, stop 0 b9c9ac30, start 0 now',
   },
+  {
+    from: '993f0877',
+    installed: { replicas: 2 },
+    changed: { replicas: 2 },
+    reusesValues: true,
+    events: 'stop 1 993f0877, start 1 now, stop 0 993f0877, start 0 now',
+  },
   { from: 'now', installed: {}, changed: { replicas: 2 }, reusesValues: true, events: 'start 1 now' },
 ]
 

@@ -1,6 +1,5 @@
 /** Compares a scene with the same scene on the last release. The functions are pure. */
 import type { Result } from './play.ts'
-import { HELD_BY_SILENCE } from './targets.ts'
 
 export type Figure = 'errors' | 'pauseSeconds'
 
@@ -12,20 +11,7 @@ export interface Accepted {
   readonly reason: string
 }
 
-export const accepted: readonly Accepted[] = [
-  {
-    scenes: ['machine-vanishes', 'standby-freezes', 'standby-dies'],
-    kind: HELD_BY_SILENCE,
-    figures: ['errors', 'pauseSeconds'],
-    reason: 'it knows all brokers, so that it survives a crash, and a silent one can hold it (ADR 168)',
-  },
-  {
-    scenes: ['machine-vanishes'],
-    kind: `guarded-${HELD_BY_SILENCE}`,
-    figures: ['pauseSeconds'],
-    reason: 'it also knows all brokers, and its guard ends the wait for a silent one only at the request timeout (ADR 168)',
-  },
-]
+export const accepted: readonly Accepted[] = []
 
 export interface Difference {
   readonly text: string

@@ -14,7 +14,7 @@ function pauseOf({ figures }: Result, kinds = /./): number {
 }
 
 /** Any silent broker can hold or fail these (ADR 168). */
-export const HELD_BY_SILENCE = 'kafkajs transactional'
+const HELD_BY_SILENCE = 'kafkajs transactional'
 
 function errorsOf({ figures }: Result, except?: string): number {
   return Object.entries(figures).reduce((sum, [kind, { errors }]) => sum + (kind === except ? 0 : errors), 0)
