@@ -167,3 +167,24 @@ test('the column offset without quotes gets its remedy, wherever the parser fail
   for (const sql of ['SELEC key, "offset" FROM t', "SELEC 'a, offset' /* , offset */", 'SELEC 1 FROM t ORDER BY "a", "b" OFFSET 1'])
     assert.equal(await hintOf(sql), undefined, sql)
 })
+
+test('a header by its name gets the expression that works', async () => {
+  const headers = `[{ key: 'source', value: 'a'::BLOB }, { key: 'source', value: 'b'::BLOB }, { key: 'it''s', value: 'c'::BLOB }]`
+  const query = (expression: string) => `SELECT ${expression} FROM (VALUES (${headers}), ([])) t(headers)`
+  const hintOf = (expression: string) =>
+    connection.run(query(expression)).then(
+      () => assert.fail(expression),
+      (error: Error) => hintFor(error.message, query(expression)) ?? '',
+    )
+  for (const [tried, value] of Object.entries({
+    "headers['source']": 'b',
+    'headers["source"]': 'b',
+    'headers.source': 'b',
+    [`decode(t."headers"[ 'source' ])`]: 'b',
+    "headers['it''s']": 'c',
+  })) {
+    const [expression] = /decode\(\[.*/.exec(await hintOf(tried)) ?? assert.fail(tried)
+    assert.deepEqual((await connection.runAndReadAll(query(expression))).getRows(), [[value], [null]], tried)
+  }
+  assert.equal(await hintOf("nothing, headers['source']"), '')
+})
