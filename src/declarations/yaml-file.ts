@@ -21,6 +21,7 @@ const DEPTH_MAX = 16
 const VALUE_LENGTH = 8
 /** Each takes memory in the library's syntax tree. A valid file of 2 MiB has fewer. */
 const TOKENS_MAX = 600_000
+const QUOTE_STARS = 'put a value that begins with * in quotes'
 
 class InvalidNode extends Error {
   /** Null if the problem is that of the whole file. */
@@ -40,7 +41,11 @@ export function parseYamlFile(text: string): YamlFile | string {
   if (typeof tokens === 'string') return `line ${lineCounter.lineStarts.length}: ${tokens}`
   const [document, second] = documentsOf(tokens, text.length)
   const trouble = document.errors[0] ?? document.warnings.find(({ code }) => code === 'TAG_RESOLVE_FAILED')
-  if (trouble !== undefined) return `line ${lineAt(trouble.pos[0])}: ${trouble.message}`
+  if (trouble !== undefined) {
+    const line = lineAt(trouble.pos[0])
+    const hasStar = /(^|[-:,]) +\*|\[\*/.test(text.slice(lineCounter.lineStarts[line - 1], lineCounter.lineStarts[line]))
+    return `line ${line}: ${trouble.message}${hasStar ? `; ${QUOTE_STARS}` : ''}`
+  }
   if (second !== undefined) return `line ${lineAt(second.range[0])}: a file can have only one YAML document`
 
   const lineOf = (path: Path): number => {
@@ -104,7 +109,7 @@ function expanded(document: Document): unknown {
       if (isScalar(node) && (typeof node.value === 'number' || typeof node.value === 'boolean')) node.value = node.source
     },
     Alias(_, alias) {
-      if (!anchors.has(alias.source)) throw new InvalidNode(alias, `*${alias.source} is an alias without an anchor`)
+      if (!anchors.has(alias.source)) throw new InvalidNode(alias, `*${alias.source} is an alias without an anchor; ${QUOTE_STARS}`)
       targets.set(alias, anchors.get(alias.source)!)
     },
   })

@@ -104,6 +104,10 @@ test('a problem names its line', () => {
     ['topics: []\ntopics: []', /^line 2: .*unique/],
     ['topics: []\n---\nacls: []', /^line 2: .*one YAML document/],
     ['\ntopics: *none', /^line 2: .*without an anchor/],
+    ['topics:\n- name: a\n  configs:\n    bayou.value.json.hints: **.*UnixNano:epoch-nanos,**.asInt:bigint', /^line 4: .*in quotes/],
+    ['topics:\n- name: a\n  configs:\n    bayou.value.json.hints: **.a:text, **.b:text', /^line 4: .*in quotes/],
+    ['topics: [{ name: a, configs: { bayou.value.json.hints: *.a:text,*.b:text } }]', /^line 1: .*in quotes/],
+    ['acls:\n- *', /^line 2: .*in quotes/],
     ['topics: &a [*a]', /16 levels/],
     [bomb.join('\n'), /16 MiB/],
   ] as const) {
