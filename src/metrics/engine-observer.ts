@@ -21,16 +21,16 @@ export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles
       segmentRetried: () => metrics.store.segmentRetried(),
     },
     flush: {
-      flushed: ({ id, name: topic }, { rows, bytes, millis, version, asBytes = {}, missed = [] }) => {
+      flushed: ({ id, name: topic }, { rows, bytes, millis, version, asBytes = {}, missed = [], isPlain = false }) => {
         metrics.tables.flushed(rows, bytes, millis, asBytes)
         troubles.flushed(id)
-        const fields = troubles.missed(id, missed)
+        log.debug({ topic, rows, bytes, millis: Math.round(millis), version }, 'flushed')
+        const fields = troubles.missed(id, isPlain ? missed.filter(({ reason }) => reason !== 'message') : missed)
         if (fields.length > 0) log.warn({ topic, fields }, 'fields of messages have no column; queries find them only in `value`')
         const unread = Object.entries(asBytes).filter(([reason]) => isUnread(reason as AsBytesReason))
         // Messages that are not JSON were already reported by the warning about fields above.
-        if (unread.length > 0 && !missed.some(({ reason }) => reason === 'message'))
+        if (unread.length > 0 && !isPlain && !missed.some(({ reason }) => reason === 'message'))
           warn('messages could not be read with a schema; queries find them only in `value`', { topic, ...Object.fromEntries(unread) })
-        log.debug({ topic, rows, bytes, millis: Math.round(millis), version }, 'flushed')
       },
       trouble: ({ id, name: topic }, message, cause) => {
         metrics.tables.flushFailed()

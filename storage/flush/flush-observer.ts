@@ -14,6 +14,8 @@ export interface FlushResult {
   readonly asBytes?: AsBytesCounts
   /** Fields of these messages that got no column. */
   readonly missed?: readonly MissedField[]
+  /** The messages are text or bytes that are meant to have no columns. */
+  readonly isPlain?: boolean
 }
 
 /** A topic, or a shard of a split topic. */

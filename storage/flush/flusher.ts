@@ -50,7 +50,7 @@ import {
   whileLed,
 } from './table-position.ts'
 import type { FlushedShard, Txns } from './table-position.ts'
-import { columnsOf, asBytesCountsOf } from './typed-encoding.ts'
+import { columnsOf, asBytesCountsOf, isPlain } from './typed-encoding.ts'
 
 export interface FlusherDependencies extends RoundsDependencies {
   readonly shardsOf: (shard: FlushedShard) => Shards<RoundCalls & JointCalls>
@@ -387,7 +387,8 @@ export class Flusher {
     const asBytes = joinedCounts(files.map(({ encoded }) => asBytesCountsOf(encoded)))
     const valuesAsBytes = Object.values(asBytes).reduce((sum, count) => sum + count, 0)
     const missed = files.flatMap(({ encoded }) => encoded.values?.missed ?? [])
-    observer.flushed(shard, { rows, bytes, millis: env.clock.monotonic() - startedMs, version, valuesAsBytes, asBytes, missed })
+    const values = { valuesAsBytes, asBytes, missed, isPlain: files.every(({ encoded }) => isPlain(encoded)) }
+    observer.flushed(shard, { rows, bytes, millis: env.clock.monotonic() - startedMs, version, ...values })
     shard.committed(files.flatMap(({ path, encoded: { parquet } }) => (parquet === null ? [] : [{ path, parquet }])))
   }
 

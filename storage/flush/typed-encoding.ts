@@ -13,6 +13,7 @@ import { parseMarks } from '../values/auto/marks.ts'
 import { isCandidateMark, parsedCandidateMark } from '../values/auto/candidate-marks.ts'
 import { joinedFields } from '../values/schema-growth.ts'
 import type { ValueField } from '../values/schema-growth.ts'
+import { keyColumn } from '../values/value-fields.ts'
 import { hasSchemas } from '../values/value-formats.ts'
 import type { AsBytesCounts } from '../values/as-bytes-reasons.ts'
 import { GrowingColumns, encodeGrowing } from './growing-columns.ts'
@@ -160,6 +161,16 @@ export class TypedEncoding {
 /** Counts, by reason, the values of a file that are stored as bytes although the topic has typed columns. */
 export function asBytesCountsOf({ values, hasFailedValues, rows, nullCounts }: EncodedFile): AsBytesCounts {
   return hasFailedValues === true ? { failed: rows - nullCounts.value } : (values?.asBytes ?? {})
+}
+
+/**
+ * Whether the file has text or bytes that are meant to have no columns: under `auto`, no value has brought the table a column, and most have
+ * no schema id. Other bytes may begin like an id or like JSON by chance.
+ */
+export function isPlain({ values }: EncodedFile): boolean {
+  if (values?.options.format !== 'auto' || values.options.subject !== undefined) return false
+  const hasColumns = [...values.options.table, ...values.added].some(({ name }) => name !== keyColumn)
+  return !hasColumns && 2 * (values.asBytes['no-id'] ?? 0) >= values.valuesAsBytes
 }
 
 /** The typed columns of files, for the commit that adds them. */

@@ -1,5 +1,6 @@
 /** What happens in a healthy cluster. week.slow.ts plays it in virtual time, and main.ts with real processes. */
 import assert from 'node:assert/strict'
+import { gzipSync } from 'node:zlib'
 import type { Finding } from '../../../src/doctor/finding.ts'
 import type { TableCommit } from '../../../src/http/api/contract/tables.ts'
 import { seededRandom } from '../../simulation/sim-env.ts'
@@ -12,7 +13,7 @@ export const DAY_MS = 86_400_000
 export interface Message {
   readonly partition: number
   readonly key: string
-  readonly value: string | null
+  readonly value: string | Buffer | null
   readonly timestamp: number
 }
 
@@ -54,6 +55,15 @@ const topics = {
   prices: { 'cleanup.policy': 'compact', 'bayou.current.table': 'true' },
   legacy: {},
   scratch: {},
+  'access-log': { 'bayou.value.format': 'auto' },
+  readings: { 'bayou.value.format': 'auto' },
+  archives: { 'bayou.value.format': 'auto' },
+}
+/** The values of the topics that do not have JSON. */
+const plainValues: Record<string, (message: Message) => string | Buffer> = {
+  'access-log': ({ key }) => `192.0.2.1 - - "GET /pages/${key} HTTP/1.1" 200 512`,
+  readings: ({ key, timestamp }) => `${key},${timestamp},20.5`,
+  archives: ({ value }) => gzipSync(value!),
 }
 /** The groups that run all the time, with their topics. */
 const services = { billing: 'orders', analytics: 'clicks', ledger: 'payments', review: 'large', mailer: 'legacy', cleaner: 'scratch' }
@@ -157,7 +167,10 @@ export class Routine {
     const sent = [...this.written].map(topic =>
       clients.send(
         topic,
-        this.messages(4).map((message, i) => (topic === 'prices' && i === 0 ? { ...message, value: null } : message)),
+        this.messages(4).map((message, i) => ({
+          ...message,
+          value: topic === 'prices' && i === 0 ? null : (plainValues[topic]?.(message) ?? message.value),
+        })),
       ),
     )
     await Promise.all([...sent, clients.transact('checkout', 'payments', this.messages(2)).then(end => end(this.#count % 5 !== 0))])
