@@ -7,6 +7,7 @@ mkdir -p "$BAYOU_CACHE"
 scripts/fetch-kafka-clients.sh
 scripts/fetch-kafka-clients.sh 3.9.1
 test/support/delta-python.sh
+test/support/real-json.sh
 test/helm/helm.sh
 test/support/conda.sh kubernetes kubernetes-server etcd
 test/support/conda.sh kubectl kubernetes-client
