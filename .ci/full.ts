@@ -71,6 +71,8 @@ export const full: readonly Suite[] = [
       stage('upgrade-splits', failover('rolling|splits', '--upgrade')),
     ],
   },
+  // Ceph is downloaded by this stage, and its servers fill both cores.
+  { name: 'stores', mode: 'alone', stages: [stage('ceph', tests('test/stores/ceph/run.ts'))] },
   {
     name: 'reference',
     mode: 'alone',
@@ -195,7 +197,7 @@ export const notInCi: Readonly<Record<string, string>> = {
   'test/model/main.ts': 'searches larger scopes than model.slow.ts',
   'test/simulation/slow/main.ts': 'runs more seeds than slowness.slow.ts',
   'test/simulation/week/main.ts': 'simulates more days and bytes than week.slow.ts',
-  'test/stores/all.ts': 'builds further servers; contract.slow.ts and the suite minio have the same contract',
+  'test/stores/all.ts': 'builds further servers; contract.slow.ts, the suite minio and the stage ceph have the same contract',
   'librdkafka-share': 'each of its tests takes minutes',
   'test/debezium/run.sh latency': 'needs a quiet machine',
   'test/failover/main.ts --kafka': 'checks the applications against Apache Kafka, not Bayou',

@@ -16,6 +16,8 @@ const CLOCK_TOLERANCE_MS = 30_000
 const lastingFolders = [...ownFolders].filter(name => !['probe', 'parcels', 'quarantine'].includes(name)).map(name => `${name}/`)
 /** Objects of these storage classes of S3 cannot be read before they are restored. */
 const archiveClasses: ReadonlySet<string> = new Set(['GLACIER', 'DEEP_ARCHIVE'])
+/** The rules for old versions that the manual and the receipts of erasures suggest. */
+const advisedRules = /^bayou-(lanes|parcels|probe|meta|erasures)$/
 const EXPIRY_ADVICE = 'Remove the rule, or limit it to noncurrent versions: see docs/STORES.md. Bayou deletes what it no longer needs.'
 
 /** The rules and the clock, for a single run. */
@@ -112,9 +114,20 @@ async function announcedExpiries(bucket: BucketStore, store: ObjectStore): Promi
     ([rule, objects]) => {
       const { key, atMs } = objects.reduce((a, b) => (b.atMs < a.atMs ? b : a))
       const where = `${bucket.url}/${key.split('/')[0]}/`
+      if (objects.every(({ isAmbiguous }) => isAmbiguous)) return ambiguousExpiry(rule, where)
       return expiry(`The life-cycle rule "${rule}" deletes objects below ${where} by ${dayOf(atMs)}. Topics and records are then lost.`)
     },
   )
+}
+
+function ambiguousExpiry(rule: string, where: string): Finding {
+  return {
+    id: 'store.expiry',
+    severity: advisedRules.test(rule) ? 'info' : 'warning',
+    subject: 'store',
+    message: `Ceph announces the life-cycle rule "${rule}" for ${where}, but not whether it deletes current objects or only old versions.`,
+    advice: 'Allow s3:GetLifecycleConfiguration, so that Bayou can read the rule.',
+  }
 }
 
 async function oldestObject(store: ObjectStore): Promise<ObjectMeta | null> {

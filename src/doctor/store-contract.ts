@@ -5,9 +5,12 @@
 import { AssertionError } from 'node:assert'
 import { mergedBytesMax } from '../../storage/delta/file-weight.ts'
 import type { Env } from '../../storage/env.ts'
+import { partBytes } from '../../storage/limits.ts'
 import { listPages } from '../../storage/objects/list-pages.ts'
+import { multipart } from '../../storage/objects/multipart.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { StoreError, isTooLarge } from '../../storage/objects/object-store.ts'
+import { allEnded } from '../../storage/tasks/all-ended.ts'
 import { contract, exactOrder } from './contract.ts'
 import { ok, orFine, sentence } from './finding.ts'
 import type { Finding } from './finding.ts'
@@ -15,6 +18,7 @@ import { SIZE_ADVICE } from './store.ts'
 
 const REASON_LENGTH_MAX = 300
 const MIB = 1024 * 1024
+const UPLOAD_ADVICE = 'Without such uploads, merges write smaller files. On S3, allow s3:AbortMultipartUpload.'
 
 /** Throws StoreError if the objects cannot be deleted. */
 export async function checkContract(whole: ObjectStore, env: Env, onProgress: (text: string) => void): Promise<Finding[]> {
@@ -45,10 +49,38 @@ export async function checkContract(whole: ObjectStore, env: Env, onProgress: (t
   onProgress(`Checking that the store takes an object of ${mergedBytesMax / MIB} MiB`)
   const refusal = await refusalOfLargest(store)
   if (refusal !== null) findings.push({ id, severity: 'error', subject, message: sentence(refusal), advice: SIZE_ADVICE })
+  onProgress('Checking that the store takes an upload in parts')
+  const failure = await failureOfUpload(store)
   const keys: string[] = []
   for await (const page of listPages(store, '')) keys.push(...page.map(({ key }) => key))
   await store.delete(keys)
-  return orFine(findings, ok(id, subject, `The store passes all ${Object.keys(contract).length} checks of the contract.`))
+  const upload: Finding[] =
+    failure === null ? [] : [{ id, severity: 'warning', subject, message: sentence(failure), advice: UPLOAD_ADVICE }]
+  return [...orFine(findings, ok(id, subject, `The store passes all ${Object.keys(contract).length} checks of the contract.`)), ...upload]
+}
+
+/** Completes one upload in parts and aborts another, as merges do. Returns null if both work. */
+async function failureOfUpload(store: ObjectStore): Promise<string | null> {
+  const key = 'parts'
+  const parts = [new Uint8Array(partBytes), Uint8Array.of(1)]
+  const begin = (): Promise<string> => multipart(store, key, { kind: 'begin' })
+  try {
+    // This comes first, so that no parts are written which could not be removed.
+    await multipart(store, key, { kind: 'abort', id: await begin() })
+    const id = await begin()
+    try {
+      const tags = await allEnded(parts.map((part, index) => multipart(store, key, { kind: 'part', id, index, body: [part] })))
+      await multipart(store, key, { kind: 'complete', id, tags })
+    } catch (error) {
+      await multipart(store, key, { kind: 'abort', id })
+      throw error
+    }
+    const seam = await store.getRange(key, partBytes - 1, partBytes + 2)
+    return seam?.join() === '0,1' ? null : 'An upload in parts has not made the object of its parts'
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error
+    return `An upload in parts has failed: ${error.message}`
+  }
 }
 
 /**
@@ -84,6 +116,7 @@ function below(store: ObjectStore, folder: string): ObjectStore {
     head: key => store.head(folder + key).then(meta => meta && { ...meta, key: meta.key.slice(folder.length) }),
     putIfAbsent: (key, body) => store.putIfAbsent(folder + key, body),
     put: (key, body) => store.put(folder + key, body),
+    multipart: (key, step) => multipart(store, folder + key, step),
     async list(prefix, options = {}) {
       const found = await store.list(folder + prefix, { ...options, ...(options.after !== undefined && { after: folder + options.after }) })
       return found.map(meta => ({ ...meta, key: meta.key.slice(folder.length) }))

@@ -7,10 +7,11 @@
  */
 import type { Env } from '../env.ts'
 import { retry } from '../tasks/retry.ts'
+import { bucketOf } from './bucket/bucket-store.ts'
 import { compareKeys } from './keys.ts'
 import type { ListOptions, ObjectStore } from './object-store.ts'
 import { StoreError } from './object-store.ts'
-import { poolsHint } from './race-probe.ts'
+import { conditionHint } from './race-probe.ts'
 import { RetryingStore, startRetries } from './retrying-store.ts'
 
 /**
@@ -210,7 +211,8 @@ class Round {
 
   #violation(what: string, isProven = true): StoreError {
     const { description, url } = this.#once
-    const hint = url.startsWith('s3://') && [severalWinners, lateWinner].includes(what) ? `. ${poolsHint}` : ''
+    const signs = url.startsWith('s3://') ? bucketOf(this.#once)?.signs : undefined
+    const hint = signs !== undefined && [severalWinners, lateWinner].includes(what) ? `. ${conditionHint(signs)}` : ''
     return isProven
       ? new StoreError('unsupported', `${description} cannot be used: it ${what}${hint}`)
       : new Inconclusive('unavailable', `${description} did not pass its test in ${roundsMax} rounds: it ${what}`)

@@ -101,7 +101,11 @@ export async function abortUploads(store: ObjectStore, objects: readonly ObjectM
   }
 }
 
-/** Aborts the uploads that crashes have left in a table. Throws StoreError. */
+/**
+ * Aborts the uploads that crashes have left in a table. A note that is listed but not found is left to the next call, because Ceph can list
+ * a deleted object for good. Throws StoreError.
+ */
 export async function abortAbandoned(store: ObjectStore, location: string, nowMs: number): Promise<void> {
-  await abortUploads(store, await store.list(location + NOTES), nowMs - abandonedAfterMs)
+  for (const note of await store.list(location + NOTES))
+    if (note.modifiedMs <= nowMs - abandonedAfterMs && (await store.head(note.key)) !== null) await abortUploads(store, [note])
 }

@@ -7,6 +7,8 @@ import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { inspect } from 'node:util'
+import { MemoryStore } from '../../storage/objects/memory-store.ts'
+import { StoreError } from '../../storage/objects/object-store.ts'
 import { TokenService } from '../../storage/objects/s3/token-service.ts'
 import { testEnv } from '../support/env.ts'
 
@@ -15,10 +17,10 @@ const sessionWith = (secret: string): string =>
   `<AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>id</AccessKeyId><SecretAccessKey>${secret}</SecretAccessKey>` +
   '<SessionToken>token</SessionToken><Expiration>2100-01-01T00:00:00Z</Expiration></Credentials></AssumeRoleResult></AssumeRoleResponse>'
 
-async function serviceWith(assumeRole: (response: ServerResponse) => void, { listStatus = 200, deadlineMs = 60_000 } = {}) {
+async function serviceWith(assumeRole: (response: ServerResponse) => void, { statusOf = (_url: string) => 200, deadlineMs = 60_000 } = {}) {
   const forms: URLSearchParams[] = []
   const server = createServer((request, response) => {
-    if (request.method === 'GET') return void response.writeHead(listStatus).end('<ListBucketResult></ListBucketResult>')
+    if (request.method === 'GET') return void response.writeHead(statusOf(request.url!)).end('<ListBucketResult></ListBucketResult>')
     void text(request).then(form => {
       forms.push(new URLSearchParams(form))
       assumeRole(response)
@@ -37,8 +39,33 @@ test('the trial fails if a session can list everything, or nothing', async () =>
     [403, /needs s3:ListBucket/],
     [404, /status 404/],
   ] as const) {
-    const { service } = await serviceWith(response => response.end(sessionWith('secret')), { listStatus })
-    await assert.rejects(service.verify(), message)
+    const { service } = await serviceWith(response => response.end(sessionWith('secret')), { statusOf: () => listStatus })
+    await assert.rejects(service.verify(new MemoryStore()), message)
+  }
+})
+
+test('the trial reads an object and deletes it, unless the store refuses writes', async () => {
+  let readStatus = 200
+  const statusOf = (url: string): number => (!url.includes('list-type') ? readStatus : url.includes('trial') ? 200 : 403)
+  const { service } = await serviceWith(response => response.end(sessionWith('secret')), { statusOf })
+  const store = new MemoryStore()
+  assert.ok((await service.verify(store)) > 0)
+  readStatus = 403
+  await assert.rejects(service.verify(store), { kind: 'denied', message: /can list it, but not read its files/ })
+  assert.deepEqual(await store.list(''), [])
+  store.put = () => Promise.reject(new StoreError('full', 'no space'))
+  assert.ok((await service.verify(store)) > 0)
+})
+
+test('only Ceph gets a policy without the statements for MinIO', async () => {
+  for (const requestId of ['tx00000feb1a72807e7e298-006b390083-100f-default', '18A3C1F09B2D77E4']) {
+    const { service, forms } = await serviceWith(response => {
+      if (!forms.at(-1)!.get('Policy')!.includes('admin:*')) response.end(sessionWith('secret'))
+      else response.writeHead(400, { 'x-amz-request-id': requestId }).end('<Error><Code>MalformedPolicyDocument</Code></Error>')
+    })
+    const isIssued = await service.issue('topics/a', 'a').then(Boolean, () => false)
+    assert.equal(isIssued, requestId.startsWith('tx'))
+    assert.equal(forms.at(-1)!.get('Policy')!.includes('s3:versionid'), !isIssued)
   }
 })
 

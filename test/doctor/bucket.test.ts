@@ -5,12 +5,14 @@ import type { TestContext } from 'node:test'
 import { credentials } from '../../scripts/s3-bucket.ts'
 import { checkBucket } from '../../src/doctor/bucket.ts'
 import { openBucket } from '../../storage/objects/open-store.ts'
-import { journalKey } from '../../storage/paths.ts'
+import { heartbeatKey, journalKey } from '../../storage/paths.ts'
 import { s3Error, startS3Mock } from '../stores/mocks/s3.ts'
+import type { S3MockOptions } from '../stores/mocks/s3.ts'
+import { eventually } from '../support/broker.ts'
 import { testEnv } from '../support/env.ts'
 
-async function open(t: TestContext) {
-  const [mock, env] = [await startS3Mock(), testEnv()]
+async function open(t: TestContext, options?: S3MockOptions) {
+  const [mock, env] = [await startS3Mock(options), { ...testEnv(), random: () => 0 }]
   t.after(() => mock.close())
   const store = await openBucket('s3://bayou/data/prod', env, { s3: { endpoint: mock.endpoint, region: 'us-east-1', credentials } })
   t.after(() => store.close())
@@ -57,6 +59,36 @@ test('without the permission to read rules, the header of an object names the ru
   for (let i = 0; i < 2; i++) assert.match(await found(), /^store.expiry error: .*"tidy" deletes objects below \S+\/topics\/ by 2026-02-01/)
   headers = {}
   assert.equal(await found(), '')
+})
+
+test('what Ceph announces for a version may be a rule for old versions', async t => {
+  for (const [isCeph, isVersioned, rule, severity] of [
+    [true, true, 'bayou-meta', 'info'],
+    [true, true, 'tidy', 'warning'],
+    [true, false, 'bayou-meta', 'error'],
+    [false, true, 'bayou-meta', 'error'],
+  ] as const) {
+    const { mock, found } = await open(t, { isCeph })
+    const expiry = { 'x-amz-expiration': `expiry-date="Sun, 01 Feb 2026 00:00:00 GMT", rule-id="${rule}"` }
+    mock.ownHeaders = { ...mock.ownHeaders, ...expiry, ...(isVersioned && { 'x-amz-version-id': 'v' }) }
+    mock.rule = ({ query }) => (query.has('lifecycle') ? s3Error(403, 'AccessDenied') : undefined)
+    assert.match(await found(), new RegExp(`^store.expiry ${severity}: [^\n]*"${rule}"[^\n]*$`))
+  }
+})
+
+test('the version ids of R2 are no versions, but a refusal to list real ones is a warning', async t => {
+  for (const feignsVersions of [true, false]) {
+    const { mock, store, found } = await open(t, { feignsVersions })
+    mock.isVersioned = !feignsVersions
+    let listings = 0
+    mock.rule = ({ query }) => (query.has('versions') && ++listings && !feignsVersions ? s3Error(403, 'AccessDenied') : undefined)
+    await store.put(heartbeatKey(1), [])
+    await eventually('the listing of versions', () => listings > 0)
+    await store.put(heartbeatKey(1), [])
+    assert.match(await found(), feignsVersions ? /^$/ : /^store.versions warning: Heartbeats/)
+    if (feignsVersions) await store.deleteVersions('topics/a/')
+    assert.equal(listings, 1)
+  }
 })
 
 test('a clock that differs from that of the store is a warning, and the end of an outage is counted', async t => {

@@ -65,7 +65,7 @@ test('requests for the rules and versions of a bucket are counted too', async ()
     const service = { lifeCycleActions: answering([]), expiringPrefixes: answering(null), deletionRules: answering({}), versions }
     return new BucketStore(service, '', { root: 's3://bucket/', endpoint: 'memory' }, bucketEnv)
   })
-  store.inner.signs.isVersioned = true
+  store.inner.signs.hasVersionIds = true
   const ask = () => Promise.allSettled([checkRules(store), store.deletionRules([]), store.inner.deleteVersions('topics/a/')])
   bucket.refusals = 4
   await env.run(ask())

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startMinio } from '../../scripts/minio.ts'
+import { variablesFor } from '../../scripts/s3-bucket.ts'
 import { checkRules } from '../../src/doctor/bucket.ts'
 import { httpClient } from '../../src/http/api/contract/http-client.ts'
 import { openBucket } from '../../storage/objects/open-store.ts'
@@ -13,6 +14,7 @@ import { READS_ONLY, eventually } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
 import { testEnv } from '../support/env.ts'
 import { CompanyMinio, noCompanyMinio as skip } from './company-minio.ts'
+import { LoadedCluster } from './loaded-cluster.ts'
 
 const FULL = /The object store is full.*bayou topics delete --purge/
 const apiOf = ({ http }: TestBroker) => httpClient({ url: http })
@@ -204,6 +206,24 @@ test('with site replication, brokers report their site, and the second site has 
   } finally {
     await second.stop()
   }
+})
+
+test('versioning is turned on and suspended under load, and no client gets an error', { skip }, async t => {
+  const minio = await CompanyMinio.start(t)
+  await minio.sh('mc mb company/plain')
+  const cluster = await LoadedCluster.start(t, { url: 's3://plain', env: variablesFor(minio.env['AWS_ENDPOINT_URL']!) })
+  for (const change of ['enable', 'suspend']) {
+    Object.assign(cluster, { errors: 0, longestMs: 0 })
+    await minio.sh(`mc version ${change} company/plain`)
+    await cluster.progress(`after ${change}`)
+    assert.equal(cluster.errors, 0)
+    t.diagnostic(`${change}: the longest acknowledgement took ${Math.round(cluster.longestMs)} ms`)
+  }
+  await cluster.assertNothingLost()
+  assert.deepEqual(
+    cluster.brokers.flatMap(({ log }) => log.filter(({ level }) => level === 'error')),
+    [],
+  )
 })
 
 test('a second pool halts the brokers, and the move to one pool keeps the records', { skip }, async t => {

@@ -35,6 +35,17 @@ test('a secret in a wrong address is not repeated', async () => {
   }
 })
 
+test('a store that refuses to abort an upload in parts gets a warning, and no parts', async () => {
+  const store = new MemoryStore()
+  const [multipart, steps] = [store.multipart.bind(store), [] as string[]]
+  store.multipart = (key, step) => {
+    steps.push(step.kind)
+    return step.kind === 'abort' ? Promise.reject(new StoreError('denied', 'status 403')) : multipart(key, step)
+  }
+  assert.equal((await findingsOn(store)).at(-1), 'warning An upload in parts has failed: status 403.')
+  assert.deepEqual(steps, ['begin', 'abort'])
+})
+
 test('a limit on the size of objects is named', async () => {
   const store = new MemoryStore()
   const put = store.put.bind(store)

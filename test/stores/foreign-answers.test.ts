@@ -90,6 +90,25 @@ test('a static file of a proxy is no object of a store that sends request ids', 
   await assert.rejects(store.get('a'), { kind: 'unavailable', message: /a proxy or another server has answered/ })
 })
 
+test('a proxy may begin to hide request ids, but its own answers still count for nothing', async t => {
+  const mock = await startS3Mock()
+  t.after(() => mock.close())
+  const store = await open(t, 's3', {}, mock.endpoint)
+  const calls = [() => store.put('a', body), () => store.get('a'), () => store.head('a')]
+  for (const call of calls) await call()
+  mock.ownHeaders = {}
+  let requests = 0
+  mock.rule = () => void requests++
+  for (const call of calls) await call()
+  assert.deepEqual(await store.putIfAbsent('b', body), { kind: 'created' })
+  assert.equal(requests, 5)
+  assert.equal(await store.get('c'), null)
+  for (const [what, answer] of Object.entries(answers)) {
+    mock.proxyReply = answer
+    for (const call of calls) await assert.rejects(call(), { kind: 'unavailable' }, what)
+  }
+})
+
 test('a missing object of S3 costs one request', async t => {
   const mock = await startS3Mock()
   t.after(() => mock.close())

@@ -14,6 +14,7 @@ import { openStore } from '../../storage/objects/open-store.ts'
 import type { ObjectStore } from '../../storage/objects/object-store.ts'
 import { eventually } from '../support/broker.ts'
 import { freePorts, startDaemon, whileRunning } from '../support/daemon.ts'
+import { startCeph } from './ceph/cluster.ts'
 import { startAzureMock } from './mocks/azure.ts'
 import { startGcsMock } from './mocks/gcs.ts'
 import { startS3Mock } from './mocks/s3.ts'
@@ -67,7 +68,7 @@ const azureMock = (isHierarchical: boolean): ServerKind => ({
 export const mocks: Readonly<Record<string, ServerKind>> = {
   'mock-s3-lock': s3Mock({ hasLock: true }),
   'mock-s3-express': s3Mock({ isExpress: true }),
-  'mock-r2': s3Mock({ limitsWrites: true, lacksRequestIds: true }),
+  'mock-r2': s3Mock({ limitsWrites: true, lacksRequestIds: true, feignsVersions: true }),
   'mock-gcs': {
     async start() {
       const mock = await startGcsMock()
@@ -86,6 +87,7 @@ export const servers: Readonly<Record<string, ServerKind>> = {
       return { url: 's3://bayou', env: minio.env, stop: () => minio.stop() }
     },
   },
+  ceph: { start: async dir => ({ url: 's3://bayou', ...(await startCeph(dir)) }) },
   versitygw: { start: async dir => ({ url: 's3://bayou', ...(await startVersitygw(dir)) }) },
   seaweedfs: {
     hasOwnOrder: true,

@@ -41,8 +41,11 @@ export class DeltaReader {
   #tail: Promise<unknown> = Promise.resolve()
 
   /** Another `program` has other commands, and answers in the same way. */
-  constructor(program = new URL('read_delta.py', import.meta.url)) {
-    this.#child = spawn(process.env['BAYOU_PYTHON'] ?? 'python3', [fileURLToPath(program), 'serve'], { stdio: ['pipe', 'pipe', 'inherit'] })
+  constructor(program = new URL('read_delta.py', import.meta.url), variables: Readonly<Record<string, string>> = {}) {
+    this.#child = spawn(process.env['BAYOU_PYTHON'] ?? 'python3', [fileURLToPath(program), 'serve'], {
+      stdio: ['pipe', 'pipe', 'inherit'],
+      env: { ...process.env, ...variables },
+    })
     this.#answers = createInterface({ input: this.#child.stdout })[Symbol.asyncIterator]()
   }
 

@@ -1,8 +1,9 @@
 /** The checks that `StoreMonitor` repeats, and how often. */
 import type { Clock, Env } from '../../../storage/env.ts'
 import type { JournalAudit } from '../../../storage/journal/audit.ts'
+import { bucketOf } from '../../../storage/objects/bucket/bucket-store.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
-import { RaceProbe, poolsHint } from '../../../storage/objects/race-probe.ts'
+import { RaceProbe, conditionHint, confirmingPauseMs } from '../../../storage/objects/race-probe.ts'
 import type { SchemaLog } from '../../../storage/schemas/schema-log.ts'
 import type { Incarnation } from '../../../storage/types.ts'
 import { FULL_STORE_ADVICE, NO_SPACE } from '../../metadata/change.ts'
@@ -42,9 +43,8 @@ const PROBE_PAUSE_MS = 10_000
 const PROBE_PAUSE_MS_MAX = 5 * MINUTE_MS
 /** Rounds after an outage. MinIO chooses a pool by its free space, so beside an almost full pool most races have one winner. */
 const ROUNDS_AFTER_OUTAGE = 8
-/** Rounds in which a violation must show again. Releases of MinIO skip the condition for a moment while they lack a quorum. */
+/** Rounds in which a violation must show again. */
 const CONFIRMING_ROUNDS = 8
-const CONFIRMING_PAUSE_MS = 1000
 
 const SCHEMAS_MAY_BE_LOST =
   '. This broker had no copy of the schema registry: if subjects are missing, register no schema, because their ids would be used again'
@@ -160,7 +160,7 @@ export interface GuaranteesParts {
 
 export function guaranteesCheck({ store, subject, env, isCloud, recoveries, brokers }: GuaranteesParts): StoreCheck {
   const { clock } = env
-  const probe = new RaceProbe(store, env)
+  const [probe, bucket] = [new RaceProbe(store, env), bucketOf(store)]
   const known = { recoveries: recoveries(), brokers: brokers() }
   let [share, pauseMs, ranMs] = [0.5 + env.random(), 0, -Infinity]
   /** When a broker has left since the last run. */
@@ -170,19 +170,20 @@ export function guaranteesCheck({ store, subject, env, isCloud, recoveries, brok
     severity: 'error',
     subject,
     message,
-    advice: `${poolsHint}.`,
+    advice: `${conditionHint(bucket?.signs ?? { server: null, hasVersionIds: false })}.`,
   })
   const examine = async (rounds: number): Promise<StoreFinding[]> => {
     for (let round = 1; await probe.holds(); round++) if (round === rounds) return []
     const violation = `${store.description} has let several writers create the same key`
     for (let round = 0; round < CONFIRMING_ROUNDS; round++) {
-      await clock.sleep(CONFIRMING_PAUSE_MS)
+      await clock.sleep(confirmingPauseMs)
       if (!(await probe.holds())) return [{ ...finding(`${violation}, so conditional writes no longer protect records.`), halts: true }]
     }
     return [finding(`${violation}, but not again in ${CONFIRMING_ROUNDS} further tests.`)]
   }
   return {
     isDue(sinceMs) {
+      if (bucket?.violation) return true
       const live = brokers()
       if (known.brokers.values().some(one => !live.has(one))) leftMs = Math.min(leftMs, clock.monotonic())
       known.brokers = live
@@ -190,6 +191,7 @@ export function guaranteesCheck({ store, subject, env, isCloud, recoveries, brok
       return sinceMs >= (isSuspect ? pauseMs : share * PROBE_MS * Math.max(1, live.size))
     },
     async run() {
+      if (bucket?.violation) return [{ ...finding(sentence(bucket.violation)), halts: true }]
       const recoveriesBefore = recoveries()
       const wasCalm = clock.monotonic() - ranMs > 2 * pauseMs
       const findings = await examine(!isCloud && wasCalm && recoveriesBefore > known.recoveries ? ROUNDS_AFTER_OUTAGE : 1)

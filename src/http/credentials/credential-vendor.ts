@@ -116,7 +116,7 @@ export class CredentialVendor {
   async #runTrial(): Promise<number> {
     this.#hasPassedTrial = false
     const service = await this.#openService()
-    const lifetimeMs = await service.verify().catch((error: unknown) => {
+    const lifetimeMs = await service.verify(this.#parts.engine.store).catch((error: unknown) => {
       // The cached sessions may reach too far as well.
       if (error instanceof StoreError && error.kind === 'unsupported') this.#sessions.clear()
       throw error

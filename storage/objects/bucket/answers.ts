@@ -2,13 +2,17 @@
  * Tells the answers of a store from those of a proxy in front of it, such as the 404 of an ingress without a route, a redirect, or a
  * sign-in page with status 200. Such an answer says nothing about the object, so it counts as an outage (ADR 163).
  */
+import type { Clock } from '../../env.ts'
+import { SingleFlight } from '../../tasks/single-flight.ts'
 import type { HttpResponse } from '../http/http-response.ts'
 import { ForeignAnswerError } from './bucket-errors.ts'
 
 /** Headers that only S3, Azure Blob or GCS sends. R2 has none of them. */
 const SERVICE_HEADERS = ['x-amz-request-id', 'x-ms-request-id', 'x-guploader-uploadid', 'x-goog-generation']
-/** The headers that show an answer to be about an object, the weakest evidence first. */
-const EVIDENCE = [['last-modified'], ['etag'], SERVICE_HEADERS]
+/** Other headers that show an answer to be about an object, the weaker evidence first. */
+const EVIDENCE = ['last-modified', 'etag']
+/** For this long, the proof holds that a proxy hides the headers of the service. */
+const HIDDEN_MS = 60_000
 
 /** Throws ForeignAnswerError for a web page, and for a refusal that `isServiceError` does not recognize. */
 export function assertFromStore(response: HttpResponse, doing: string, isServiceError: (response: HttpResponse) => boolean): void {
@@ -27,20 +31,42 @@ function concludesNothing(status: number): boolean {
 
 /**
  * Checks the successful answers about objects, which have no document that would show their origin. Stores differ in their headers, so
- * each kind of request needs evidence as strong as that of its first answer.
+ * each kind of request needs evidence as strong as that of its first answer. The headers of the service may be missing while they are also
+ * missing from the store's error documents, since a proxy can begin to hide them.
  */
 export class ObjectAnswers {
-  /** Indexes of `EVIDENCE`. */
-  readonly #demanded = new Map<string, number>()
+  readonly #clock: Clock
+  readonly #readMissing: () => Promise<HttpResponse>
+  readonly #flight = new SingleFlight()
+  /** `evidence` is an index of `EVIDENCE`. */
+  readonly #first = new Map<string, { readonly isMarked: boolean; readonly evidence: number }>()
+  #hiddenUntilMs = -Infinity
 
-  /** Throws ForeignAnswerError. */
-  check(kind: 'get' | 'head' | 'put', response: HttpResponse, doing: string): void {
-    const evidence = EVIDENCE.findLastIndex(names => hasAny(response, names))
-    const demanded = this.#demanded.get(kind) ?? evidence
+  /** `readMissing` gets an object that does not exist, and passes the answer through `assertFromStore`. */
+  constructor(clock: Clock, readMissing: () => Promise<HttpResponse>) {
+    this.#clock = clock
+    this.#readMissing = readMissing
+  }
+
+  /** Throws ForeignAnswerError, or the StoreError of `readMissing`. */
+  async check(kind: 'get' | 'head' | 'put', response: HttpResponse, doing: string): Promise<void> {
+    const isMarked = hasAny(response, SERVICE_HEADERS)
+    const evidence = EVIDENCE.findLastIndex(name => response.header(name) !== undefined)
+    const first = this.#first.get(kind) ?? { isMarked, evidence }
     // A body that ends with its connection cannot be told from one that was cut off.
     const mayBeCut = kind === 'get' && !hasAny(response, ['content-length', 'transfer-encoding'])
-    if (evidence < demanded || mayBeCut || !hasItsRange(response)) throw new ForeignAnswerError(doing, response.status)
-    this.#demanded.set(kind, demanded)
+    const isOwn = isMarked || (evidence >= first.evidence && (!first.isMarked || (await this.#areMarksHidden())))
+    if (!isOwn || mayBeCut || !hasItsRange(response)) throw new ForeignAnswerError(doing, response.status)
+    this.#first.set(kind, first)
+  }
+
+  async #areMarksHidden(): Promise<boolean> {
+    if (this.#clock.monotonic() >= this.#hiddenUntilMs)
+      await this.#flight.run(async () => {
+        const response = await this.#readMissing()
+        if (response.status === 404 && !hasAny(response, SERVICE_HEADERS)) this.#hiddenUntilMs = this.#clock.monotonic() + HIDDEN_MS
+      })
+    return this.#clock.monotonic() < this.#hiddenUntilMs
   }
 }
 

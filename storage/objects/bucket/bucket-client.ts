@@ -15,7 +15,7 @@ import type { StoreErrorKind } from '../object-store.ts'
 import { assertFromStore } from './answers.ts'
 import type { CredentialCache, Credentials } from './credential-cache.ts'
 
-export type BucketEnv = Pick<Env, 'clock' | 'random' | 'variables'>
+export type BucketEnv = Pick<Env, 'clock' | 'random' | 'uuid' | 'variables'>
 
 export interface BucketOptions {
   /** Maximum number of connections to the store. Default 128. */

@@ -9,15 +9,17 @@ import { retry } from '../../tasks/retry.ts'
 import type { BucketRules, DeletionRules } from '../deletion-rules.ts'
 import type { HttpResponse } from '../http/http-response.ts'
 import { assertKey, assertPrefix, assertRange, bodyBytes, isKey } from '../keys.ts'
-import { MeteredStore, outcomeOfError } from '../metered-store.ts'
+import { MeteredStore, metered, outcomeOfError } from '../metered-store.ts'
 import type { StoreObservation } from '../metered-store.ts'
 import { bodyOf } from '../multipart.ts'
 import type { ListOptions, MultipartStep, ObjectMeta, ObjectStore, PutOutcome } from '../object-store.ts'
 import { StoreError } from '../object-store.ts'
+import { RaceProbe } from '../race-probe.ts'
 import { RetryingStore, startRetries } from '../retrying-store.ts'
 import { ObjectAnswers } from './answers.ts'
 import type { BucketEnv, Sending } from './bucket-client.ts'
 import { ForeignAnswerError, OpenError } from './bucket-errors.ts'
+import { ConditionGuard } from './condition-guard.ts'
 import { NoCredentialsError } from './credential-cache.ts'
 import { PAGE_OBJECTS } from './listing.ts'
 import type { Listing } from './listing.ts'
@@ -106,11 +108,12 @@ export class BucketStore implements ObjectStore {
   readonly url: string
   readonly endpoint: string | null
   readonly signs: ServerSigns
-  /** Gets the requests for rules and versions, which a `MeteredStore` above this store does not see. Must not throw. */
+  /** Gets the requests for rules, versions and tests, which a `MeteredStore` above this store does not see. Must not throw. */
   observeUpkeep: (observation: StoreObservation) => void = () => undefined
   readonly #service: BucketService
   readonly #versions: Versions | null
-  readonly #answers = new ObjectAnswers()
+  readonly #answers: ObjectAnswers
+  readonly #guard: ConditionGuard
   readonly #prefix: string
   readonly #clock: Clock
   /** Monotonic time at which the store last accepted a write. */
@@ -134,6 +137,27 @@ export class BucketStore implements ObjectStore {
     this.#versions = service.versions === undefined ? null : new Versions(service.versions, env, this.#upkeep)
     this.#prefix = prefix
     this.#clock = clock
+    const missing = `${UNUSED_FOLDER}none`
+    this.#answers = new ObjectAnswers(clock, () => this.#upkeep('get', service.get(prefix + missing, reading('get', missing))))
+    const counted = metered(this, clock, request => this.observeUpkeep(request), 'metadata')
+    const probe = new RaceProbe(counted, env)
+    this.#guard = new ConditionGuard({
+      description: this.description,
+      clock,
+      signs: this.signs,
+      holds: () => probe.holds({ isAwaited: true }),
+      takeBack: async (key, id) => await this.#versions?.takeBack(prefix + key, id),
+    })
+  }
+
+  /** Set if conditional writes have stopped holding with a change of versioning. They are refused from then on. */
+  get violation(): string | null {
+    return this.#guard.violation
+  }
+
+  /** Null unless the bucket has versions, so that deleted keys leave delete markers. */
+  get #keptVersions(): Versions | null {
+    return this.signs.hasVersionIds && this.#versions?.areAbsent === false ? this.#versions : null
   }
 
   async get(key: string, bytesMax?: number): Promise<Uint8Array | null> {
@@ -164,10 +188,11 @@ export class BucketStore implements ObjectStore {
   async putIfAbsent(key: string, body: readonly Uint8Array[], signal?: AbortSignal): Promise<PutOutcome> {
     const sending = writing('create', key, body, signal)
     try {
-      const response = await this.signs.watch(key, this.#service.put(this.#prefix + key, sending, true), signal)
-      if (this.#service.isTaken(response)) return { kind: 'exists' }
-      this.#checkWritten(response, sending)
-      return { kind: 'created' }
+      const isCreated = await this.#guard.create(key, async () => {
+        const response = await this.signs.watch(key, this.#service.put(this.#prefix + key, sending, true), signal)
+        return this.#service.isTaken(response) ? null : await this.#written(response, sending)
+      })
+      return { kind: isCreated ? 'created' : 'exists' }
     } catch (error) {
       if (error instanceof StoreError && error.retriable) return { kind: 'unknown', cause: error }
       throw error
@@ -176,8 +201,10 @@ export class BucketStore implements ObjectStore {
 
   async put(key: string, body: readonly Uint8Array[]): Promise<void> {
     const sending = writing('put', key, body)
-    this.#checkWritten(await this.signs.watch(key, this.#service.put(this.#prefix + key, sending, false)), sending)
-    if (this.signs.isVersioned && isOverwritten(key)) void this.#versions?.overwritten(this.#prefix + key)
+    const response = await this.#written(await this.signs.watch(key, this.#service.put(this.#prefix + key, sending, false)), sending)
+    if (!isOverwritten(key)) return
+    void this.#guard.overwritten(response)
+    void this.#keptVersions?.overwritten(this.#prefix + key)
   }
 
   async multipart(key: string, step: MultipartStep): Promise<string> {
@@ -195,7 +222,7 @@ export class BucketStore implements ObjectStore {
     { after, limit = PAGE_OBJECTS, takesMore = false, deletedUpTo }: ListOptions = {},
   ): Promise<readonly ObjectMeta[]> {
     assertPrefix(prefix)
-    const versions = this.signs.isVersioned ? this.#versions : null
+    const versions = this.#keptVersions
     if (versions !== null) after ??= await deletedUpTo?.()
     const root = this.#prefix
     // A poll of the journal may need to list `journalBasePrefix`, so that listing must not wait behind others.
@@ -220,8 +247,8 @@ export class BucketStore implements ObjectStore {
   async delete(keys: readonly string[]): Promise<void> {
     for (const key of keys) assertKey(key)
     // The reader of a tunnel deletes each message by itself. No restore needs it, and the clean-up of its lane would pass its marker.
-    const isMessage = this.signs.isVersioned && keys.length === 1 && isLaneMessage(keys[0]!)
-    if (isMessage && (await this.#versions?.deleteWithoutMarker(this.#prefix + keys[0]!))) return
+    const isMessage = keys.length === 1 && isLaneMessage(keys[0]!)
+    if (isMessage && (await this.#keptVersions?.deleteWithoutMarker(this.#prefix + keys[0]!))) return
     await this.#service.delete(Array.from(new Set(keys), key => this.#prefix + key))
   }
 
@@ -242,7 +269,7 @@ export class BucketStore implements ObjectStore {
   /** In a bucket of S3 with versioning, deletes the objects of a folder with all their versions. Throws StoreError. */
   async deleteVersions(folder: string): Promise<void> {
     assertKey(folder.slice(0, -1))
-    if (this.signs.isVersioned) await this.#versions?.deleteAll(this.#prefix + folder)
+    await this.#keptVersions?.deleteAll(this.#prefix + folder)
   }
 
   /** The actions that reach this store, with prefixes relative to its root. Throws StoreError, such as `denied`. */
@@ -282,7 +309,9 @@ export class BucketStore implements ObjectStore {
         : this.#service.head(name, { ...sending, headers: {} }))
       if (response.status < 400 || response.status === 416) throw error
     }
-    if (response.status < 300) this.#answers.check(kind, response, sending.doing)
+    if (response.status >= 300) return response
+    await this.#answers.check(kind, response, sending.doing)
+    await this.#guard.found(key, response)
     return response
   }
 
@@ -293,10 +322,12 @@ export class BucketStore implements ObjectStore {
     return null
   }
 
-  #checkWritten(response: HttpResponse, sending: Sending): void {
+  /** Returns the response to a write that the store has accepted; throws for every other. */
+  async #written(response: HttpResponse, sending: Sending): Promise<HttpResponse> {
     if (response.status !== 200 && response.status !== 201) throw this.#writeErrorOf(response, sending)
-    this.#answers.check('put', response, sending.doing)
+    await this.#answers.check('put', response, sending.doing)
     this.#writtenAtMs = this.#clock.monotonic()
+    return response
   }
 
   /**

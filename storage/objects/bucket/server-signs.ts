@@ -7,18 +7,33 @@ export interface AnnouncedExpiry {
   readonly rule: string
   readonly key: string
   readonly atMs: number
+  /** The rule may be one for noncurrent versions, which many releases of Ceph announce for the current one. */
+  readonly isAmbiguous: boolean
 }
 
 /** The header `Date` is rounded down to this. */
 const DATE_STEP_MS = 1000
 
+/** Null if the object has no version of its own. */
+export function versionIdOf(response: HttpResponse): string | null {
+  const id = response.header('x-amz-version-id') || 'null'
+  return id === 'null' ? null : id
+}
+
+/** Ceph's gateway need not name itself, but its request ids have a form of their own. */
+export function isCephRequestId(id: string | undefined): boolean {
+  return id?.startsWith('tx') === true
+}
+
 export class ServerSigns {
+  /** Null for other servers, and behind a proxy that hides these signs. */
+  server: 'ceph' | 'minio' | null = null
   /** How often the server has answered again after a request had got no response, or the status of an outage. */
   recoveries = 0
   /** By how much the clock of this machine is at least ahead of the server's; negative if it is behind. */
   clockAheadMs = 0
-  /** Whether an object had a version id. Deleted keys then leave delete markers. */
-  isVersioned = false
+  /** Whether an object had a version id. */
+  hasVersionIds = false
   /** Whether an object is copied to another site, or has come from there. */
   isReplicated = false
   /** When the newest object that has come from another site was written. */
@@ -49,12 +64,13 @@ export class ServerSigns {
     }
     if (response.status === 200) {
       this.#noteDate(Date.parse(response.header('date') ?? ''), this.#clock.monotonic() - sentMs)
-      this.isVersioned ||= (response.header('x-amz-version-id') ?? 'null') !== 'null'
+      this.hasVersionIds ||= versionIdOf(response) !== null
+      this.server ??= isCephRequestId(response.header('x-amz-request-id')) ? 'ceph' : response.header('server') === 'MinIO' ? 'minio' : null
       const replication = response.header('x-amz-replication-status')
       this.isReplicated ||= Boolean(replication)
       if (replication === 'REPLICA')
         this.newestReplicaMs = Math.max(this.newestReplicaMs, Date.parse(response.header('last-modified') ?? '') || this.#clock.now())
-      this.#noteExpiry(key, response.header('x-amz-expiration'))
+      this.#noteExpiry(key, response)
     }
     return response
   }
@@ -64,11 +80,13 @@ export class ServerSigns {
     if (!Number.isNaN(aheadMs)) this.clockAheadMs = aheadMs < 0 ? aheadMs : Math.max(0, aheadMs - tookMs - DATE_STEP_MS)
   }
 
-  #noteExpiry(key: string, header: string | undefined): void {
+  #noteExpiry(key: string, response: HttpResponse): void {
+    const header = response.header('x-amz-expiration')
     if (header === undefined && this.expiries.size === 0) return
     const folder = key.slice(0, key.indexOf('/') + 1)
     const atMs = Date.parse(/expiry-date="([^"]*)"/.exec(header ?? '')?.[1] ?? '')
-    if (!Number.isNaN(atMs)) this.expiries.set(folder, { key, atMs, rule: /rule-id="([^"]{0,255})/.exec(header!)?.[1] ?? '' })
+    const isAmbiguous = this.server === 'ceph' && versionIdOf(response) !== null
+    if (!Number.isNaN(atMs)) this.expiries.set(folder, { key, atMs, isAmbiguous, rule: /rule-id="([^"]{0,255})/.exec(header!)?.[1] ?? '' })
     else if (this.expiries.get(folder)?.key === key) this.expiries.delete(folder)
   }
 }

@@ -30,6 +30,8 @@ const SLOW_PREFIXES_MAX = 64
 export class Versions {
   /** Why the store has refused the last pruning; null if it has not. */
   refusal: StoreError | null = null
+  /** Whether the server has turned out to have no versions. R2 sends version ids all the same. */
+  areAbsent = false
   readonly #service: VersionService
   readonly #env: BucketEnv
   readonly #meter: Meter
@@ -102,6 +104,16 @@ export class Versions {
     return false
   }
 
+  /** Deletes a version if an older one has content, which so becomes current again. */
+  async takeBack(name: string, id: string): Promise<void> {
+    for await (const page of this.#pages(name)) {
+      const own = page.filter(({ key }) => key === name)
+      const written = own.slice(0, -1).filter(version => version.id === id)
+      if (written.length > 0) await this.#meter('delete', this.#service.delete(written))
+      return
+    }
+  }
+
   /** Deletes every version with content below a prefix. */
   async deleteAll(prefix: string): Promise<void> {
     // A page is deleted after the next one was read, because the request for that names the last version of this one.
@@ -115,9 +127,12 @@ export class Versions {
 
   async *#pages(prefix: string): AsyncGenerator<readonly ObjectVersion[]> {
     const pages = this.#service.list({ prefix, after: undefined })[Symbol.asyncIterator]()
-    for (;;) {
-      const next = await this.#meter('list', pages.next(), ({ done }) => done !== true)
-      if (next.done === true) return
+    for (let isFirst = true; ; isFirst = false) {
+      const next = await this.#meter('list', pages.next(), ({ done }) => done !== true).catch((error: unknown) => {
+        if (!isFirst || !(error instanceof StoreError) || error.kind !== 'unsupported') throw error
+        this.areAbsent = true
+      })
+      if (next === undefined || next.done === true) return
       yield next.value
     }
   }

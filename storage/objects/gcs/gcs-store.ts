@@ -82,6 +82,8 @@ class GcsService implements BucketService {
 
   /** Only the XML API takes parts side by side. It has the same host and tokens. */
   multipart(name: string, step: MultipartStep, sending: Sending, errorOf: (response: HttpResponse) => StoreError): Promise<string> {
+    // Other clients of the XML API state the length of an abort, so GCS may demand it.
+    if (step.kind === 'abort') sending = { ...sending, headers: { 'content-length': '0' } }
     return xmlMultipart(step, sending, request => this.#send({ ...request, path: `/${this.#bucket}${encodePath(name)}` }), errorOf)
   }
 

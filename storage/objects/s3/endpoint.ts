@@ -26,8 +26,6 @@ export interface S3Endpoint {
   readonly shown: string
 }
 
-const tigrisHost = /(^|\.)(storage\.dev|tigris\.dev)$/
-
 /** Does not quote the endpoint, which may contain a password. */
 const NO_URL = 'the endpoint of the store is not a URL: AWS_ENDPOINT_URL has the form https://host:port, or http://host:port without TLS'
 
@@ -40,9 +38,8 @@ export async function findEndpoint(
   const config: S3ClientConfig = { ...(endpoint !== undefined && { endpoint }), region: given ?? regionIn(variables) ?? (await regionOf()) }
   try {
     const usual = await addressOf(config, bucket)
-    const { hostname } = usual.server
     const isAws = isAwsServer(usual.server)
-    if (addressing === 'path' || (addressing === 'auto' && !isAws && !tigrisHost.test(hostname)))
+    if (addressing === 'path' || (addressing === 'auto' && !isAws && !isTigrisServer(usual.server)))
       return await addressOf({ ...config, forcePathStyle: true }, bucket)
     return isAws || usual.basePath !== '' ? usual : { ...usual, shown: usual.shown.replace(`//${bucket}.`, '//') }
   } catch (error) {
@@ -55,6 +52,10 @@ export async function findEndpoint(
 
 export function isAwsServer({ hostname }: URL): boolean {
   return /(^|\.)amazonaws\.com(\.cn)?$/.test(hostname)
+}
+
+export function isTigrisServer({ hostname }: URL): boolean {
+  return /(^|\.)(storage\.dev|tigris\.dev)$/.test(hostname)
 }
 
 /** Returns the server's URL with the path that precedes the bucket, if it has one. */

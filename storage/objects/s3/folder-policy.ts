@@ -13,20 +13,22 @@ const currentOnly = { StringNotLike: { 's3:versionid': '?*' } }
 
 /**
  * `folder` is a whole key without a slash at its end. `awsPartition` is the second part of an ARN at AWS, such as `aws-cn`, and null for
- * other servers. Throws StoreError `invalid`.
+ * other servers. Ceph refuses what MinIO needs, and treats versions as AWS does. Throws StoreError `invalid`.
  */
-export function folderPolicy(bucket: string, folder: string, awsPartition: string | null): string {
+export function folderPolicy(bucket: string, folder: string, awsPartition: string | null, isCeph = false): string {
   if (/[*?$]/.test(folder)) throw new StoreError('invalid', `a policy would read a wildcard or a variable in ${folder}`)
   const arn = `arn:${awsPartition ?? 'aws'}:s3:::${bucket}`
   // The slash excludes the folders whose names only begin alike.
   const inside = `${folder}/*`
+  const mayBeMinio = awsPartition === null && !isCeph
   return JSON.stringify({
     Version: '2012-10-17',
     Statement: [
-      { Effect: 'Allow', Action: 's3:GetObject', Resource: `${arn}/${inside}`, ...(awsPartition === null && { Condition: currentOnly }) },
+      { Effect: 'Allow', Action: 's3:GetObject', Resource: `${arn}/${inside}`, ...(mayBeMinio && { Condition: currentOnly }) },
       // Delta readers list the log.
       { Effect: 'Allow', Action: 's3:ListBucket', Resource: arn, Condition: { StringLike: { 's3:prefix': inside } } },
-      awsPartition === null ? noAdministration : decryption,
+      ...(mayBeMinio ? [noAdministration] : []),
+      ...(awsPartition === null ? [] : [decryption]),
     ],
   })
 }

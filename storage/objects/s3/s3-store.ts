@@ -26,7 +26,7 @@ import type { Checksum } from './checksums.ts'
 import { defaultChain, trustedAuthorities } from './credentials.ts'
 import type { S3Credentials } from './credentials.ts'
 import { expiringPrefixesOf, lifeCycleActionsOf, lockOf, pageOf, sessionOf, versionExpiriesOf, versionPageOf } from './documents.ts'
-import { findEndpoint, serviceUrlOf } from './endpoint.ts'
+import { findEndpoint, isTigrisServer, serviceUrlOf } from './endpoint.ts'
 import type { EndpointOptions, S3Endpoint } from './endpoint.ts'
 import { codeOf, describeError, kindOf, refusesCredentials } from './errors.ts'
 import { S3Signer } from './signer.ts'
@@ -176,6 +176,8 @@ class S3Service implements BucketService {
   }
 
   async deletionRules(prefix: string): Promise<BucketRules> {
+    if (isTigrisServer(this.#endpoint.server))
+      throw new StoreError('unsupported', 'Tigris does not tell whether snapshots or soft delete keep deleted objects')
     // A bucket whose versioning is suspended keeps the versions from before.
     if (!(await this.#versioning())) return { softDeleteMs: 0 }
     const expiration = { NoncurrentDays: SUGGESTED_DAYS }

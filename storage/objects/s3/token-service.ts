@@ -1,5 +1,5 @@
 /** Gets temporary credentials for one folder of a store from its Security Token Service (STS), with AssumeRole and a session policy. */
-import { ListObjectsV2Command, S3Client } from '@aws-sdk/client-s3'
+import { GetObjectCommand, ListObjectsV2Command, S3Client } from '@aws-sdk/client-s3'
 import { AssumeRoleCommand, STSClient } from '@aws-sdk/client-sts'
 import { topicsFolder } from '../../paths.ts'
 import { withTimeout } from '../../tasks/timeout.ts'
@@ -8,8 +8,11 @@ import type { BucketAddress } from '../bucket/address.ts'
 import { kindOfStatus } from '../bucket/bucket-client.ts'
 import type { BucketEnv } from '../bucket/bucket-client.ts'
 import { CredentialCache } from '../bucket/credential-cache.ts'
+import { isCephRequestId } from '../bucket/server-signs.ts'
 import type { Authorities } from '../http/authorities.ts'
 import { StoreError } from '../object-store.ts'
+import type { ObjectStore } from '../object-store.ts'
+import { isRefusal } from '../watched-store.ts'
 import { awsRequestHandler, defaultChain, trustedAuthorities } from './credentials.ts'
 import type { S3Credentials } from './credentials.ts'
 import { findEndpoint, isAwsServer, serviceUrlOf } from './endpoint.ts'
@@ -37,6 +40,8 @@ export interface FolderSession {
   readonly isPathStyle: boolean
 }
 
+type SdkError = NodeJS.ErrnoException & { readonly $metadata?: { readonly httpStatusCode?: number; readonly requestId?: string } }
+
 /** The request needs a role, which MinIO ignores. */
 const NO_ROLE = 'arn:aws:iam::000000000000:role/bayou'
 /** No topic can have this name. */
@@ -53,6 +58,8 @@ export class TokenService {
   readonly #options: TokenServiceOptions
   readonly #authorities: Authorities | undefined
   readonly #identity: CredentialCache<S3Credentials>
+  /** Set once Ceph has refused the policy for MinIO. */
+  #isCeph = false
 
   private constructor(address: BucketAddress, endpoint: S3Endpoint, env: BucketEnv, options: TokenServiceOptions) {
     const { credentials: given, deadlineMs, roleArn } = options
@@ -86,10 +93,11 @@ export class TokenService {
 
   /** `folder` is relative to the store. `user` becomes part of the session's name, which the logs of AWS show. */
   async issue(folder: string, user: string): Promise<FolderSession> {
-    const identity = await this.#identity.get()
+    const [identity, wasCeph] = [await this.#identity.get(), this.#isCeph]
     try {
       return await this.#assumeRole(identity, folder, user)
     } catch (error) {
+      if (this.#isCeph !== wasCeph) return await this.issue(folder, user)
       // The broker's keys may have been renewed.
       if (!(error instanceof StoreError) || error.retriable || !(await this.#identity.replace(identity))) throw error
       return await this.#assumeRole(await this.#identity.get(), folder, user)
@@ -97,10 +105,10 @@ export class TokenService {
   }
 
   /**
-   * Tests that a session can list its own folder, but not the one above it, and returns its lifetime in milliseconds. A server that ignores
-   * session policies would give each reader all rights of the broker.
+   * Tests that a session can list and read its own folder, but not list the one above it, and returns its lifetime in milliseconds. A server
+   * that ignores session policies would give each reader all rights of the broker. `store` is the broker's own way to the same store.
    */
-  async verify(): Promise<number> {
+  async verify(store: Pick<ObjectStore, 'put' | 'delete'>): Promise<number> {
     const session = await this.issue(TRIAL_FOLDER, 'trial')
     const lifetimeMs = session.expiresAt - this.#env.clock.now()
     const [own, others] = await Promise.all([this.#mayList(session, TRIAL_FOLDER), this.#mayList(session, topicsFolder)])
@@ -110,7 +118,28 @@ export class TokenService {
         'credentials for one table can list the others: the server ignores session policies, or the policy of the bucket allows it',
       )
     if (!own) throw new StoreError('denied', 'credentials for a table cannot list it: their role needs s3:ListBucket and s3:GetObject')
+    if (await this.#deniesReads(session, store))
+      throw new StoreError(
+        'denied',
+        'credentials for a table can list it, but not read its files: their role needs s3:GetObject, and kms:Decrypt for a key of KMS',
+      )
     return lifetimeMs
+  }
+
+  async #deniesReads(session: FolderSession, store: Pick<ObjectStore, 'put' | 'delete'>): Promise<boolean> {
+    const key = `${TRIAL_FOLDER}/${this.#env.uuid()}`
+    try {
+      await store.put(key, [Uint8Array.of(0)])
+    } catch (error) {
+      // The tables of a store that refuses writes can still be read.
+      if (isRefusal(error)) return false
+      throw error
+    }
+    try {
+      return !(await this.#mayRead(session, key))
+    } finally {
+      await store.delete([key])
+    }
   }
 
   async #assumeRole(identity: S3Credentials, folder: string, user: string): Promise<FolderSession> {
@@ -123,21 +152,35 @@ export class TokenService {
       RoleArn: roleArn || NO_ROLE,
       RoleSessionName: `bayou-${user}`.slice(0, 64).replaceAll(/[^\w+=,.@-]/g, '_'),
       DurationSeconds: Math.floor(lifetimeMs / 1000),
-      Policy: folderPolicy(bucket, prefix + folder, endpoint === null ? roleArn.split(':')[1]! : null),
+      Policy: folderPolicy(bucket, prefix + folder, endpoint === null ? roleArn.split(':')[1]! : null, this.#isCeph),
     })
-    const { Credentials: issued } = await this.#answerTo('AssumeRole', client, client.send(command))
+    const request = client.send(command).catch((error: SdkError) => {
+      this.#isCeph ||= error.$metadata?.httpStatusCode === 400 && isCephRequestId(error.$metadata.requestId)
+      throw error
+    })
+    const { Credentials: issued } = await this.#answerTo('AssumeRole', client, request)
     const { AccessKeyId: accessKeyId, SecretAccessKey: secretAccessKey, SessionToken: sessionToken, Expiration: end } = issued ?? {}
     if (!accessKeyId || !secretAccessKey || !sessionToken || !end || secretAccessKey === identity.secretAccessKey)
       throw new StoreError('unsupported', 'AssumeRole has returned no temporary credentials')
     return { accessKeyId, secretAccessKey, sessionToken, expiresAt: end.getTime(), region, endpoint, isPathStyle: basePath !== '' }
   }
 
-  async #mayList(session: FolderSession, folder: string): Promise<boolean> {
+  #mayList(session: FolderSession, folder: string): Promise<boolean> {
     const { bucket, prefix } = this.#address
-    const client = new S3Client({ ...this.#configOf('S3', session.endpoint, session), forcePathStyle: session.isPathStyle })
     const command = new ListObjectsV2Command({ Bucket: bucket, Prefix: `${prefix}${folder}/`, MaxKeys: 1 })
+    return this.#allows(session, 'a listing', client => client.send(command))
+  }
+
+  #mayRead(session: FolderSession, key: string): Promise<boolean> {
+    const { bucket, prefix } = this.#address
+    const command = new GetObjectCommand({ Bucket: bucket, Key: prefix + key })
+    return this.#allows(session, 'a read', async client => await (await client.send(command)).Body!.transformToByteArray())
+  }
+
+  async #allows(session: FolderSession, what: string, send: (client: S3Client) => Promise<object>): Promise<boolean> {
+    const client = new S3Client({ ...this.#configOf('S3', session.endpoint, session), forcePathStyle: session.isPathStyle })
     try {
-      await this.#answerTo('a listing with new credentials', client, client.send(command))
+      await this.#answerTo(`${what} with new credentials`, client, send(client))
       return true
     } catch (error) {
       if (error instanceof StoreError && error.kind === 'denied') return false
@@ -169,7 +212,7 @@ export class TokenService {
 
 /** Keeps only the first line of the message, and no cause: after a wrong signature, the rest can quote the broker's own session token. */
 function storeErrorOf(what: string, error: unknown): StoreError {
-  const { name, message, code, $metadata } = error as NodeJS.ErrnoException & { readonly $metadata?: { readonly httpStatusCode?: number } }
+  const { name, message, code, $metadata } = error as SdkError
   const status = $metadata?.httpStatusCode
   const text = message.split('\n', 1)[0]!.slice(0, 500) || (code ?? '')
   if (status === undefined) return new StoreError('unavailable', `${what} failed: ${text}`)

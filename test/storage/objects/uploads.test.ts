@@ -38,6 +38,17 @@ for (const [name, clean] of Object.entries(cleaners)) {
     }))
 }
 
+test('a note that is listed but not found does not stop the search for abandoned uploads', t =>
+  World.run(async ({ objects, env }) => {
+    for (const name of ['ghost', 'left']) await new FileUpload(objects, location, `data/${name}.parquet`).add(part)
+    for (const method of ['get', 'head'] as const) {
+      const read = objects[method].bind(objects)
+      t.mock.method(objects, method, async (key: string) => (key.includes('ghost') ? null : await read(key)))
+    }
+    await abortAbandoned(objects, location, env.clock.now() + abandonedAfterMs)
+    assert.deepEqual([objects.uploads, (await objects.list(`${location}/_bayou_uploads/`)).length], [1, 1])
+  }))
+
 test('a purge that may not abort an upload deletes all else, says so, and can be repeated', t =>
   World.run(async ({ objects, env }) => {
     await new FileUpload(objects, location, 'data/left.parquet').add(part)

@@ -11,6 +11,7 @@ export function startGcsMock(): Promise<MockServer> {
   const resource = (name: string): object => ({ name, size: String(objects.get(name)!.body.length), updated: objects.get(name)!.at })
   return serve(call => {
     const { method, query, body } = call
+    if (isMultipart(call) && call.headers['content-length'] === undefined) return [411, '<Error><Code>MissingContentLength</Code></Error>']
     if (isMultipart(call) && call.path.startsWith('/bayou/')) return upload(decodeURIComponent(call.path.slice('/bayou/'.length)), call)
     if (call.path === '/storage/v1/b/bayou') return [200, JSON.stringify({ name: 'bayou' })]
     const [, api, bucket, encoded] = /^(\/upload|\/download)?\/storage\/v1\/b\/([^/]+)\/o(?:\/([^/]+))?$/.exec(call.path)!

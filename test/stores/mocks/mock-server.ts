@@ -31,10 +31,11 @@ export interface MockServer {
   readonly sockets: ReadonlySet<Socket>
   /** While it is set, a proxy gives this reply to every request. */
   proxyReply: Reply | null
+  /** Added to all replies but those of a proxy. */
+  ownHeaders: Readonly<Record<string, string>>
   close(): void
 }
 
-/** `ownHeaders` are added to all replies but those of a proxy. */
 export async function serve(
   answer: (call: Call) => Reply | Promise<Reply>,
   tls?: { cert: string; key: string },
@@ -46,7 +47,7 @@ export async function serve(
     const call = { method: request.method!, path, query: new URLSearchParams(search), headers: request.headers, body }
     await mock.delay(call, request.socket)
     const [status, content = '', headers] = mock.proxyReply ?? mock.rule(call) ?? (await answer(call))
-    const own = mock.proxyReply === null ? ownHeaders : {}
+    const own = mock.proxyReply === null ? mock.ownHeaders : {}
     response.writeHead(status, { 'content-length': Buffer.byteLength(content), ...own, ...headers }).end(content)
   }
   const listener = (request: IncomingMessage, response: ServerResponse): void =>
@@ -61,6 +62,7 @@ export async function serve(
     delay: () => undefined,
     sockets,
     proxyReply: null,
+    ownHeaders,
     close: () => server.close().closeAllConnections(),
   }
   return mock

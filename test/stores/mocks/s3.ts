@@ -14,9 +14,18 @@ export interface S3MockOptions {
   readonly limitsWrites?: boolean
   /** As R2. */
   readonly lacksRequestIds?: boolean
+  /** As R2: it has no versioning and lists no versions, but each write gets a version id. */
+  readonly feignsVersions?: boolean
+  /** As Ceph 18: with versioning, it ignores the condition of a write. */
+  readonly isCeph?: boolean
   /** Object Lock with a default retention: each PUT needs a checksum. */
   readonly hasLock?: boolean
   readonly tls?: { cert: string; key: string }
+}
+
+interface Version extends StoredObject {
+  readonly id?: string
+  readonly before?: Version | undefined
 }
 
 export interface S3Mock extends MockServer {
@@ -24,6 +33,8 @@ export interface S3Mock extends MockServer {
   readonly objects: Map<string, StoredObject>
   /** The secrets of the valid sessions, by token. */
   readonly sessions: Map<string, string>
+  /** Whether versioning is on. Only a write keeps the version before it; a deletion removes all. */
+  isVersioned: boolean
 }
 
 export const s3Error = (status: number, code: string, message = code, headers: Record<string, string> = {}): Reply => [
@@ -32,9 +43,10 @@ export const s3Error = (status: number, code: string, message = code, headers: R
   headers,
 ]
 
-export async function startS3Mock({ isExpress = false, limitsWrites, lacksRequestIds, hasLock, tls }: S3MockOptions = {}): Promise<S3Mock> {
+export async function startS3Mock(options: S3MockOptions = {}): Promise<S3Mock> {
+  const { isExpress = false, limitsWrites, lacksRequestIds, feignsVersions, isCeph, hasLock, tls } = options
   const bucket = isExpress ? 'bayou--use1-az4--x-s3' : 'bayou'
-  const objects = new Map<string, StoredObject>()
+  const objects = new Map<string, Version>()
   const upload = multipartUploads(objects)
   const sessions = new Map<string, string>()
   const writtenMs = new Map<string, number>()
@@ -64,6 +76,23 @@ export async function startS3Mock({ isExpress = false, limitsWrites, lacksReques
     return [200, `<ListBucketResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/">${head}${entries.join('')}</ListBucketResult>`]
   }
 
+  /** Lists the versions of the key that the prefix is. */
+  function listVersions({ query }: Call): Reply {
+    if (feignsVersions === true) return s3Error(501, 'NotImplemented', 'ListObjectVersions not implemented')
+    const key = query.get('prefix')!
+    let entries = ''
+    for (let version = objects.get(key); version !== undefined; version = version.before)
+      entries += `<Version><Key>${escaped(key)}</Key><VersionId>${version.id ?? 'null'}</VersionId><IsLatest>${entries === ''}</IsLatest></Version>`
+    return [200, `<ListVersionsResult>${entries}</ListVersionsResult>`]
+  }
+
+  function get(key: string, call: Call): Reply {
+    const version = objects.get(key)
+    if (version === undefined) return s3Error(404, 'NoSuchKey')
+    const [status, content, headers] = contentOf(version, call)
+    return [status, content ?? '', { ...headers, ...(version.id !== undefined && { 'x-amz-version-id': version.id }) }]
+  }
+
   function checksumProblem({ headers, body }: Call, isRequired: boolean): Reply | undefined {
     const [md5, crc] = [headers['content-md5'], headers['x-amz-checksum-crc32']]
     if (md5 !== undefined && isExpress) return s3Error(501, 'NotImplemented')
@@ -73,17 +102,25 @@ export async function startS3Mock({ isExpress = false, limitsWrites, lacksReques
   }
 
   function remove({ body }: Call): Reply {
-    for (const [, key] of String(body).matchAll(/<Key>(.*?)<\/Key>/g))
-      objects.delete(key!.replaceAll('&lt;', '<').replaceAll('&gt;', '>').replaceAll('&amp;', '&'))
+    const without = (version: Version | undefined, id: string): Version | undefined =>
+      version && ((version.id ?? 'null') === id ? version.before : { ...version, before: without(version.before, id) })
+    for (const [, name, id] of String(body).matchAll(/<Key>(.*?)<\/Key>(?:<VersionId>(.*?)<)?/g)) {
+      const key = name!.replaceAll('&lt;', '<').replaceAll('&gt;', '>').replaceAll('&amp;', '&')
+      const left = id === undefined ? undefined : without(objects.get(key), id)
+      if (left === undefined) objects.delete(key)
+      else objects.set(key, left)
+    }
     return [200, '<DeleteResult></DeleteResult>']
   }
 
   function put(key: string, { headers, body }: Call): Reply {
     if (limitsWrites === true && performance.now() - (writtenMs.get(key) ?? -Infinity) < 1000) return s3Error(429, 'TooManyRequests')
-    if (headers['if-none-match'] === '*' && objects.has(key)) return s3Error(412, 'PreconditionFailed')
+    const hasCondition = headers['if-none-match'] === '*' && !(isCeph === true && mock.isVersioned)
+    if (hasCondition && objects.has(key)) return s3Error(412, 'PreconditionFailed')
     writtenMs.set(key, performance.now())
-    objects.set(key, { body, at: new Date() })
-    return [200, '', { etag: `"${body.length}"` }]
+    const id = randomUUID()
+    objects.set(key, { body, at: new Date(), ...(mock.isVersioned && { id, before: objects.get(key) }) })
+    return [200, '', { etag: `"${body.length}"`, ...((mock.isVersioned || feignsVersions === true) && { 'x-amz-version-id': id }) }]
   }
 
   const server = await serve(
@@ -100,16 +137,18 @@ export async function startS3Mock({ isExpress = false, limitsWrites, lacksReques
       if (name !== bucket) return s3Error(404, 'NoSuchBucket')
       if (query.has('session')) return createSession()
       if (query.has('versioning')) return [200, '<VersioningConfiguration/>']
+      if (query.has('versions')) return listVersions(call)
       if (query.has('list-type')) return list(call)
       if (query.has('delete')) return checksumProblem(call, true) ?? remove(call)
       if (isMultipart(call)) return checksumProblem(call, hasLock === true && method === 'PUT') ?? upload(key, call)
       if (method === 'PUT') return checksumProblem(call, hasLock === true) ?? put(key, call)
-      return objects.has(key) ? contentOf(objects.get(key)!, call) : s3Error(404, 'NoSuchKey')
+      return get(key, call)
     },
     tls,
-    lacksRequestIds === true ? {} : { 'x-amz-request-id': '1' },
+    lacksRequestIds === true ? {} : { 'x-amz-request-id': isCeph === true ? 'tx000001-1-default' : '1' },
   )
-  return Object.assign(server, { bucket, objects, sessions })
+  const mock = Object.assign(server, { bucket, objects, sessions, isVersioned: false })
+  return mock
 }
 
 async function signatureOf({ method, path, query, headers }: Call, service: string, secretAccessKey: string): Promise<string | undefined> {
