@@ -3,7 +3,7 @@
  * and its merges exponential time, so they are done here.
  */
 import { CST, Composer, Lexer, LineCounter, Parser, isAlias, isCollection, isMap, isNode, isScalar, isSeq, visit } from 'yaml'
-import type { Alias, Document, Node } from 'yaml'
+import type { Alias, Document, Node, YAMLMap } from 'yaml'
 
 export type Path = readonly PropertyKey[]
 
@@ -22,6 +22,15 @@ const VALUE_LENGTH = 8
 /** Each takes memory in the library's syntax tree. A valid file of 2 MiB has fewer. */
 const TOKENS_MAX = 600_000
 const QUOTE_STARS = 'put a value that begins with * in quotes'
+
+/** A node with its aliases and merges resolved. The aliases of an anchor share one. */
+interface Expansion {
+  readonly value: unknown
+  readonly length: number
+  readonly levels: number
+  readonly items?: readonly Expansion[]
+  readonly members?: ReadonlyMap<string, Expansion>
+}
 
 class InvalidNode extends Error {
   /** Null if the problem is that of the whole file. */
@@ -114,29 +123,61 @@ function expanded(document: Document): unknown {
     },
   })
 
-  let room = LENGTH_MAX
-  const valueOf = (written: unknown, depth: number): unknown => {
-    const node = isAlias(written) ? targets.get(written) : written
-    room -= VALUE_LENGTH + (isScalar(node) && typeof node.value === 'string' ? node.value.length : 0)
-    if (room < 0 || depth > DEPTH_MAX)
-      throw new InvalidNode(null, `with its aliases expanded, it has more than ${LENGTH_MAX / 2 ** 20} MiB or ${DEPTH_MAX} levels`)
-    if (isSeq(node)) return node.items.map(item => valueOf(item, depth + 1))
-    if (!isMap(node)) return isScalar(node) ? node.value : null
+  const tooLarge = (): InvalidNode =>
+    new InvalidNode(null, `with its aliases expanded, it has more than ${LENGTH_MAX / 2 ** 20} MiB or ${DEPTH_MAX} levels`)
+  const anchored = new Map<unknown, Expansion>()
+  let mergesLeft = LENGTH_MAX / VALUE_LENGTH
 
-    const [own, merged] = [new Map<string, unknown>(), new Map<string, unknown>()]
-    for (const pair of node.items) {
-      const [key, value] = [valueOf(pair.key, depth + 1) ?? '', valueOf(pair.value, depth + 1)]
+  const membersOf = ({ items }: YAMLMap): Map<string, Expansion> => {
+    const [own, merged] = [new Map<string, Expansion>(), new Map<string, Expansion>()]
+    for (const pair of items) {
+      const [key, member] = [expansionOf(pair.key).value ?? '', expansionOf(pair.value)]
       // The yaml package parses the merge key << as a symbol.
       if (typeof key === 'symbol') {
-        for (const source of [value].flat()) {
-          if (typeof source !== 'object' || source === null) throw new InvalidNode(pair.key, 'only maps can be merged')
-          for (const [name, member] of Object.entries(source)) if (!merged.has(name)) merged.set(name, member)
+        for (const { members } of member.items ?? [member]) {
+          if (members === undefined) throw new InvalidNode(pair.key, 'only maps can be merged')
+          if ((mergesLeft -= 1 + members.size) < 0) throw tooLarge()
+          for (const [name, one] of members) if (!merged.has(name)) merged.set(name, one)
         }
       } else if (typeof key !== 'string') throw new InvalidNode(pair.key, 'a key must be a text')
       else if (own.has(key)) throw new InvalidNode(pair.key, 'the keys of a map must be unique')
-      else own.set(key, value)
+      else own.set(key, member)
     }
-    return Object.fromEntries([...merged, ...own])
+    return new Map([...merged, ...own])
   }
-  return valueOf(document.contents, 0)
+
+  const expansionOf = (node: unknown): Expansion => {
+    // An anchor comes before its aliases, so only an alias inside of its own anchor finds nothing.
+    const one = isAlias(node)
+      ? anchored.get(targets.get(node))
+      : isSeq(node)
+        ? ofItems(node.items.map(expansionOf))
+        : isMap(node)
+          ? ofMembers(membersOf(node))
+          : ofScalar(isScalar(node) ? node.value : null)
+    if (one === undefined || one.length > LENGTH_MAX || one.levels > DEPTH_MAX) throw tooLarge()
+    if (isNode(node) && node.anchor !== undefined) anchored.set(node, one)
+    return one
+  }
+  return expansionOf(document.contents).value
+}
+
+function ofScalar(value: unknown): Expansion {
+  return { value, length: VALUE_LENGTH + (typeof value === 'string' ? value.length : 0), levels: 0 }
+}
+
+function ofItems(items: readonly Expansion[]): Expansion {
+  return { value: items.map(({ value }) => value), items, ...sizeOf(items) }
+}
+
+function ofMembers(members: ReadonlyMap<string, Expansion>): Expansion {
+  const value = Object.fromEntries(Array.from(members, ([name, member]) => [name, member.value]))
+  return { value, members, ...sizeOf([...members.keys().map(ofScalar), ...members.values()]) }
+}
+
+function sizeOf(parts: readonly Expansion[]): Pick<Expansion, 'length' | 'levels'> {
+  return {
+    length: parts.reduce((sum, { length }) => sum + length, VALUE_LENGTH),
+    levels: parts.reduce((most, { levels }) => Math.max(most, levels + 1), 0),
+  }
 }

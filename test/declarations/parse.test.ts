@@ -54,6 +54,16 @@ test('a file with only comments is an empty one', () => {
   assert.match(parse('').problem, /it is empty/)
 })
 
+test('a chain of merges adds no levels, and a chain of aliases does', () => {
+  const chain = (count: number, link: (before: string, n: number) => string): string =>
+    ['- &a0 { name: t0, partitions: 2 }', ...Array.from({ length: count }, (_, n) => `- &a${n + 1} ${link(`*a${n}`, n + 1)}`)].join('\n')
+  const { value } = parseYamlFile(chain(500, (before, n) => `{ <<: ${before}, name: t${n} }`))
+  assert.deepEqual([value.length, value.at(-1)], [501, { name: 't500', partitions: '2' }])
+  assert.equal(parseYamlFile(chain(14, before => `[${before}]`)).value.length, 15)
+  assert.match(parseYamlFile(chain(15, before => `[${before}]`)), /16 levels/)
+  assert.match(parseYamlFile('&a { <<: *a }'), /16 levels/)
+})
+
 test('merges, aliases and keys mean what they mean to the library', () => {
   for (const text of [
     'a: &a { x: one, y: one }\nb: &b { y: two, z: two }\nc: { x: own, <<: [*b, *a] }\nd: { <<: &e { <<: *a, w: four } }\nf: *e',
