@@ -168,7 +168,7 @@ export async function startBroker(parts: BrokerParts): Promise<RunningBroker> {
 
   const endpoints = listeners.map(({ endpoint }) => endpoint)
   const users = await files.users.hash(engine.clusterId)
-  const broker = startCoordinators({ ...parts, env: containedEnv(env, log) }, storage, loggers, endpoints)
+  const broker = startCoordinators({ ...parts, env: containedEnv(env, log) }, storage, reader, loggers, endpoints)
   enforceUsers(broker, files.users, users)
   const enforceCopy = enforcingCopy(broker, files.declarations)
   started.broker = broker

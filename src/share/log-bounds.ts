@@ -58,7 +58,7 @@ export class LogBounds {
     return highWatermark === NO_END ? null : { logStartOffset: log.logStartOffset, highWatermark, leaderEpoch: log.leaderEpoch }
   }
 
-  /** Returns the bounds of all partitions of a topic, after a look for rows that other programs have appended. */
+  /** Returns the bounds of all partitions of a topic, after a look for rows that other programs have appended, which may fail unnoticed. */
   async ofTopic({ id, partitions }: TopicRecord): Promise<(Bounds | null)[]> {
     const all = Array.from({ length: partitions }, (_, partition) => partition)
     const polls = Promise.all(all.map(async partition => await this.#cluster.topics.partition(id, partition)?.refresh?.()))

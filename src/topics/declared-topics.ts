@@ -23,7 +23,7 @@ import type { AuditLog } from '../security/audit-log.ts'
 import type { Authorizer } from '../security/authorizer.ts'
 import { specOf } from './declared-names.ts'
 import { isEmpty, leftPolicy, lossOf, withLongerLife } from './loss-guard.ts'
-import type { TopicBounds } from './loss-guard.ts'
+import type { EmptyBounds } from './loss-guard.ts'
 import type { TopicDeclaration } from './topic-declarations.ts'
 import type { Topics } from './topics.ts'
 
@@ -37,7 +37,7 @@ interface Services {
   readonly links: { refusalToCreate(topic: string): Promise<{ readonly message: string } | null> | null }
   readonly authorizer: Authorizer | null
   readonly audit: AuditLog
-  readonly boundsOf: (topic: TopicRecord) => Promise<TopicBounds>
+  readonly proveEmpty: (topic: TopicRecord) => Promise<EmptyBounds | null>
 }
 
 export interface ApplyOptions extends ChangeOptions {
@@ -162,7 +162,7 @@ async function setConfigs(
   const wasEmpty =
     !isUnguarded &&
     lossOf(topic.configs, wantedFrom(topic.configs), config) !== null &&
-    isEmpty(topic, await broker.boundsOf(topic), config)
+    isEmpty(topic, await broker.proveEmpty(topic), config)
   let refusal: string | null = null
   const outcome = await topics.alterConfigs(
     name,

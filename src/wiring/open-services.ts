@@ -1,4 +1,5 @@
 /** The third step of a start: the services on top of the storage. */
+import type { FreshTables } from '../../storage/engine/fresh-tables.ts'
 import type { Registration } from '../../storage/journal/cluster-changes.ts'
 import { metered } from '../../storage/objects/metered-store.ts'
 import { Slots } from '../../storage/tasks/slots.ts'
@@ -12,6 +13,7 @@ import { BatchConverter } from '../fetch/batch-converter.ts'
 import { Leaders } from '../cluster/leaders.ts'
 import { ProducerIds } from '../metadata/producer-ids.ts'
 import { ResourceConfigs } from '../resource-configs/resource-configs.ts'
+import { proveEmpty } from '../topics/loss-guard.ts'
 import { Topics } from '../topics/topics.ts'
 import { Users } from '../metadata/users.ts'
 import { Zones, routesByZone } from '../cluster/zones.ts'
@@ -44,6 +46,7 @@ const COLD_BYTES_PER_FETCH = 16 * 1024 * 1024
 export function startCoordinators(
   { config, origins, env, log, metrics, store: main, providers = noProviders }: BrokerParts,
   { store, engine, journal, peers, watched, attached, member, schemas, budget }: Storage,
+  tables: FreshTables,
   loggers: Loggers,
   endpoints: readonly BoundEndpoint[],
 ): Broker & { readonly coordinators: Coordinators } {
@@ -115,7 +118,8 @@ export function startCoordinators(
     engine,
     journal,
     topics,
-    boundsOf: topic => new LogBounds({ env, journal, topics, leaders, peers }).ofTopic(topic),
+    proveEmpty: async topic =>
+      proveEmpty(topic, await new LogBounds({ env, journal, topics, leaders, peers }).ofTopic(topic), tables, env.clock),
     deletedTopics: new DeletedTopics({
       store: metered(main, env.clock, metrics.store.operation),
       journal,

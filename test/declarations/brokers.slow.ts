@@ -189,6 +189,21 @@ test('a topic that a client has created first gets its configs, or at least keep
   assert.deepEqual(configsOfAll(), [configs, configs, configs])
 })
 
+test('rows that another program has appended keep a declaration from deleting them, although no leader has found them', async t => {
+  const { cluster, write, start } = await podsOf(t, open)
+  const declared = (retention: number) => ({
+    topics: [{ name: 'loaded', configs: { 'retention.ms': retention, 'bayou.table.poll.interval.ms': -1 } }],
+  })
+  const broker = await start(0, declared(-1))
+  const log = 'topics/loaded/_delta_log/'
+  const versions = await eventually('the table', async () => (await cluster.store.list(log)).length || null)
+  const add = { path: 'part-0.parquet', partitionValues: {}, size: 1, modificationTime: 0, dataChange: true }
+  await cluster.store.put(`${log}${String(versions).padStart(20, '0')}.json`, [Buffer.from(JSON.stringify({ add }))])
+  write(0, declared(86_400_000))
+  await eventually('a decision', () => troubles(broker) !== '' || broker.services.topics.byName('loaded')!.configs['retention.ms'] !== '-1')
+  assert.match(troubles(broker), /The configs of loaded are not changed/)
+})
+
 test('the use of a declared name creates nothing but the declared topic, and each advice runs as printed', async t => {
   const { write, start } = await podsOf(t, open)
   const [broker] = [await start(0, {}), await start(1, {})]
@@ -214,9 +229,17 @@ test('the use of a declared name creates nothing but the declared topic, and eac
   await send(apiAt(urlOf(broker)), 'a.b', [{ id: 1 }])
   await eventually('the derived topic', () => topics.byName('paid')?.derivation)
 
+  // A purged topic leaves its name to a restore. The entry of the derived one fails, which shows that the coordinator has looked.
   await topics.delete(topics.byName('a.b')!.id, { keepMs: 3_600_000 })
-  await follow(/a.b is deleted.* or "bayou (.*)"/)
-  await eventually('the new topic', () => topics.byName('a.b')?.partitions === 2)
+  await reports(broker, /a.b was deleted. Undelete or restore it/)
+  await output({ BAYOU_URL: urlOf(broker) }, 'topics purge a.b --yes')
+  await topics.delete(topics.byName('paid')!.id)
+  await reports(broker, /declared-derived failing/)
+  assert.equal(topics.byName('a.b'), null)
+  assert.deepEqual([await use(broker, 'a.b'), topics.byName('a.b')?.partitions], [KafkaError.NONE, 2])
+  await send(apiAt(urlOf(broker)), 'a.b', [{ id: 1 }])
+  await reports(broker, /^$/)
+  assert.ok(topics.byName('paid')?.derivation)
 })
 
 test('a derived topic from before the ACLs gets the super user as its owner, and names no source to its readers', async t => {

@@ -3,7 +3,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { loadConfig } from '../../src/config/load.ts'
-import { isEmpty, lossOf, withLongerLife } from '../../src/topics/loss-guard.ts'
+import { isEmpty, lossOf, proveEmpty, withLongerLife } from '../../src/topics/loss-guard.ts'
+import { appendedAppId } from '../../storage/delta/app-ids.ts'
+import { StoreError } from '../../storage/objects/object-store.ts'
+import { testEnv } from '../support/env.ts'
 
 const { config } = loadConfig({ flags: {}, environment: {} })
 
@@ -31,14 +34,29 @@ test('the part that keeps records longer deletes nothing that the topic or its d
   fc.assert(keepsBoth, { seed: 176, numRuns: 1000 })
 })
 
-test('a topic is empty only if all leaders say so, and its tables keep no earlier rows', () => {
+test('a topic is empty only if all leaders and its table say so, and its tables keep no earlier rows', async () => {
   const [unused, trimmed, used] = [
     [0, 0],
     [5, 5],
     [4, 5],
   ].map(([logStartOffset, highWatermark]) => ({ logStartOffset, highWatermark }))
-  const emptiness = (configs: object) => [unused, trimmed, used, null].map(one => isEmpty({ configs }, [unused, one], config))
-  assert.deepEqual(emptiness({}), [true, true, false, false])
+  const emptiness = (configs: object, readIfExists = async () => null) => {
+    const [topic, tables] = [{ id: 'id', configs }, { open: async () => ({ readIfExists }) }]
+    const isProven = async one => isEmpty(topic, await proveEmpty(topic, [unused, one], tables, testEnv().clock), config)
+    return Promise.all([unused, trimmed, used, null].map(isProven))
+  }
+  assert.deepEqual(await emptiness({}), [true, true, false, false])
   for (const configs of [{ 'bayou.table.retention.ms': '-1' }, { 'bayou.current.table': 'true' }])
-    assert.deepEqual(emptiness(configs), [true, false, false, false])
+    assert.deepEqual(await emptiness(configs), [true, false, false, false])
+
+  const [own, foreign] = [{ key: `data/${'a'.repeat(22)}.parquet` }, { key: 'part-00001.parquet' }]
+  const handedOver = new Map([[appendedAppId('id', 1), 1]])
+  for (const [files, txns, isProof] of [
+    [[], handedOver, true],
+    [[own], new Map(), true],
+    [[own, foreign], new Map(), false],
+    [[own], handedOver, false],
+  ])
+    assert.deepEqual(await emptiness({}, async () => ({ files, txns })), [isProof, isProof, false, false])
+  assert.deepEqual(await emptiness({}, () => Promise.reject(new StoreError('throttled', 'SlowDown'))), [false, false, false, false])
 })

@@ -15,7 +15,7 @@ import type { ProducerIds } from '../../metadata/producer-ids.ts'
 import type { QuotaStore } from '../../metadata/quota-store.ts'
 import type { ResourceConfigs } from '../../resource-configs/resource-configs.ts'
 import type { DeletedTopics } from '../../topics/deleted-topics.ts'
-import type { TopicBounds } from '../../topics/loss-guard.ts'
+import type { EmptyBounds } from '../../topics/loss-guard.ts'
 import type { Topics } from '../../topics/topics.ts'
 import type { Users } from '../../metadata/users.ts'
 import type { Zones } from '../../cluster/zones.ts'
@@ -62,8 +62,8 @@ export interface Broker {
   readonly engine: StorageEngine
   readonly journal: Journal
   readonly topics: Topics
-  /** Asks the leaders of a topic where its partitions begin and end. */
-  readonly boundsOf: (topic: TopicRecord) => Promise<TopicBounds>
+  /** Asks the leaders of a topic and reads its table. Null unless both show that it has no record. */
+  readonly proveEmpty: (topic: TopicRecord) => Promise<EmptyBounds | null>
   readonly deletedTopics: DeletedTopics
   readonly links: Links
   readonly schemas: SchemaLookup &
