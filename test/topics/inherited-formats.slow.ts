@@ -98,13 +98,18 @@ for (const how of ['restart', 'forget'] as const) {
   })
 }
 
-for (const values of [['{"amount":1.50}'], ['{"amount":1}', 'no JSON']]) {
-  test(`a table of an earlier release keeps the format json after ${values.join(' and ')}`, async t => {
+for (const [values, format] of [
+  [['{"amount":1.50}'], 'json'],
+  [['{"amount":1}', '{"other":1}', null], 'json'],
+  // A merge of rows from before and after the end of the format looks the same.
+  [['{"amount":1}', 'no JSON'], 'bytes'],
+] as const) {
+  test(`a table of an earlier release has the format ${format} after ${values.map(String).join(' and ')}`, async t => {
     const { write, forget, shows } = await scene(t, { '--table-value-format': 'json' })
     await write(0, values)
     const broker = await forget()
     await write()
-    await shows(broker, 'json,bytes,200')
+    await shows(broker, `${format},bytes,200`)
   })
 }
 
