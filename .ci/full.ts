@@ -144,6 +144,7 @@ export const full: readonly Suite[] = [
       stage('jobs-bytes', living('^bytes ')),
       stage('jobs-attached', living('^(attached|vectors) ')),
       stage('paused-stream', 'node test/living/paused-stream.ts'),
+      stage('write-serializable', 'node test/living/write-serializable.ts'),
       stage('catalog', 'node test/living/catalog/main.ts --without Spark'),
       withData('tables', stage('public-tables', '.ci/public-tables.sh')),
     ],

@@ -36,6 +36,7 @@ export function logConfigOf(own: Readonly<Record<string, string>>, config: Confi
     ...compressionLevelOf(compression, value),
     ...retentionRuleOf(value),
     flushIntervalMs: Number(value('bayou.table.flush.interval.ms')),
+    ...(own['bayou.table.flush.interval.ms'] !== undefined && { hasOwnFlushInterval: true }),
     flushBytes: Number(value('bayou.table.flush.bytes')),
     pollIntervalMs: Number(value('bayou.table.poll.interval.ms')),
     ...(own['bayou.table.poll.interval.ms'] !== undefined && { hasOwnPollInterval: true }),

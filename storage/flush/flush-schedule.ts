@@ -20,7 +20,7 @@ export interface FlushOptions extends FlusherOptions {
    * topic.
    */
   readonly intervalMinMs?: number
-  /** So many rows make a flush worthwhile, like `WORTHWHILE_FLUSH_BYTES`. If absent, only bytes do. */
+  /** So many rows make a flush worthwhile, like `WORTHWHILE_FLUSH_BYTES`, unless the topic has its own interval. If absent, only bytes do. */
   readonly worthwhileRows?: number
 }
 
@@ -235,7 +235,7 @@ export class FlushSchedule {
   }
 
   get #hasManyRows(): boolean {
-    return this.#rowsSinceStart >= (this.#deps.options.worthwhileRows ?? Infinity)
+    return this.#rowsSinceStart >= (this.#deps.options.worthwhileRows ?? Infinity) && this.#shard.config.hasOwnFlushInterval !== true
   }
 
   #untilNextMs(): number {

@@ -64,13 +64,18 @@ const openedPackages = ['java.lang', 'java.lang.invoke', 'java.net', 'java.nio',
 export class Programs {
   readonly #folder: string
   readonly #logStore: LogStore
+  readonly #deltaRs: string | undefined
   /** The names of those that Spark knows. */
   readonly #catalogs = new Set<string>()
   #python: Promise<Ask> | undefined
   #spark: Promise<Ask> | undefined
 
-  /** `folder` takes their logs and temporary files. It must be on the file system of the tables. The programs end with this process. */
-  constructor(folder: string, logStore: LogStore = 'LinkingLogStore') {
+  /**
+   * `folder` takes their logs and temporary files. It must be on the file system of the tables. The programs end with this process.
+   * `deltaRs` replaces the release that the other tests use.
+   */
+  constructor(folder: string, logStore: LogStore = 'LinkingLogStore', deltaRs?: string) {
+    this.#deltaRs = deltaRs
     this.#logStore = logStore
     this.#folder = folder
   }
@@ -160,16 +165,19 @@ export class Programs {
     return await ask(command, beforeCommit)
   }
 
-  /** Polars is large and no other test needs it, so it has a folder of its own. */
+  /** Polars is large and no other test needs it, so it has a folder of its own, as has another release of delta-rs. */
   async #startPython(): Promise<Ask> {
     const python = await deltaPython()
-    const polars = join(process.env['BAYOU_CACHE'] ?? join(homedir(), '.cache', 'bayou'), `polars-${POLARS_VERSION}`)
-    if (!existsSync(polars)) {
-      const partial = `${polars}.${process.pid}`
-      await runToEnd(python, ['-m', 'pip', 'install', '--quiet', '--target', partial, `polars==${POLARS_VERSION}`], { timeoutMs: 600_000 })
-      renameSync(partial, polars)
+    const folders: string[] = []
+    for (const [name, version] of [['polars', POLARS_VERSION], ...(this.#deltaRs === undefined ? [] : [['deltalake', this.#deltaRs]])]) {
+      const folder = join(process.env['BAYOU_CACHE'] ?? join(homedir(), '.cache', 'bayou'), `${name}-${version}`)
+      folders.push(folder)
+      if (existsSync(folder)) continue
+      const partial = `${folder}.${process.pid}`
+      await runToEnd(python, ['-m', 'pip', 'install', '--quiet', '--target', partial, `${name}==${version}`], { timeoutMs: 600_000 })
+      renameSync(partial, folder)
     }
-    return this.#start('python', python, ['-B', here('jobs.py')], { PYTHONPATH: polars })
+    return this.#start('python', python, ['-B', here('jobs.py')], { PYTHONPATH: folders.join(':') })
   }
 
   async #startSpark(): Promise<Ask> {

@@ -69,6 +69,7 @@ export class TestBroker {
       readonly gate?: Gate
       readonly options?: Partial<EngineOptions>
       readonly flushIntervalMs?: number
+      readonly hasOwnFlushInterval?: boolean
       readonly flushBytes?: number
       readonly maxMessageBytes?: number
       readonly pollIntervalMs?: number
@@ -105,6 +106,7 @@ export class TestBroker {
       configOf: () => ({
         ...config,
         flushIntervalMs: settings.flushIntervalMs ?? 100,
+        hasOwnFlushInterval: settings.hasOwnFlushInterval ?? false,
         flushBytes: settings.flushBytes ?? config.flushBytes,
         maxMessageBytes: settings.maxMessageBytes ?? config.maxMessageBytes,
         ...(settings.pollIntervalMs !== undefined && { pollIntervalMs: settings.pollIntervalMs }),

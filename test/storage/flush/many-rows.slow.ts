@@ -1,6 +1,8 @@
 /** Where requests are free, many small rows make a flush worthwhile, and busy topics take turns. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { loadConfig } from '../../../src/config/load.ts'
+import { logConfigOf } from '../../../src/topics/topic-log-config.ts'
 import { batchOf } from '../partition/support.ts'
 import { MINUTE, scene } from './schedule-scene.ts'
 import type { Scene } from './schedule-scene.ts'
@@ -39,6 +41,15 @@ test('many small rows are committed every second, also after a long trickle and 
 test('a topic that has no worthwhile rows in its interval keeps its pace', async () => {
   const [without, withRows] = [await scene(MINUTE), await scene(MINUTE, { worthwhileRows: 5000 })]
   for (const one of [without, withRows]) await steady(one, [one.topic], 80, 1000, 10 * MINUTE)
+  assert.deepEqual(withRows.commits, without.commits)
+})
+
+test('a topic with its own interval keeps its pace, however many rows it gets', async () => {
+  const { config } = loadConfig({ flags: {}, environment: {} })
+  const [usual, own] = [{}, { 'bayou.table.flush.interval.ms': '60000' }].map(configs => logConfigOf(configs, config).hasOwnFlushInterval)
+  assert.equal(usual, undefined)
+  const [without, withRows] = [await scene(MINUTE), await scene(MINUTE, { worthwhileRows: 50, hasOwnFlushInterval: own })]
+  for (const one of [without, withRows]) await steady(one, [one.topic], 80, 1000, 3 * MINUTE)
   assert.deepEqual(withRows.commits, without.commits)
 })
 

@@ -15,7 +15,10 @@ export interface Scene {
   readonly trickle: (everyMs: number, forMs: number, text?: string) => Promise<number[]>
 }
 
-export async function scene(flushIntervalMs: number, { flushBytes = 1e9, partitions = 1, worthwhileRows = Infinity } = {}): Promise<Scene> {
+export async function scene(
+  flushIntervalMs: number,
+  { flushBytes = 1e9, partitions = 1, worthwhileRows = Infinity, hasOwnFlushInterval = false } = {},
+): Promise<Scene> {
   const env = new SimEnv(1)
   const commits: number[] = []
   const flush = { ...engineOptions.flush, intervalMinMs: 1000, worthwhileRows }
@@ -23,6 +26,7 @@ export async function scene(flushIntervalMs: number, { flushBytes = 1e9, partiti
   const broker = await env.run(
     TestBroker.start(env, new MemoryStore({ clock: env.clock }), {
       flushIntervalMs,
+      hasOwnFlushInterval,
       flushBytes,
       options: { cacheBytes: 1e8, flush, lane },
       gate: (operation, key) => {
