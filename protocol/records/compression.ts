@@ -100,17 +100,22 @@ export function freeDecompressed(records: Uint8Array): void {
  * Compresses records for a batch. For codec 0 it returns the input.
  *
  * @param options.level of gzip (1–9) or zstd (negative to 22); the library's default without it; ignored by snappy and lz4
+ * @param options.isFramed whether snappy has the framing of snappy-java
  * @throws RangeError for an unknown codec or level: the caller chose it
  */
-export function compress(codec: number, bytes: Uint8Array, options: { readonly level?: number } = {}): Uint8Array {
-  const { level } = options
+export function compress(
+  codec: number,
+  bytes: Uint8Array,
+  options: { readonly level?: number | undefined; readonly isFramed?: boolean | undefined } = {},
+): Uint8Array {
+  const { level, isFramed } = options
   switch (codec) {
     case CODEC_NONE:
       return bytes
     case CODEC_GZIP:
       return gzipSync(bytes, level === undefined ? {} : { level })
     case CODEC_SNAPPY:
-      return compressSnappyBlock(bytes)
+      return isFramed === true ? compressSnappyJava(bytes) : compressSnappyBlock(bytes)
     case CODEC_LZ4:
       return compressLz4(bytes)
     case CODEC_ZSTD: {
@@ -176,7 +181,7 @@ const SNAPPY_BYTES_PER_BLOCK_MIN = 128
 /** A copy element of three bytes produces at most 64 bytes, so no block expands to more than 22 times its size. */
 const SNAPPY_EXPANSION_MAX = 22
 
-function hasSnappyJavaHeader(bytes: Uint8Array): boolean {
+export function hasSnappyJavaHeader(bytes: Uint8Array): boolean {
   return bytes.length >= SNAPPY_JAVA_HEADER_BYTES && startsWith(bytes, 0, SNAPPY_JAVA_HEADER, SNAPPY_JAVA_MAGIC_BYTES)
 }
 
@@ -226,12 +231,17 @@ function decompressSnappyJava(bytes: Uint8Array, maxBytes: number): Uint8Array {
   return blocks.length === 1 ? blocks[0]! : Buffer.concat(blocks, total)
 }
 
-/**
- * One raw block, without any framing. librdkafka writes batches so, and all libraries of clients read them. A codec that is plugged into
- * kafkajs may read nothing else, and would fail at a replay of its own records.
- */
+/** One raw block, as librdkafka writes it. A codec that is plugged into kafkajs may read nothing else. */
 export function compressSnappyBlock(bytes: Uint8Array): Buffer {
   return snappyCompress(bytes, { copyOutputData: true })
+}
+
+/** Some clients in Rust read nothing else. One block is enough: readers size their buffers by the block's own length fields. */
+function compressSnappyJava(bytes: Uint8Array): Uint8Array {
+  const block = compressSnappyBlock(bytes)
+  const length = Buffer.allocUnsafe(4)
+  length.writeUInt32BE(block.length, 0)
+  return Buffer.concat([SNAPPY_JAVA_HEADER, length, block])
 }
 
 // ── zstd ──────────────────────────────────────────────────────────────────────────────────────────────────────────

@@ -34,6 +34,8 @@ export interface BatchOptions {
   readonly codec?: number
   /** Level of gzip or zstd. Default: the library's. */
   readonly compressionLevel?: number
+  /** Whether snappy has the framing of snappy-java. Default: one raw block. */
+  readonly isFramed?: boolean
   readonly producerId?: number
   readonly producerEpoch?: number
   readonly baseSequence?: number
@@ -344,8 +346,8 @@ export class BatchBuilder {
     if (codec === CODEC_NONE) {
       batch = isInPlace ? this.#bytes.subarray(0, this.#length) : this.#bytes.slice(0, this.#length)
     } else {
-      const level = options.compressionLevel
-      const records = compress(codec, this.#bytes.subarray(BATCH_HEADER_SIZE, this.#length), level === undefined ? {} : { level })
+      const { compressionLevel: level, isFramed } = options
+      const records = compress(codec, this.#bytes.subarray(BATCH_HEADER_SIZE, this.#length), { level, isFramed })
       batch = new Uint8Array(BATCH_HEADER_SIZE + records.length)
       batch.set(records, BATCH_HEADER_SIZE)
     }

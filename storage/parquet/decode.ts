@@ -124,6 +124,7 @@ const offsetSpanMax = 2 ** 31 - 1
 
 class BatchAssembler {
   readonly #codec: number
+  readonly #isFramed: boolean
   readonly #bytesTarget: number
   readonly #builder: BatchBuilder
   readonly #batches: Uint8Array[] = []
@@ -139,7 +140,10 @@ class BatchAssembler {
 
   constructor(options: DecodeFileOptions, files: readonly OpenFile[]) {
     const { compression = 'none' } = options
-    this.#codec = codecNumber(compression === 'producer' ? producerCodec(files) : compression)
+    const sent = new ProducerCodecs()
+    for (const { footer } of files) sent.addFile(footer)
+    this.#codec = codecNumber(compression === 'producer' ? sent.common : compression)
+    this.#isFramed = sent.isFramed
     this.#bytesTarget = options.batchBytesTarget ?? batchBytesTargetDefault
     this.#builder = new BatchBuilder({ baseOffset: 0 }, Math.min(this.#bytesTarget, options.maxBytes) + batchBytesSlack)
   }
@@ -213,7 +217,7 @@ class BatchAssembler {
   }
 
   #begin(offset: number, timestamp: number, timestampType: 0 | 1): void {
-    this.#builder.reset({ baseOffset: offset, codec: this.#codec, compressionLevel, timestampType })
+    this.#builder.reset({ baseOffset: offset, codec: this.#codec, isFramed: this.#isFramed, compressionLevel, timestampType })
     this.#baseOffset = offset
     this.#firstTimestamp = timestamp
     this.#timestampType = timestampType
@@ -232,12 +236,6 @@ class BatchAssembler {
     this.#batches.push(this.#builder.handOver())
     this.#builder.reset({ baseOffset: 0 })
   }
-}
-
-function producerCodec(files: readonly OpenFile[]): CodecName {
-  const codecs = new ProducerCodecs()
-  for (const { footer } of files) codecs.addFile(footer)
-  return codecs.common
 }
 
 /** Adds the elements [from, to) of the header columns. A null key, which only another program can have written, becomes an empty one. */

@@ -14,7 +14,6 @@ import {
   codecOf,
   isControl,
   lastOffset,
-  recordCount,
   timestampTypeOf,
 } from '../../protocol/records/batch.ts'
 import { freeDecompressed } from '../../protocol/records/compression.ts'
@@ -127,7 +126,7 @@ export class BatchEncoder {
       const known = batch.length >= BATCH_HEADER_SIZE
       const [first, last] = known ? [baseOffset(batch, 0), lastOffset(batch, 0)] : [-1, -1]
       this.#unreadable.push({ run: this.#run, baseOffset: first, lastOffset: last, reason })
-    } else if (!isControl(attributes(batch, 0))) this.#writer.codecs.add(codecOf(attributes(batch, 0)), recordCount(batch, 0))
+    } else if (!isControl(attributes(batch, 0))) this.#writer.codecs.addBatch(batch)
     this.#writer.cutIfFull()
   }
 

@@ -1,8 +1,8 @@
 /** Records that producers sent compressed come back from the table in the same codec and about the same size, or uncompressed. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { attributes, codecOf } from '../../../protocol/records/batch.ts'
-import { codecName, codecNumber } from '../../../protocol/records/compression.ts'
+import { BATCH_HEADER_SIZE, attributes, codecOf } from '../../../protocol/records/batch.ts'
+import { codecName, codecNumber, hasSnappyJavaHeader } from '../../../protocol/records/compression.ts'
 import type { CodecName } from '../../../protocol/records/compression.ts'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
@@ -74,6 +74,32 @@ test('a codec comes back only if all records of a file were sent in it', async (
       assert.deepEqual((await rebuilt(await fileOf(batches))).codecs, [expected])
       assert.deepEqual(await codecsAfterMerges(await Promise.all(batches.map(one => fileOf([one])))), new Set([expected]))
     }
+  }
+})
+
+test('snappy comes back with the framing of Java if all records had it, also after a merge and with the codec of the topic', async () => {
+  const snappy = (baseOffset: number, isFramed: boolean): Uint8Array =>
+    encodeBatch({
+      baseOffset,
+      codec: codecNumber('snappy'),
+      isFramed,
+      records: [{ timestamp: 1, key: null, value: utf8('x'.repeat(100)) }],
+    })
+  for (const framings of [
+    [true, true],
+    [true, false],
+    [false, false],
+  ]) {
+    const sent = framings.map((isFramed, offset) => snappy(offset, isFramed))
+    const files = await Promise.all(sent.map(one => fileOf([one])))
+    const merged = joinBody((await parquet.mergeByOffset({ files, compression: 'zstd' })).parquet!)
+    for (const file of [await fileOf(sent), merged, files])
+      for (const compression of ['producer', 'snappy'] as const) {
+        const { batches } = await parquet.decode({ file, fromOffset: 0, maxBytes: 1e9, compression })
+        const forms = batches.map(one => [nameOfCodec(one), hasSnappyJavaHeader(one.subarray(BATCH_HEADER_SIZE))])
+        assert.deepEqual(forms, [['snappy', framings.every(Boolean)]])
+        assert.equal(plainRecords(batches).length, 2)
+      }
   }
 })
 
