@@ -44,7 +44,9 @@ for (const [layout, leaders] of [
         // What a producer is told depends on the broker of its first connection.
         const addresses = brokers.map((_, at) => brokers[(at + n) % brokers.length]!.address)
         const kafka = new kafkajs.Kafka({ brokers: addresses, clientId: `app-${n}`, logLevel: 0, connectionTimeout: 10_000, retry })
-        producers.push(kafka.producer({ transactionalId: `app-${n}`, transactionTimeout: 600_000, createPartitioner }))
+        producers.push(
+          kafka.producer({ transactionalId: `app-${n}`, idempotent: n % 2 === 0, transactionTimeout: 600_000, createPartitioner }),
+        )
       }
       const begin = async (producer: kafkajs.Producer, n: number): Promise<kafkajs.Transaction> => {
         const transaction = await producer.transaction()

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect as connectTo, createServer } from 'node:net'
 import { test } from 'node:test'
+import { Kafka } from 'kafkajs'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { eventually } from '../support/broker.ts'
 import { hostOf } from '../support/loopback.ts'
@@ -71,6 +72,27 @@ test('transactions go on when a single broker gets a second one', async t => {
   await commit('another')
   await commit(topic.name)
   assert.equal((await valuesOf(topic)).filter(value => value === 'x').length, 3 * ids.length)
+})
+
+test('transactions commit in a healthy cluster if only the client or only the producer has retries', async t => {
+  const { cluster, topics, connect, valuesOf } = await scene(t, false)
+  const [topic, sent] = [topics[0]!, [] as string[]]
+  for (let n = 0; n < 19; n++) {
+    const idempotent = n < 12
+    const [ofClient, ofProducer] = (n > 0 && idempotent ? [0, 5] : [5, idempotent ? 5 : 0]).map(retries => ({ retries }))
+    const brokers = [cluster.brokers[n % 3]!.address]
+    const kafka = new Kafka({ brokers, clientId: `app-${n}`, logLevel: 0, connectionTimeout: 10_000, retry: ofClient })
+    const producer = await connect(kafka.producer({ transactionalId: `app-${n}`, idempotent, retry: ofProducer, createPartitioner }))
+    const transaction = await producer.transaction()
+    await transaction.send({ topic: topic.name, messages: [{ value: `${n}` }] })
+    await transaction.commit()
+    sent.push(`${n}`)
+  }
+  // The others are the markers of the commits.
+  assert.deepEqual(
+    (await valuesOf(topic)).filter(value => /^\d+$/.test(value)),
+    sent,
+  )
 })
 
 test('overlapping calls of transactions go on when brokers join, and the first connection is no longer that of the one node', async t => {
