@@ -6,10 +6,11 @@
  */
 import { BATCH_HEADER_SIZE, baseSequence, producerId, recordCount } from '../../protocol/records/batch.ts'
 import type { Clock } from '../env.ts'
+import { forgetOldest } from '../forget-oldest.ts'
 
 /** The default request timeout of clients. A producer that has given up a batch can go on after this time. */
 const REMEMBERED_MS = 30_000
-/** Beyond this number, all are forgotten (P8). */
+/** Beyond this number, the oldest are forgotten (P8). */
 const BATCHES_MAX = 100_000
 
 export class RefusedBatches {
@@ -26,10 +27,9 @@ export class RefusedBatches {
   /** To be called for each batch that gets a retriable error. The batch need not be valid. */
   refused(batch: Uint8Array | undefined): void {
     if (batch === undefined || batch.length < BATCH_HEADER_SIZE || baseSequence(batch, 0) < 0) return
-    for (const map of [this.#untilMs, this.#followedUntilMs]) if (map.size >= BATCHES_MAX) map.clear()
     const [id, sequence, untilMs] = [producerId(batch, 0), baseSequence(batch, 0), this.#clock.monotonic() + REMEMBERED_MS]
-    this.#untilMs.set(`${id}/${sequence}`, untilMs)
-    this.#followedUntilMs.set(`${id}/${sequence + recordCount(batch, 0)}`, untilMs)
+    remember(this.#untilMs, `${id}/${sequence}`, untilMs)
+    remember(this.#followedUntilMs, `${id}/${sequence + recordCount(batch, 0)}`, untilMs)
   }
 
   has(id: number, sequence: number): boolean {
@@ -40,4 +40,10 @@ export class RefusedBatches {
   precedes(id: number, sequence: number): boolean {
     return this.#clock.monotonic() < (this.#followedUntilMs.get(`${id}/${sequence}`) ?? -Infinity)
   }
+}
+
+function remember(map: Map<string, number>, key: string, untilMs: number): void {
+  map.delete(key)
+  forgetOldest(map, BATCHES_MAX)
+  map.set(key, untilMs)
 }

@@ -8,6 +8,7 @@ import type { ProduceResponse } from '../../../protocol/messages/00-produce.ts'
 import { readBatchHeader, writeBatchHeader } from '../../../protocol/records/batch.ts'
 import type { BatchHeader } from '../../../protocol/records/batch.ts'
 import { validateProduceBatch } from '../../../protocol/records/validate.ts'
+import { forgetOldest } from '../../../storage/forget-oldest.ts'
 import { idAtSource } from '../../../storage/link/producer-ids.ts'
 import { within } from '../../../storage/tasks/timeout.ts'
 import type { TopicId } from '../../../storage/types.ts'
@@ -156,9 +157,10 @@ export class Forwarder {
     const { baseSequence } = readBatchHeader(batch, 0)
     if (baseSequence < 0 || !isRetriable(answer.errorCode ?? KafkaError.NONE)) return answer
     this.#context.engine.refusedBatches.refused(batch)
-    if (this.#owed.size >= OWED_MAX) this.#owed.clear()
-    if (baseSequence <= (this.#owed.get(key)?.baseSequence ?? Infinity))
-      this.#owed.set(key, { baseSequence, untilMs: this.#context.env.clock.monotonic() + OWED_MS })
+    if (baseSequence > (this.#owed.get(key)?.baseSequence ?? Infinity)) return answer
+    this.#owed.delete(key)
+    forgetOldest(this.#owed, OWED_MAX)
+    this.#owed.set(key, { baseSequence, untilMs: this.#context.env.clock.monotonic() + OWED_MS })
     return answer
   }
 

@@ -3,6 +3,7 @@
  * producer id if the producer is idempotent, and otherwise by the offset in the source's acknowledgement, which may arrive before or after
  * the batch is copied.
  */
+import { forgetOldest } from '../../../storage/forget-oldest.ts'
 import type { Offset } from '../../../storage/types.ts'
 
 /** A copied batch that matches no acknowledgement within this time counts as written by another producer. */
@@ -42,7 +43,7 @@ export class OtherWriters {
   /** Notes that the source has acknowledged a forwarded batch without a producer id. */
   acknowledged(baseOffset: Offset, logEndOffset: Offset): void {
     if (this.#unclaimed.delete(baseOffset) || baseOffset < logEndOffset) return
-    if (this.#acknowledged.size >= ACKNOWLEDGED_MAX) this.#acknowledged.clear()
+    forgetOldest(this.#acknowledged, ACKNOWLEDGED_MAX)
     this.#acknowledged.add(baseOffset)
   }
 
