@@ -174,7 +174,7 @@ test('a header by its name gets the expression that works', async () => {
   const hintOf = (expression: string) =>
     connection.run(query(expression)).then(
       () => assert.fail(expression),
-      (error: Error) => hintFor(error.message, query(expression)) ?? '',
+      (error: Error) => hintFor(error.message, '') ?? '',
     )
   for (const [tried, value] of Object.entries({
     "headers['source']": 'b',
@@ -183,7 +183,7 @@ test('a header by its name gets the expression that works', async () => {
     [`decode(t."headers"[ 'source' ])`]: 'b',
     "headers['it''s']": 'c',
   })) {
-    const [expression] = /decode\(\[.*/.exec(await hintOf(tried)) ?? assert.fail(tried)
+    const [expression] = /decode\(\[.*\)/.exec(await hintOf(tried)) ?? assert.fail(tried)
     assert.deepEqual((await connection.runAndReadAll(query(expression))).getRows(), [[value], [null]], tried)
   }
   assert.equal(await hintOf("nothing, headers['source']"), '')
