@@ -52,7 +52,7 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
       directory.one('StatefulSet').spec.volumeClaimTemplates?.map(claim => claim.metadata.name),
       ['data'],
     )
-    assert.deepEqual(Object.keys(directory.environmentOf(0)), ['BAYOU_DECLARATIONS_FILE'])
+    assert.deepEqual(Object.keys(directory.environmentOf(0)), ['RELEASE_NAMESPACE', 'BAYOU_ADVERTISE', 'BAYOU_DECLARATIONS_FILE'])
     const existing = await render(join(folder('values'), 'directory.yaml'))
     assert.equal(existing.one('StatefulSet').spec.volumeClaimTemplates, undefined)
     assert.equal(existing.all('Service')[0]?.spec.ports[0]?.nodePort, 30_092)
@@ -218,6 +218,19 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     assert.partialDeepStrictEqual(rendered.config, expected)
     assert.equal(rendered.environmentOf(0)['AWS_ENDPOINT_URL_STS'], 'https://sts.test')
     assert.doesNotMatch(JSON.stringify((await render(null, 'store.url=s3://lake', ...values)).pod), /TABLE_CREDENTIALS|_STS/)
+  })
+
+  it('takes the namespace of its addresses from the pod, so the manifests can be applied anywhere', async () => {
+    const secured = 'listeners.kafka.protocol=SASL_PLAINTEXT,users.existingSecret=users'
+    const external = 'store.url=s3://lake,external.enabled=true,external.address=kafka.example.com:9092'
+    for (const values of ['replicas=1', secured, external, 'minio.enabled=true']) {
+      assert.doesNotMatch(JSON.stringify((await render(null, values, '--skip-tests')).manifests), /\.events\./, values)
+      const variables = (await render(null, values, '--show-only=templates/statefulset.yaml')).environmentOf(0, 'shop')
+      assert.match(Object.values(variables).join(' '), /\bdemo-bayou-0\.demo-bayou-headless\.shop\.svc\.cluster\.local:9092/, values)
+      if (values.startsWith('minio')) assert.equal(variables['AWS_ENDPOINT_URL'], 'http://demo-bayou-minio.shop.svc.cluster.local:9000')
+    }
+    const own = await render(null, 'extraEnv[0].name=BAYOU_ADVERTISE,extraEnv[0].value=kafka.example.com:9092')
+    assert.equal(own.container.env!.filter(({ name }) => name === 'BAYOU_ADVERTISE').length, 1, 'Kubernetes refuses to apply a name twice')
   })
 
   it('advertises another endpoint to readers than the brokers use', async () => {

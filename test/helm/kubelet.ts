@@ -192,6 +192,7 @@ export class Kubelet {
   async #variablesOf({ metadata, spec }: Pod): Promise<Record<string, string>> {
     const fields = new Map([
       ['metadata.name', metadata.name],
+      ['metadata.namespace', this.#options.namespace],
       ['status.hostIP', '127.0.0.1'],
       ...Object.entries(metadata.labels).map(([label, value]) => [`metadata.labels['${label}']`, value] as const),
     ])

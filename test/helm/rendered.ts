@@ -155,9 +155,10 @@ export class Rendered {
   }
 
   /** The variables of a pod, without those from Secrets. Pod n is in zone `zone-n`, on a node with the address 10.0.0.n. */
-  environmentOf(index: number): Record<string, string> {
+  environmentOf(index: number, namespace = 'events'): Record<string, string> {
     const fields: Record<string, string> = {
       'metadata.name': `${this.one('StatefulSet').metadata.name}-${index}`,
+      'metadata.namespace': namespace,
       "metadata.labels['apps.kubernetes.io/pod-index']": String(index),
       "metadata.labels['topology.kubernetes.io/zone']": `zone-${index}`,
       'status.hostIP': `10.0.0.${index}`,

@@ -10,7 +10,10 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{/* Sets the values of store that lead to the MinIO of the release, so that other templates see an ordinary bucket. */}}
 {{- define "bayou.useMinio" -}}
 {{- $store := .Values.store -}}
-{{- $endpoint := printf "http://%s.%s.svc.%s:9000" (include "bayou.minio" .) .Release.Namespace .Values.clusterDomain -}}
+{{- /* With a cluster, the namespace is known, and bayou.checkStoreChange compares this text with that of the running brokers. */ -}}
+{{- $isKnown := or (include "bayou.seesCluster" .) (contains (printf ".%s." .Release.Namespace) $store.endpoint) -}}
+{{- $namespace := ternary .Release.Namespace "$(RELEASE_NAMESPACE)" (not (empty $isKnown)) -}}
+{{- $endpoint := printf "http://%s.%s.svc.%s:9000" (include "bayou.minio" .) $namespace .Values.clusterDomain -}}
 {{- range $name, $value := dict "url" "s3://bayou/data" "endpoint" $endpoint "region" "us-east-1" -}}
 {{- if ne (get $store $name | default $value) $value -}}
 {{- fail (printf "minio.enabled adds a MinIO for trials, and sets store.%s itself. For a MinIO that exists, leave out minio.enabled" $name) -}}

@@ -62,6 +62,8 @@ spec:
       initContainers:
         - name: wait-for-minio
           {{- include "bayou.waitFor" . | nindent 10 }}
+          env:
+            {{- include "bayou.namespaceEnv" . | nindent 12 }}
           args: [{{ printf "%s/minio/health/cluster" .Values.store.endpoint | quote }}]
       {{- end }}
       containers:
@@ -80,10 +82,13 @@ spec:
                 {{- $limit := lt $drainMs (include "bayou.shutdownMs" . | int) | ternary (printf ", --shutdown-timeout-ms=%d" $drainMs) "" }}
                 command: [node, dist/src/main.js, drain, --config, /etc/bayou/bayou.yaml{{ $limit }}]
           {{- end }}
-          {{- if or (not $directory) .Values.extraEnv (include "bayou.readsDeclarations" .) }}
           env:
+            {{- include "bayou.namespaceEnv" . | nindent 12 }}
             {{- if not $directory }}
             {{- include "bayou.brokerEnv" . | nindent 12 }}
+            {{- end }}
+            {{- with include "bayou.advertiseEnv" . }}
+            {{- . | nindent 12 }}
             {{- end }}
             {{- with include "bayou.storeEnv" . | trim }}
             {{- . | nindent 12 }}
@@ -99,7 +104,6 @@ spec:
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-          {{- end }}
           ports:
             - name: kafka
               containerPort: {{ .Values.listeners.kafka.port }}
