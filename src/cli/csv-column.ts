@@ -11,6 +11,14 @@ export interface CellOptions {
 
 type Mark = '.' | ','
 
+/** What the rest of the file says about its numbers. */
+interface FileTraits {
+  /** Its delimiter is the comma, so a comma within a cell may separate the items of a list. */
+  readonly hasCommas: boolean
+  /** The decimal mark of the program that seems to have written it. */
+  readonly likelyMark: Mark | undefined
+}
+
 /** A number, by decimal mark. Cells with leading zeros or a plus do not match: they are ids or phone numbers. */
 const NUMBER: Readonly<Record<Mark, RegExp>> = {
   '.': /^-?(0|[1-9]\d*|[1-9]\d{0,2}(,\d{3})+)(\.\d+)?([eE][+-]?\d{1,2})?$/,
@@ -23,6 +31,8 @@ const LONG_WHOLE = /^-?\d{16,}$/
 const LIKE_NUMBER = /^\W{0,2}\d[\d.,'\s]*\W{0,2}$/
 /** Dates, versions and addresses. */
 const DOTTED = /^\d+\.\d{1,2}\.\d/
+/** Programs write an exponent with a sign, or after a fraction. */
+const LIKE_CODE = /^\d+e\d+$/i
 
 export class CsvColumn {
   readonly name: string
@@ -39,18 +49,31 @@ export class CsvColumn {
   readonly #isKey: boolean
   /** The first cell that a filter or a key would miss because of a space. */
   #padded: string | undefined
+  readonly #hasGivenMark: boolean
+  /** The first cell like `12E3`, and the first like `1.10`. */
+  #code: string | undefined
+  #zeroEnded: string | undefined
+  /** The numbers of digits after a dot. Amounts have one such number, and versions have several. */
+  readonly #scales = new Set<number>()
+  #isEmpty = true
 
   constructor(name: string, { isText, isKey, decimal }: CellOptions) {
     this.name = name
     this.#isKey = isKey
+    this.#hasGivenMark = decimal !== undefined
     this.#label = `${JSON.stringify(name)}:`
     this.#marks = isText ? [] : decimal === undefined ? ['.', ','] : [decimal]
     this.#isBoolean = !isText
     this.#isId = isText
   }
 
+  get isEmpty(): boolean {
+    return this.#isEmpty
+  }
+
   note(cell: string, line: number): void {
     const text = cell.trim()
+    this.#isEmpty &&= text === ''
     if (text !== '' && (cell.startsWith(' ') || (this.#isKey && cell !== text))) this.#padded ??= `${JSON.stringify(cell)} in line ${line}`
     if (text === '' || this.#isId) return
     this.#cells++
@@ -61,14 +84,35 @@ export class CsvColumn {
     if (LIKE_NUMBER.test(text) && !DOTTED.test(text)) this.#numbers++
     if (hadMarks && this.#marks.length === 0) this.#other = `${JSON.stringify(text)} in line ${line}`
     if (/[.,]/.test(text)) this.#marked ??= `${text} in line ${line}`
+    if (this.#marks.length === 0) return
+    if (LIKE_CODE.test(text)) this.#code ??= `${text} in line ${line}`
+    const fraction = /^\d+\.(\d+)$/.exec(text)?.[1]
+    if (fraction !== undefined) this.#scales.add(fraction.length)
+    if (fraction !== undefined && /^[1-9]\d*0$/.test(fraction)) this.#zeroEnded ??= `${text} in line ${line}`
   }
 
   /** To be called after the last `note`. Throws ApiError if the numbers can be read in two ways. */
-  decide(warn: (text: string) => void): void {
+  decide({ hasCommas, likelyMark }: FileTraits, warn: (text: string) => void): void {
+    const warnOfNumbers = (effect: string): void =>
+      warn(`the column ${this.name} is sent as numbers, so ${effect}. To keep it as text, use --text ${this.name}`)
     if (this.#marks.length === 2 && this.#marked !== undefined) {
-      const message = `the mark of ${this.#marked} may separate decimals or thousands; nothing was sent`
-      throw new ApiError(400, 'INVALID_RECORD', message, `Name the decimal mark with --decimal . or --decimal , or use --text ${this.name}`)
+      if (likelyMark === undefined || !this.#marked.includes(likelyMark)) {
+        const message = `the mark of ${this.#marked} may separate decimals or thousands; nothing was sent`
+        throw new ApiError(
+          400,
+          'INVALID_RECORD',
+          message,
+          `Name the decimal mark with --decimal . or --decimal , or use --text ${this.name}`,
+        )
+      }
+      this.#marks = [likelyMark]
+      warn(`in the column ${this.name}, the mark of ${this.#marked} is read as that of decimals. Otherwise name it with --decimal`)
     }
+    const [mark] = this.#marks
+    const mayBeVersions = this.#scales.size > 1 || /version|release/i.test(this.name)
+    if (mark === ',' && hasCommas && !this.#hasGivenMark) warnOfNumbers(`the comma is the decimal mark, as for ${this.#marked}`)
+    else if (mark !== undefined && this.#code !== undefined) warnOfNumbers(`${this.#code} has an exponent`)
+    else if (mark === '.' && this.#zeroEnded !== undefined && mayBeVersions) warnOfNumbers(`${this.#zeroEnded} loses its last zero`)
     if (this.#other !== undefined && !this.#isId && this.#numbers * 2 >= this.#cells && this.#numbers > 0)
       warn(`the column ${this.name} is sent as text, because ${this.#other} is not a number like the others`)
     if (this.#padded !== undefined && (this.#isKey || (this.#marks.length === 0 && !this.#isBoolean)))

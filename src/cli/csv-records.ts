@@ -1,13 +1,17 @@
-/** Turns CSV with a header, as spreadsheets save it, into one JSON object for each row. */
+/** Turns CSV, as spreadsheets, pandas and R save it, into one JSON object for each row. */
 import { isUtf8 } from 'node:buffer'
 import { CsvColumn } from './csv-column.ts'
 import type { CellOptions } from './csv-column.ts'
-import { invalid, layoutOf, rowsOf } from './csv-rows.ts'
+import { HEADER_HINT, headerOf } from './csv-header.ts'
+import type { Header } from './csv-header.ts'
+import { invalid, isFilled, layoutOf, rowsOf } from './csv-rows.ts'
 import type { Row } from './csv-rows.ts'
 import { counted } from './terminal/units.ts'
 
 export interface CsvOptions extends Omit<CellOptions, 'isText' | 'isKey'> {
   readonly delimiter?: string
+  /** The names of the columns, for a file without a header. */
+  readonly columns?: readonly string[]
   /** Columns that stay text. */
   readonly text?: readonly string[]
   readonly keyColumn?: string
@@ -27,27 +31,34 @@ const SHOWN_LENGTH = 60
 export async function* csvRecords(input: Buffer, options: CsvOptions, warn: (text: string) => void): AsyncGenerator<CsvRecord[]> {
   if (!isUtf8(input) || input.includes(0)) throw invalid('the input is not text in UTF-8', 'Save it as "CSV UTF-8".')
   const layout = await layoutOf(input, options.delimiter?.replace(String.raw`\t`, '\t'))
-  const titlesEnd = layout.titles.at(-1)?.line ?? 0
-  let header: Row | undefined
+  const titlesEnd = options.columns === undefined ? (layout.titles.at(-1)?.line ?? 0) : 0
+  let header: Header | undefined
   let last: Row | undefined
-  let columns: (CsvColumn | null)[] | undefined
+  let columns: (CsvColumn | null)[] = []
   for await (const rows of rowsOf(input, layout)) {
     for (const row of rows) {
       if (row.line <= titlesEnd) continue
-      if (columns === undefined) columns = columnsOf((header = row), options)
-      else note((last = row), columns)
+      if (header === undefined) columns = columnsOf((header = headerOf(row, layout, options.columns, warn)), options)
+      if (row.line > header.line) note((last = row), columns, header)
     }
   }
-  if (columns === undefined) throw invalid('the input has no header')
-  for (const column of columns) column?.decide(warn)
-  for (const { line, cells } of layout.titles)
-    warn(`line ${line} is skipped as a title above the header in line ${header!.line}: ${cells.join(' ').trim().slice(0, SHOWN_LENGTH)}`)
+  if (header === undefined) throw invalid('the input has no header')
+  const { indexes, line: headerLine } = header
+  // A spreadsheet may begin with empty columns.
+  columns = columns.map((column, at) => (at < indexes && column!.isEmpty ? null : column))
+  const labels = columns.slice(0, indexes).flatMap(column => column?.name ?? [])
+  const hasCommas = layout.delimiter === ','
+  const likelyMark = labels.length === 0 ? undefined : hasCommas ? '.' : layout.isFromR ? ',' : undefined
+  for (const column of columns) column?.decide({ hasCommas, likelyMark }, warn)
+  if (labels.length > 0) warn(`the labels of the rows have no name in the header, and are sent as ${labels.join(' and ')}`)
+  for (const { line, cells } of titlesEnd === 0 ? [] : layout.titles)
+    warn(`line ${line} is skipped as a title above the header in line ${headerLine}: ${cells.join(' ').trim().slice(0, SHOWN_LENGTH)}`)
   if (layout.isSpaced) warn('the header has a space after each delimiter, so spaces around cells are dropped. Those within quotes stay')
   if (last?.cells.some(cell => /^\s*((grand )?totals?|sum|summe|gesamt):?\s*$/i.test(cell)) === true)
     warn(`line ${last.line} looks like a row of totals, and is sent as a record`)
   const keyAt = columns.findIndex(column => column !== null && column.name === options.keyColumn)
   for await (const rows of rowsOf(input, layout)) {
-    const below = rows.filter(({ line }) => line > header!.line)
+    const below = rows.filter(({ line }) => line > headerLine)
     yield below.map(({ cells }) => ({
       key: cells[keyAt] || null,
       value: Buffer.from(`{${columns.flatMap((column, at) => column?.member(cells[at] ?? '') ?? []).join(',')}}`),
@@ -55,14 +66,11 @@ export async function* csvRecords(input: Buffer, options: CsvOptions, warn: (tex
   }
 }
 
-/** Returns the columns of the header. A column without a name, which spreadsheets often append, is null. */
-function columnsOf({ cells, line }: Row, options: CsvOptions): (CsvColumn | null)[] {
-  const names = cells.map(cell => cell.trim())
-  const named = new Set<string>()
-  for (const name of names.filter(one => one !== ''))
-    if (named.size === named.add(name).size) throw invalid(`the header in line ${line} has the name ${name} twice`, HEADER_HINT)
+/** A column without a name is null. */
+function columnsOf({ names }: Header, options: CsvOptions): (CsvColumn | null)[] {
   for (const name of [...(options.text ?? []), ...(options.keyColumn === undefined ? [] : [options.keyColumn])])
-    if (!named.has(name)) throw invalid(`the header has no column ${name}`, `It has: ${[...named].join(', ')}`)
+    if (name === '' || !names.includes(name))
+      throw invalid(`the header has no column ${name}`, `It has: ${names.filter(isFilled).join(', ')}`)
   return names.map(name =>
     name === ''
       ? null
@@ -70,16 +78,17 @@ function columnsOf({ cells, line }: Row, options: CsvOptions): (CsvColumn | null
   )
 }
 
-const HEADER_HINT = 'The first row must name each column once. Remove titles above it.'
-
-function note({ cells, line }: Row, columns: readonly (CsvColumn | null)[]): void {
+function note({ cells, line }: Row, columns: readonly (CsvColumn | null)[], header: Header): void {
   const width = columns.findLastIndex(column => column !== null) + 1
+  const hint = header.line === 0 ? 'Name each column in --columns.' : HEADER_HINT
   if (cells.length < width) throw invalid(`line ${line} has ${counted(cells.length, 'cell')}, but the header has ${width}`)
-  if (columns.every((column, at) => column === null || column.name === cells[at]!.replace(/^\ufeff/, '').trim()))
+  if (
+    columns.every((column, at) => column === null || (at < header.indexes ? '' : column.name) === cells[at]!.replace(/^\ufeff/, '').trim())
+  )
     throw invalid(`line ${line} repeats the header`, 'Send each file by itself.')
   for (const [at, cell] of cells.entries()) {
     const column = columns[at] ?? null
     if (column !== null) column.note(cell, line)
-    else if (cell.trim() !== '') throw invalid(`line ${line} has a value in column ${at + 1}, which has no name`, HEADER_HINT)
+    else if (cell.trim() !== '') throw invalid(`line ${line} has a value in column ${at + 1}, which has no name`, hint)
   }
 }

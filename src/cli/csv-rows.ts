@@ -14,16 +14,15 @@ export interface CsvLayout {
   readonly skippedLines: number
   /** The header has a space after each delimiter. Then spaces around cells are dropped, except within quotes. */
   readonly isSpaced: boolean
+  /** The file begins as those of R's `write.csv`, which quotes every text. Then NA without quotes is an empty cell. */
+  readonly isFromR: boolean
   /** The rows above the header. */
   readonly titles: readonly Row[]
-}
-
-type Syntax = Omit<CsvLayout, 'titles'>
-
-/** The first rows, as one delimiter splits them. */
-interface Reading extends CsvLayout {
+  /** The first rows, with the titles. */
   readonly rows: readonly Row[]
 }
+
+type Syntax = Omit<CsvLayout, 'titles' | 'rows'>
 
 const DELIMITERS = [',', ';', '\t', '|']
 const PIECE_BYTES = 64 * 1024
@@ -35,7 +34,7 @@ export async function layoutOf(input: Buffer, given: string | undefined): Promis
   const stated = /^"?sep=(.)"?[,;\t]*[\r\n]/i.exec(input.toString('utf8', 0, 1024))?.[1]
   const skippedLines = stated === undefined ? 0 : 1
   const known = given ?? stated
-  const readings: Reading[] = []
+  const readings: CsvLayout[] = []
   for (const delimiter of known === undefined ? DELIMITERS : [known]) readings.push(await readingOf(input, delimiter, skippedLines))
   const splitting = readings.filter(({ rows, titles }) => widthOf(rows[titles.length]) > 1 || isSplitBelow(rows))
   const even = splitting.filter(isEven)
@@ -47,7 +46,7 @@ export async function layoutOf(input: Buffer, given: string | undefined): Promis
 }
 
 /** Yields the rows that are not blank, in arrays of at least one. Throws ApiError. */
-export async function* rowsOf(input: Buffer, { delimiter, skippedLines, isSpaced }: Syntax): AsyncGenerator<Row[]> {
+export async function* rowsOf(input: Buffer, { delimiter, skippedLines, isSpaced, isFromR }: Syntax): AsyncGenerator<Row[]> {
   const rows: Row[] = []
   const parser = parse({
     delimiter,
@@ -55,6 +54,7 @@ export async function* rowsOf(input: Buffer, { delimiter, skippedLines, isSpaced
     from_line: skippedLines + 1,
     relax_column_count: true,
     trim: isSpaced,
+    ...(isFromR && { cast: (cell, { quoting }) => (cell === 'NA' && !quoting ? '' : cell) }),
     on_record: (cells: string[], { lines }) => void (cells.some(cell => cell.trim() !== '') && rows.push({ cells, line: lines })),
   })
   // Errors are handled through the callbacks of `write` and `end` below.
@@ -77,10 +77,11 @@ export function invalid(message: string, hint?: string): ApiError {
   return new ApiError(400, 'INVALID_RECORD', `${message}; nothing was sent`, hint)
 }
 
-async function readingOf(input: Buffer, delimiter: string, skippedLines: number): Promise<Reading> {
+async function readingOf(input: Buffer, delimiter: string, skippedLines: number): Promise<CsvLayout> {
   const mayBeSpaced = delimiter.trim() === delimiter
-  const rows = await firstRows(input, { delimiter, skippedLines, isSpaced: mayBeSpaced })
   const lines = input.toString('utf8', 0, PIECE_BYTES).split(/\r\n|\r|\n/)
+  const isFromR = lines[0]!.startsWith(`""${delimiter}"`) && /^"[^"]+"/.test(lines[1] ?? '')
+  const rows = await firstRows(input, { delimiter, skippedLines, isSpaced: mayBeSpaced, isFromR })
   const isSpacedAt = (at: number): boolean => {
     const later = (lines[(rows[at]?.line ?? 0) - 1] ?? '')
       .replaceAll(/"[^"]*"/g, 'x')
@@ -89,7 +90,7 @@ async function readingOf(input: Buffer, delimiter: string, skippedLines: number)
     return mayBeSpaced && later.some(cell => cell.trim() !== '') && later.every(cell => cell === '' || cell.startsWith(' '))
   }
   const at = headerIn(rows, isSpacedAt)
-  return { delimiter, skippedLines, isSpaced: isSpacedAt(at), titles: rows.slice(0, at), rows }
+  return { delimiter, skippedLines, isSpaced: isSpacedAt(at), isFromR, titles: rows.slice(0, at), rows }
 }
 
 /** Returns the index of the header row. It is 0 unless the file has narrower title rows, then a row of names, then rows of that width. */
@@ -118,7 +119,7 @@ async function firstRows(input: Buffer, syntax: Syntax): Promise<Row[]> {
   return first
 }
 
-function isEven({ rows, titles }: Reading): boolean {
+function isEven({ rows, titles }: CsvLayout): boolean {
   const table = rows.slice(titles.length)
   return table.length > 1 && widthOf(table[0]) > 1 && table.every(row => widthOf(row) === widthOf(table[0]))
 }
@@ -129,6 +130,6 @@ function isSplitBelow(rows: readonly Row[]): boolean {
 }
 
 const widthOf = (row: Row | undefined): number => row?.cells.length ?? 0
-const isFilled = (cell: string): boolean => cell.trim() !== ''
+export const isFilled = (cell: string): boolean => cell.trim() !== ''
 /** A number, a date or a time. */
-const isFigure = (cell: string): boolean => /^\W{0,2}\d[\d\W]*$/.test(cell.trim())
+export const isFigure = (cell: string): boolean => /^\W{0,2}\d[\d\W]*(T\d\d:[\d\W]*Z?|e[+-]\d+)?$/i.test(cell.trim())

@@ -1,4 +1,4 @@
-/** Warns of lines that are not JSON but are sent to a topic with typed columns. Their columns stay empty, so a sum would miss them. */
+/** Warns of lines that are no JSON objects but are sent to a topic with typed columns. Their columns stay empty, so a sum would miss them. */
 import { isUtf8 } from 'node:buffer'
 import { parseMessage } from '../../storage/json/message-json.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
@@ -8,7 +8,7 @@ export class JsonCheck {
   readonly #api: Client
   readonly #topic: string
   readonly #warn: (text: string) => void
-  /** Whether the topic has typed columns. Looked up at the first line that is not JSON. */
+  /** Whether the topic has typed columns. Looked up at the first line that is no JSON object. */
   #hasColumns: boolean | undefined
   #lines = 0
   #faulty = 0
@@ -49,12 +49,13 @@ export class JsonCheck {
   }
 }
 
-/** Returns why a line is not JSON, or null. An empty line passes, since it has no values that a query could miss. */
+/** Returns why a line gets no columns, or null. An empty line passes, since it has no values that a query could miss. */
 function faultOf(value: Buffer): string | null {
   if (!isUtf8(value)) return 'not UTF-8'
+  if (value.length === 0) return null
   try {
-    if (value.length > 0) parseMessage(value.toString())
-    return null
+    const isArray = Array.isArray(parseMessage(value.toString()))
+    return isArray ? "a JSON array, which is one record (jq -c '.[]' makes a line of each element)" : null
   } catch {
     return 'not JSON (a record is one line; for CSV use --csv)'
   }

@@ -60,6 +60,9 @@ export function produce(command: Command, cli: Cli): void {
     )
     .addOption(new Option('--csv', 'the input is CSV with a header; each row becomes a JSON object').conflicts('keySeparator'))
     .addOption(ofCsv('--delimiter <text>', 'between the cells. Default: comma, semicolon, tab or bar, as the input shows'))
+    .addOption(
+      ofCsv('--columns <names>', 'with commas, if the input has no header').argParser(text => text.split(',').map(name => name.trim())),
+    )
     .addOption(ofCsv('--decimal <mark>', 'the decimal mark, if the numbers leave a doubt').choices(['.', ',']))
     .addOption(ofCsv('--text <column>', 'this column is text even if it looks like numbers; may be repeated').argParser(collected))
     .addOption(ofCsv('--key-column <column>', 'this column is also the key'))

@@ -125,6 +125,10 @@ test('CSV becomes JSON with keys, and lines that get no columns are named', asyn
   const input = Buffer.from('{"total":1}\n{"total":\n{"city":"Köln"}\n', 'latin1')
   assert.match((await bayou(env, 'produce sheet', { input })).error, /^bayou: warning: line 2 is not JSON.*\nbayou: warning: 2 of 3 lines/)
   assert.equal((await bayou(env, 'produce untyped', { input })).error, '')
+  assert.match(
+    (await bayou(env, 'produce sheet', { input: '[{"total":1},{"total":2}]' })).error,
+    /line 1 is a JSON array, which is one record/,
+  )
 })
 
 test('a terminal gets colours unless NO_COLOR is set, and no control character of a client', async () => {

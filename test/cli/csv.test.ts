@@ -121,3 +121,47 @@ test('a file of many pieces has each row once', async () => {
     numbers.map(n => `{"n":${n}}`),
   )
 })
+
+const LABELS = 'the labels of the rows have no name in the header, and are sent as index'
+
+test('the files of pandas and R are sent with the labels of their rows', async () => {
+  const records = ['{"index":1,"land":"NA","celsius":20.5,"ok":true}', '{"index":2,"land":null,"celsius":null,"ok":false}', LABELS]
+  assert.deepEqual(await read(',land,celsius,ok\n1,NA,20.5,True\n2,,,False\n'), records)
+  assert.deepEqual(await read('"","land","celsius","ok"\n"1","NA",20.5,TRUE\n"2",NA,NA,FALSE\n'), records)
+  assert.deepEqual(await read('"";"land";"celsius";"ok"\n"1";"NA";20,5;TRUE\n"2";NA;NA;FALSE\n'), records)
+  assert.deepEqual(await read(',0\n0,1.5\n'), ['{"index":0,"0":1.5}', LABELS])
+  assert.equal((await read(',,index\nfr,2024,7\n'))[0], '{"row_index":"fr","index_2":2024,"index":7}')
+  assert.equal((await read(',n\n7,1\n', { text: ['index'] }))[0], '{"index":"7","n":1}')
+  assert.match((await read(',v\n0,1.125\n')).join(), /^\{"index":0,"v":1.125\},in the column v, the mark of 1.125 in line 2 is read as/)
+  await assert.rejects(read(',v\n0,1\n,v\n'), /line 3 repeats the header/)
+  assert.deepEqual(await read('"","land"\n"",NA\n'), ['{"land":"NA"}'], 'an empty first column has no labels')
+})
+
+test('a first row of data is not taken for the header in silence', async () => {
+  for (const row of ['1,2026-05-04 10:00:00,20.5', '2026-05-04T10:00:00Z;hall', '7\tann\t31', 'hall,20.5,20.5', ',1,hall', '20.5'])
+    for (const rows of [[row], [row, row.replace('0', '1')]])
+      await assert.rejects(read(rows.join('\n')), { message: /^line 1 looks like data.*nothing was sent/, hint: /--columns/ })
+  assert.match((await read('land,2023,2024\nfr,1,3\n')).join(), /^\{"land":"fr","2023":1,"2024":3\},line 1 looks like data.*--columns/)
+  for (const file of ['id,0.5\n1,2\n', 'name,2024\nann,yes\n', 'a,b\nx,y\n']) assert.equal((await read(file)).length, 1, file)
+})
+
+test('the columns of a file without a header can be named', async () => {
+  const columns = ['id', '0.5']
+  assert.deepEqual(await read('1;20,5\n2;3\n', { columns }), ['{"id":1,"0.5":20.5}', '{"id":2,"0.5":3}'])
+  assert.deepEqual(await read('id,0.5\nann,3\n', { columns }), ['{"id":"ann","0.5":3}'])
+  await assert.rejects(read('1,2,3\n', { columns }), { message: /column 3, which has no name/, hint: /--columns/ })
+})
+
+test('lists, versions and codes become numbers only with a warning that names their column', async () => {
+  assert.match(await column(['1,2', '3']), /^1.2 3 the column a is sent as numbers, so the comma .* 1,2 in line 2.*--text a$/)
+  assert.match(await column(['1.9', '1.10']), /the column a is sent as numbers, so 1.10 in line 3 loses its last zero/)
+  assert.match((await read('version\n1.10\n')).at(-1)!, /^the column version is sent as numbers/)
+  assert.match(await column(['1234', '12E3']), /the column a is sent as numbers, so 12E3 in line 3 has an exponent/)
+  assert.equal(await column(['1,2'], { decimal: ',' }), '1.2')
+  for (const cells of [
+    ['9.50', '12.25', '7'],
+    ['20.0', '3.25'],
+    ['1e+05', '1.0E10'],
+  ])
+    assert.equal(await column(cells), cells.join(' '))
+})
