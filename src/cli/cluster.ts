@@ -42,15 +42,15 @@ async function describe({ api, terminal, show }: Session): Promise<void> {
       terminal.note('Health and the bill need the HTTP port (BAYOU_URL), and DESCRIBE on the cluster.')
     })
   }
-  const { clusterId, store, health, topics, partitions, groups, brokers, placement, bill } = overview
+  const { clusterId, store, health, topics, partitions, internal, groups, brokers, placement, bill } = overview
   const [cost] = bill.stores
   show(overview, () => {
     terminal.fields({
       Cluster: clusterId,
       Store: store,
       Health: { text: [health.status, ...health.reasons].join('; '), style: healthStyles[health.status] },
-      Topics: topics,
-      Partitions: partitions,
+      Topics: withInternal(topics, internal?.topics),
+      Partitions: withInternal(partitions, internal?.partitions),
       Groups: groups,
       ...(placement !== undefined && { Leaders: `${placement.mode}: ${placement.reason}` }),
       Bill:
@@ -63,6 +63,11 @@ async function describe({ api, terminal, show }: Session): Promise<void> {
       brokers.map(one => [String(one.id), formatAddress(one), one.rack, one.topics, one.partitions, ...statusCells(one.status)]),
     )
   })
+}
+
+/** The rows of the brokers count the internal ones too. */
+function withInternal(own: number, internal = 0): Cell {
+  return internal === 0 ? own : `${own + internal} (${own} of yours, ${internal} internal)`
 }
 
 function statusCells(status: BrokerStatus | null): Cell[] {

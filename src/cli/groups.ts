@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import type { Output } from '../http/api/contract/routes.ts'
+import { partialCommits } from '../lag/partial-commits.ts'
 import { position, wholeNumber } from './arguments.ts'
 import type { Position } from './arguments.ts'
 import type { Cli } from './host.ts'
@@ -79,7 +80,8 @@ async function describe({ api, terminal, show }: Session, _: object, group: stri
       Behind: secondsText(lagSeconds),
       ...(causes === undefined && { Cause: 'unknown: it needs the HTTP port (--url), and an answer from each broker' }),
     })
-    for (const { message, advice } of causes ?? []) for (const text of ['', message, advice]) terminal.line(text)
+    const skips = (detail.uncommitted ?? []).map(one => partialCommits(one.topic, one.partitions))
+    for (const { message, advice } of [...(causes ?? []), ...skips]) for (const text of ['', message, advice]) terminal.line(text)
     terminal.section(
       ['TOPIC', 'PARTITION', 'OFFSET', 'END', 'LAG', 'BEHIND', 'CLIENT'],
       partitions.map(one => [

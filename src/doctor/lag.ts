@@ -1,5 +1,6 @@
-/** Reports the groups that are behind for a known reason. */
+/** Reports the groups that are behind for a known reason, and those whose restart can skip records. */
 import type { Lag } from '../lag/group-lags.ts'
+import { partialCommits } from '../lag/partial-commits.ts'
 import type { Finding } from './finding.ts'
 
 /** Consumers that wait for commits are left out, because `checkHeldBack` reports each of them. */
@@ -9,4 +10,12 @@ export function checkLags(lags: readonly Lag[]): Finding[] {
     const severity = cause.isFault ? 'warning' : 'info'
     return [{ id: 'group.lag', severity, subject: `group ${group}`, message: cause.message, advice: cause.advice }]
   })
+}
+
+export function checkCommits(lags: readonly Lag[]): Finding[] {
+  return lags.flatMap(({ group, topic, uncommitted }): Finding[] =>
+    uncommitted.length === 0
+      ? []
+      : [{ id: 'group.commits', severity: 'info', subject: `group ${group}`, ...partialCommits(topic, uncommitted) }],
+  )
 }

@@ -61,6 +61,8 @@ export interface Lag {
   readonly retentionRatio: number | null
   readonly deletedUnread: number
   readonly cause: Cause | null
+  /** The partitions without a commit, if consumers have committed in others. */
+  readonly uncommitted: readonly number[]
 }
 
 /** How far one group has got in one topic. */
@@ -74,6 +76,7 @@ interface Progress {
 interface MeasuredTopic {
   readonly id: TopicId
   readonly name: string
+  readonly partitions: number
   readonly retentionMs: number
   readonly bounds: LogBounds
 }
@@ -136,7 +139,8 @@ export class GroupLags {
       const isDerived = derivedId !== null && storedTopic(journal.state, derivedId)?.derivation !== undefined
       const cause = causeOf({ topic: topic.name, members, use, isDerived, positions, waiting: waiting.get(group) }, nowMs)
       const figures = figuresOf(positions, use === 'not-subscribed' ? -1 : topic.retentionMs, nowMs)
-      lags.push({ group, topic: topic.name, members, isActive: nowMs - activeMs < STALL_MS, cause, ...figures })
+      const uncommitted = isDerived || use === 'not-subscribed' ? [] : uncommittedOf(topic, byPartition)
+      lags.push({ group, topic: topic.name, members, isActive: nowMs - activeMs < STALL_MS, cause, uncommitted, ...figures })
       if (timeSlice.isOver) await timeSlice.next()
     }
     return lags
@@ -203,11 +207,21 @@ export class GroupLags {
   }
 }
 
+/** A share group has offsets, but no commits. */
+function uncommittedOf({ partitions }: MeasuredTopic, positions: ReadonlyMap<number, Position>): number[] {
+  const all = [...Array(partitions).keys()]
+  const uncommitted = all.filter(partition => {
+    const { offset = null, committedMs = null } = positions.get(partition)?.seen ?? {}
+    return offset === null || committedMs === null
+  })
+  return uncommitted.length === partitions ? [] : uncommitted
+}
+
 function figuresOf(
   positions: readonly Position[],
   retentionMs: number,
   nowMs: number,
-): Omit<Lag, 'group' | 'topic' | 'members' | 'isActive' | 'cause'> {
+): Omit<Lag, 'group' | 'topic' | 'members' | 'isActive' | 'uncommitted' | 'cause'> {
   const oldestMs = (some: readonly Position[]): number => some.reduce((most, one) => Math.max(most, one.ageMs(nowMs) ?? 0), 0)
   const ageMs = oldestMs(positions)
   const isKnown = ageMs > 0 || positions.every(one => one.ageMs(nowMs) !== null)
@@ -229,7 +243,13 @@ async function topicsOf(sources: LagSources, timeSlice: TimeSlice): Promise<Map<
     if (topic !== null) {
       const { retention, isMirror = false } = logConfigOfTopic(topic, sources.config)
       const bounds = isMirror || isAttached(topic) ? current : inMemory
-      topics.set(id, { id, name: topic.name, retentionMs: isAttached(topic) ? -1 : (retention?.ms ?? -1), bounds })
+      topics.set(id, {
+        id,
+        name: topic.name,
+        partitions: topic.partitions,
+        retentionMs: isAttached(topic) ? -1 : (retention?.ms ?? -1),
+        bounds,
+      })
     }
     if (timeSlice.isOver) await timeSlice.next()
   }

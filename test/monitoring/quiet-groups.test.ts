@@ -164,3 +164,30 @@ test('a subscribed topic that the leader assigns to nobody has lag, and that cau
   aheadMs += 600_000
   assert.equal((await shown(groupId, 'refunds')).severity, 'warning')
 })
+
+test('a group with commits in only some partitions is named, as information', async () => {
+  await cluster.createTopic('jobs', broker, 3)
+  await cluster.createTopic('letters', broker, 1)
+  for (const name of ['jobs', 'letters']) await commit('workers', name, 0)
+  const text = /commits in jobs, but none in partitions 1, 2\. .*a restart skips/
+  assert.equal((await shown('workers', 'jobs')).severity, 'info')
+  assert.equal((await shown('workers', 'letters')).severity, undefined)
+  assert.match((await bayou({ BAYOU_URL: url }, 'doctor')).out.replaceAll(/\s+/g, ' '), text)
+  for (const port of [{ BAYOU_URL: url }, { BAYOU_BROKER: broker.address }]) {
+    const { out } = await bayou(port, 'groups describe workers')
+    assert.match(out, text)
+    assert.doesNotMatch(out, /commits in letters/)
+  }
+  await subscribe('workers', 'letters')
+  assert.equal((await shown('workers', 'jobs')).severity, undefined, 'it has left that topic')
+  assert.deepEqual((await api.call('GET /groups/:group', { group: 'workers' })).uncommitted, [])
+})
+
+test('the figures of bayou cluster agree with its rows', async () => {
+  const { out } = await bayou({ BAYOU_URL: url }, 'cluster')
+  const [, topics, partitions] = /^0 +\S+ +\S+ +(\d+) +(\d+) +ready/m.exec(out) ?? assert.fail(out)
+  assert.match(
+    out,
+    new RegExp(`^Topics +${topics} .*\\nPartitions +${partitions} \\(${Number(partitions) - 1} of yours, 1 internal\\)$`, 'm'),
+  )
+})

@@ -6,7 +6,7 @@ import { checkHeldBack } from '../../../doctor/clients.ts'
 import { checkDuties } from '../../../doctor/duties.ts'
 import { ordered, sentence } from '../../../doctor/finding.ts'
 import type { Finding } from '../../../doctor/finding.ts'
-import { checkLags } from '../../../doctor/lag.ts'
+import { checkCommits, checkLags } from '../../../doctor/lag.ts'
 import { checkFormerLogins, checkLiterals, checkSecurity } from '../../../doctor/security.ts'
 import { checkTables } from '../../../doctor/tables.ts'
 import { ownSoftware } from '../../../front/own-software.ts'
@@ -45,6 +45,7 @@ export async function doctorReport({ broker, source, storeMonitor, groupLags, li
       ...checkHeldBack(broker.waitingClients.heldBack()),
       ...checkHeldBack(broker.waitingConsumers.heldBack()),
       ...checkLags(await lags),
+      ...checkCommits(await lags),
       ...checkDuties(broker.engine.duties.list(), clock.now()),
     ]),
     clients: metrics.clients.recent(clock.monotonic()).filter(({ software }) => software !== ownSoftware),

@@ -45,13 +45,13 @@ export async function overviewOf(parts: AdminParts): Promise<Overview> {
   const reasons = troublesOf(parts, answers).map(({ reason }) => reason)
   reasons.push(...new Set(reports.flatMap(({ storeErrors = [] }) => storeErrors.map(text => text.replace(/\.$/, '')))))
   const isStoreFull = reports.some(report => report.isStoreFull === true)
-  const topics = [...broker.topics.all()].filter(({ internal }) => !internal)
+  const { own = [], internal = [] } = Object.groupBy(broker.topics.all(), topic => (topic.internal ? 'internal' : 'own'))
   return {
     clusterId: broker.clusterId,
     store: broker.storeLocation,
     health: { status: !isServing(answers) ? 'down' : reasons.length > 0 ? 'degraded' : 'ok', reasons, ...(isStoreFull && { isStoreFull }) },
-    topics: topics.length,
-    partitions: topics.reduce((sum, { partitions }) => sum + partitions, 0),
+    ...countsOf(own),
+    internal: countsOf(internal),
     groups: reports.reduce((sum, { groups }) => sum + groups, 0),
     brokers: answers.map(({ broker: live, report }) => {
       const { host = '', port = 0 } = nodeOf(live, broker.endpoints[0]!.name) ?? live.endpoints[0] ?? {}
@@ -61,6 +61,10 @@ export async function overviewOf(parts: AdminParts): Promise<Overview> {
     ...(answers.length > 1 && { placement: placementOf(broker.packing(), broker.config) }),
     bill: billOf(reports.map(({ usage }) => usage)),
   }
+}
+
+function countsOf(topics: readonly { readonly partitions: number }[]): Pick<Overview, 'topics' | 'partitions'> {
+  return { topics: topics.length, partitions: topics.reduce((sum, { partitions }) => sum + partitions, 0) }
 }
 
 function billOf(usages: readonly Usage[]): Overview['bill'] {

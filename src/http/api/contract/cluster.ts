@@ -77,6 +77,7 @@ const overview = z.object({
   }),
   topics: z.int().describe('Without the internal ones.'),
   partitions: z.int(),
+  internal: z.object({ topics: z.int(), partitions: z.int() }).optional().describe('The figures of the brokers include these.'),
   groups: z.int(),
   brokers: z.array(broker.extend({ status: brokerStatus.nullable().describe('Null if the broker does not answer.') })),
   placement: z

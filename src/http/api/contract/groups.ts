@@ -53,6 +53,10 @@ const groupDetail = groupSummary.extend({
   lagSeconds: z.number().nullable().describe('The largest of its partitions.'),
   causes: z.array(lagCause).optional().describe('Why it is behind, at most one for each topic; absent if a broker could not be asked.'),
   partitions: z.array(partitionLag),
+  uncommitted: z
+    .array(z.object({ topic: z.string(), partitions: z.array(partition) }))
+    .optional()
+    .describe('The partitions without a commit, of topics in which its consumers have committed. A restart can skip records there.'),
 })
 export type GroupDetail = z.infer<typeof groupDetail>
 

@@ -4,12 +4,13 @@ import { OffsetFetch } from '../../../../protocol/messages/09-offset-fetch.ts'
 import { DescribeShareGroupOffsets } from '../../../../protocol/messages/90-describe-share-group-offsets.ts'
 import { TimeSlice } from '../../../../storage/tasks/time-slices.ts'
 import { ask, check, inChunks } from '../../../calls/calls.ts'
-import type { PartitionLag } from '../contract/groups.ts'
+import { topicOfDerivedId } from '../../../security/derived-clients.ts'
+import type { GroupDetail, PartitionLag } from '../contract/groups.ts'
 import { compareText } from './calls.ts'
 import type { Context } from './calls.ts'
 import { GROUPS_PER_REQUEST } from './group-members.ts'
 import type { DescribedGroup, ListedGroup } from './group-members.ts'
-import { keyOf, knownBoundsOf, knownTopics, ledPlacesOf, operationsIn, within } from './partitions.ts'
+import { keyOf, knownBoundsOf, knownTopics, ledPlacesOf, operationsIn, placesOf, within } from './partitions.ts'
 import type { Place } from './partitions.ts'
 import { Scan } from './scan.ts'
 
@@ -100,6 +101,22 @@ export async function lagsOf(context: Context, groups: readonly DescribedGroup[]
     if (row.offset !== null || !ofShareGroups.has(row)) row.lag ??= found.end - within(found, row.offset ?? found.start)
   }
   return lags
+}
+
+/** Leaves out the topics that the members have left. Share groups and derived topics do not begin at a commit. */
+export async function uncommittedOf(
+  context: Context,
+  { id, type, members }: DescribedGroup,
+  rows: readonly PartitionLag[],
+): Promise<NonNullable<GroupDetail['uncommitted']>> {
+  if (type === 'share' || topicOfDerivedId(id) !== null) return []
+  const assigned = new Set(members.flatMap(({ assignment }) => assignment.map(({ topic }) => topic)))
+  const committed = rows.filter(({ topic, offset }) => offset !== null && (assigned.size === 0 || assigned.has(topic)))
+  const keys = new Set(committed.map(keyOf))
+  return (await knownTopics(context, new Set(committed.map(({ topic }) => topic)))).flatMap(topic => {
+    const partitions = placesOf(topic).flatMap(place => (keys.has(keyOf(place)) ? [] : [place.partition]))
+    return partitions.length === 0 ? [] : [{ topic: topic.name!, partitions }]
+  })
 }
 
 /** Sets `lagSeconds` in the rows whose topic the caller may read. */

@@ -1,0 +1,15 @@
+/** Describes a group that has commits in only some partitions of a topic, for the doctor and the command line. */
+
+const LISTED_MAX = 10
+
+/** `uncommitted` are the partitions without a commit. */
+export function partialCommits(topic: string, uncommitted: readonly number[]): { message: string; advice: string } {
+  const more = uncommitted.length - LISTED_MAX
+  const listed = uncommitted.slice(0, LISTED_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '')
+  return {
+    message:
+      `The group has commits in ${topic}, but none in ${uncommitted.length === 1 ? 'partition' : 'partitions'} ${listed}. ` +
+      'With the defaults of kafkajs and other clients, a restart skips the records that arrive there while no consumer runs.',
+    advice: 'To miss none, subscribe with fromBeginning: true, or set auto.offset.reset=earliest. If the consumers do that, all is well.',
+  }
+}
