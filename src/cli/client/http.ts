@@ -10,6 +10,7 @@ export type Fetch = (url: string, init?: RequestInit) => Promise<Response>
 
 /** An idle connection is closed before a server or a proxy would close it, since their close could race with a new request. */
 const IDLE_MS = 4000
+const RUNS_QUERIES = /^\/api\/v1\/(sql$|declarations$|derived-topic)|\/erasures(\/preview)?$/
 
 /** Returns a `fetch` for the target. Network and authentication failures become ApiErrors, also while the body is read. */
 export function fetchOf({ url: root, authorization, tls }: HttpTarget): Fetch {
@@ -35,7 +36,7 @@ export function fetchOf({ url: root, authorization, tls }: HttpTarget): Fetch {
         response.destroy()
         reject(refusal)
       })
-      if (url === `${root}/api/v1/sql` || (method === 'POST' && /\/erasures(\/preview)?$/.test(url)))
+      if (['POST', 'PATCH'].includes(method) && RUNS_QUERIES.test(url.slice(root.length)))
         request.on('finish', () => request.setTimeout(QUERY_MS))
       request.on('timeout', () => request.destroy(new Error('no response in time')))
       request.on('error', error => reject(failure(error)))
