@@ -65,7 +65,7 @@ function GroupTable({ groups, topic }: { groups: readonly GroupSummary[]; topic:
       <DataTable
         label="Groups"
         rows={listed.filter(group => matches(`${group.id} ${group.topics.join(' ')}`))}
-        columns={columnsWith(lagScale(listed))}
+        columns={groupColumns(lagScale(listed))}
         keyOf={({ id }) => id}
         empty={listed.length === 0 ? none : undefined}
         isInUrl
@@ -74,7 +74,7 @@ function GroupTable({ groups, topic }: { groups: readonly GroupSummary[]; topic:
   )
 }
 
-function columnsWith(lagMax: number): Column<GroupSummary>[] {
+export function groupColumns(lagMax: number): Column<GroupSummary>[] {
   return [
     {
       title: 'Group',

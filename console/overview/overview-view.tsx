@@ -10,6 +10,7 @@ import { Bill } from './bill.tsx'
 import { Charts } from './charts.tsx'
 import { Findings } from './findings.tsx'
 import { FirstRecord } from './first-record.tsx'
+import { LargestLags } from './largest-lags.tsx'
 
 const healths = {
   ok: ['good', 'Healthy'],
@@ -46,6 +47,7 @@ export function OverviewView(): ReactNode {
               <Notice key={reason} tone={overview.health.status === 'down' ? 'danger' : 'warning'} title={sentence(reason)} />
             ))}
             {overview.topics === 0 ? <FirstRecord /> : <Figures overview={overview} />}
+            {overview.groups > 0 && <LargestLags />}
             <BackgroundWorkCard />
             {overview.topics > 0 && <Charts overview={overview} />}
             <div className="columns">

@@ -1,18 +1,35 @@
+import type { Field } from './completion.ts'
 import { quoteName } from './tokens.ts'
 
-/** Works for every topic, whatever columns its table has. */
-export function firstQuery(topic: string): string {
-  return `SELECT *\nFROM ${quoteName(topic)}\nLIMIT 100`
+/** The columns that the table of every topic has, and the one that reproduces the bytes of typed messages. */
+const recordColumns = new Set(['partition', 'offset', 'timestamp', 'timestampType', 'key', 'value', 'headers', 'valueTemplate'])
+const FIELDS_MAX = 50
+
+export const topLevelNames = (fields: readonly Field[]): string[] => fields.flatMap(({ path }) => (path.length === 1 ? path : []))
+
+/** An attached table has the columns of its writer. */
+const hasRecords = (columns: readonly string[]): boolean => columns.includes('timestampType')
+
+/** The time, the key and the fields, or the value if there are none. */
+function selectionOf(columns: readonly string[]): string {
+  if (!hasRecords(columns)) return 'SELECT *'
+  const fields = columns.filter(name => !recordColumns.has(name))
+  const listed = fields.length === 0 ? ['value'] : fields.slice(0, FIELDS_MAX).map(quoteName)
+  return `SELECT timestamp, key, ${listed.join(', ')}${fields.length > FIELDS_MAX ? ` -- and ${fields.length - FIELDS_MAX} more` : ''}`
+}
+
+/** `columns` is empty if they are not known. */
+export function firstQuery(topic: string, columns: readonly string[]): string {
+  return `${selectionOf(columns)}\nFROM ${quoteName(topic)}\nLIMIT 100`
 }
 
 /** Statements by their titles. `columns` is empty while they are not known. */
 export function examplesFor(topic: string, columns: readonly string[], hasCurrent: boolean): Record<string, string> {
   const table = quoteName(topic)
-  // An attached table has the columns of its writer.
-  if (columns.length > 0 && !columns.includes('timestampType'))
+  if (columns.length > 0 && !hasRecords(columns))
     return { 'Number of rows': `SELECT count(*) AS records\nFROM ${table}`, 'Summary of each column': `SUMMARIZE ${table}` }
   return {
-    'Newest records': `SELECT *\nFROM ${table}\nORDER BY timestamp DESC\nLIMIT 100`,
+    'Newest records': `${selectionOf(columns)}\nFROM ${table}\nORDER BY timestamp DESC\nLIMIT 100`,
     'Records by minute': `SELECT date_trunc('minute', timestamp) AS minute, count(*) AS records\nFROM ${table}\nGROUP BY minute\nORDER BY minute DESC`,
     ...(hasCurrent && { 'One row for each key': `SELECT *\nFROM current.${table}\nLIMIT 100` }),
   }

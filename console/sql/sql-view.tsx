@@ -15,7 +15,7 @@ import { Empty, Failure, Loaded, Notice, Skeleton } from '../ui/states.tsx'
 import { fieldsOf, sourcesOf } from './completion.ts'
 import type { Names, Source } from './completion.ts'
 import { Editor, assistedLengthMax } from './editor.tsx'
-import { examplesFor, firstQuery } from './examples.ts'
+import { examplesFor, firstQuery, topLevelNames } from './examples.ts'
 import { RecentQueries, useRecent } from './recent.tsx'
 import { Result } from './result.tsx'
 import { SaveAsTopic } from './save-as-topic.tsx'
@@ -43,7 +43,7 @@ export function SqlView(): ReactNode {
   return (
     <Page title="SQL" lead="Query topics by their names, up to the last committed record.">
       {mayReadRecords ? (
-        <Loaded query={query}>{() => <Workbench topics={topics} />}</Loaded>
+        <Loaded query={query}>{() => <Opening topics={topics} />}</Loaded>
       ) : (
         <Notice tone="warning" title="Queries read records, which this broker does not show here.">
           {hint}
@@ -53,7 +53,18 @@ export function SqlView(): ReactNode {
   )
 }
 
-function Workbench({ topics }: { topics: readonly string[] }): ReactNode {
+/** Without a statement in the URL, the editor begins with the fields of the parameter `topic`, or of the first topic. */
+function Opening({ topics }: { topics: readonly string[] }): ReactNode {
+  const { params } = useRoute()
+  const [name] = useState(params.get('topic') ?? topics[0])
+  const [needsColumns] = useState(name !== undefined && !params.has('q'))
+  const table = useApi('GET /sql/tables/:name', { name: name ?? '' }, { enabled: needsColumns, isFixed: true })
+  if (needsColumns && !table.isFetched) return <Skeleton />
+  const columns = topLevelNames(fieldsOf(table.data?.columns ?? []))
+  return <Workbench topics={topics} first={name === undefined ? '' : firstQuery(name, columns)} />
+}
+
+function Workbench({ topics, first }: { topics: readonly string[]; first: string }): ReactNode {
   const { params } = useRoute()
   const [since, , ageMs] = ages.find(([value]) => value === params.get('since')) ?? ages[0]
   const [limit, , rows] = limits.find(([value]) => value === params.get('limit')) ?? limits[0]
@@ -80,7 +91,7 @@ function Workbench({ topics }: { topics: readonly string[] }): ReactNode {
   useEffect(() => () => running.current?.abort(), [])
 
   const cancel = (): void => running.current?.abort()
-  const { sql, setSql, save } = useStatement(topics[0] === undefined ? '' : firstQuery(topics[0]), () => {
+  const { sql, setSql, save } = useStatement(first, () => {
     cancel()
     query.reset()
   })
@@ -209,7 +220,7 @@ function Start({ topic, names, onChoose }: { topic: string | undefined; names: N
       </Card>
     )
   }
-  const columns = names.fieldsOf({ topic, isCurrent: false, alias: topic }).map(({ path }) => path.join('.'))
+  const columns = topLevelNames(names.fieldsOf({ topic, isCurrent: false, alias: topic }))
   const examples = Object.entries(examplesFor(topic, columns, current.isSuccess)).map(([title, sql]) => (
     <button key={title} type="button" className="button" onClick={() => onChoose(sql)}>
       {title}

@@ -8,7 +8,6 @@ import { href } from '../lib/router.ts'
 import { MessagesTab } from '../messages/messages-tab.tsx'
 import { Produce } from '../messages/produce.tsx'
 import { TopicSubjects } from '../schemas/subjects-view.tsx'
-import { firstQuery } from '../sql/examples.ts'
 import { TableTab } from '../table/table-tab.tsx'
 import { DialogButton, DialogMenu } from '../ui/dialogs.tsx'
 import { Badge, Page, TabLinks } from '../ui/layout.tsx'
@@ -62,7 +61,7 @@ export function TopicView({ name, tab }: { name: string; tab: string }): ReactNo
 function Actions({ topic, isDerived }: { topic: TopicDetail; isDerived: boolean }): ReactNode {
   return (
     <>
-      <a className="button" href={href(['sql'], { q: firstQuery(topic.name) })}>
+      <a className="button" href={href(['sql'], { topic: topic.name })}>
         <SquareTerminal /> Query
       </a>
       {!isDerived && (

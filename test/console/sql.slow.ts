@@ -17,7 +17,10 @@ describe('SQL in the console', needsBrowser, () => {
     const api = httpClient({ url: broker.http })
     await api.call('POST /topics', { name: 'web-orders', configs: { 'bayou.value.format': 'json', 'bayou.table.retention.ms': '-1' } })
     const orders = [markup, 'fr', 'fr', null].map((country, id) => ({ id, customer: { country } }))
-    await api.call('POST /topics/:topic/records', { topic: 'web-orders', records: orders.map(order => ({ value: JSON.stringify(order) })) })
+    await api.call('POST /topics/:topic/records', {
+      topic: 'web-orders',
+      records: orders.map(order => ({ value: JSON.stringify(order), headers: [{ key: 'source', value: 'web' }] })),
+    })
     await api.call('POST /sql', { sql: 'FROM "web-orders"' })
 
     const page = await open(t, `${broker.http}/#/topics/web-orders/partitions`, { colorScheme: 'dark' })
@@ -25,7 +28,7 @@ describe('SQL in the console', needsBrowser, () => {
     page.on('request', request => request.url().endsWith('/sql') && statements.push(request.postDataJSON().sql))
     await link(page, 'Query').click()
     const editor = field(page, 'Statement')
-    assert.equal(await editor.inputValue(), 'SELECT *\nFROM "web-orders"\nLIMIT 100')
+    assert.equal(await editor.inputValue(), 'SELECT timestamp, key, id, customer\nFROM "web-orders"\nLIMIT 100')
     await button(page, 'One row for each key').waitFor()
     await editor.fill('')
     await page.keyboard.type('FROM web-')
@@ -54,6 +57,9 @@ describe('SQL in the console', needsBrowser, () => {
     await page.reload()
     await button(page, sql).waitFor()
     assert.equal(await editor.inputValue(), sql)
+    await editor.fill(`SELECT headers['source'] FROM "web-orders"`)
+    await button(page, 'Run').click()
+    await sees(page, "decode([h.value FOR h IN headers IF h.key = 'source'][-1])")
     await editor.fill('SELECT count(*) FROM range(1000000000000000)')
     await button(page, 'Run').click()
     await button(page, 'Cancel').click()

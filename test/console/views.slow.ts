@@ -105,6 +105,21 @@ describe('the console', needsBrowser, () => {
     await assertAccessible(page)
   })
 
+  test('the overview shows the groups with the largest lag, and how old their next record is', async t => {
+    const own = await startTestBroker({ store: 'memory:' })
+    const client = httpClient({ url: own.http })
+    const records = Array.from({ length: 9 }, () => ({ value: 'x', partition: 0, timestamp: Date.now() - 7_200_000 }))
+    await client.call('POST /topics', { name: 'jobs', partitions: 1 })
+    await client.call('POST /topics/:topic/records', { topic: 'jobs', records })
+    for (let lag = 1; lag <= 6; lag++)
+      await client.call('POST /groups/:group/reset', { group: `g${lag}`, topic: 'jobs', to: { offset: 9 - lag } })
+    const page = await open(t, own.http)
+    t.after(() => own.kill())
+    await sees(rowsOf(page, 'Largest lags').first(), '2 h')
+    assert.deepEqual(await rowsOf(page, 'Largest lags').getByRole('link').allInnerTexts(), ['g6', 'g5', 'g4', 'g3', 'g2'])
+    await assertAccessible(page)
+  })
+
   test('the overview of any broker shows the last backup, an erasure and the maintenance that waits', async t => {
     // The next backup is not due for a day. A schedule needs the address of a store, which is not opened.
     const [store, target] = [new MemoryStore(), join(tmpdir(), 'bayou-never-written')]
