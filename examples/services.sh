@@ -25,11 +25,16 @@ until_line() { # until_line FILE TEXT SECONDS
   exit 1
 }
 
-python=$("$root/test/support/delta-python.sh")
+if [ -f "$here/requirements.txt" ]; then
+  python=$("$root/examples/python.sh" "$here")
+  PATH=$(dirname "$python"):$PATH
+fi
 
+# Not in the background, so that a first build says what it does.
+"$node" "$root/scripts/minio.ts" --build-only >/dev/null
 "$node" "$root/scripts/minio.ts" --port "$(free_port)" --dir "$work/minio" >"$work/minio.env" 2>"$work/minio.log" &
 pids+=($!)
-until_line "$work/minio.env" AWS_SECRET_ACCESS_KEY 600
+until_line "$work/minio.env" AWS_SECRET_ACCESS_KEY 120
 source <(grep ^export "$work/minio.env")
 
 read -ra flags < <(sed -n 's/^npm start -- //p' "$here/README.md")
@@ -43,7 +48,7 @@ if [ -n "${http:-}" ]; then
   BAYOU_URL=$(grep '"ready"' "$work/broker.log" | sed 's/.*"console":"\([^"]*\)".*/\1/')
   export BAYOU_URL=${BAYOU_URL%/}
 fi
-PATH=$(dirname "$python"):$(dirname "$node"):$PATH
+PATH=$(dirname "$node"):$PATH
 
 # Runs the block that begins with `cd examples/`, and waits for the commands that it starts in the background.
 follow_readme() {
