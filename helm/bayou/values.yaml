@@ -89,7 +89,7 @@ tableCredentials:
   # If empty, store.endpoint, or the STS of the region on AWS.
   stsEndpoint: ""
 
-# The settings of compose.yaml. The fields of messages become columns. While the Kafka protocol is PLAINTEXT, every client of the HTTP port
+# For a first trial. The fields of messages become columns. While the Kafka protocol is PLAINTEXT, every client of the HTTP port
 # may run SQL, read and write records, and register schemas.
 trial: false
 

@@ -8,6 +8,7 @@ import { after, before, describe, test } from 'node:test'
 import type { TestContext } from 'node:test'
 import { findMinio, startMinio } from '../../scripts/minio.ts'
 import { Reader } from '../guides/reader.ts'
+import { assertRestartSkipsNothing } from '../guides/restarted-consumer.ts'
 import { startTlsProxy, useTrial } from '../guides/walks/minio.ts'
 import { folderOf, releases } from '../releases/releases.ts'
 import { noDeltaReaders } from '../support/delta-reader.ts'
@@ -96,9 +97,10 @@ describe('a first install', { skip, concurrency: true, timeout: 600_000 }, () =>
     t.after(() => minio.stop())
     const reader = await readerIn(t, 'existing', { ...minio.env, AWS_ENDPOINT_URL: proxy.url })
     reader.write('ca.crt', proxy.ca)
-    await withPods(t, 'existing', { [version]: root }, async () => {
+    await withPods(t, 'existing', { [version]: root }, async kubelet => {
       await reader.verbatim(reader.local(reader.text('configmap minio-ca')))
       await until(t, () => isRolledOut(plane, 'existing', 1))
+      await assertRestartSkipsNothing(`${kubelet.addressOf(0)}:9092`)
     })
   })
 

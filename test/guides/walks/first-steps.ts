@@ -1,8 +1,9 @@
+import { assertRestartSkipsNothing } from '../restarted-consumer.ts'
 import { serveWebSocket } from '../web-socket.ts'
 import { consume, produce } from './walk.ts'
 import type { Walks } from './walk.ts'
 
-const serve = 'bayou serve --table-value-format auto'
+const serve = 'bayou serve --num-partitions 1 --table-value-format auto'
 const produceOrders = String.raw`printf '{"country":"fr","amount":3.5}\n{"country":"de","amount":2}\n{"country":"fr","amount":4}\n' | bayou produce orders`
 /** The pages show the tables that a terminal gets. A pipe gets CSV. */
 const totals = /^country,total\r?\nde,2\r?\nfr,7\.5\r?$/m
@@ -23,10 +24,11 @@ export const walks: Walks = {
     // A consumer that stayed in its group would make the second run wait for its session.
     await reader.sh('bayou groups describe readers', { prints: /^Members +0$/m })
     await runQuick()
+    await assertRestartSkipsNothing(reader.local('127.0.0.1:9092'))
   },
 
   async 'docs/GETTING-STARTED.md'(reader) {
-    await reader.block(serve)
+    await reader.block(`${serve}\n`)
     await reader.block('produce orders', { prints: /^0,fr,3\.5\r?\n1,de,2\r?\n2,fr,4\r?$/m })
     await reader.block('consume orders', { prints: /^\{"country":"fr","amount":3\.5\}\n\{"country":"de","amount":2\}$/m })
 
@@ -39,8 +41,8 @@ export const walks: Walks = {
     await reader.block('sum(amount)', { soon: /'fr', 7\.5/ })
     await reader.block('import DeltaTable', { prints: /'country': 'de'/ })
 
-    reader.write('bayou.yaml', 'table.flush.interval.ms: 100\n')
-    await reader.block('# a flag')
+    reader.write('bayou.yaml', 'num.partitions: 1\ntable.value.format: auto\n')
+    await reader.block('# flags')
     await reader.inline('bayou config', { prints: /^table\.flush\.interval\.ms +60000/m })
     await reader.block('--processes 3')
     await reader.block('--node-id 3', { joins: true })

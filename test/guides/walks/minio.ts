@@ -5,6 +5,7 @@ import { request } from 'node:http'
 import { createServer } from 'node:https'
 import { createAuthority } from '../../support/certificates.ts'
 import type { Reader } from '../reader.ts'
+import { assertRestartSkipsNothing } from '../restarted-consumer.ts'
 import type { Walks } from './walk.ts'
 
 /** The steps that follow each start. `to` replaces addresses of the page. */
@@ -17,6 +18,7 @@ export async function useTrial(reader: Reader, to = (text: string): string => re
   await reader.verbatim('unset ${!AWS_@}; AWS_EC2_METADATA_DISABLED=true python table.py', {
     soon: /^\[\{'country': 'fr', 'amount': 3\.5\}\]$/m,
   })
+  await assertRestartSkipsNothing(to('127.0.0.1:9092'))
 }
 
 /** Stands for an ingress with a certificate of a private authority, before the server of `endpoint`. */

@@ -1,0 +1,27 @@
+/** Every start that the manual gives a new user has one partition, as in Kafka, and typed columns. */
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { start } from '../../src/start/embedded.ts'
+import { root } from '../support/source-scan.ts'
+import { assertRestartSkipsNothing } from './restarted-consumer.ts'
+
+const read = (path: string): string => readFileSync(join(root, path), 'utf8')
+const guides = ['GETTING-STARTED', 'MINIO', 'BUCKET', 'KUBERNETES', 'KAFKAJS', 'EMBEDDING'].map(name => `docs/${name}.md`)
+const START =
+  /^(?:\w+=\S+ )*(?:npm start|bayou serve (?!--config)|bayou serve  |docker run|helm (?:install|template|upgrade --install)) ?.*|npm run minio -- --serve.*|\bstart\(\{.*/gm
+
+test('the first pages pass both settings', () => {
+  const starts = ['README.md', ...guides].flatMap(page => read(page).replaceAll('\\\n', '').match(START) ?? assert.fail(page))
+  for (const text of [...starts, read('compose.yaml')]) {
+    assert.match(text, /num.partitions\W+1\b/i)
+    assert.match(text, /table.value.format\W+auto|trial=true/i)
+  }
+})
+
+test('the embedded broker of the manual gives a restarted consumer all records', async () => {
+  const [, settings] = /start\((\{.*\})\)/.exec(read('docs/KAFKAJS.md'))!
+  await using broker = await start(JSON.parse(settings!.replaceAll("'", '"')))
+  await assertRestartSkipsNothing(broker.address)
+})
