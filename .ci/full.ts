@@ -1,10 +1,11 @@
 /** What `.ci/run --all` adds before a release. test/ci/lists.test.ts checks that no test is forgotten. */
 import { releases } from '../test/releases/releases.ts'
+import { dataFolder } from '../test/support/outside-data.ts'
 import { failover, matching, reference, stage, tests } from './stage.ts'
 import type { Stage, Suite } from './stage.ts'
 import { postponed, suitesOfFiles } from './usual.ts'
 
-const withData = (folder: string, one: Stage): Stage => ({ ...one, data: `../shared/${folder}` })
+const withData = (name: 'suites' | 'tables', one: Stage): Stage => ({ ...one, data: dataFolder(name) })
 const robustness = (...parts: string[]): string => `node test/robustness/slow/main.ts '${parts.join("' '")}'`
 const compared = (scenes: string): string => reference(scenes, '--compare')
 const living = (cases: string): string => `node test/living/main.ts --only '${cases}'`
@@ -12,8 +13,7 @@ const databases = ['mysql', 'postgresql', 'mariadb']
 const equality = (database: string, ...flags: string[]): string =>
   ['test/debezium/run.sh equality --database', database, ...flags].join(' ')
 const onMinio = (...files: string[]): string => `.ci/on-minio.sh ${tests(...files)}`
-/** The seed chooses a seventh of those tests that take minutes. */
-const suitesOf = (clients: string): string => `node test/conformance/run.ts --turn $((FRESH_SEED % 7))/7 ${clients}`
+const suitesOf = (clients: string): string => `node test/conformance/run.ts --with-slow ${clients}`
 
 const seedsByMode = {
   random: 300,

@@ -25,6 +25,7 @@ const { values: options, positionals: names } = parseArgs({
     quick: { type: 'boolean' },
     seed: { type: 'string', default: '0' },
     since: { type: 'string', default: 'main' },
+    'without-data': { type: 'boolean' },
   },
 })
 if (!/^\d{1,6}$/.test(options.seed)) refuse(`--seed needs a whole number below 1,000,000: ${options.seed}`)
@@ -58,7 +59,7 @@ async function run(): Promise<void> {
   const variables: Record<string, string> = { FRESH_SEED: seed, TEST_RELEASE: lastRelease.commit }
   if (seed !== '0') for (const name of SEED_VARIABLES) variables[name] = seed
   console.log(`The output of each stage is in ${logs}.`)
-  const outcomes = await runSuites(suites, { logs, variables, print: console.log })
+  const outcomes = await runSuites(suites, { logs, variables, isWithoutData: options['without-data'], print: console.log })
   console.log(reportOf(outcomes))
   console.log(`\nThe run took ${Math.round(process.uptime() / 60)} min, with the seed ${seed}.\n${countsOf(outcomes)}`)
   process.exitCode = outcomes.some(({ result }) => result === 'failed') ? 1 : 0

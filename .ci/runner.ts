@@ -11,6 +11,8 @@ export interface RunOptions {
   /** The folder for the output of each stage. */
   readonly logs: string
   readonly variables: Readonly<Record<string, string>>
+  /** Whether a stage that lacks its data is skipped. Otherwise it fails. */
+  readonly isWithoutData?: boolean | undefined
   readonly print: (text: string) => void
 }
 
@@ -44,9 +46,10 @@ export async function runSuites(suites: readonly Suite[], options: RunOptions): 
   return outcomes
 }
 
-async function run(suite: Suite, stage: Stage, { logs, variables, print }: RunOptions): Promise<Outcome> {
-  if (stage.data !== undefined && !existsSync(join(root, stage.data))) {
-    return { suite, stage, result: 'skipped', seconds: 0, cpuSeconds: 0, output: '' }
+async function run(suite: Suite, stage: Stage, { logs, variables, isWithoutData, print }: RunOptions): Promise<Outcome> {
+  if (stage.data !== undefined && !existsSync(stage.data)) {
+    const output = `${stage.data} is missing: set BAYOU_TEST_DATA as docs/internals/TESTING.md says, or add --without-data\n`
+    return { suite, stage, result: isWithoutData === true ? 'skipped' : 'failed', seconds: 0, cpuSeconds: 0, output }
   }
   const beganAt = process.uptime()
   const log = join(logs, stage.name.replaceAll('/', '-'))

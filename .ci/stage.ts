@@ -6,7 +6,7 @@ export interface Stage {
   readonly name: string
   /** For bash, in the root of the checkout. `$FRESH_SEED` is the value of `--seed`, or 0. */
   readonly command: string
-  /** A folder outside of the repository that the stage reads. Without it, the stage is reported as not run. */
+  /** A folder outside of the repository that the stage reads. Without it, the stage fails, unless the run has `--without-data`. */
   readonly data?: string
 }
 

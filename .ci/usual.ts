@@ -1,4 +1,4 @@
-/** What `.ci/run` runs for each commit: every test file once, an upgrade from the last release, and a scene of the reference deployment. */
+/** What `.ci/run` runs for each commit: each test file that is not postponed, an upgrade from the last release, and a scene of the reference deployment. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { failover, matching, queuedFile, reference, root, stage, tests } from './stage.ts'

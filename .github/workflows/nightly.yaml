@@ -54,6 +54,7 @@ jobs:
         with:
           init-shell: none
       # Tests count up from their first seed, so the seeds of two nights are far apart.
-      - run: .ci/run --seed "$((GITHUB_RUN_NUMBER * 1009 % 1000000))" "$SUITE"
+      # The suites of other clients and the public tables are not in the repository.
+      - run: .ci/run --without-data --seed "$((GITHUB_RUN_NUMBER * 1009 % 1000000))" "$SUITE"
         env:
           SUITE: ${{ matrix.suite }}

@@ -11,6 +11,7 @@ import { bayouFaults, ingressFaults, processFaults } from '../failover/faults.ts
 import { cases, isAppendVariant } from '../living/cases.ts'
 import { scenes } from '../reference/scenes.ts'
 import { isSystematic, modes } from '../simulation/runs.ts'
+import { dataFolder } from '../support/outside-data.ts'
 
 const read = (file: string): string => readFileSync(join(root, file), 'utf8')
 const matching = (...patterns: string[]): string[] => globSync(patterns, { cwd: root, exclude: ['**/node_modules/**'] })
@@ -74,11 +75,13 @@ test('the files that stages and reasons name exist', () => {
 test('the stages that read data from outside of the repository say so', () => {
   for (const stage of stages) {
     const programs = wordsOf([stage.command]).filter(word => /^[\w./-]+\.(ts|sh)$/.test(word))
-    assert.equal(stage.data, /\.\.\/shared\/\w+/.exec(programs.map(read).join())?.[0], stage.name)
+    const name = /(?:dataFolder\('|BAYOU_TEST_DATA.*?\}\/)(\w+)/.exec(programs.map(read).join())?.[1]
+    assert.equal(stage.data, name && dataFolder(name), stage.name)
   }
 })
 
-test('suites of clients', () => {
+test('suites of clients, with their slow tests', () => {
+  for (const call of callsOf('test/conformance/run.ts')) assert.match(call, /--with-slow/)
   const named = wordsOf(callsOf('test/conformance/run.ts'))
   assertCovered(
     matching('test/conformance/*.allow').map(file => basename(file, '.allow')),

@@ -11,25 +11,31 @@ import { stage } from '../../.ci/stage.ts'
 const suite = (mode, ...stages) => ({ name: mode, mode, stages, isAsNewcomer: true })
 const skip = process.platform !== 'linux' && 'CI needs Linux'
 
-async function run(...suites) {
+const run = (...suites) => runWith({}, suites)
+
+async function runWith(options, suites) {
   const logs = mkdtempSync(join(tmpdir(), 'bayou-ci-test-'))
   try {
-    return await runSuites(suites, { logs, variables: { LOGS: logs }, print: () => undefined })
+    return await runSuites(suites, { logs, variables: { LOGS: logs }, print: () => undefined, ...options })
   } finally {
     rmSync(logs, { recursive: true })
   }
 }
 
-test('a failure stops no other stage, and a stage without its data is named', { skip }, async () => {
-  const outcomes = await run(
-    suite('alone', stage('test/broken', 'echo because; false; echo unreached')),
-    suite('shared', { ...stage('lacking', 'false'), data: 'no/such/folder' }, { ...stage('supplied', 'true'), data: 'test' }),
-  )
-  assert.equal(countsOf(outcomes), '1 passed, 1 failed, 1 skipped')
+test('a failure stops no other stage', { skip }, async () => {
+  const outcomes = await run(suite('alone', stage('test/broken', 'echo because; false; echo unreached'), stage('next', 'true')))
+  assert.equal(countsOf(outcomes), '1 passed, 1 failed')
   const report = reportOf(outcomes)
   assert.match(report, /why test\/broken failed\nbecause\n\n/)
   assert.match(report, /\d+ s +\d+ s +failed +alone +test\/broken/)
-  assert.match(report, /^not run: lacking needs the data in no\/such\/folder$/m)
+})
+
+test('a stage without its data fails, or is named as not run if that was asked for', { skip }, async () => {
+  const suites = [suite('shared', { ...stage('lacking', 'true'), data: '/no/such' }, { ...stage('supplied', 'true'), data: tmpdir() })]
+  const [usual, without] = [await runWith({}, suites), await runWith({ isWithoutData: true }, suites)]
+  assert.deepEqual([usual, without].map(countsOf), ['1 passed, 1 failed', '1 passed, 0 failed, 1 skipped'])
+  assert.match(reportOf(usual), /why lacking failed\n\/no\/such is missing: set BAYOU_TEST_DATA/)
+  assert.match(reportOf(without), /^not run: lacking needs the data in \/no\/such$/m)
 })
 
 test('the stages of a queued suite run beside each other, and those of a shared one in turn', { skip }, async () => {

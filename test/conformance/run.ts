@@ -1,27 +1,26 @@
 /**
  * Runs the test suites of other Kafka clients against a broker, with lists of the tests that must pass.
  *
- *   node test/conformance/run.ts [--suites DIR] [--store URL] [--all | --turn N/M] SUITE…
+ *   node test/conformance/run.ts [--suites DIR] [--store URL] [--with-slow | --all] SUITE…
  *
- * The suites are outside of the repository, in `../shared/suites` unless --suites names another folder. If they are missing, the script
- * says so and succeeds, except in CI. SUITE.allow names the tests that must pass. Those marked with `# slow` run only with --all, or in turns: --turn 2/7
- * runs every seventh of them, from the third on, so that seven turns have them all. The script prints tests that pass and are not on the
- * list: add them.
+ * The suites are outside of the repository, in the folder `suites` of the tests' data unless --suites names another. If they are missing, the
+ * script says so and succeeds, except in CI. SUITE.allow names the tests that must pass. Those marked with `# slow` run only with --with-slow.
+ * --all runs the whole suite, and prints tests that pass and are not on the list: add them.
  */
 import { spawn } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { removeStore, startTestBroker } from '../support/broker.ts'
 import { startForLibrdkafka } from './secured-suites.ts'
 import type { SuiteBroker } from './secured-suites.ts'
+import { dataFolder } from '../support/outside-data.ts'
 import { unless } from '../support/tools.ts'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
-const repository = resolve(here, '../..')
 
 const withAcls = [
   '--authorizer-class-name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
@@ -69,21 +68,12 @@ interface Result {
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    suites: { type: 'string', default: join(repository, '../shared/suites') },
+    suites: { type: 'string', default: dataFolder('suites') },
     store: { type: 'string' },
     all: { type: 'boolean', default: false },
-    turn: { type: 'string', default: '-1/1' },
+    'with-slow': { type: 'boolean', default: false },
   },
 })
-
-interface Turn {
-  readonly number: number
-  readonly of: number
-}
-
-const [, number = '', of = ''] = /^(-?\d+)\/(\d+)$/.exec(values.turn) ?? []
-if (of === '') throw new Error(`--turn ${values.turn}: N/M`)
-const turn: Turn = { number: Number(number), of: Number(of) }
 
 let passed = 0
 let failed = 0
@@ -99,7 +89,7 @@ process.exitCode = failed === 0 ? 0 : 1
 
 /** What must pass and does not at first runs once more, against a broker of its own, and is named as unsteady if it passes then. */
 async function runSuite(suite: string, command: string): Promise<void> {
-  const allowed = allowList(suite, values.all ? null : turn)
+  const allowed = allowList(suite, values.all || values['with-slow'])
   if (allowed.length === 0) return
   const first = await attempt(suite, command, allowed, values.all)
   let lost = missing(allowed, first)
@@ -122,7 +112,7 @@ async function runSuite(suite: string, command: string): Promise<void> {
   failed += lost.length
   for (const { name, why } of lost) console.log(`${suite}: ${name} must pass: ${why}`)
   skipped += first.filter(({ status }) => status === 'SKIP').length
-  const known = new Set(allowList(suite, null))
+  const known = new Set(allowList(suite, true))
   for (const { status, name } of first)
     if (status === 'PASS' && !known.has(name)) console.log(`${suite}: ${name} passes and is not on the list`)
 }
@@ -161,14 +151,12 @@ async function attempt(suite: string, command: string, names: readonly string[],
   return found
 }
 
-/** Names that are not slow, and of those that are the ones whose turn it is; all of them where `slowTurn` is null. */
-function allowList(suite: string, slowTurn: Turn | null): string[] {
+function allowList(suite: string, withSlow: boolean): string[] {
   const file = join(here, `${suite}.allow`)
   if (!existsSync(file)) throw new Error(`${file} is missing`)
-  let slow = 0
   return readFileSync(file, 'utf8')
     .split('\n')
-    .filter(line => !/#\s*slow/.test(line) || slowTurn === null || slow++ % slowTurn.of === slowTurn.number)
+    .filter(line => withSlow || !/#\s*slow/.test(line))
     .map(line => line.replace(/#.*/, '').trim())
     .filter(name => name !== '')
 }

@@ -87,7 +87,7 @@ test('the broker accepts the settings, variables and configs', () =>
   }))
 
 test('variables and chart values that are only named exist', async () => {
-  const variables = [...settingNames.map(variableName), ...Object.values(clientVariables), 'BAYOU_PYTHON']
+  const variables = [...settingNames.map(variableName), ...Object.values(clientVariables), 'BAYOU_PYTHON', 'BAYOU_TEST_DATA']
   await assertEach(
     quotes.filter(({ text }) => /^BAYOU_\w*[A-Z]$/.test(text)),
     ({ text }) => assert.ok(variables.includes(text), 'no such variable'),
