@@ -23,9 +23,9 @@ export interface Stage {
 
 /**
  * What clients meet: brokers that hand their work over, also during the first join of a group, connections that break, requests without a
- * response, or a fenced broker.
+ * response, a fenced broker, or a crashed one that stays listed because no other can replace it.
  */
-export type Symptom = 'hand-over' | 'first-join' | 'crash' | 'silence' | 'fence'
+export type Symptom = 'hand-over' | 'first-join' | 'crash' | 'silence' | 'fence' | 'dead-listed'
 
 export interface Fault {
   readonly name: string
@@ -64,7 +64,7 @@ export const ingressFaults: readonly Fault[] = [
   { name: 'no route to the store', symptoms: ['silence'], run: stage => withoutRoute(stage, null) },
   {
     name: 'no route in a failover',
-    symptoms: ['silence', 'crash', 'fence'],
+    symptoms: ['silence', 'crash', 'fence', 'dead-listed'],
     run: async stage => withoutRoute(stage, await stage.cluster.coordinator()),
   },
 ]
