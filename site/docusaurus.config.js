@@ -2,8 +2,6 @@
 const { version } = require('../package.json')
 
 const address = new URL(process.env.SITE_URL ?? 'http://localhost/')
-/** These hold one link, for the messages of earlier releases. */
-const oldNames = ['BACKUP', 'DEBEZIUM', 'LANE-STORE', 'LINKS', 'LOST-OBJECTS', 'OPERATIONS']
 
 module.exports = {
   title: 'Bayou',
@@ -49,7 +47,7 @@ module.exports = {
           { path: 'bench', label: 'Benchmarks' },
           { path: 'CHANGELOG', label: 'Changelog' },
         ],
-        ignoreFiles: [...oldNames.map(name => `docs/${name}`), /^docs\/internals\/adr/],
+        ignoreFiles: [/^docs\/internals\/adr/],
       },
     ],
   ],

@@ -61,7 +61,7 @@ const namedByReleases: Readonly<Record<string, readonly RegExp[]>> = {
   OPERATIONS: [/\]\(SECURITY\.md\)/, /\]\(OTHER-PROGRAMS\.md\)/],
   'OTHER-PROGRAMS': [/^### Incidents$/m],
   SECURITY: [/^## Authentication$/m],
-  STORES: [/^### Versioning$/m, /^## What was tested$/m, /^### Refused starts$/m],
+  STORES: [/^## Ceph$/m, /^### Versioning$/m, /^## What was tested$/m, /^### Refused starts$/m],
   'TABLE-ACCESS': [/^## What the store needs$/m],
   UPGRADING: [/^## Rollback$/m],
 }
@@ -171,23 +171,18 @@ describe('the manual', () => {
   const index = read('docs/README.md')
   const linkedIn = (text: string): string[] => [...new Set(Array.from(text.matchAll(/\]\(([\w/-]+\.md)/g), ([, page]) => `docs/${page}`))]
   const guides = linkedIn(/^## Guides\n[^]*?^## /m.exec(index)![0])
-  const wordsIn = (path: string): number => read(path).match(/\S+/g)!.length
   const listed = linkedIn(index)
-  const leadsOn = (path: string): boolean => {
-    const targets = linkedIn(read(path))
-    return wordsIn(path) < 30 && targets.length === 1 && listed.includes(targets[0]!)
-  }
   /** The text of a page on one line, without code and the targets of links. */
   const proseOf = (path: string): string =>
     read(path)
       .replaceAll(/```[^]*?```|`[^`]*`|\]\([^)]*\)/g, '…')
       .replaceAll(/\s+/g, ' ')
 
-  it('docs/README.md lists every page, except those that only lead from an old name to a listed page', () => {
+  it('docs/README.md lists every page', () => {
     const pages = documents.filter(path => /^docs\/(?:internals\/)?[^/]+$/.test(path) && path !== 'docs/README.md')
     assert.ok(guides.length > 20, 'the guides were not found')
     assert.deepEqual(
-      pages.filter(path => !listed.includes(path) && !leadsOn(path)),
+      pages.filter(path => !listed.includes(path)),
       [],
     )
   })
@@ -219,10 +214,11 @@ describe('the manual', () => {
     )
   })
 
-  it('the pages that the messages of releases name still exist, and have their subjects', () => {
+  it('the pages that the messages of releases name have their subjects, or the changelog says which page has', () => {
     const missing = Object.entries(namedByReleases).flatMap(([name, subjects]) => {
       const path = `docs/${name}.md`
-      const text = (leadsOn(path) ? linkedIn(read(path)) : [path]).map(read).join('\n')
+      const moved = new RegExp(`^\\| (?:[A-Z-]+, )*${name}(?:, [A-Z-]+)* \\| .*\\((docs/.*)\\)`, 'm').exec(read('CHANGELOG.md'))?.[1]
+      const text = read(existsSync(join(root, path)) ? path : moved!)
       return subjects.filter(subject => !subject.test(text)).map(subject => `${path}: ${subject}`)
     })
     assert.deepEqual(missing, [])
