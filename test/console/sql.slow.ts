@@ -57,9 +57,6 @@ describe('SQL in the console', needsBrowser, () => {
     await page.reload()
     await button(page, sql).waitFor()
     assert.equal(await editor.inputValue(), sql)
-    await editor.fill(`SELECT headers['source'] FROM "web-orders"`)
-    await button(page, 'Run').click()
-    await sees(page, "decode([h.value FOR h IN headers IF h.key = 'source'][-1])")
     await editor.fill('SELECT count(*) FROM range(1000000000000000)')
     await button(page, 'Run').click()
     await button(page, 'Cancel').click()
@@ -77,6 +74,9 @@ describe('SQL in the console', needsBrowser, () => {
       statements.filter(one => one.includes('web-orders')),
       [sql],
     )
+    await editor.fill(`SELECT headers['source'] FROM "web-orders"`)
+    await button(page, 'Run').click()
+    await sees(page, "decode([h.value FOR h IN headers IF h.key = 'source'][-1])")
   })
 
   test('a statement is saved as a topic, whose page has its query and its failed records', async t => {
