@@ -11,7 +11,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- define "bayou.useMinio" -}}
 {{- $store := .Values.store -}}
 {{- /* With a cluster, the namespace is known, and bayou.checkStoreChange compares this text with that of the running brokers. */ -}}
-{{- $isKnown := or (include "bayou.seesCluster" .) (contains (printf ".%s." .Release.Namespace) $store.endpoint) -}}
+{{- $isKnown := or (include "bayou.seesCluster" .) (contains (printf "-minio.%s.svc." .Release.Namespace) $store.endpoint) -}}
 {{- $namespace := ternary .Release.Namespace "$(RELEASE_NAMESPACE)" (not (empty $isKnown)) -}}
 {{- $endpoint := printf "http://%s.%s.svc.%s:9000" (include "bayou.minio" .) $namespace .Values.clusterDomain -}}
 {{- range $name, $value := dict "url" "s3://bayou/data" "endpoint" $endpoint "region" "us-east-1" -}}
