@@ -4,7 +4,10 @@ import { test } from 'node:test'
 import { httpClient } from '../../src/http/api/contract/http-client.ts'
 import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
 import type { TestBroker } from '../support/broker.ts'
-import { programOf, testedReleases } from './releases.ts'
+import { programOf, releases, testedReleases } from './releases.ts'
+
+/** From 0.7.0 on, brokers name their settings, so a difference is reported. */
+const namingSettings = releases.slice(releases.findIndex(({ commit }) => commit === '993f0877'))
 
 for (const release of testedReleases.filter(({ format }) => format >= 4)) {
   test(`a table that ${release.commit} has typed keeps its columns without the setting, and a rollback works`, async t => {
@@ -32,13 +35,18 @@ for (const release of testedReleases.filter(({ format }) => format >= 4)) {
 
     const fresh = await start(1, false)
     const { findings } = await fresh.api.call('GET /doctor', {})
-    assert.ok(!findings.some(({ id }) => id === 'cluster.settings'))
+    const isCompared = namingSettings.includes(release)
+    assert.equal(
+      findings.some(({ id }) => id === 'cluster.settings'),
+      isCompared,
+    )
     await old.stop()
     await eventually('the format', async () =>
       JSON.stringify(await fresh.api.call('GET /topics/:topic/table/preview', { topic })).includes('"format":"auto"'),
     )
     assert.deepEqual(await sumAfter(fresh, 10), [13.5])
-    assert.ok(!fresh.log.some(({ msg }) => /disagree|are absent/.test(String(msg))))
+    const isLogged = (text: string): boolean => fresh.log.some(({ msg }) => String(msg).includes(text))
+    assert.deepEqual(['disagree', 'are absent'].map(isLogged), [isCompared, isCompared])
     await fresh.stop()
 
     assert.deepEqual(await sumAfter(await start(0, true), 100), [113.5])
