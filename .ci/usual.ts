@@ -52,7 +52,11 @@ export const code: Suite = {
   name: 'code',
   mode: 'queued',
   isAsNewcomer: true,
-  stages: [stage('types', 'npm run --silent typecheck'), stage('lint', 'npm run --silent lint')],
+  stages: [
+    stage('types', 'npm run --silent typecheck'),
+    stage('lint', 'npm run --silent lint'),
+    stage('kernels', 'npm run --silent build:kernels -- --check'),
+  ],
 }
 
 export const usual: readonly Suite[] = [

@@ -32,6 +32,7 @@ import { noProviders } from '../cost/providers.ts'
 import type { Providers } from '../cost/providers.ts'
 import { checkFolderSync } from '../doctor/store.ts'
 import { frontsMark } from '../front/workarounds/leading.ts'
+import { RateLimiter } from '../logging/logging.ts'
 import type { Logger } from '../logging/logging.ts'
 import { watchCostGauges } from '../metrics/cost-gauges.ts'
 import type { Metrics } from '../metrics/metrics.ts'
@@ -80,6 +81,7 @@ export class SegmentRefusedError extends Error {
 
 /** A start is given up after the store has refused all writes for this long. Otherwise it would wait, and clients could not even read. */
 const REFUSED_START_MS = 3000
+const KERNEL_FAULT_INTERVAL_MS = 10 * 60_000
 
 /** The storage engine with the journal and the threads that it works with. */
 export interface Storage {
@@ -127,7 +129,12 @@ export async function openStorage(
   const journal: Journal = await besideProbe(probe, signal =>
     Journal.open(store, env, { isReadOnly, isStoreFull: refusal?.kind === 'full' }, signal),
   )
-  const workers = new ParquetWorkers({ threads: config['table.worker.threads'], separatesForeignFiles: true, clock: env.clock })
+  const workers = new ParquetWorkers({
+    threads: config['table.worker.threads'],
+    separatesForeignFiles: true,
+    clock: env.clock,
+    onKernelFault: warnOfKernelFaults(env, log),
+  })
   const checkpoints = new ThreadedCheckpointEngine(env.clock)
   const recordJobs = new ThreadedRecordJobs(env.clock)
   const identity = new PeerIdentity()
@@ -238,6 +245,15 @@ export async function openStorage(
     member?.close()
     await close()
     throw error instanceof SupersededError && (await member?.wasFoundSilent()) === true ? new FoundSilentError() : error
+  }
+}
+
+function warnOfKernelFaults({ clock }: Env, log: Logger): (fault: string) => void {
+  const limiter = new RateLimiter(clock, KERNEL_FAULT_INTERVAL_MS)
+  return fault => {
+    const admitted = limiter.admit(fault)
+    if (admitted !== null)
+      log.warn({ fault, ...admitted }, 'a job has used the slower code for typed columns, because the fast code failed')
   }
 }
 

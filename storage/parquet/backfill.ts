@@ -3,6 +3,7 @@
  * another program's update survives as far as consumers see it. Columns that only other programs fill are copied.
  */
 import { foreignMark } from '../values/auto/marks.ts'
+import { ColumnKernel } from '../values/kernel/column-kernel.ts'
 import { ValueEncoder } from '../values/value-encoder.ts'
 import type { TypedValues, ValueOptions } from '../values/value-encoder.ts'
 import type { ColumnPath } from '../values/value-fields.ts'
@@ -68,7 +69,7 @@ export async function backfill(
   const file: FileWithCachedGroups = { ...(await openMergeable([reader]))[0]!, cachedGroups: new Map() }
   const layout = layoutFor([file], wanted)
   const { values: options, partitions, from, bytesMax } = layout
-  const values = new ValueEncoder({ ...options, isBackfill: true })
+  const values = new ValueEncoder({ ...options, isBackfill: true }, null, new ColumnKernel())
   const others = new OtherLeaves(values.columns, layout.carried, marksOf(file.footer).includes(foreignMark))
   const isPlain = options.format === 'bytes' && options.keyFormat === undefined && layout.carried.length === 0
   const writer = new TopicFileWriter(columns, { ...mergedLayout, ...layout }, isPlain ? null : values.columns, () => {

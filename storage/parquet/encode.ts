@@ -19,6 +19,7 @@ import {
 import { freeDecompressed } from '../../protocol/records/compression.ts'
 import { DecompressionError, RecordFormatError } from '../../protocol/records/errors.ts'
 import { RecordCursor } from '../../protocol/records/record.ts'
+import { ColumnKernel } from '../values/kernel/column-kernel.ts'
 import { ValueEncoder } from '../values/value-encoder.ts'
 import type { TypedValues, ValueOptions } from '../values/value-encoder.ts'
 import type { RowColumns } from './row-columns.ts'
@@ -80,6 +81,11 @@ export interface UnreadableBatch {
 const timestampDeltaMax = 2 ** 52
 /** Bytes of records after which the size of the row group is checked. */
 const checkBytes = 8 * 1024
+/**
+ * After each so many bytes of records, an attempt whose columns have run out ends. That has shown enough to choose the objects that become
+ * text, and wide messages can need several attempts.
+ */
+const trialBytes = 4 * 1024 * 1024
 export const batchBytesMaxDefault = 256 * 1024 * 1024
 
 /** Builds one file. */
@@ -96,11 +102,14 @@ export class BatchEncoder {
   #taken = 0
   #recordBytes = 0
   #isCut = false
+  #nextTrialBytes = trialBytes
+  /** If set, the file takes no further batch, and its `values` ask for another attempt. */
+  isAbandoned = false
 
   /** `columns` is working memory, which can be reused for the next file when this one is finished. */
   constructor(options: EncodeOptions, columns: RowColumns) {
     this.#options = options
-    const values = options.values === undefined ? null : new ValueEncoder(options.values, columns.takeSpare())
+    const values = options.values === undefined ? null : new ValueEncoder(options.values, columns.takeSpare(), new ColumnKernel())
     this.#values = values
     this.#writer =
       values === null ? new TopicFileWriter(columns, options) : new TopicFileWriter(columns, options, values.columns, () => values.cut())
@@ -110,6 +119,7 @@ export class BatchEncoder {
 
   /** Adds one verbatim record batch (v2) with its final base offset, the batches in ascending order. Control batches add no rows. */
   append(batch: Uint8Array): void {
+    if (this.isAbandoned) return
     const limits = this.#options.fileLimits
     const isCostly = this.#values?.columns.items.endsFile === true
     this.#isCut = limits !== undefined && (isCostly || this.#writer.bytes >= limits.bytes || this.#recordBytes >= limits.recordBytes)
@@ -127,7 +137,11 @@ export class BatchEncoder {
       const [first, last] = known ? [baseOffset(batch, 0), lastOffset(batch, 0)] : [-1, -1]
       this.#unreadable.push({ run: this.#run, baseOffset: first, lastOffset: last, reason })
     } else if (!isControl(attributes(batch, 0))) this.#writer.codecs.addBatch(batch)
-    this.#writer.cutIfFull()
+    if (this.#recordBytes >= this.#nextTrialBytes) {
+      this.#nextTrialBytes = this.#recordBytes + trialBytes
+      this.isAbandoned = this.#values?.isInVain === true
+    }
+    if (!this.isAbandoned) this.#writer.cutIfFull()
   }
 
   #nextRun(): void {
@@ -139,6 +153,7 @@ export class BatchEncoder {
 
   finish(): EncodedFile {
     this.#writer.marks.add(this.#values?.marks ?? [])
+    if (this.#values?.isInVain === true) this.#writer.columns.clear()
     const written = this.#writer.finish()
     const taken = this.#isCut ? { taken: this.#taken } : {}
     return { ...written, ...taken, unreadable: this.#unreadable, ...(this.#values === null ? {} : { values: this.#values.result() }) }

@@ -98,7 +98,10 @@ const jobs = {
     run: ({ BatchEncoder }, request: Batches & EncodeOptions, { batches, withColumns }) =>
       withColumns(async columns => {
         const encoder = new BatchEncoder(request, columns)
-        for await (const chunk of batches) for (const batch of chunk) encoder.append(batch)
+        for await (const chunk of batches) {
+          for (const batch of chunk) encoder.append(batch)
+          if (encoder.isAbandoned) break
+        }
         return encoder.finish()
       }),
     transfers: largePieces,

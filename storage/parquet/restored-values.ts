@@ -1,4 +1,6 @@
 /** Makes the values of messages from the typed columns of a row group, some rows at a time. */
+import { PRINTED_ROWS_MAX, kernelPrinterOf } from '../values/kernel/kernel-printer.ts'
+import type { KernelPrinter } from '../values/kernel/kernel-printer.ts'
 import { idEnd } from '../values/schema/schema-ids.ts'
 import { ValueWriter } from '../values/value-writer.ts'
 import type { TypedRows } from '../values/typed-columns.ts'
@@ -8,47 +10,42 @@ import type { RowView } from './row-view.ts'
 
 /** Target size of a part: small enough to still be in the CPU cache when it is copied into a batch. */
 const partBytes = 256 * 1024
-const partRows = 4096
 
 export class RestoredValues {
   readonly #typed: TypedRows
   readonly #stored: RowView
-  readonly #writer: ValueWriter
+  readonly #kernel: KernelPrinter | null
+  /** The writer for rows that the kernel cannot be used for. */
+  #writer: ValueWriter | null
 
   /** `stored`: the other columns of the same rows. `before`: an earlier instance whose buffer is reused; it must not be used afterwards. */
   constructor(typed: TypedRows, stored: RowView, before: RestoredValues | null = null) {
     this.#typed = typed
     this.#stored = stored
-    this.#writer = before === null ? new ValueWriter(partBytes + partBytes / 4) : before.#writer
+    this.#kernel = kernelPrinterOf(typed)
+    this.#writer = before === null ? null : before.#writer
   }
 
-  /** Returns the values of the rows [from, to), or of only the first rows if they exceed a part. The view is valid until the next call. */
+  /** Returns the values of the rows [from, to), or of only the first rows if they exceed a part. The view is valid until the next call of any instance. */
   read(from: number, to: number): BytesView {
-    const writer = this.#writer
-    const typed = this.#typed
-    const end = Math.min(to, from + partRows)
+    const inKernel = this.#kernel?.begin() ?? null
+    const writer = inKernel ?? (this.#writer ??= new ValueWriter(partBytes + partBytes / 4))
+    const end = Math.min(to, from + PRINTED_ROWS_MAX)
     const offsets = new Int32Array(end - from + 1)
     const bits = new Uint8Array((end - from + 7) >> 3).fill(0xff)
-    const run = {
-      from: 0,
-      to: 0,
-      templateOf: typed.templateOf,
-      bytesEnough: partBytes,
-      ends: offsets.subarray(1),
-      first: typed.from + from,
-    }
     writer.used = 0
     let row = from
     let nulls = 0
+    let nextStored = from
     while (row < end && writer.used < partBytes) {
-      run.from = typed.from + row
-      if (run.to <= run.from) run.to = typed.from + firstValid(this.#stored.value, row, end)
-      const next = run.to > run.from ? writer.printRun(typed, run) - typed.from : row
+      if (nextStored <= row) nextStored = firstValid(this.#stored.value, row, end)
+      const next = inKernel !== null && nextStored > row ? this.#kernel!.print(row, nextStored, partBytes, offsets, row - from + 1) : row
       if (next > row) {
         row = next
         continue
       }
       const at = row - from
+      const typed = inKernel !== null && nextStored > row ? this.#kernel!.rows : this.#typed
       if (!printValue(writer, typed, this.#stored, row++)) {
         bits[at >> 3]! ^= 1 << (at & 7)
         nulls++

@@ -20,6 +20,12 @@ const keptBytesMax = 32 * 1024 * 1024
 /** Memory of a header besides its key and value: an offset in each of its two columns. */
 const headerBytes = 8
 
+/**
+ * The share of the templates' bytes that counts towards the size of a row group. It bounds their memory, and ends a row group of long
+ * messages with many shapes before it runs out of templates. They shrink far more than values do.
+ */
+const templateShare = 1 / 4
+
 export type NullCounts = Readonly<Record<TopicColumn, number>>
 
 export interface Range {
@@ -82,7 +88,7 @@ export class RowColumns {
   get payloadBytes(): number {
     const headers = this.#headerKeys.rows * headerBytes + this.#headerKeys.used + this.#headerValues.used
     const bytes = this.#keys.used + this.#values.used + headers
-    return this.typed === null ? bytes : bytes + this.typed.bytesOf(this.#rows)
+    return this.typed === null ? bytes : bytes + this.typed.bytesOf(this.#rows) + Math.ceil(this.typed.templateBytes * templateShare)
   }
 
   /** The rows that follow belong to this partition, which the file has in a column. -1: the file has no such column. */
@@ -233,7 +239,9 @@ export class RowColumns {
     const { typed } = this
     this.typed = null
     this.clear()
-    if (typed === null || typed.capacityBytes > keptBytesMax) return
+    const isInKernel = typed?.kernel?.isStarted === true
+    typed?.kernel?.release()
+    if (typed === null || isInKernel || typed.capacityBytes > keptBytesMax) return
     typed.clear()
     this.#spare = typed
   }

@@ -292,7 +292,7 @@ export class RowGroupReader {
     const values = (this.#values = new RestoredValues(typed, rowView(columns, span.count), this.#values))
     const goesOn = cut.runs.every(({ start, count }) => visitRestored({ ...decoded, span }, values, start, start + count, visit))
     releaseColumns(columns, cut)
-    for (const { levels, words, starts, ends, bytes } of typed.leaves) {
+    for (const { levels, words, starts, ends, bytes } of decodedLeavesOf(typed)) {
       releaseArrays(levels, words, starts, ends)
       if (!isIn(cut, bytes)) release(bytes)
     }
@@ -318,6 +318,7 @@ export class RowGroupReader {
   async #typedAround(row: number): Promise<TypedGroup> {
     const isAround = ({ start, count }: RowSpan): boolean => row >= start && row < start + count
     if (this.#typedGroup !== null && isAround(this.#typedGroup.span)) return this.#typedGroup
+    const templates = this.#typedGroup?.typed.templates
     this.#releaseLeaves()
     const footer = this.#footer
     // The bytes of a large row group are not kept, so all that follows has to use this fetch.
@@ -331,7 +332,7 @@ export class RowGroupReader {
     if (section !== undefined && whole !== null) {
       const columns = new Map(Array.from(whole, ([name, view]) => [name, columnSpan(view, section.start, section.count)]))
       const { group, bytesOf } = section.open()
-      const typed = typedRowsOf(footer, group, bytesOf, columns, false)
+      const typed = typedRowsOf(footer, group, bytesOf, columns, false, templates)
       if (typed !== null) return (this.#typedGroup = { columns, typed, span: section })
     }
     return (this.#typedGroup = await this.#decodeTyped(fetched))
@@ -339,7 +340,7 @@ export class RowGroupReader {
 
   /** Frees the decoded typed columns. Safe only if they were just used to print values, so that no view on them has left this object. */
   #releaseLeaves(): void {
-    for (const { levels, words, starts, ends, bytes, repeats } of this.#typedGroup?.typed.leaves ?? []) {
+    for (const { levels, words, starts, ends, bytes, repeats } of decodedLeavesOf(this.#typedGroup?.typed)) {
       releaseArrays(levels, words, starts, ends, ...(repeats === null ? [] : [repeats.levels, repeats.firstEntries]))
       if (this.#bytes !== null && bytes.buffer !== this.#bytes.buffer) release(bytes)
     }
@@ -405,6 +406,10 @@ export class RowGroupReader {
     }
     return chunk => chunks.get(chunk.start)!
   }
+}
+
+function decodedLeavesOf(typed: TypedRows | undefined): TypedRows['leaves'] {
+  return typed?.leaves.filter(({ stored }) => stored === undefined) ?? []
 }
 
 function always(visit: (view: RowView, firstRow: number) => void): PartVisitor {
@@ -485,9 +490,10 @@ function typedRowsOf(
   bytesOf: BytesOf,
   columns: ReadonlyMap<string, ColumnView>,
   asStored: boolean,
+  templates?: TypedRows['templates'],
 ): TypedRows | null {
   const { leaves } = typedSchemaOf(footer)
-  const typed = readTypedRows(footer, group, leaves, bytesOf, asStored)
+  const typed = readTypedRows(footer, group, leaves, bytesOf, asStored, templates)
   const lacksLists = typed !== null && !asStored && typed.leaves.length < leaves.length
   const needsLists = lacksLists && hasRowOfColumnsAlone(rowView(columns, group.rows, typed))
   return (needsLists ? readTypedRows(footer, group, leaves, bytesOf) : null) ?? typed

@@ -7,8 +7,11 @@
  * To read: begin at `firstEntry(leaf.repeats, row)`, ask `levelAt`, and go on to the next entry while `continuesList`.
  */
 import { RangeCopier } from '../../protocol/records/copy.ts'
+import type { Arena } from '../kernels/arena.ts'
+import type { Address } from '../kernels/interface.ts'
 import { digitsOf, isDecimal } from './decimal-type.ts'
 import type { DecimalType } from './decimal-type.ts'
+import { LeafMemory, capacityFor, leafField } from './leaf-memory.ts'
 import { firstEntry, GrowingRepeats, repetitionOf } from './repeats.ts'
 import type { Repeats } from './repeats.ts'
 
@@ -31,6 +34,24 @@ export interface LeafValues {
   readonly starts: Int32Array
   readonly ends: Int32Array
   readonly bytes: Uint8Array
+  /** Set if the leaf is decoded only when one of its arrays is used. */
+  readonly stored?: LeafPages
+}
+
+/** The Parquet pages of a leaf, in the encodings that Bayou writes. */
+export interface LeafPages {
+  readonly rows: number
+  readonly entries: number
+  readonly pages: readonly LeafPage[]
+}
+
+export interface LeafPage {
+  readonly isDictionary: boolean
+  readonly entries: number
+  readonly encoding: number
+  readonly plainBytes: number
+  /** Decompresses the body. It may overwrite one byte more than `plainBytes`. Throws ParquetFormatError. */
+  readonly writeTo: (target: Buffer<ArrayBuffer>, at: number) => void
 }
 
 /** Returns the number of 32-bit words per value; 0 for strings and binary. */
@@ -46,6 +67,7 @@ export function levelAt({ levels }: LeafValues, entry: number): number {
 
 const nothing = new Uint8Array(0)
 const noWords = new Int32Array(0)
+const { used: USED } = leafField
 
 /** A leaf under construction. Rows are written in ascending order; those that are left out are null at the top. */
 export class LeafColumn implements LeafValues {
@@ -56,28 +78,58 @@ export class LeafColumn implements LeafValues {
   /** Precision and scale of a decimal; 0 for other types. */
   readonly precision: number
   readonly scale: number
-  levels = new Uint8Array(1024)
+  levels: Uint8Array = nothing
   words: Int32Array = noWords
   starts: Int32Array = noWords
   ends: Int32Array = noWords
   bytes: Uint8Array = nothing
   /** A view of `bytes`. */
-  view = new DataView(nothing.buffer)
-  /** Bytes of strings so far. */
-  used = 0
+  view: DataView = new DataView(nothing.buffer)
+  readonly #memory = new LeafMemory()
   readonly #step: 0 | 1 | 2 | 4
-  #doubles = new Float64Array(0)
+  #doubles: Float64Array = new Float64Array(0)
   readonly #copier = new RangeCopier()
 
   constructor(type: LeafType, path: readonly string[]) {
     this.type = type
     this.path = path
     this.depth = path.length
-    this.repeats = repetitionOf(path) === 0 ? null : new GrowingRepeats()
+    this.repeats = repetitionOf(path) === 0 ? null : new GrowingRepeats(this.#memory)
     this.precision = isDecimal(type) ? digitsOf(type).precision : 0
     this.scale = isDecimal(type) ? digitsOf(type).scale : 0
     this.#step = wordsOf(type)
     this.#allocate(1024)
+  }
+
+  /** Bytes of strings so far. */
+  get used(): number {
+    return this.#memory.state[USED]!
+  }
+
+  set used(used: number) {
+    this.#memory.state[USED] = used
+  }
+
+  /** Where a kernel finds the leaf, or 0 if it is not in the memory of one. */
+  get address(): Address {
+    return this.#memory.address
+  }
+
+  /** Moves the arrays into the memory of a kernel, which refers to the leaf by `id`. */
+  moveInto(arena: Arena, id: number): void {
+    this.#memory.enter(arena)
+    this.#memory.state[leafField.depth] = this.depth
+    this.#memory.state[leafField.id] = id
+    this.#allocate(this.levels.length)
+    this.#resizeBytes(this.bytes.length)
+    this.repeats?.move()
+  }
+
+  /** Makes space for so many entries, rows and bytes of strings in all. */
+  reserve(entries: number, rows: number, bytes: number): void {
+    if (entries > this.levels.length) this.#allocate(entries)
+    if (bytes > this.bytes.length) this.#growBytes(bytes)
+    this.repeats?.reserve(entries, rows)
   }
 
   /** Returns the entry for the next value or null of a row. Call it exactly once for each of them. */
@@ -87,32 +139,32 @@ export class LeafColumn implements LeafValues {
 
   /** Makes the entry null. `level` is its definition level: the number of enclosing path steps that are not null. */
   setNull(entry: number, level: number): void {
-    if (entry >= this.levels.length) this.#allocate(entry * 2)
+    if (entry >= this.levels.length) this.#allocate(entry + 1)
     this.levels[entry] = level
   }
 
   setWord(entry: number, word: number): void {
-    if (entry >= this.levels.length) this.#allocate(entry * 2)
+    if (entry >= this.levels.length) this.#allocate(entry + 1)
     this.levels[entry] = this.depth
     this.words[entry] = word
   }
 
   setWords(entry: number, low: number, high: number): void {
-    if (entry >= this.levels.length) this.#allocate(entry * 2)
+    if (entry >= this.levels.length) this.#allocate(entry + 1)
     this.levels[entry] = this.depth
     this.words[entry * 2] = low
     this.words[entry * 2 + 1] = high
   }
 
   setDouble(entry: number, value: number): void {
-    if (entry >= this.levels.length) this.#allocate(entry * 2)
+    if (entry >= this.levels.length) this.#allocate(entry + 1)
     this.levels[entry] = this.depth
     this.#doubles[entry] = value
   }
 
   /** Does not check the precision. The functions of `decimals.ts` do. */
   setDecimal(entry: number, lowest: number, second: number, third: number, highest: number): void {
-    if (entry >= this.levels.length) this.#allocate(entry * 2)
+    if (entry >= this.levels.length) this.#allocate(entry + 1)
     this.levels[entry] = this.depth
     this.words[entry * 4] = lowest
     this.words[entry * 4 + 1] = second
@@ -128,7 +180,7 @@ export class LeafColumn implements LeafValues {
 
   /** Makes space for a string of at most `bytesMax` bytes and returns its position. The caller writes it there and calls `end`. */
   begin(entry: number, bytesMax: number): number {
-    if (entry >= this.levels.length) this.#allocate(entry * 2)
+    if (entry >= this.levels.length) this.#allocate(entry + 1)
     if (this.used + bytesMax > this.bytes.length) this.#growBytes(this.used + bytesMax)
     return this.used
   }
@@ -175,9 +227,7 @@ export class LeafColumn implements LeafValues {
     this.repeats?.truncate(0)
     this.used = 0
     this.#copier.forget()
-    if (this.bytes.length <= bytesMax) return
-    this.bytes = nothing
-    this.view = new DataView(nothing.buffer)
+    if (this.bytes.length > bytesMax) this.#resizeBytes(0)
   }
 
   #copyEntry(entry: number, from: LeafValues, fromEntry: number): void {
@@ -197,29 +247,26 @@ export class LeafColumn implements LeafValues {
   /** The slow path of `begin`. It is separate so that the compiler can inline `begin`. */
   #growBytes(needed: number): void {
     if (needed > 2 ** 31 - 1) throw new RangeError('a row group holds less than 2 GiB')
-    const grown = new Uint8Array(Math.min(2 ** 31 - 1, Math.max(needed, this.bytes.length * 2, 4096)))
-    grown.set(this.bytes.subarray(0, this.used))
-    this.bytes = grown
-    this.view = new DataView(grown.buffer)
+    this.#resizeBytes(capacityFor(Math.max(needed, 4096)))
   }
 
-  #allocate(entries: number): void {
-    const grow = (from: Int32Array, length: number): Int32Array<ArrayBuffer> => {
-      const to = new Int32Array(length)
-      to.set(from)
-      return to
-    }
-    const levels = new Uint8Array(entries)
-    levels.set(this.levels)
-    this.levels = levels
+  #resizeBytes(length: number): void {
+    this.bytes = this.#memory.resized(leafField.bytes, this.bytes, length, this.used)
+    this.view = new DataView(this.bytes.buffer, this.bytes.byteOffset, length)
+  }
+
+  #allocate(needed: number): void {
+    const memory = this.#memory
+    const [before, entries] = [this.levels.length, capacityFor(needed)]
+    this.levels = memory.resized(leafField.levels, this.levels, entries)
+    this.levels.fill(0, before)
     if (this.#step === 0) {
-      this.starts = grow(this.starts, entries)
-      this.ends = grow(this.ends, entries)
+      this.starts = memory.resized(leafField.starts, this.starts, entries)
+      this.ends = memory.resized(leafField.ends, this.ends, entries)
       return
     }
-    const words = grow(this.words, entries * this.#step)
-    this.words = words
-    if (this.#step === 2) this.#doubles = new Float64Array(words.buffer)
+    this.words = memory.resized(leafField.words, this.words, entries * this.#step)
+    if (this.#step === 2) this.#doubles = new Float64Array(this.words.buffer, this.words.byteOffset, entries)
   }
 }
 

@@ -7,7 +7,7 @@
  * - `name`: the name is empty or too long
  * - `type`: the column has another type
  * - `number`: the column would round the number
- * - `repeated`: the object has the field twice, and the column has its first value
+ * - `repeated`: the object has the field twice, and the column has its first value. Only releases up to 0.7.0 wrote such rows
  * - `message`: the message is not a JSON object
  */
 export type MissReason = 'limit' | 'map' | 'name' | 'type' | 'number' | 'repeated' | 'message'

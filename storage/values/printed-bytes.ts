@@ -26,10 +26,29 @@ export class PrintedBytes {
     this.view = new DataView(this.bytes.buffer)
   }
 
+  /** Begins again, in the memory of `bytes`. */
+  use(bytes: Uint8Array<ArrayBuffer>): void {
+    this.bytes = bytes
+    this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+    this.used = 0
+  }
+
+  /** Whether all that was printed equals `bytes[start, end)`. */
+  equals(bytes: Uint8Array, start: number, end: number): boolean {
+    if (this.used !== end - start) return false
+    const printed = this.bytes
+    for (let i = 0; i < this.used; i++) if (printed[i] !== bytes[start + i]) return false
+    return true
+  }
+
   text(text: KnownText): void {
     this.reserve(text.length)
     text.writeTo(this.view, this.used)
     this.used += text.length
+  }
+
+  all(source: Uint8Array): void {
+    this.append(source, 0, source.length)
   }
 
   append(source: Uint8Array, start: number, end: number): void {

@@ -15,6 +15,8 @@
  * an entry is 0 if it begins a row. Otherwise it begins the next element of the list that `repetitionOf` numbers so. In a row, a format
  * either fills a leaf for all elements or not at all; `struct-levels.ts` supplies the rest.
  */
+import { capacityFor, leafField } from './leaf-memory.ts'
+import type { LeafMemory } from './leaf-memory.ts'
 
 export const listStep = '(list)'
 export const mapStep = '(map)'
@@ -58,37 +60,58 @@ export function continuesList(repeats: Repeats, entry: number, repetition: numbe
   return entry < repeats.entries && repeats.levels[entry] === repetition
 }
 
+const { entries: ENTRIES, rows: ROWS } = leafField
+
 export class GrowingRepeats implements Repeats {
-  levels = new Uint8Array(1024)
-  entries = 0
-  firstEntries = new Int32Array(1024)
-  rows = 0
+  levels: Uint8Array = new Uint8Array(1024)
+  firstEntries: Int32Array = new Int32Array(1024)
+  readonly #memory: LeafMemory
+
+  constructor(memory: LeafMemory) {
+    this.#memory = memory
+  }
+
+  get entries(): number {
+    return this.#memory.state[ENTRIES]!
+  }
+
+  get rows(): number {
+    return this.#memory.state[ROWS]!
+  }
 
   /** Adds an entry and returns its index. Rows that were left out get one entry each. */
   add(row: number, repetition: number): number {
+    const { state } = this.#memory
+    let entry = state[ENTRIES]!
+    const skipped = repetition === 0 ? Math.max(0, row - state[ROWS]!) : 0
+    if (entry + skipped >= this.levels.length || row >= this.firstEntries.length) this.reserve(entry + skipped + 1, row + 1)
     if (repetition === 0) {
-      if (row >= this.firstEntries.length) this.firstEntries = grown(this.firstEntries, new Int32Array(row * 2))
-      for (; this.rows < row; this.rows++) this.firstEntries[this.rows] = this.#append(0)
-      this.firstEntries[this.rows++] = this.entries
+      for (let next = row - skipped; next < row; next++) this.levels[(this.firstEntries[next] = entry++)] = 0
+      this.firstEntries[row] = entry
+      state[ROWS] = row + 1
     }
-    return this.#append(repetition)
+    this.levels[entry] = repetition
+    state[ENTRIES] = entry + 1
+    return entry
   }
 
   /** Forgets the rows from `rows` on. */
   truncate(rows: number): void {
-    if (rows >= this.rows) return
-    this.entries = this.firstEntries[rows]!
-    this.rows = rows
+    const { state } = this.#memory
+    if (rows >= state[ROWS]!) return
+    state[ENTRIES] = this.firstEntries[rows]!
+    state[ROWS] = rows
   }
 
-  #append(repetition: number): number {
-    if (this.entries === this.levels.length) this.levels = grown(this.levels, new Uint8Array(this.entries * 2))
-    this.levels[this.entries] = repetition
-    return this.entries++
+  reserve(entries: number, rows: number): void {
+    if (entries > this.levels.length) this.levels = this.#memory.resized(leafField.repetitions, this.levels, capacityFor(entries))
+    if (rows > this.firstEntries.length)
+      this.firstEntries = this.#memory.resized(leafField.firstEntries, this.firstEntries, capacityFor(rows))
   }
-}
 
-function grown<T extends Uint8Array | Int32Array>(from: T, to: T): T {
-  to.set(from)
-  return to
+  /** To be called after `LeafMemory.enter`. */
+  move(): void {
+    this.levels = this.#memory.resized(leafField.repetitions, this.levels, this.levels.length, this.entries)
+    this.firstEntries = this.#memory.resized(leafField.firstEntries, this.firstEntries, this.firstEntries.length, this.rows)
+  }
 }

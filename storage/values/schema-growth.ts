@@ -105,6 +105,11 @@ export class ValueSchema {
     )
   }
 
+  /** Whether columns have run out so that `needsOtherTypes` would hold if the file ended here. */
+  get isCrowded(): boolean {
+    return !this.#isFixed && this.#crowdedObjects().length > 0
+  }
+
   /** The `pathName` of each object that is used as a map, and whose keys get no further columns. */
   get maps(): string[] {
     this.#settle()
@@ -332,14 +337,18 @@ export class ValueSchema {
   #settle(): void {
     if (this.#isSettled || this.#isFixed) return
     this.#isSettled = true
-    const maps = growingMaps(this.root, this.leaves.length, this.#columnsMax)
-    for (const node of maps.length > 0 ? maps : largestStructs(this.root)) {
+    for (const node of this.#crowdedObjects()) {
       if (node.isNew) node.wanted = 'string'
       else {
         this.#maps.add(node)
         this.#hasNewMaps = true
       }
     }
+  }
+
+  #crowdedObjects(): FieldNode[] {
+    const maps = growingMaps(this.root, this.leaves.length, this.#columnsMax)
+    return maps.length > 0 ? maps : largestStructs(this.root)
   }
 
   #fieldsOf(parent: FieldNode, newOnly: boolean): ValueField[] {

@@ -2,8 +2,10 @@
  * Typed columns of rows, and the templates that reproduce the original documents from them. A *leaf* is a column of a primitive type,
  * possibly inside structs, lists or maps. The *level* of an entry is its Parquet definition level: how much of its path is not null.
  */
+import { crc32c } from '../../protocol/records/crc32c.ts'
 import { isDecimal } from './decimal-type.ts'
 import { ItemBudget } from './item-budget.ts'
+import type { ColumnKernel } from './kernel/column-kernel.ts'
 import { LeafColumn, levelAt } from './leaf-column.ts'
 import type { LeafType, LeafValues } from './leaf-column.ts'
 import { AlignedLevels } from './struct-levels.ts'
@@ -38,6 +40,10 @@ export class TypedColumns implements TypedRows {
   readonly templates: Uint8Array[] = []
   templateOf = new Int32Array(1024)
   readonly from = 0
+  /** The bytes of `templates`. */
+  templateBytes = 0
+  /** Set if a kernel may fill the leaves, which then move into its memory. */
+  readonly kernel: ColumnKernel | null
   /** The work budget of the whole file. */
   readonly items = new ItemBudget()
   /** Changes when template ids become invalid, which is at each new row group. */
@@ -49,7 +55,8 @@ export class TypedColumns implements TypedRows {
   /** Ascending rows in which a struct is not null although its leaves may be, by `pathName`. */
   readonly #objectRows = new Map<string, number[]>()
   readonly #byPath = new Map<string, LeafColumn>()
-  readonly #ids = new Map<string, number>()
+  /** The ids of the templates, by their checksum. */
+  readonly #ids = new Map<number, number[]>()
   /** The rows that were copied from last, and where their leaves and templates go. */
   #source: Pick<TypedRows, 'leaves' | 'templates'> | null = null
   #targets: readonly (LeafColumn | null)[] = []
@@ -57,8 +64,9 @@ export class TypedColumns implements TypedRows {
   #spare: ReadonlyMap<string, LeafColumn> | undefined
 
   /** `spare`: the columns of an earlier file, without rows. Leaves with the same path and type are taken from them, with their memory. */
-  constructor(hasTemplates = true, spare: TypedColumns | null = null) {
+  constructor(hasTemplates = true, spare: TypedColumns | null = null, kernel: ColumnKernel | null = null) {
     this.hasTemplates = hasTemplates
+    this.kernel = kernel
     if (spare === null) return
     this.#spare = spare.#byPath
     spare.#spare = undefined
@@ -113,12 +121,13 @@ export class TypedColumns implements TypedRows {
   /** Returns the id of a template for `setTemplate`, or 0 if there are too many. */
   templateId(text: Uint8Array): number {
     if (text.length > templateBytesMax) return 0
-    const name = Buffer.from(text.buffer, text.byteOffset, text.length).toString('latin1')
-    const known = this.#ids.get(name)
+    const checksum = crc32c(text)
+    const alike = this.#ids.get(checksum) ?? []
+    const known = alike.find(id => Buffer.compare(this.templates[id - 1]!, text) === 0)
     if (known !== undefined) return known
     if (this.templates.length >= templatesMax) return 0
-    this.templates.push(text)
-    this.#ids.set(name, this.templates.length)
+    this.templateBytes += text.length
+    this.#ids.set(checksum, [...alike, this.templates.push(text)])
     return this.templates.length
   }
 
@@ -141,7 +150,7 @@ export class TypedColumns implements TypedRows {
     for (let i = 0; i < from.leaves.length; i++) this.#targets[i]!.copy(row, from.leaves[i]!, at)
     const template = at < from.templateOf.length ? from.templateOf[at]! : 0
     if (template === 0) return true
-    const id = this.#templateIds[template]!
+    const id = (this.#templateIds[template] ||= this.templateId(from.templates[template - 1]!))
     this.setTemplate(row, id)
     return id !== 0
   }
@@ -171,7 +180,7 @@ export class TypedColumns implements TypedRows {
     for (const leaf of this.leaves) leaf.clear(keptBytesMax)
     for (const list of this.#objectRows.values()) list.length = 0
     this.templateOf.fill(0)
-    this.templates.length = 0
+    this.templates.length = this.templateBytes = 0
     this.#ids.clear()
     this.generation++
     this.#source = null
@@ -183,8 +192,17 @@ export class TypedColumns implements TypedRows {
     // Only JSON templates allow a column of another type: JSON has one kind of number, but a layout states the types of its columns.
     if (from.leaves.some(({ type }, i) => type !== this.#targets[i]!.type) && !from.templates.every(isJsonTemplate))
       throw new RangeError('columns of messages with a schema keep their types')
-    this.#templateIds = Int32Array.from([0, ...from.templates.map(text => this.templateId(text))])
+    this.#templateIds = new Int32Array(from.templates.length + 1)
   }
+}
+
+const indexes = new WeakMap<readonly LeafValues[], Map<string, LeafValues>>()
+
+/** Returns the leaves by their `pathName`. All templates of a row group share the result. */
+export function leavesByPath(leaves: readonly LeafValues[]): ReadonlyMap<string, LeafValues> {
+  // The list of a `TypedColumns` can grow.
+  if (indexes.get(leaves)?.size !== leaves.length) indexes.set(leaves, new Map(leaves.map(leaf => [pathName(leaf.path), leaf])))
+  return indexes.get(leaves)!
 }
 
 /** Whether the template begins with the name of a format. Only those refer to lists and maps. */

@@ -4,6 +4,7 @@ import { withWinningTypes } from './auto/winning-types.ts'
 import { countedMark, foreignMark, formatMarks, gapMark, untypedMark, wishMark } from './auto/marks.ts'
 import { printCandidateMarks } from './auto/candidate-marks.ts'
 import { FormReader } from './json-forms/form-reader.ts'
+import type { ColumnKernel } from './kernel/column-kernel.ts'
 import { lackMark } from './lack-marks.ts'
 import type { Lack } from './lack-marks.ts'
 import type { LeafType } from './leaf-column.ts'
@@ -35,6 +36,8 @@ export interface ValueOptions extends GrowthLimits, RecordFormats {
   readonly epoch?: number
   /** For `auto`: set if this is a backfill of existing rows, not a flush. */
   readonly isBackfill?: boolean
+  /** Set after a fault of the kernel in an earlier attempt. */
+  readonly needsReference?: boolean
 }
 
 /** The result of encoding the values of a file. */
@@ -50,6 +53,8 @@ export interface TypedValues {
   readonly maps: readonly string[]
   /** If false, the file has to be encoded again with `added` and `maps`, because new columns came late or got other types. */
   readonly isFinal: boolean
+  /** Whether the kernel had a fault, so that the next attempt must do without it. */
+  readonly needsReference: boolean
   /** The number of rows stored as bytes in `value`, because their typed columns cannot reproduce them. */
   readonly valuesAsBytes: number
   /** The same rows by their reason. */
@@ -63,6 +68,9 @@ export interface TypedValues {
   /** The marks that say how the rows were typed (`auto/marks.ts`). Without `auto`, empty unless values lack a column. */
   readonly marks: readonly string[]
 }
+
+/** The reference prints back the first value that the kernel has read, and one more after each so many bytes. */
+const sampleBytes = 1024 * 1024
 
 export class ValueEncoder {
   readonly columns: TypedColumns
@@ -83,10 +91,12 @@ export class ValueEncoder {
   /** Why values that are not empty have no columns at all. */
   readonly #unread = new Set<'malformed' | 'message'>()
 
-  /** `spare`: the emptied columns of an earlier file, whose memory is reused. */
-  constructor(options: ValueOptions, spare: TypedColumns | null = null) {
+  #uncheckedBytes = sampleBytes
+
+  /** `spare`: the emptied columns of an earlier file, whose memory is reused. If there is a `kernel`, the caller must release it. */
+  constructor(options: ValueOptions, spare: TypedColumns | null = null, kernel: ColumnKernel | null = null) {
     const { format = 'json' } = options
-    const columns = (this.columns = new TypedColumns(true, spare))
+    const columns = (this.columns = new TypedColumns(true, spare, options.needsReference === true ? null : kernel))
     const schema = new ValueSchema(options.table, options.added, {
       ...options,
       widens: format === 'auto' || (format === 'bytes' && isAuto(options)),
@@ -118,7 +128,10 @@ export class ValueEncoder {
     const reason = this.#values === null ? this.#readDocument(bytes, start, start, end, row) : this.#values.read(record, row)
     if (this.#wasCleared) keys?.read(record, row)
     this.#wasCleared = false
-    if (reason === null) return true
+    if (reason === null) {
+      if (this.columns.kernel?.isStarted === true && (this.#uncheckedBytes += end - start) >= sampleBytes) this.#check(record, row)
+      return true
+    }
     this.columns.setTemplate(row, 0)
     if (end > start && isUnread(reason)) {
       const hasNoFields = reason === 'malformed' || (reason === 'no-id' && this.#options.subject === undefined)
@@ -127,6 +140,16 @@ export class ValueEncoder {
     this.lastReason = reason
     this.#asBytes[reason] = (this.#asBytes[reason] ?? 0) + 1
     return false
+  }
+
+  #check({ bytes, valueStart, valueEnd }: RecordParts, row: number): void {
+    this.#uncheckedBytes = 0
+    if (!this.#comesBack(bytes, valueStart, valueEnd, row)) this.columns.kernel!.noteFault('the reader and the reference differ')
+  }
+
+  /** Whether the file must be encoded again whatever its further records are. Use it only now and then, since it looks at all columns. */
+  get isInVain(): boolean {
+    return this.columns.kernel?.hasFault === true || this.#schema.isCrowded
   }
 
   /** The values so far that are in no column. */
@@ -144,12 +167,14 @@ export class ValueEncoder {
     const isLate = this.#leavesAtCut !== null && this.#leavesAtCut < this.columns.leaves.length
     const { marks } = this
     const { winners } = this.#schema.candidates
+    const hasFault = this.columns.kernel?.hasFault === true
     return {
       options: this.#options,
       added: withWinningTypes(this.#schema.fields(true), winners),
       maps: this.#schema.maps,
       missed: this.#schema.missed.list(),
-      isFinal: !isLate && winners.length === 0 && !this.#schema.needsOtherTypes,
+      needsReference: hasFault || this.#options.needsReference === true,
+      isFinal: !hasFault && !isLate && winners.length === 0 && !this.#schema.needsOtherTypes,
       valuesAsBytes: Object.values(this.#asBytes).reduce((sum, count) => sum + count, 0),
       asBytes: this.#asBytes,
       wanted: wantedOf([...(this.#values?.unknown ?? []), ...(this.#keys?.unknown ?? [])]),
@@ -211,9 +236,6 @@ export class ValueEncoder {
   #comesBack(bytes: Uint8Array, start: number, end: number, row: number): boolean {
     const writer = this.#writer
     writer.used = 0
-    if (!writer.print(this.columns, row) || writer.used !== end - start) return false
-    const printed = writer.bytes
-    for (let i = 0; i < writer.used; i++) if (printed[i] !== bytes[start + i]) return false
-    return true
+    return writer.print(this.columns, row) && writer.equals(bytes, start, end)
   }
 }

@@ -25,22 +25,7 @@ export interface ValueReader {
   noteProof(template: number): void
 }
 
-/**
- * A run of rows to print. It begins at `from`, and ends at `to`, at a row with another template, or once the output reaches `bytesEnough`.
- */
-export interface RowRun {
-  from: number
-  to: number
-  readonly templateOf: Int32Array
-  readonly bytesEnough: number
-  /** Receives the end of each value in the output. Index 0 is for the row `first`. */
-  readonly ends: Int32Array
-  readonly first: number
-}
-
 export interface ValuePrinter {
-  /** Prints at least the first row of a run, and returns the next row. */
-  printRun?(out: PrintedBytes, run: RowRun): number
   /** The leaves of the file that it prints from. */
   readonly leaves: readonly LeafValues[]
   /** Appends the value of a row. */

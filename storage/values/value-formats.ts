@@ -40,8 +40,16 @@ export function hasSchemas(format: RecordFormats['format']): boolean {
   return format === 'schema' || format === 'auto'
 }
 
+const nameLengthMax = 15
+
 /** A template begins with the name of its format and a space. One without a name is JSON. */
 export function formatOf(template: Uint8Array): ValueFormat {
-  const isNamed = (name: string): boolean => String.fromCharCode(...template.subarray(0, name.length + 1)) === `${name} `
-  return Object.entries(valueFormats).find(([name]) => isNamed(name))?.[1] ?? valueFormats.json
+  const start = String.fromCharCode(...template.subarray(0, nameLengthMax + 1))
+  const name = start.slice(0, Math.max(0, start.indexOf(' ')))
+  return Object.hasOwn(valueFormats, name) ? valueFormats[name as keyof typeof valueFormats] : valueFormats.json
+}
+
+export function isJsonTemplate(template: Uint8Array): boolean {
+  const format = formatOf(template)
+  return format === valueFormats.json || format === valueFormats.jsonform
 }

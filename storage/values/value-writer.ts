@@ -8,7 +8,7 @@ import { firstEntry, isRepeatedStep } from './repeats.ts'
 import { hasContent, templateBytesMax } from './typed-columns.ts'
 import type { TypedRows } from './typed-columns.ts'
 import { isInKeyStruct, isInSchemaStruct } from './value-fields.ts'
-import type { RowRun, ValuePrinter } from './value-format.ts'
+import type { ValuePrinter } from './value-format.ts'
 import { formatOf } from './value-formats.ts'
 
 export class ValueWriter extends PrintedBytes {
@@ -26,14 +26,6 @@ export class ValueWriter extends PrintedBytes {
     const printer = this.#printerAt(rows, at)
     printer?.print(this, at)
     return printer !== null
-  }
-
-  /**
-   * Appends the values of consecutive rows with the same template, from `run.from` on. The row numbers in `run` already include the offset
-   * `rows.from`. Returns the first row that was not printed, which is `run.from` if the caller must use `print` instead.
-   */
-  printRun(rows: TypedRows, run: RowRun): number {
-    return this.#printerAt(rows, run.from)?.printRun?.(this, run) ?? run.from
   }
 
   #printerAt(rows: TypedRows, at: number): ValuePrinter | null {

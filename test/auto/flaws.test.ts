@@ -64,7 +64,7 @@ for (const values of [auto, { format: 'json' }] as const)
       await scene.flush('{"a":1,"x":0.5}', '{"a":2,"x":0.5}')
       const { metadata } = scene.snapshot
       const unknown = values === auto ? [Buffer.from([0, 0, 0, 0, 77, 2])] : []
-      for (const message of ['{"a":1,"a":2}', '{"b":1}', '{"":1}', '{"a":[true]}', '{"x":1e400}', ...unknown]) {
+      for (const message of ['{"b":1}', '{"":1}', '{"a":[true]}', '{"x":1e400}', ...unknown]) {
         await scene.flush(message)
         assert.notEqual(shownBy(scene), '', String(message))
         await scene.broker.engine.deleteRecords(scene.id, 0, scene.sent.length)
@@ -78,8 +78,8 @@ for (const values of [auto, { format: 'json' }] as const)
 
 test('the next change of columns brings the properties up to date', () =>
   Scene.run({ values: auto }, async scene => {
-    for (const message of ['{"a":1}', '{"a":1,"a":2}', '{"b":1}']) await scene.flush(message)
-    assert.match(flawsOf(scene), /^objects have a field twice/)
+    for (const message of ['{"a":1}', '{"a":1,"":2}', '{"b":1}']) await scene.flush(message)
+    assert.match(flawsOf(scene), /^fields have no column, because their name/)
     assert.equal(typingOf(scene.snapshot.metadata)!.isComplete, false)
   }))
 
@@ -133,11 +133,11 @@ test('with json, the flaw names a BIGINT column that lacks fractions because its
     scene => (scene.sharesFiles = false),
   ))
 
-test('a repeated field is a flaw, and so are keys whose column a field of the values has', () =>
+test('a field without a name is a flaw, and so are keys whose column a field of the values has', () =>
   Scene.run({ values: { ...auto, keyFormat: 'auto' } }, async scene => {
-    await scene.flush('{"keyFields":1,"keyFields":2}')
+    await scene.flush('{"keyFields":1,"":2}')
     await scene.flushRecords({ key: Buffer.from('{"id":1}'), value: Buffer.from('{"keyFields":3}') })
-    assert.match(shownBy(scene), /^keys have no columns, because a field of the values.*\nobjects have a field twice[^\n]*$/)
+    assert.match(shownBy(scene), /^fields have no column, because their name.*\nkeys have no columns, because a field of the values[^\n]*$/)
   }))
 
 test('with the format json, a flaw names its column and outlasts merges, and auto still backfills the file', () =>

@@ -19,7 +19,7 @@ test('a value of another kind has a column of its own, and no file is rewritten'
   Scene.run({ values: auto }, async scene => {
     await scene.flush(JSON.stringify({ date: at, n: 1, user: { id: 1 }, tags: [1], items: [{ n: 1 }] }))
     await scene.flush(JSON.stringify({ date: 'soon', n: { max: 2 }, user: true, tags: [1, 'a'], items: [{ n: 2 }, { n: 'many' }] }))
-    await scene.flush('{"n":1e999,"user":[]}')
+    await scene.flush('{"n":1e999,"user":"nobody"}')
     assert.deepEqual(scene.types, {
       date: 'timestamp',
       date_string: 'string',

@@ -15,7 +15,7 @@ export interface Dictionary {
 }
 
 const entriesMax = 4096
-const bytesMax = 256 * 1024
+export const dictionaryBytesMax = 256 * 1024
 /** A dictionary is used only if each entry covers at least this many rows on average. */
 const rowsPerEntryMin = 4
 const slotBits = 14
@@ -26,10 +26,15 @@ const slots = new Uint16Array(1 << slotBits)
 /** Four numbers per entry: its length, its first and its last word (together all of a short value), and its start position. */
 const known = new Int32Array(entriesMax * 4)
 
+/** The most different values for which so many rows get a dictionary. */
+export function dictionaryLimit(rows: number): number {
+  return Math.min(entriesMax, Math.floor(rows / rowsPerEntryMin))
+}
+
 /** Returns null if the rows have too many different values. */
 export function dictionaryOf(values: ByteRanges, rows: Int32Array): Dictionary | null {
   const { bytes, starts, ends } = values
-  const limit = Math.min(entriesMax, Math.floor(rows.length / rowsPerEntryMin))
+  const limit = dictionaryLimit(rows.length)
   if (limit === 0) return null
   if (isConstant(values, rows)) return { entries: [rows[0]!], indexes: new Int32Array(rows.length) }
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
@@ -57,7 +62,7 @@ export function dictionaryOf(values: ByteRanges, rows: Int32Array): Dictionary |
     }
     if (index < 0) {
       size += length
-      if (entries.length === limit || size > bytesMax) return null
+      if (entries.length === limit || size > dictionaryBytesMax) return null
       index = entries.length
       slots[slot] = entries.push(row)
       known[index * 4] = length
@@ -77,7 +82,7 @@ function isConstant({ bytes, starts, ends }: ByteRanges, rows: Int32Array): bool
   const start = starts[rows[0]!]!
   const length = ends[rows[0]!]! - start
   const end = start + length * rows.length
-  if (length > bytesMax || ends[rows.at(-1)!] !== end) return false
+  if (length > dictionaryBytesMax || ends[rows.at(-1)!] !== end) return false
   if (Buffer.compare(bytes.subarray(start, end - length), bytes.subarray(start + length, end)) !== 0) return false
   for (let i = 1; i < rows.length; i++)
     if (starts[rows[i]!] !== start + i * length || ends[rows[i]!] !== start + (i + 1) * length) return false

@@ -14,9 +14,9 @@ import { ascending } from '../ascending.ts'
 import { boundsOf } from './bounds.ts'
 import { Chunk, encoding } from './column-chunk.ts'
 import type { PageCodec, WrittenChunk } from './column-chunk.ts'
-import { dictionaryOf } from './dictionary.ts'
 import { annotations, decimalAnnotation, physical } from './footer-structs.ts'
 import type { ThriftFields } from './footer-structs.ts'
+import { LeafCoder, wordsAt } from './leaf-coder.ts'
 import type { PageBuffer } from './page-buffer.ts'
 import { i32Field } from './thrift-compact.ts'
 import { templateColumn } from './typed-schema.ts'
@@ -65,7 +65,8 @@ export function typedChunks(columns: TypedColumns, rows: number, codec: PageCode
   const templates = columns.hasTemplates ? [templateChunk(columns, rows, sectionRows, codec, page)] : []
   const leaves = depthFirst(columns.leaves.filter(({ path }) => !columns.omitted.has(path[0]!))).map(leaf => {
     const entries = entriesOf(leaf, aligned.of(leaf), rows, sectionRows)
-    return dictionaryChunk(leaf, entries, codec, page) ?? leafChunk(leaf, entries, codec, page)
+    const coder = new LeafCoder(leaf, columns.kernel)
+    return dictionaryChunk(leaf, coder, entries, codec, page) ?? leafChunk(leaf, coder, entries, codec, page)
   })
   return [...templates, ...leaves]
 }
@@ -158,10 +159,10 @@ function templateChunk(
 }
 
 /** Returns null unless the leaf has strings that repeat. */
-function dictionaryChunk(leaf: LeafValues, entries: Entries, codec: PageCodec, page: PageBuffer): WrittenChunk | null {
+function dictionaryChunk(leaf: LeafValues, coder: LeafCoder, entries: Entries, codec: PageCodec, page: PageBuffer): WrittenChunk | null {
   const { path, type, bytes, starts, ends } = leaf
   if (type !== 'string') return null
-  const dictionary = dictionaryOf(leaf, entries.present)
+  const dictionary = coder.dictionaryOf(entries.present)
   if (dictionary === null) return null
   const { entries: distinct, indexes } = dictionary
   const { length } = entries.definition
@@ -192,18 +193,18 @@ function writeLevels(page: PageBuffer, levels: Uint8Array, levelMax: number, atM
   else page.levels(levels, 32 - Math.clz32(levelMax))
 }
 
-function leafChunk(leaf: LeafValues, entries: Entries, codec: PageCodec, page: PageBuffer): WrittenChunk {
+function leafChunk(leaf: LeafValues, coder: LeafCoder, entries: Entries, codec: PageCodec, page: PageBuffer): WrittenChunk {
   const { path, type } = leaf
   const { definition, present } = entries
   const chunk = new Chunk({ path, type, ...formOf(type) }, codec, page)
   let from = { entry: 0, value: 0 }
   for (const to of entries.ends) {
     beginPage(page, entries, from.entry, to.entry, to.value - from.value)
-    writeValues(leaf, present.subarray(from.value, to.value), page)
+    writeValues(leaf, coder, present.subarray(from.value, to.value), page)
     chunk.endPage(to.entry - from.entry)
     from = to
   }
-  return chunk.finish({ nulls: definition.length - present.length, bounds: boundsOf(leaf, present) })
+  return chunk.finish({ nulls: definition.length - present.length, bounds: coder.boundsOf(present) })
 }
 
 interface Position {
@@ -212,15 +213,13 @@ interface Position {
   readonly value: number
 }
 
-function writeValues(leaf: LeafValues, rows: Int32Array, page: PageBuffer): void {
+function writeValues(leaf: LeafValues, coder: LeafCoder, rows: Int32Array, page: PageBuffer): void {
   const { type, words, starts, ends, bytes } = leaf
   const { length } = rows
   switch (type) {
     case 'string':
     case 'binary': {
-      const lengths = new Int32Array(length)
-      for (let i = 0; i < length; i++) lengths[i] = ends[rows[i]!]! - starts[rows[i]!]!
-      page.deltas(lengths, 0, length, false)
+      coder.writeDeltas(rows, page)
       // Strings follow each other in the order of their rows.
       if (length > 0) page.raw(bytes.subarray(starts[rows[0]!], ends[rows[length - 1]!]))
       return
@@ -233,31 +232,17 @@ function writeValues(leaf: LeafValues, rows: Int32Array, page: PageBuffer): void
     }
     case 'integer':
     case 'date':
-    case 'float':
     case 'long':
     case 'timestamp':
+      return coder.writeDeltas(rows, page)
+    case 'float':
     case 'double': {
-      const step = wordsOf(type)
-      const values = wordsAt(words, step, rows)
-      if (type === 'float' || type === 'double') return page.raw(new Uint8Array(values.buffer, values.byteOffset, values.byteLength))
-      page.deltas(values, 0, length, step === 2)
-      return
+      const values = wordsAt(words, wordsOf(type), rows)
+      return page.raw(new Uint8Array(values.buffer, values.byteOffset, values.byteLength))
     }
     default:
       return writeDecimals(leaf, digitsOf(type).precision, rows, page)
   }
-}
-
-/** Gathers the values of `entries` (ascending) into one contiguous array. Each value has `step` words, one or two. */
-function wordsAt(words: Int32Array, step: number, entries: Int32Array): Int32Array {
-  const { length } = entries
-  if (entries.at(-1) === length - 1) return words.subarray(0, length * step)
-  const values = new Int32Array(length * step)
-  for (let i = 0; i < length; i++) {
-    values[i * step] = words[entries[i]! * step]!
-    if (step === 2) values[i * 2 + 1] = words[entries[i]! * 2 + 1]!
-  }
-  return values
 }
 
 function writeDecimals(leaf: LeafValues, precision: number, entries: Int32Array, page: PageBuffer): void {

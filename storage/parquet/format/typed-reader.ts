@@ -2,6 +2,7 @@
  * Reads the typed columns of a row group that our writer or another one made: every column that the topic schema does not have, with the
  * templates of documents. The counterpart of `typed-chunks.ts`.
  */
+import { kernels } from '../../kernels/kernel.ts'
 import { isDecimal } from '../../values/decimal-type.ts'
 import { readUnscaled } from '../../values/decimals.ts'
 import type { LeafValues } from '../../values/leaf-column.ts'
@@ -9,6 +10,7 @@ import { isMapKey, repetitionOf } from '../../values/repeats.ts'
 import type { Repeats } from '../../values/repeats.ts'
 import { isNamedTemplate } from '../../values/typed-columns.ts'
 import type { TypedRows } from '../../values/typed-columns.ts'
+import { isJsonTemplate } from '../../values/value-formats.ts'
 import type { BytesView } from '../arrow-views.ts'
 import { isValid } from '../arrow-views.ts'
 import {
@@ -29,6 +31,7 @@ import type { ColumnChunk, ParquetFooter, RowGroup } from './footer.ts'
 import { physical } from './footer-structs.ts'
 import type { LeafValues as DecodedLeaf } from './leaf-rows.ts'
 import { isReadableCodec, pagesOf, plainBody } from './page-codec.ts'
+import { PagedLeaf, leafPagesOf } from './paged-leaf.ts'
 import { numberField, structField } from './thrift-compact.ts'
 import { chunkOf, entriesOf, templateColumn, typedSchemaOf } from './typed-schema.ts'
 import type { TypedLeaf } from './typed-schema.ts'
@@ -46,7 +49,8 @@ export function hasTemplates({ columns }: ParquetFooter): boolean {
 /**
  * Returns null if this reader cannot decode one of the columns, so that the Parquet library has to. Throws ParquetFormatError on damaged
  * pages. Lists that other programs have added can be far larger than the messages, so they are left out unless a template may need them, or
- * they are to be written again (`asStored`).
+ * they are to be written again (`asStored`). Leaves that the kernel will print are decoded, and found to be damaged, only when they are used.
+ * `dictionary` has the templates that an earlier section of the row group has found.
  */
 export function readTypedRows(
   footer: ParquetFooter,
@@ -54,17 +58,24 @@ export function readTypedRows(
   leaves: readonly TypedLeaf[],
   bytesOf: (chunk: ColumnChunk) => Uint8Array,
   asStored = true,
+  dictionary?: TypedRows['templates'],
 ): TypedRows | null {
-  const templates = hasTemplates(footer) ? readTemplates(footer, group, bytesOf) : { templates: [], templateOf: new Int32Array(0) }
+  const templates = hasTemplates(footer)
+    ? readTemplates(footer, group, bytesOf, dictionary)
+    : { templates: [], templateOf: new Int32Array(0) }
   if (templates === null) return null
   const needsLists = templates.templates.some(isNamedTemplate)
+  const isForKernel = !asStored && kernels.areUsed && templates.templates.every(isJsonTemplate)
   const values: LeafValues[] = []
   for (const leaf of leaves) {
     const [column = ''] = leaf.path
     if (!needsLists && repetitionOf(leaf.path) > 0 && (!asStored || typedSchemaOf(footer).unsupported.includes(column))) continue
     const chunk = chunkOf(group, leaf)
     if (chunk === undefined) return null
-    const read = orFormatError(column, () => valuesOf(leaf, group.rows, chunk, bytesOf(chunk), asStored))
+    const bytes = bytesOf(chunk)
+    const decode = (): LeafValues | null => orFormatError(column, () => valuesOf(leaf, group.rows, chunk, bytes, asStored))
+    const pages = isForKernel ? orFormatError(column, () => leafPagesOf(leaf, group.rows, chunk, bytes)) : null
+    const read = pages === null ? decode() : new PagedLeaf(leaf, pages, () => decode()!)
     if (read === null) return null
     values.push(read)
   }
@@ -131,32 +142,43 @@ function decimalWords({ entries, definition, words, offsets, bytes }: DecodedLea
 type Templates = Pick<TypedRows, 'templates' | 'templateOf'>
 
 /** Returns null if this reader cannot decode the template column, so that the Parquet library has to. */
-function readTemplates(footer: ParquetFooter, group: RowGroup, bytesOf: (chunk: ColumnChunk) => Uint8Array): Templates | null {
+function readTemplates(
+  footer: ParquetFooter,
+  group: RowGroup,
+  bytesOf: (chunk: ColumnChunk) => Uint8Array,
+  known?: Templates['templates'],
+): Templates | null {
   const chunk = group.chunks.find(({ column }) => column === templateColumn)
-  const indexed = chunk === undefined ? null : orFormatError(templateColumn, () => fromDictionary(chunk, group.rows, bytesOf(chunk)))
+  const indexed = chunk === undefined ? null : orFormatError(templateColumn, () => fromDictionary(chunk, group.rows, bytesOf(chunk), known))
   if (indexed !== null) return indexed
   const column = readColumn(footer, group, templateColumn, bytesOf)
   return column?.kind === 'bytes' ? distinct(column) : null
 }
 
+/** The lists of templates that are the dictionary of their column, and so the same in all sections of a row group. */
+const dictionaries = new WeakSet<Templates['templates']>()
+
 /** Takes the templates from the dictionary of the column, without a copy for each row. Returns null if a page has other values. */
-function fromDictionary(chunk: ColumnChunk, wanted: number, bytes: Uint8Array): Templates | null {
+function fromDictionary(chunk: ColumnChunk, wanted: number, bytes: Uint8Array, known?: Templates['templates']): Templates | null {
   const { start, rows } = chunk.cut ?? { start: 0, rows: wanted }
   const codec = numberField(structField(chunk.struct, columnChunk.metaData) ?? new Map(), columnMeta.codec)
   if (codec === undefined || !isReadableCodec(codec)) return null
   const leaf = { physical: physical.byteArray, ticksPerSecond: null, definitionMax: 1, repetitionMax: 0 }
-  const templates: Uint8Array[] = []
+  const isKnown = known !== undefined && dictionaries.has(known)
+  const found: Uint8Array[] = []
+  const templates = isKnown ? known : found
   const templateOf = new Int32Array(rows)
   let row = 0
   for (const { struct, body } of pagesOf(bytes)) {
     const type = numberField(struct, pageHeader.type)
+    if (type === pageType.dictionary && isKnown) continue
     const plain = plainBody(struct, body, codec)
     if (type === pageType.dictionary) {
       const view = new DataView(plain.buffer, plain.byteOffset, plain.length)
       for (let at = 0; at < plain.length;) {
         const end = at + 4 + view.getUint32(at, true)
         if (end > plain.length) throw new RangeError('values are cut off')
-        templates.push(plain.subarray(at + 4, end))
+        found.push(plain.subarray(at + 4, end))
         at = end
       }
       continue
@@ -173,6 +195,7 @@ function fromDictionary(chunk: ColumnChunk, wanted: number, bytes: Uint8Array): 
     row += page.entries
   }
   if (row !== rows) throw new RangeError('fewer values than declared')
+  dictionaries.add(templates)
   return { templates, templateOf: templateOf.subarray(start, start + wanted) }
 }
 

@@ -73,16 +73,19 @@ const schemas = new WeakMap<ParquetFooter, TypedSchema>()
 export function typedSchemaOf(footer: ParquetFooter): TypedSchema {
   const known = schemas.get(footer)
   if (known !== undefined) return known
-  const leaves: TypedLeaf[] = []
-  const unsupported: string[] = []
-  for (const column of footer.columns.filter(isTypedColumn)) {
-    const tree = new ColumnTree(elementsOf(footer, column), false)
-    const isLong = (leaf: TypedLeaf): boolean => footer.rowGroups.some(group => entriesOf(chunkOf(group, leaf)) > entriesMax)
-    if (!tree.isWhole || tree.leaves.some(leaf => repetitionOf(leaf.path) > 0 && isLong(leaf))) unsupported.push(column)
-    leaves.push(...tree.leaves)
+  const trees = footer.columns.filter(isTypedColumn).map(column => ({ column, tree: new ColumnTree(elementsOf(footer, column), false) }))
+  const isLong = (leaf: TypedLeaf): boolean =>
+    repetitionOf(leaf.path) > 0 && footer.rowGroups.some(group => entriesOf(chunkOf(group, leaf)) > entriesMax)
+  let unsupported: string[] | undefined
+  const schema = {
+    leaves: trees.flatMap(({ tree }) => tree.leaves),
+    // This parses the metadata of all row groups, of which a consumer's read needs only a few.
+    get unsupported() {
+      return (unsupported ??= trees.filter(({ tree }) => !tree.isWhole || tree.leaves.some(isLong)).map(({ column }) => column))
+    },
   }
-  schemas.set(footer, { leaves, unsupported })
-  return { leaves, unsupported }
+  schemas.set(footer, schema)
+  return schema
 }
 
 /**

@@ -30,6 +30,8 @@ export interface ParquetWorkersOptions {
   /** For the durations in metrics. */
   readonly clock?: Pick<Clock, 'monotonic'>
   readonly onMetric?: (metric: ParquetMetric) => void
+  /** Called when a job has used the reference in place of a kernel (`storage/kernels/kernel.ts`). */
+  readonly onKernelFault?: (fault: string) => void
   /** Another program for the threads, for tests of how the pool handles threads that fail. */
   readonly workerUrl?: URL
 }
@@ -69,8 +71,7 @@ const promptBytesMax = 1024 * 1024
 const largeEncodeBytes = 256 * 1024
 
 export class ParquetWorkers extends JobRunner implements ParquetCodec {
-  readonly #options: Required<Omit<ParquetWorkersOptions, 'clock' | 'onMetric' | 'workerUrl' | 'separatesForeignFiles'>> &
-    ParquetWorkersOptions
+  readonly #options: Required<Pick<ParquetWorkersOptions, 'jobsPerThread' | 'memoryBytesMax'>> & ParquetWorkersOptions
   readonly #waiting: Job[] = []
   readonly #threads = new Set<Thread>()
   readonly #foreign: ParquetWorkers | null
@@ -173,6 +174,7 @@ export class ParquetWorkers extends JobRunner implements ParquetCodec {
         this.#options.onMetric?.({ kind: 'thread', event: 'crashed', memoryBytes: 0 })
         if (!this.#closed) this.#dispatch()
       },
+      kernelFault: fault => this.#options.onKernelFault?.(fault),
     })
     this.#threads.add(thread)
     this.#options.onMetric?.({ kind: 'thread', event: 'started', memoryBytes: 0 })
@@ -200,6 +202,7 @@ interface ThreadEvents {
   jobDone(memoryBytes: number): void
   /** The thread has ended, and its jobs were rejected. */
   crashed(): void
+  kernelFault(fault: string): void
 }
 
 /** With the extension of this file, so that it works compiled and uncompiled. */
@@ -257,6 +260,7 @@ class Thread {
   }
 
   #receive(message: FromWorker): void {
+    if (message.kind === 'kernel fault') return this.#events.kernelFault(message.fault)
     const job = this.#jobs.get(message.job)
     if (job === undefined) return
     switch (message.kind) {

@@ -54,6 +54,7 @@ export class CandidateTypes {
    * The columns whose type was chosen by the first value of their field in this encoding attempt, each with its number of non-null rows.
    */
   readonly #found = new Map<FieldNode, number>()
+  readonly #empties = new Map<FieldNode, Tally>()
   readonly #texts = new Map<FieldNode, LeafColumn>()
   readonly #declared: { readonly column: FieldNode; readonly shape: string; readonly use: SchemaUse }[] = []
   #unusualTimes = 0
@@ -71,6 +72,12 @@ export class CandidateTypes {
   /** Counts that the current record has a value of the type `shape` for the field of `column`, which has another type. */
   count(column: FieldNode, shape: string): void {
     this.#add(this.#tallyOf(column, shape))
+  }
+
+  /** Counts that the current record has a value without scalars in a STRING column. Such a value says nothing about the field's type. */
+  countEmpty(column: FieldNode): void {
+    if (!this.#empties.has(column)) this.#empties.set(column, { rows: 0, record: 0 })
+    this.#add(this.#empties.get(column)!)
   }
 
   /** Counts the current record as a use of this schema. */
@@ -119,7 +126,7 @@ export class CandidateTypes {
     return [...this.#tallies].flatMap(([column, tallies]) => {
       const rows = this.#found.get(column)
       if (rows === undefined) return []
-      const others = tallies.values().reduce((sum, tally) => sum + tally.rows, 0)
+      const others = tallies.values().reduce((sum, tally) => sum + tally.rows, this.#empties.get(column)?.rows ?? 0)
       const [shape, most] = [...tallies].reduce((a, b) => (b[1].rows > a[1].rows ? b : a))
       // A STRING column also holds the values of other types, so subtract their rows.
       return most.rows > (column.type === 'string' ? rows - others : rows) ? { path: column.path, shape } : []

@@ -1,177 +1,257 @@
 /**
- * Learns a *form* (`form.ts`) from JSON documents: how their producer writes each field, so that they can be printed again from their
- * columns. If the documents disagree, the last one wins. The caller prints the document to check the result.
+ * Learns a *form* (`form.ts`) from the traces of JSON documents: how their producer writes each field, so that they can be printed again
+ * from their columns. The draft keeps what earlier documents have shown, so its form fits as many of them as it can. Where documents
+ * disagree, the last one wins.
  *
  * A *slot* is a position in the documents (a scalar, object, list or map) with its columns. A *spelling* is one way to print a scalar, such
  * as `1` or `1.0` (`scalar-printers.ts`).
  */
-import { kind, quote } from '../json/json-syntax.ts'
+import { quote } from '../json/json-syntax.ts'
 import { LeafColumn } from '../leaf-column.ts'
-import type { LeafType } from '../leaf-column.ts'
-import { PrintedBytes } from '../printed-bytes.ts'
-import { hasBytes } from '../schema/schema-ids.ts'
-import type { Form, MemberForm, Punctuation } from './form.ts'
-import type { JsonItem, JsonValue } from './json-tree.ts'
-import { keySpellings, scalarPrinter, spellingsOf, usualSpelling } from './scalar-printers.ts'
-import type { ScalarPrinter } from './scalar-printers.ts'
-import { newScan, scalarReader, shortText } from './scalar-readers.ts'
-import type { ScalarReader } from './scalar-readers.ts'
+import { printsScalar, printsTrace, spellingOf } from './form-parts.ts'
+import type { FormMember, FormPart, PunctuationIds, Spelling } from './form-parts.ts'
+import { MemberOrder } from './member-order.ts'
+import { keySpellings, spellingsOf, usualSpelling } from './scalar-printers.ts'
+import { newScan, shortText } from './scalar-readers.ts'
 import type { Member, Slot } from './slot.ts'
 import type { Slots } from './slots.ts'
+import { textId } from './trace-texts.ts'
+import { Trace, tokenField, tokenMark, tokenWords } from './trace.ts'
 
-interface MemberNotes {
-  key: string
-  otherwise: string | undefined
-  /** The members that came right before it in some object. */
-  readonly follows: Set<Member>
+interface SlotNotes extends PunctuationIds {
+  /** The spellings that fit all values so far, of which the form has the first. For a map, they are those of its keys. */
+  spellings: readonly Spelling[]
+  /** For an object. */
+  order: MemberOrder<MemberNotes> | null
+  /** The part for these notes, and the `Slots.version` at which it was made. */
+  part: FormPart | null
+  version: number
 }
 
-const usualTexts: ReadonlySet<string> = new Set(['{', '}', '[', ']', '{}', '[]', ',', ':'])
-const readKey = scalarReader('string', undefined)
+interface MemberNotes {
+  readonly member: Member
+  key: number
+  otherwise: number
+  /** The number of the last object that had the member. */
+  lastObject: number
+  form: FormMember | null
+}
+
+const id = (character: string): number => character.charCodeAt(0)
+const objectTexts: PunctuationIds = { open: id('{'), comma: id(','), close: id('}'), empty: textId.noMembers, colon: id(':') }
+const listTexts: PunctuationIds = { ...objectTexts, open: id('['), close: id(']'), empty: textId.noElements }
+const punctuation = ['open', 'comma', 'close', 'empty', 'colon'] as const
 const scan = newScan()
-const printed = new PrintedBytes(1024)
-/** Scratch columns, by type. Each holds one value at a time. */
-const samples = new Map<LeafType, LeafColumn>()
 
 export class FormDraft {
-  /** For each slot, the spellings that fit all its values so far. For a map, they are those of its keys. */
-  readonly #spellings = new Map<Slot, readonly string[]>()
-  readonly #punctuation = new Map<Slot, Punctuation>()
-  readonly #members = new Map<Member, MemberNotes>()
-  readonly #printers = new Map<LeafType, Map<string, ScalarPrinter>>()
   readonly #slots: Slots
-  #bytes: Buffer = Buffer.alloc(0)
+  readonly #notes = new Map<Slot, SlotNotes>()
+  readonly #members = new Map<Member, MemberNotes>()
+  #trace = new Trace()
+  #token = 0
+  #objects = 0
+  /** Counts the changes of notes. A part is made again if there was one within its value. */
+  #changes = 0
 
   constructor(slots: Slots) {
     this.#slots = slots
   }
 
-  /** All values of the document must be in columns. Returns false if no form can print it. */
-  learn(root: Slot, bytes: Buffer, document: JsonValue): boolean {
-    this.#bytes = bytes
-    return this.#value(root, document)
+  /** Returns a form that prints the document, or null if there is none. All its values must be in columns. */
+  learn(trace: Trace): FormPart | null {
+    const { root } = this.#slots
+    this.#trace = trace
+    // A later element of a list can undo what an earlier one has taught. The second pass then begins with what the later one needs.
+    for (let pass = 0; pass < 2; pass++) {
+      this.#token = trace.first
+      if (!this.#value(root)) return null
+      const part = this.#partOf(root)
+      if (printsTrace(part, trace)) return part
+    }
+    return null
   }
 
-  formOf(slot: Slot): Form {
-    const { column, item, nanos } = slot
-    const spelling = this.#spellings.get(slot)?.[0]
-    if (slot.read !== null) {
-      const beside = nanos instanceof LeafColumn && { nanos: nanos.path.at(-1)! }
-      return { spelling: spelling ?? usualSpelling(column!.type, slot.hint), ...beside }
-    }
-    const texts = Object.entries<string>({ ...this.#punctuation.get(slot) }).filter(([, text]) => !usualTexts.has(text))
-    const punctuation: Punctuation = Object.fromEntries(texts)
-    if (item === null) return { ...punctuation, members: this.#memberForms(slot), ...(column && { anchor: column.path.slice(slot.depth) }) }
-    return column === null
-      ? { ...punctuation, element: this.formOf(item) }
-      : { ...punctuation, keys: spelling ?? 'plain', values: this.formOf(item) }
+  #at(field: keyof typeof tokenField): number {
+    return this.#trace.words[this.#token + tokenField[field]]!
   }
 
-  #memberForms({ members, siblings }: Slot): MemberForm[] {
-    const forms: MemberForm[] = []
-    const added = new Set<Member>()
-    const add = (member: Member): void => {
-      if (added.has(member)) return
-      added.add(member)
-      const { key, otherwise, follows } = this.#notesOf(member)
-      for (const earlier of follows) add(earlier)
-      const { slot } = member
-      const inColumn = slot !== null && slot.leaves.length > 0 && { column: slot.node.name, form: this.formOf(slot) }
-      if (inColumn !== false) forms.push({ key, ...inColumn, ...(otherwise === 'null' && { otherwise }) })
-      else if (otherwise !== undefined) forms.push({ key, otherwise })
-    }
-    for (const member of [...members.values(), ...siblings.values()]) add(member)
-    return forms
+  /** Learns from the value at the current token, and moves past it. Returns false if no spelling prints one of its scalars. */
+  #value(slot: Slot): boolean {
+    const notes = this.#notesOf(slot)
+    const changes = this.#changes
+    const isLearned = this.#valueWith(slot, notes, this.#at('mark'))
+    this.#token += tokenWords
+    if (this.#changes > changes) notes.part = null
+    return isLearned
   }
 
-  #value(slot: Slot, value: JsonValue): boolean {
-    if (value.kind === kind.null) return true
-    const { read, item, column } = slot
-    if (read !== null) {
-      const all = (): readonly string[] => spellingsOf(column!.type, slot.hint, this.#written(value), this.#slots.isAuto)
-      return this.#spell(slot, read, value.start, value.end, all)
-    }
-    const notes = this.#notePunctuation(slot, value)
-    if (item === null) return this.#object(slot, value.items)
-    return value.items.every(({ start, nameEnd, value: inner }) => {
-      if (column === null) return this.#value(item, inner)
-      notes.colon = this.#text(nameEnd, inner.start)
-      return this.#spell(slot, readKey, start, nameEnd, () => keySpellings) && this.#value(item, inner)
-    })
-  }
-
-  #notePunctuation(slot: Slot, { start, end, items }: JsonValue): Punctuation {
-    const notes = this.#punctuation.get(slot) ?? {}
-    this.#punctuation.set(slot, notes)
-    const [first, second] = items
-    if (first === undefined) notes.empty = this.#text(start, end)
-    else {
-      notes.open = this.#text(start, first.start)
-      notes.close = this.#text(items.at(-1)!.value.end, end)
-      if (second !== undefined) notes.comma = this.#text(first.value.end, second.start)
-    }
-    return notes
-  }
-
-  #object({ members }: Slot, items: readonly JsonItem[]): boolean {
-    const present = new Set<Member>()
-    let previous: Member | undefined
-    for (const { name, start, value } of items) {
-      const member = this.#slots.strays.get(value.start) ?? members.get(name)
-      if (member === undefined) return false
-      const notes = this.#notesOf(member)
-      notes.key = this.#text(start, value.start)
-      if (previous !== undefined) notes.follows.add(previous)
-      present.add((previous = member))
-      const { slot } = member
-      if (slot === null || slot.leaves.length === 0 || value.kind === kind.null) notes.otherwise = this.#text(value.start, value.end)
-      else if (!this.#value(slot, value)) return false
-    }
-    for (const member of members.values()) if (!present.has(member)) this.#notesOf(member).otherwise = undefined
+  /** Stops at the value's last token. */
+  #valueWith(slot: Slot, notes: SlotNotes, mark: number): boolean {
+    if (mark === tokenMark.scalar) return this.#spell(slot, notes)
+    if (mark === tokenMark.empty) this.#noteText(notes, 'empty', this.#at('detail'))
+    if (mark === tokenMark.empty && slot.item === null) this.#noteMembers(slot, notes, [])
+    if (mark !== tokenMark.open) return true
+    this.#token += tokenWords
+    if (!(slot.item === null ? this.#object(slot, notes) : this.#items(slot, notes))) return false
+    this.#noteText(notes, 'close', this.#at('lead'))
     return true
   }
 
-  #notesOf(member: Member): MemberNotes {
+  #object(slot: Slot, notes: SlotNotes): boolean {
+    const present: MemberNotes[] = []
+    while (this.#at('mark') !== tokenMark.close) {
+      this.#noteText(notes, present.length === 0 ? 'open' : 'comma', this.#at('lead'))
+      const key = this.#at('key')
+      const member = this.#notesOfMember(this.#slots.texts.key(key).member)
+      present.push(member)
+      const isLiteral = this.#at('mark') === tokenMark.literal
+      this.#noteMember(member, key, isLiteral ? this.#at('detail') : member.otherwise)
+      if (isLiteral) this.#token += tokenWords
+      else if (!this.#value(member.member.slot!)) return false
+    }
+    this.#noteMembers(slot, notes, present)
+    return true
+  }
+
+  #items(slot: Slot, notes: SlotNotes): boolean {
+    for (let isFirst = true; this.#at('mark') !== tokenMark.close; isFirst = false) {
+      this.#noteText(notes, isFirst ? 'open' : 'comma', this.#at('lead'))
+      if (slot.column !== null) {
+        if (!this.#spell(slot, notes)) return false
+        this.#token += tokenWords
+        this.#noteText(notes, 'colon', this.#at('lead'))
+      }
+      if (!this.#value(slot.item!)) return false
+    }
+    return true
+  }
+
+  #noteText(notes: SlotNotes, name: keyof PunctuationIds, text: number): void {
+    if (notes[name] !== text) this.#changes++
+    notes[name] = text
+  }
+
+  #noteMember(notes: MemberNotes, key: number, otherwise: number): void {
+    if (notes.key === key && notes.otherwise === otherwise) return
+    notes.key = key
+    notes.otherwise = otherwise
+    notes.form = null
+    this.#changes++
+  }
+
+  /** Notes that an object has only these members, in this order. */
+  #noteMembers(slot: Slot, notes: SlotNotes, present: readonly MemberNotes[]): void {
+    const order = this.#orderOf(slot, notes)
+    const object = ++this.#objects
+    for (const member of present) member.lastObject = object
+    for (const member of order.items) if (member.lastObject !== object) this.#noteMember(member, member.key, 0)
+    if (order.admit(present)) this.#changes++
+  }
+
+  /** Keeps only the spellings that print the scalar at the current token. If none does, starts over with all that may. */
+  #spell(slot: Slot, notes: SlotNotes): boolean {
+    const fits = (spelling: Spelling): boolean => printsScalar(spelling, slot.column!, this.#trace, this.#token)
+    if (notes.spellings.length > 0 && notes.spellings.every(fits)) return true
+    let kept = notes.spellings.filter(fits)
+    if (kept.length === 0) {
+      const names = slot.item === null ? spellingsOf(slot.column!.type, slot.hint, this.#written(), this.#slots.isAuto) : keySpellings
+      kept = names.map(name => spellingOf(slot, name)).filter(fits)
+    }
+    if (kept.length === 0) return false
+    if (kept[0] !== notes.spellings[0]) this.#changes++
+    notes.spellings = kept
+    return true
+  }
+
+  /** Returns the beginning of the current scalar's text. A short string is unescaped. */
+  #written(): string {
+    const [{ bytes }, start, end] = [this.#trace, this.#at('start'), this.#at('end')]
+    return bytes[start] === quote ? `"${shortText(bytes, start, end, scan)}"` : bytes.toString('utf8', start, Math.min(end, start + 100))
+  }
+
+  #notesOf(slot: Slot): SlotNotes {
+    let notes = this.#notes.get(slot)
+    if (notes === undefined) this.#notes.set(slot, (notes = { spellings: [], order: null, part: null, version: 0, ...usualTextsOf(slot) }))
+    return notes
+  }
+
+  #notesOfMember(member: Member): MemberNotes {
     let notes = this.#members.get(member)
     if (notes === undefined) {
-      notes = { key: `${JSON.stringify(member.field)}:`, otherwise: member.isDeclared ? 'null' : undefined, follows: new Set() }
-      this.#members.set(member, notes)
+      const key = member.keys.values().next().value ?? this.#slots.texts.keyOf(member, `${JSON.stringify(member.field)}:`)!
+      this.#members.set(
+        member,
+        (notes = { member, key: key.id, otherwise: member.isDeclared ? textId.null : 0, lastObject: 0, form: null }),
+      )
     }
     return notes
   }
 
-  /** Returns the beginning of a value's text. A short string is unescaped. */
-  #written({ start, end }: JsonValue): string {
-    return this.#bytes[start] === quote ? `"${shortText(this.#bytes, start, end, scan)}"` : this.#text(start, Math.min(end, start + 100))
+  /** The order has all members of the object, also those that no document of the draft had: another program may fill their columns. */
+  #orderOf({ members, siblings }: Slot, notes: SlotNotes): MemberOrder<MemberNotes> {
+    const order = (notes.order ??= new MemberOrder())
+    if (order.items.length < members.size + siblings.size)
+      for (const member of [...members.values(), ...siblings.values()]) order.add(this.#notesOfMember(member))
+    return order
   }
 
-  /** Keeps only the slot's spellings that reproduce the value `[start, end)`. If none does, starts over with those from `all`. */
-  #spell(slot: Slot, read: ScalarReader, start: number, end: number, all: () => readonly string[]): boolean {
-    const { type } = slot.column!
-    const sample = samples.get(type) ?? new LeafColumn(type, [''])
-    samples.set(type, sample)
-    scan.time.nanos = 0
-    read(sample, 0, this.#bytes, start, end, scan)
-    const nanos = scan.time.nanos % 1000
-    const fits = (spelling: string): boolean => {
-      printed.used = 0
-      this.#printer(type, spelling)(printed, sample, 0, nanos)
-      return hasBytes(this.#bytes, start, end, printed.bytes.subarray(0, printed.used))
+  #partOf(slot: Slot): FormPart {
+    const notes = this.#notesOf(slot)
+    if (notes.part === null || notes.version !== this.#slots.version) notes.part = this.#newPart(slot, notes)
+    notes.version = this.#slots.version
+    return notes.part
+  }
+
+  #newPart(slot: Slot, notes: SlotNotes): FormPart {
+    const { column } = slot
+    const isObject = slot.read === null && slot.item === null
+    const usual = (): Spelling => spellingOf(slot, slot.item === null ? usualSpelling(column!.type, slot.hint) : 'plain')
+    const spelling = column === null || isObject ? null : (notes.spellings[0] ?? usual())
+    const item = slot.item && this.#partOf(slot.item)
+    const members: FormMember[] = []
+    for (const member of isObject ? this.#orderOf(slot, notes).items : []) {
+      const form = this.#formOf(member)
+      if (form !== null) members.push(form)
     }
-    const kept = this.#spellings.get(slot)?.filter(fits) ?? []
-    const spellings = kept.length > 0 ? kept : all().filter(fits)
-    sample.clearRow(0)
-    if (spellings.length > 0) this.#spellings.set(slot, spellings)
-    return spellings.length > 0
+    const { open, comma, close, empty, colon } = notes
+    const text = `{${this.#punctuationText(slot, notes)}${contentText(slot, spelling, item, members)}}`
+    return { slot, spelling, column, members, item, open, comma, close, empty, colon, text }
   }
 
-  #printer(type: LeafType, spelling: string): ScalarPrinter {
-    const ofType = this.#printers.get(type) ?? new Map<string, ScalarPrinter>()
-    if (!ofType.has(spelling)) this.#printers.set(type, ofType.set(spelling, scalarPrinter(type, spelling)))
-    return ofType.get(spelling)!
+  #punctuationText(slot: Slot, notes: SlotNotes): string {
+    const usual = usualTextsOf(slot)
+    const unusual = punctuation.filter(name => notes[name] !== usual[name])
+    return unusual.map(name => `"${name}":${JSON.stringify(this.#slots.texts.text(notes[name]))},`).join('')
   }
 
-  #text(start: number, end: number): string {
-    return this.#bytes.toString('utf8', start, end)
+  /** Returns null for a member that the form leaves out. */
+  #formOf(notes: MemberNotes): FormMember | null {
+    const { member, key, form } = notes
+    const part = member.slot !== null && member.slot.leaves.length > 0 ? this.#partOf(member.slot) : null
+    if (form?.part === part) return form
+    // Once a member has a column, only null is null there.
+    const otherwise = part === null || notes.otherwise === textId.null ? notes.otherwise : 0
+    if (part === null && otherwise === 0) return null
+    const { texts } = this.#slots
+    const inColumn = part === null ? [] : [',"column":', JSON.stringify(part.slot.node.name), ',"form":', part.text]
+    const ifNull = otherwise === 0 ? [] : [',"otherwise":', JSON.stringify(texts.text(otherwise))]
+    // Unlike concatenation, `join` makes a flat string, which each template with this member copies in one step.
+    const text = ['{"key":', JSON.stringify(texts.key(key).text), ...inColumn, ...ifNull, '}'].join('')
+    const { mask = 0, proven = -1 } = (part?.item === null ? part.spelling : null) ?? {}
+    return (notes.form = { key, otherwise, part, mask, proven, text })
   }
+}
+
+function usualTextsOf({ node }: Slot): PunctuationIds {
+  return node.type === 'list' ? listTexts : objectTexts
+}
+
+/** The properties of a `Form` besides its punctuation, in the order that the kernel's printer expects. */
+function contentText(slot: Slot, spelling: Spelling | null, item: FormPart | null, members: readonly FormMember[]): string {
+  const { column, nanos, depth } = slot
+  if (item !== null) return spelling === null ? `"element":${item.text}` : `"keys":${JSON.stringify(spelling.name)},"values":${item.text}`
+  if (spelling !== null)
+    return `"spelling":${JSON.stringify(spelling.name)}${nanos instanceof LeafColumn ? `,"nanos":${JSON.stringify(nanos.path.at(-1))}` : ''}`
+  const list = members.map(({ text }) => text).join()
+  return `"members":[${list}]${column === null ? '' : `,"anchor":${JSON.stringify(column.path.slice(depth))}`}`
 }

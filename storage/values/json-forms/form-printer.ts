@@ -1,118 +1,185 @@
 /**
- * Translates a form into the steps that print its JSON documents from their columns. A *form* (`form.ts`) is a template that says how an
- * encoder writes each field; the columns say which fields and elements a document has.
+ * Prints JSON documents from their columns by a *form* (`form.ts`), a template that says how an encoder writes each field. The columns say
+ * which fields and elements a document has. This is the reference for `kernels/assembly/print/`.
  */
-import { PaddedText } from '../json/padded-text.ts'
-import { StepPrinter } from '../json/step-printer.ts'
-import { PrintSteps } from '../json/steps.ts'
-import type { Closing, Place } from '../json/steps.ts'
+import { levelAt } from '../leaf-column.ts'
 import type { LeafValues } from '../leaf-column.ts'
-import { remembered } from '../remembered.ts'
-import { listStep, mapStep, repetitionOf } from '../repeats.ts'
+import type { PrintedBytes } from '../printed-bytes.ts'
+import { continuesList, firstEntry, listStep, mapStep, repetitionOf } from '../repeats.ts'
+import { leavesByPath } from '../typed-columns.ts'
 import { pathName } from '../value-fields.ts'
+import type { ColumnPath } from '../value-fields.ts'
+import type { ValuePrinter } from '../value-format.ts'
 import { formIn } from './form.ts'
 import type { DocumentForm, Form, Punctuation } from './form.ts'
-import { scalarPrinter, styleOf } from './scalar-printers.ts'
+import { scalarPrinter } from './scalar-printers.ts'
 
 const pathLengthMax = 64
 
 /** Returns null if the template is invalid. */
-export function formPrinter(template: Uint8Array, leaves: readonly LeafValues[]): StepPrinter | null {
+export function formPrinter(template: Uint8Array, leaves: readonly LeafValues[]): ValuePrinter | null {
   try {
-    return printerOfForm(formIn(template), leaves)
+    return printerOf(formIn(template), leaves)
   } catch (error) {
-    // A malformed form is not JSON, or lacks a part that the translation uses.
+    // A malformed form is not JSON, or lacks a part that the printer uses.
     if (error instanceof SyntaxError || error instanceof TypeError) return null
     throw error
   }
 }
 
-/** Throws TypeError if the form is invalid. */
-export function printerOfForm({ prefix = '', before, after, root }: DocumentForm, leaves: readonly LeafValues[]): StepPrinter {
+function printerOf({ prefix = '', before, after, root }: DocumentForm, leaves: readonly LeafValues[]): ValuePrinter {
   if (!('members' in root)) throw new TypeError('a document is an object')
-  const translation = new Translation(leaves)
-  const anchor = translation.members(root, [])
-  if (anchor !== undefined) translation.steps.cursor(anchor)
-  const end = checked(after ?? '')
-  const closing = { close: textOf(root.close, '}', end), empty: textOf(root.empty, '{}', end) }
-  return new StepPrinter(Buffer.concat([Buffer.from(checked(prefix), 'hex'), textOf(before, '').bytes]), translation.steps, closing)
+  const { cursors, print } = new Parts(leaves).object(root, [])
+  const [head, tail] = [Buffer.concat([Buffer.from(checked(prefix), 'hex'), textOf(before ?? '')]), textOf(after ?? '')]
+  return {
+    leaves: cursors.map(({ leaf }) => leaf),
+    print(out, row) {
+      for (const cursor of cursors) cursor.at = firstEntry(cursor.leaf.repeats, row)
+      out.all(head)
+      print(out)
+      out.all(tail)
+    },
+  }
 }
 
-type ObjectForm = Extract<Form, { members: unknown }>
+/** A leaf, and its next entry. */
+interface Cursor {
+  readonly leaf: LeafValues
+  at: number
+}
 
-class Translation {
-  readonly steps = new PrintSteps()
-  /** The leaves that no step uses yet, by path. */
-  readonly #leaves: Map<string, LeafValues>
+/** A value of the documents. */
+interface Part {
+  /** The leaves that have its entries. The value is null if there is none, or if the level of the first is below `depth`. */
+  readonly cursors: readonly Cursor[]
+  readonly depth: number
+  /** Prints a value that is not null, and moves the cursors past it. */
+  readonly print: (out: PrintedBytes) => void
+}
+
+const absent: Part = { cursors: [], depth: 1, print: () => undefined }
+
+function levelOf({ cursors }: Part): number {
+  return cursors.length === 0 ? 0 : levelAt(cursors[0]!.leaf, cursors[0]!.at)
+}
+
+/** Moves past a null or empty value, for which each leaf has one entry. */
+function pass({ cursors }: Part): void {
+  for (const cursor of cursors) cursor.at++
+}
+
+function printItem(out: PrintedBytes, item: Part): void {
+  if (levelOf(item) >= item.depth) return item.print(out)
+  pass(item)
+  out.ascii('null')
+}
+
+/** Makes the parts of a form. Throws TypeError if it is invalid. */
+class Parts {
+  readonly #leaves: ReadonlyMap<string, LeafValues>
+  /** A column is printed only once. Otherwise a small row could print gigabytes. */
+  readonly #used = new Set<LeafValues>()
 
   constructor(leaves: readonly LeafValues[]) {
-    this.#leaves = new Map(leaves.map(leaf => [pathName(leaf.path), leaf]))
+    this.#leaves = leavesByPath(leaves)
   }
 
-  /** Adds the steps for the members of an object. Returns its anchor, if it has one: the leaf that says whether the object is null. */
-  members(form: ObjectForm, path: readonly string[]): LeafValues | undefined {
-    for (const { key, column, form: inner, otherwise } of form.members.values()) {
-      const place = {
-        first: textOf(form.open, '{', key),
-        later: textOf(form.comma, ',', key),
-        otherwise: otherwise === undefined ? null : textOf(otherwise, ''),
+  object(form: Extract<Form, { members: unknown }>, path: ColumnPath): Part {
+    const { open, comma, close, empty } = punctuationOf(form, '{}')
+    const members = Array.from(form.members.values(), ({ key, column, form: inner, otherwise }) => ({
+      key: textOf(key ?? ''),
+      otherwise: otherwise === undefined ? null : textOf(otherwise ?? ''),
+      value: inner === undefined ? absent : this.#part(inner, [...path, checked(column)]),
+    }))
+    const anchors = form.anchor === undefined ? [] : this.#take([...path, ...form.anchor])
+    const print = (out: PrintedBytes): void => {
+      let isFirst = true
+      for (const { key, otherwise, value } of members) {
+        const isNull = levelOf(value) < value.depth
+        if (isNull) pass(value)
+        if (isNull && otherwise === null) continue
+        out.all(isFirst ? open : comma)
+        out.all(key)
+        if (isNull) out.all(otherwise!)
+        else value.print(out)
+        isFirst = false
       }
-      if (inner === undefined) this.steps.absent(place)
-      else this.#value(place, inner, [...path, checked(column)])
+      for (const anchor of anchors) anchor.at++
+      out.all(isFirst ? empty : close)
     }
-    return form.anchor === undefined ? undefined : this.#take([...path, ...form.anchor])
+    return { cursors: [...anchors, ...members.flatMap(({ value }) => value.cursors)], depth: path.length, print }
   }
 
-  #value(place: Place, form: Form, path: readonly string[]): void {
+  #part(form: Form, path: ColumnPath): Part {
     if (path.length > pathLengthMax) throw new TypeError('a form is too deep')
-    if ('spelling' in form) return this.#scalar(place, checked(form.spelling), form.nanos, path)
-    if ('members' in form) return this.steps.object(place, path.length, closingOf(form, '{}'), () => this.members(form, path))
-    if ('element' in form) {
-      const element = [...path, listStep, 'element']
-      return this.#items(place, form, '[]', path, item => this.#value(item, form.element, element))
+    if ('spelling' in form) return this.#scalar(checked(form.spelling), form.nanos, path)
+    if ('members' in form) return this.object(form, path)
+    if ('element' in form) return this.#items(form, path, null, this.#part(form.element, [...path, listStep, 'element']))
+    const keys = this.#scalar(checked(form.keys), undefined, [...path, mapStep, 'key'])
+    return keys === absent ? absent : this.#items(form, path, keys, this.#part(form.values, [...path, mapStep, 'value']))
+  }
+
+  /** A list, or a map if there are keys. */
+  #items(form: Punctuation, path: ColumnPath, keys: Part | null, values: Part): Part {
+    const { open, comma, close, empty } = punctuationOf(form, keys === null ? '[]' : '{}')
+    const colon = textOf(keys === null ? '' : (form.colon ?? ':'))
+    const cursors = [...(keys?.cursors ?? []), ...values.cursors]
+    const repetition = repetitionOf(path) + 1
+    const print = (out: PrintedBytes): void => {
+      if (levelOf(part) === part.depth) {
+        pass(part)
+        return out.all(empty)
+      }
+      const first = cursors[0]!
+      for (let isFirst = true; isFirst || continuesList(first.leaf.repeats!, first.at, repetition); isFirst = false) {
+        out.all(isFirst ? open : comma)
+        if (keys !== null) printItem(out, keys)
+        out.all(colon)
+        printItem(out, values)
+      }
+      out.all(close)
     }
-    const [spelling, keys] = [checked(form.keys), [...path, mapStep, 'key']]
-    if (!this.#leaves.has(pathName(keys))) return this.steps.absent(place)
-    this.#items(place, form, '{}', path, item => {
-      const colon = textOf(form.colon, ':')
-      this.#scalar(item, spelling, undefined, keys)
-      this.#value({ ...item, first: colon, later: colon }, form.values, [...path, mapStep, 'value'])
-    })
+    const part = { cursors, depth: path.length, print }
+    return part
   }
 
-  #items(place: Place, form: Punctuation, brackets: string, path: readonly string[], addItem: (place: Place) => void): void {
-    const item = { first: textOf(form.open, brackets[0]!), later: textOf(form.comma, ','), otherwise: textOf('null', '') }
-    this.steps.items(place, path.length, repetitionOf(path) + 1, closingOf(form, brackets), () => addItem(item))
+  #scalar(spelling: string, nanosColumn: string | undefined, path: ColumnPath): Part {
+    const [cursor] = this.#take(path)
+    if (cursor === undefined) return absent
+    const beside = nanosColumn === undefined ? [] : this.#take([...path.slice(0, -1), nanosColumn])
+    const nanos = beside.find(({ leaf }) => leaf.type === 'long')
+    const printScalar = scalarPrinter(cursor.leaf.type, spelling)
+    return {
+      cursors: nanos === undefined ? [cursor] : [cursor, nanos],
+      depth: path.length,
+      print: out => printScalar(out, cursor.leaf, cursor.at++, nanos === undefined ? 0 : nanosAt(nanos.leaf, nanos.at++)),
+    }
   }
 
-  #scalar(place: Place, spelling: string, nanosColumn: string | undefined, path: readonly string[]): void {
-    const leaf = this.#take(path)
-    if (leaf === undefined) return this.steps.absent(place)
-    const beside = nanosColumn === undefined ? undefined : this.#take([...path.slice(0, -1), nanosColumn])
-    this.steps.scalar(place, path.length, {
-      cursor: this.steps.cursor(leaf),
-      nanos: beside?.type === 'long' ? this.steps.cursor(beside) : null,
-      print: scalarPrinter(leaf.type, spelling),
-      style: styleOf(leaf.type, spelling, undefined),
-    })
-  }
-
-  #take(path: readonly string[]): LeafValues | undefined {
+  /** Returns a cursor for the leaf with this path, or none. */
+  #take(path: ColumnPath): Cursor[] {
     const leaf = this.#leaves.get(pathName(path))
-    this.#leaves.delete(pathName(path))
-    return leaf
+    if (leaf === undefined || this.#used.has(leaf)) return []
+    this.#used.add(leaf)
+    return [{ leaf, at: 0 }]
   }
 }
 
-function closingOf({ close, empty }: Punctuation, brackets: string): Closing {
-  return { close: textOf(close, brackets[1]!), empty: textOf(empty, brackets) }
+function nanosAt(leaf: LeafValues, entry: number): number {
+  return levelAt(leaf, entry) === leaf.path.length ? (leaf.words[entry * 2]! >>> 0) % 1000 : 0
 }
 
-const encoder = new TextEncoder()
-const paddedText = remembered(text => new PaddedText(encoder.encode(text)))
+function punctuationOf(form: Punctuation, brackets: string): Record<'open' | 'comma' | 'close' | 'empty', Uint8Array> {
+  return {
+    open: textOf(form.open ?? brackets[0]),
+    comma: textOf(form.comma ?? ','),
+    close: textOf(form.close ?? brackets[1]),
+    empty: textOf(form.empty ?? brackets),
+  }
+}
 
-function textOf(text: string | undefined, usual: string, more?: string): PaddedText {
-  return paddedText(checked(text ?? usual) + checked(more ?? ''))
+function textOf(text: unknown): Uint8Array {
+  return Buffer.from(checked(text))
 }
 
 function checked(text: unknown): string {

@@ -52,6 +52,12 @@ export function templateOf(form: DocumentForm): Uint8Array {
   return new Uint8Array(Buffer.from(head + JSON.stringify(form)))
 }
 
+/** Returns the text of a template up to its root. It ends with the root and a brace. */
+export function templateStart(prefix: string, before: string, after: string): string {
+  const around = Object.entries({ prefix, before, after }).map(([name, text]) => (text === '' ? '' : `"${name}":${JSON.stringify(text)},`))
+  return `${head}{${around.join('')}"root":`
+}
+
 /** Throws SyntaxError. The parts of the form are not checked. */
 export function formIn(template: Uint8Array): DocumentForm {
   return JSON.parse(Buffer.from(template.subarray(head.length)).toString()) as DocumentForm

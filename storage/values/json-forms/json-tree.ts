@@ -1,7 +1,4 @@
-/**
- * Parses a JSON document into a tree with the positions of all values. Only the few documents that need new columns or a new *form* use it.
- * A form (`form.ts`) is a template that says how an encoder writes each field.
- */
+/** Parses a JSON value into a tree with the positions of all values. Only those that need new columns use it. */
 import { kind, kinds, parsedString, quote, skipSpace, skipValue } from '../json/json-syntax.ts'
 import { closingQuote, foundNumber } from '../json/json-text.ts'
 
@@ -9,6 +6,7 @@ export interface JsonValue {
   readonly kind: number
   readonly start: number
   readonly end: number
+  /** A name that an object has several times is only at its last place. */
   readonly items: readonly JsonItem[]
   /** Whether the value is or contains a string, number or boolean. */
   readonly hasScalar: boolean
@@ -17,8 +15,6 @@ export interface JsonValue {
 /** A member of an object, or an element of an array. An element has an empty name. */
 export interface JsonItem {
   readonly name: string
-  readonly start: number
-  readonly nameEnd: number
   readonly value: JsonValue
 }
 
@@ -29,17 +25,26 @@ export function treeOf(bytes: Buffer, start: number, end: number): JsonValue {
   const found = kinds[bytes[start]!]!
   if (found !== kind.object && found !== kind.array)
     return { kind: found, start, end: skipValue(bytes, start, end, number, 0), items: [], hasScalar: found !== kind.null }
-  const items: JsonItem[] = []
+  let items: JsonItem[] = []
   let at = skipSpace(bytes, start + 1, end)
   while (kinds[bytes[at]!] !== 0) {
     const nameEnd = found === kind.object ? closingQuote(bytes, at, end) + 1 : at
     const name = nameEnd === at ? '' : (parsedString(bytes, at, nameEnd) ?? '')
     const value = treeOf(bytes, nameEnd === at ? at : skipSpace(bytes, skipSpace(bytes, nameEnd, end) + 1, end), end)
-    items.push({ name, start: at, nameEnd, value })
+    items.push({ name, value })
     at = skipSpace(bytes, value.end, end)
     if (bytes[at] === 0x2c) at = skipSpace(bytes, at + 1, end)
   }
+  if (found === kind.object && items.length > 1) {
+    const last = new Map(items.map(item => [item.name, item]))
+    if (last.size < items.length) items = items.filter(item => last.get(item.name) === item)
+  }
   return { kind: found, start, end: at + 1, items, hasScalar: items.some(({ value }) => value.hasScalar) }
+}
+
+/** Whether the value is `{}` or `[]`. Some languages have one word for both, so either fits a column of objects and one of lists. */
+export function isEmpty(value: JsonValue): boolean {
+  return (value.kind === kind.object || value.kind === kind.array) && value.items.length === 0
 }
 
 /**

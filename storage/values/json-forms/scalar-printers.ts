@@ -20,27 +20,17 @@ import { digitsOf, isDecimal } from '../decimal-type.ts'
 import { decimalText, unscaledAt, unscaledLength, writeUnscaled } from '../decimals.ts'
 import { shortestFloat } from '../floats.ts'
 import { kind, kinds, skipStrictValue } from '../json/json-syntax.ts'
-import { style } from '../json/json-text.ts'
-import type { ScalarPrinter } from '../json/steps.ts'
 import { doubleAt, floatAt, letters, printValue } from '../json/template.ts'
 import type { LeafType, LeafValues } from '../leaf-column.ts'
+import type { PrintedBytes } from '../printed-bytes.ts'
 import { remembered } from '../remembered.ts'
 import { writtenScale } from './hints.ts'
 import type { Hint } from './hints.ts'
 import { decimalSpeller, javaText } from './number-spellings.ts'
-import {
-  dateText,
-  epochPlaces,
-  epochText,
-  exactEpochText,
-  readTimeAt,
-  timePrinter,
-  timeSpellings,
-  timeStyle,
-  usualSpellingOf,
-} from './times.ts'
+import { dateText, epochPlaces, epochText, exactEpochText, readTimeAt, timePrinter, timeSpellings } from './times.ts'
 
-export type { ScalarPrinter }
+/** Prints one value of a leaf. `nanos` is the nanoseconds below a microsecond, which a TIMESTAMP cannot hold. */
+export type ScalarPrinter = (out: PrintedBytes, leaf: LeafValues, entry: number, nanos: number) => void
 
 export const keySpellings: readonly string[] = ['plain', 'ascii', 'html']
 const textSpellings = [...keySpellings, 'json', ...keySpellings.map(name => `${name}|json`)]
@@ -113,19 +103,6 @@ function newPrinter(type: LeafType, spelling: string): ScalarPrinter {
   }
 }
 
-/**
- * Returns the bit that a reader of JSON values sets in its result (`Scan.styles`) if this spelling prints the value as it was written; 0 if
- * the spelling has no such bit.
- */
-export function styleOf(type: LeafType, spelling: string, hint: Hint | undefined): number {
-  if (type === 'string') return spelling === 'plain' || spelling === 'ascii' || spelling === 'html' ? style[spelling] : 0
-  if (type === 'double' && spelling === 'float') return style.float
-  if (type !== 'timestamp' && type !== 'date') return spelling === 'plain' ? style.number : 0
-  if (hint?.encoding !== undefined) return spelling === hint.encoding && (type === 'timestamp' || spelling === 'days') ? style.number : 0
-  if (type === 'date') return spelling === '"plain"' ? timeStyle.date : 0
-  return /^"T.Z"$/.test(spelling) ? (usualSpellingOf(spelling)?.style ?? 0) : 0
-}
-
 const time = { seconds: 0, nanos: 0 }
 
 /** Returns a function that formats a value as a string, or null if `printValue` or `timePrinter` handles this spelling. */
@@ -171,7 +148,8 @@ function base64Of(leaf: LeafValues, entry: number): string {
   return bytes.toString('base64')
 }
 
-function isJson({ bytes, starts, ends }: LeafValues, entry: number): boolean {
+/** Whether a string is JSON other than a string or null, so that the spellings with `|json` print it as it is. */
+export function isJson({ bytes, starts, ends }: LeafValues, entry: number): boolean {
   const [start, end] = [starts[entry]!, ends[entry]!]
   return start < end && (kinds[bytes[start]!]! & (kind.string | kind.null)) === 0 && skipStrictValue(bytes, start, end) === end
 }

@@ -9,31 +9,29 @@ import { setRoundedBytes, setScaled, setScaledBytes } from '../decimals.ts'
 import { parseInfinity } from '../declared/infinities.ts'
 import { setWhole } from '../json/document-reader.ts'
 import { isText, isWord, kind, kinds, letterT, parsedString, quote, skipValue } from '../json/json-syntax.ts'
-import { closingQuote, everyStyle, foundNumber, numberType, readNumber, readString } from '../json/json-text.ts'
+import { closingQuote, foundNumber, numberType, readNumber, readString } from '../json/json-text.ts'
 import type { FoundNumber } from '../json/json-text.ts'
 import type { LeafColumn, LeafType } from '../leaf-column.ts'
 import { writtenScale } from './hints.ts'
 import type { Hint } from './hints.ts'
-import { parseEpoch, parseTime, parseUsualTime, setEpoch, setTime, timeStyle, usualTimeStyles } from './times.ts'
+import { parseEpoch, parseTime, setTime } from './times.ts'
 import type { Time } from './times.ts'
 
 /** The result of reading a value. `found.at` is its end, or -1 if it is not valid JSON. */
 export interface Scan {
   readonly found: FoundNumber
   readonly time: Time
-  /** Set if the column holds a substitute for the value, such as the latest time for `infinity`. The original cannot be printed from it. */
+  /**
+   * Set if the original cannot be printed from the column. That holds a substitute, such as the latest time for `infinity`, or a string
+   * whose escapes no style has.
+   */
   hasStandIn: boolean
   /** Set by a decimal that has more places than its column. */
   isRounded: boolean
-  /**
-   * A bit for each spelling that prints the value as it was written, set by the readers that know this. `styleOf` in `scalar-printers.ts`
-   * returns the bit of a spelling.
-   */
-  styles: number
 }
 
 export function newScan(): Scan {
-  return { found: foundNumber(), time: { seconds: 0, nanos: 0 }, hasStandIn: false, isRounded: false, styles: 0 }
+  return { found: foundNumber(), time: { seconds: 0, nanos: 0 }, hasStandIn: false, isRounded: false }
 }
 
 /** Stores the value at `at`, which is not null. Returns false, and stores nothing, if the column cannot hold it. */
@@ -107,8 +105,9 @@ export function shortText(bytes: Buffer, at: number, end: number, { found }: Sca
 
 const readText: ScalarReader = (column, entry, bytes, at, end, scan) => {
   const { found } = scan
-  if (bytes[at] === quote) scan.styles = readString(bytes, at, end, column, entry, found)
-  else {
+  if (bytes[at] === quote) {
+    if (readString(bytes, at, end, column, entry, found) === 0) scan.hasStandIn = true
+  } else {
     const to = skipValue(bytes, at, end, found, 0)
     found.at = to >= 0 && isText(bytes, at, to) ? to : -1
     if (found.at >= 0) column.setBytes(entry, bytes, at, to)
@@ -120,14 +119,13 @@ const readBoolean: ScalarReader = (column, entry, bytes, at, end, scan) => {
   const word = bytes[at] === letterT ? 'true' : 'false'
   if (!isWord(bytes, at, end, word)) return false
   scan.found.at = at + word.length
-  scan.styles = everyStyle
   column.setWord(entry, word === 'true' ? 1 : 0)
   return true
 }
 
 const readPlainNumber: ScalarReader = (column, entry, bytes, at, end, scan) => {
   const { found } = scan
-  scan.styles = readNumber(bytes, at, end, found)
+  readNumber(bytes, at, end, found)
   if (found.at < 0) return false
   if (column.type === 'double') {
     if (!found.isRounded) column.setDouble(entry, found.value)
@@ -145,7 +143,6 @@ const readQuotedNumber: ScalarReader = (column, entry, bytes, at, end, scan) => 
   readNumber(bytes, at + 1, close, scan.found)
   if (scan.found.at !== close || !readPlainNumber(column, entry, bytes, at + 1, close, scan)) return false
   scan.found.at = close + 1
-  scan.styles = 0
   return true
 }
 
@@ -155,7 +152,6 @@ const readDouble: ScalarReader = (column, entry, bytes, at, end, scan) => {
   const text = shortText(bytes, at, end, scan)
   if (!nonFiniteNames.includes(text)) return false
   column.setDouble(entry, Number(text))
-  scan.styles = 0
   return true
 }
 
@@ -182,8 +178,6 @@ const singleWord = new Int32Array(single.buffer)
 /** Parses the value at `at` into `scan.time`. Returns its kind, or null if it is not a time. */
 export function scanTime(hint: Hint | undefined, bytes: Buffer, at: number, end: number, scan: Scan): ReturnType<typeof parseTime> {
   const meant = hint?.type === 'date' ? 'date' : 'timestamp'
-  const usual = hint?.encoding === undefined ? scanUsualTime(bytes, at, end, scan) : scanCount(hint.encoding, bytes, at, end, scan) && meant
-  if (usual !== false) return usual
   const text = shortText(bytes, at, end, scan)
   if (hint?.isDeclared === true && parseInfinity(text, meant === 'date', scan.time)) {
     scan.hasStandIn = true
@@ -191,26 +185,6 @@ export function scanTime(hint: Hint | undefined, bytes: Buffer, at: number, end:
   }
   if (hint?.encoding !== undefined) return parseEpoch(text, hint.encoding, scan.time) ? meant : null
   return parseTime(meant === 'date' && text.endsWith('Z') ? text.slice(0, -1) : text, scan.time)
-}
-
-const letterZ = 0x5a
-
-/** This and `scanCount` are fast paths for the most common times. They allocate no string. */
-function scanUsualTime(bytes: Buffer, at: number, end: number, scan: Scan): 'date' | 'timestamp' | false {
-  const to = bytes[at] === quote ? parseUsualTime(bytes, at + 1, end, scan.time) : -1
-  if (to < 0 || to >= end || bytes[to] !== quote) return false
-  scan.found.at = to + 1
-  scan.styles = usualTimeStyles(to - at - (bytes[to - 1] === letterZ ? 2 : 1), scan.time.nanos)
-  return scan.styles === timeStyle.date ? 'date' : 'timestamp'
-}
-
-function scanCount(unit: string, bytes: Buffer, at: number, end: number, scan: Scan): boolean {
-  const { found } = scan
-  found.isPlain = true
-  const styles = readNumber(bytes, at, end, found)
-  if (found.at < 0 || !found.isWhole || !found.isPlain || found.value < 0 || !setEpoch(found.value, unit, scan.time)) return false
-  scan.styles = styles
-  return true
 }
 
 function timeReader(type: 'timestamp' | 'date', hint: Hint | undefined, isAuto: boolean): ScalarReader {

@@ -36,10 +36,12 @@ export class Slot {
   readonly siblings = new Map<string, Member>()
   /** Set for a STRING column whose type may change. Counts the non-string value `bytes[start, end)` towards a candidate type. */
   countKind: ((bytes: Buffer, start: number, end: number) => void) | null = null
+  /** Whether `countKind` counts objects and arrays too. */
+  countsObjects = false
   /** The members and siblings with leaves. */
   filled: Member[] = []
-  /** The member that came first in the last object. */
-  first: Member | null = null
+  /** The key that came first in the last object. */
+  first: Key | null = null
 
   constructor(node: FieldNode, name: string, hint: Hint | undefined) {
     this.node = node
@@ -55,24 +57,31 @@ export class Slot {
 }
 
 export interface Member {
-  readonly id: number
   readonly field: string
-  /** The field as most encoders write it, with its quotes. */
-  readonly key: Uint8Array
+  /** The ways in which the field was written, by their text. */
+  readonly keys: Map<string, Key>
   slot: Slot | null
   /** Why the member gets no slot. */
   miss: MissReason | null
-  /** The member that followed in the last object. */
-  next: Member | null
-  /** Number of the last object that had it. */
+  /** Number of the last object that had it, and the position of its value there. */
   lastObject: number
+  lastStart: number
   /** Some row has an empty object or array for this member, and no column records that. */
   wasEmpty: boolean
   /** A schema declares the member, so it is usually written even if it is null. */
   readonly isDeclared: boolean
 }
 
-export function newMember(id: number, field: string, isDeclared = false): Member {
-  const key = Buffer.from(JSON.stringify(field))
-  return { id, field, key, slot: null, miss: null, next: null, lastObject: 0, wasEmpty: false, isDeclared }
+/** The text of a member up to its value. */
+export interface Key {
+  readonly id: number
+  readonly member: Member
+  readonly text: string
+  readonly bytes: Uint8Array
+  /** The key that followed in the last object. */
+  next: Key | null
+}
+
+export function newMember(field: string, isDeclared = false): Member {
+  return { field, keys: new Map(), slot: null, miss: null, lastObject: 0, lastStart: 0, wasEmpty: false, isDeclared }
 }

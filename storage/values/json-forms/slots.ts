@@ -5,7 +5,7 @@
 import type { SchemaUse } from '../auto/candidate-types.ts'
 import { FieldNode, nodesBelow, shapeName } from '../field-node.ts'
 import type { Shape } from '../field-node.ts'
-import { isNanAt, kind, kinds } from '../json/json-syntax.ts'
+import { isNanAt, kind, kinds, skipPrelude } from '../json/json-syntax.ts'
 import type { LeafColumn, LeafType } from '../leaf-column.ts'
 import type { MissReason } from '../missed-fields.ts'
 import { isMapKey } from '../repeats.ts'
@@ -17,12 +17,13 @@ import { byPriority, shapeOf } from './connect-schema.ts'
 import type { Declaration } from './connect-schema.ts'
 import { hintFor } from './hints.ts'
 import type { Hint } from './hints.ts'
-import { treeOf } from './json-tree.ts'
+import { hasScalar, treeOf } from './json-tree.ts'
 import type { JsonValue } from './json-tree.ts'
 import { newScan, scalarReader, scalarType, scanTime } from './scalar-readers.ts'
 import { Slot, newMember } from './slot.ts'
 import type { Member } from './slot.ts'
 import { holds, strayShape } from './strays.ts'
+import { TraceTexts } from './trace-texts.ts'
 
 /** Maximum number of members without a column that are remembered per object. */
 const strangersMax = 2000
@@ -40,6 +41,13 @@ export interface SlotOptions {
   readonly payload?: Declaration
 }
 
+/** A member of a document that may need a slot or a column. `start` is the position of its value. */
+export interface News {
+  readonly object: Slot
+  readonly field: string
+  readonly start: number
+}
+
 export class Slots {
   readonly root: Slot
   readonly isAuto: boolean
@@ -48,8 +56,11 @@ export class Slots {
   readonly takesStrays: boolean
   /** For the document last passed to `discover`: the sibling that takes each stray (`strays.ts`), by the start position of the value. */
   readonly strays = new Map<number, Member>()
-  /** Counts the calls of `discover` that have added a member or a leaf. */
+  readonly texts = new TraceTexts()
+  /** Counts the calls of `discover` that have changed a slot. */
   version = 0
+  /** Counts the changes after which earlier forms may print wrongly: a time has got a column of nanoseconds, or an object another anchor. */
+  breaks = 0
   readonly #use: SchemaUse = { rows: 0, record: 0, newestMs: -1 }
   readonly #schema: ValueSchema
   readonly #columns: TypedColumns
@@ -59,7 +70,6 @@ export class Slots {
   readonly #scan = newScan()
   #bytes: Buffer = Buffer.alloc(0)
   #hasGrown = false
-  #members = 0
 
   constructor(schema: ValueSchema, columns: TypedColumns, { hints, isAuto = false, parent = schema.root, payload }: SlotOptions) {
     this.#schema = schema
@@ -79,19 +89,32 @@ export class Slots {
     if (this.documents !== 'object') this.#schema.candidates.countUse(this.#use)
   }
 
-  /** Adds the slots and columns that a document needs. The leaves must not contain entries of this document yet. */
-  discover(bytes: Buffer, document: JsonValue): void {
+  /** Adds the slots and columns for the news of the document `bytes[start, end)`. The leaves must not contain its entries yet. */
+  discover(bytes: Buffer, start: number, end: number, news: readonly News[]): void {
     this.#bytes = bytes
     this.#hasGrown = false
-    const members = this.#members
-    if (isChangeEvent(document)) this.#schema.asDeclared(() => this.#visit(this.root, document))
-    else this.#visit(this.root, document)
-    if (this.#hasGrown) this.#collect(this.root)
-    if (this.#hasGrown || this.#members > members) this.version++
+    const visit = (): void => {
+      for (const { object, field, start: at } of news) this.#visitMember(object, field, treeOf(bytes, at, end))
+    }
+    if (this.documents !== 'bare' && isChangeEvent(bytes, skipPrelude(bytes, start, end), end)) this.#schema.asDeclared(visit)
+    else visit()
+    if (!this.#hasGrown) return
+    this.#collect(this.root)
+    this.version++
+  }
+
+  /** Whether a value that a slot cannot hold may go to a sibling. Otherwise it waits for the wider type `wanted`, or gets no column. */
+  mayBeStray({ node, hint }: Slot, wanted: LeafType): boolean {
+    return this.takesStrays && hint?.isDeclared !== true && (hint !== undefined || !this.#widens(node, wanted))
+  }
+
+  /** Makes the columns of the documents null in the last row. */
+  clearRow(row: number): void {
+    for (const leaf of this.root.leaves) leaf.clearRow(row)
   }
 
   #declare(object: Slot, fields: ReadonlyMap<string, Declaration>): void {
-    for (const field of fields.keys()) object.members.set(field, newMember(++this.#members, field, true))
+    for (const field of fields.keys()) object.members.set(field, newMember(field, true))
     for (const [field, declared] of byPriority(fields, this.#schema.leavesLeft)) {
       const member = object.members.get(field)!
       const found = this.#take(this.#schema.column(object.node, field, shapeOf(declared)))
@@ -126,19 +149,15 @@ export class Slots {
     const { type } = slot.node
     if (type === 'timestamp') return this.#visitTime(slot, value)
     if (value.kind !== (type === 'list' ? kind.array : kind.object)) return
-    if (type === 'struct') return this.#visitObject(slot, value)
-    if (slot.item !== null) for (const item of value.items) this.#visit(slot.item, item.value)
+    if (type === 'struct') for (const { name, value: inner } of value.items) this.#visitMember(slot, name, inner)
+    else if (slot.item !== null) for (const item of value.items) this.#visit(slot.item, item.value)
   }
 
-  #visitObject(object: Slot, { items }: JsonValue): void {
-    const seen = new Set<Slot>()
-    for (const { name, value } of items) {
-      const slot = this.#member(object, name, value)
-      if (slot === null || seen.has(slot)) continue
-      seen.add(slot)
-      const isStray = this.takesStrays && !object.members.get(name)!.isDeclared && !holds(slot, this.#bytes, value, this.#widens)
-      this.#visit((isStray ? this.#sibling(object, name, slot, value) : null) ?? slot, value)
-    }
+  #visitMember(object: Slot, field: string, value: JsonValue): void {
+    const slot = this.#member(object, field, value)
+    if (slot === null) return
+    const isStray = this.takesStrays && !object.members.get(field)!.isDeclared && !holds(slot, this.#bytes, value, this.#widens)
+    this.#visit((isStray ? this.#sibling(object, field, slot, value) : null) ?? slot, value)
   }
 
   readonly #widens = (column: FieldNode, type: LeafType): boolean => this.#schema.widerType(column, type) !== null
@@ -158,8 +177,8 @@ export class Slots {
       this.#schema.moved.add(main.name)
       // Another type of number is not a candidate, because a numeric column has the widest type already.
       const areNumbers = [main, sibling.slot!].every(hasNumbers)
-      // Nor is NaN, which pandas has for a missing value of any type.
-      const counts = !areNumbers && !isNanAt(this.#bytes, value.start)
+      // Nor is an empty value, or NaN, which pandas has for a missing value of any type.
+      const counts = !areNumbers && value.hasScalar && !isNanAt(this.#bytes, value.start)
       if (counts && !isRefused && (isMap || this.#mayPass(main))) this.#schema.candidates.count(main.node, shapeName(shape))
       return sibling.slot
     }
@@ -169,7 +188,7 @@ export class Slots {
   #newSibling(object: Slot, field: string, node: FieldNode): Member | null {
     const slot = this.#take(node) === 'name' ? null : this.#slotOf(node, object.nameOf(field))
     if (slot === null) return null
-    const sibling = { ...newMember(++this.#members, field), slot }
+    const sibling = { ...newMember(field), slot }
     object.siblings.set(node.name, sibling)
     this.#hasGrown = true
     return sibling
@@ -188,10 +207,12 @@ export class Slots {
     const { candidates } = this.#schema
     const { node } = slot
     candidates.noteText(node, slot.column!)
+    slot.countsObjects = candidates.isFound(node)
     slot.countKind = (bytes, start, end) => {
       const found = kinds[bytes[start]!]
       const isScalar = found === kind.number || found === kind.boolean
-      if (isNanAt(bytes, start) || (!isScalar && !candidates.isFound(node))) return
+      if (isNanAt(bytes, start) || (!isScalar && !slot.countsObjects)) return
+      if (!hasScalar(bytes, start, end)) return candidates.countEmpty(node)
       const shape = isScalar ? scalarType(bytes, start, end, this.#scan, true) : strayShape(bytes, treeOf(bytes, start, end), slot.depth)
       // All numbers count as BIGINT, since the first fraction widens that column.
       if (shape !== 'string') candidates.count(node, found === kind.number ? 'long' : shapeName(shape))
@@ -212,6 +233,7 @@ export class Slots {
     const beside = node.parent!.type === 'struct' ? this.#take(this.#schema.beside(node, 'nanos', 'long')) : 'number'
     if (beside instanceof FieldNode && slot.leaves.length > 0) this.#schema.encodeAgain()
     slot.nanos = beside instanceof FieldNode ? this.#leafOf(beside) : beside
+    this.breaks++
     this.#hasGrown = true
   }
 
@@ -227,7 +249,7 @@ export class Slots {
     if (slot?.node.isNew === true && isNew && this.takesStrays) this.#schema.candidates.noteFound(slot.node)
     if (slot?.node.type === 'string' && this.#mayPass(slot)) this.#watchText(slot)
     if (slot === null && known === undefined && object.members.size >= strangersMax) return null
-    const member = known ?? newMember(++this.#members, field)
+    const member = known ?? newMember(field)
     object.members.set(field, member)
     member.slot = slot
     member.miss = miss
@@ -306,7 +328,9 @@ export class Slots {
     )
     const anchor =
       slot.filled.length > 0 || slot === this.root ? undefined : nodesBelow(node).find(({ leaf, path }) => leaf >= 0 && !isMapKey(path))
+    const before = slot.column
     slot.column = anchor === undefined ? null : this.#leafOf(anchor)
+    if (before !== null && before !== slot.column) this.breaks++
     return (slot.leaves = slot.column === null ? slot.filled.flatMap(member => member.slot!.leaves) : [slot.column])
   }
 

@@ -8,6 +8,7 @@ import type { LeafType } from '../leaf-column.ts'
 import { remembered } from '../remembered.ts'
 import { pathLengthMax } from '../schema-growth.ts'
 import { joinedType } from '../wider-types.ts'
+import { isEmpty } from './json-tree.ts'
 import type { JsonValue } from './json-tree.ts'
 import { neededType, newScan, scalarType } from './scalar-readers.ts'
 import type { Slot } from './slot.ts'
@@ -24,7 +25,7 @@ export function holds(slot: Slot, bytes: Buffer, value: JsonValue, widens?: Wide
   const { node, read, item, hint } = slot
   if (value.kind === kind.null || node.type === 'string') return true
   if (read === null) {
-    if (value.kind !== (node.type === 'list' ? kind.array : kind.object)) return false
+    if (value.kind !== (node.type === 'list' ? kind.array : kind.object)) return isEmpty(value)
     return item === null || value.items.every(inner => holds(item, bytes, inner.value, widens))
   }
   const sample = sampleOf(node.type)
@@ -44,7 +45,7 @@ export function strayShape(bytes: Buffer, value: JsonValue, depth: number): Shap
 function shapeOf(bytes: Buffer, all: readonly JsonValue[], depth: number): Shape {
   const values = all.filter(value => value.kind !== kind.null)
   const first = values.find(value => value.hasScalar)
-  if (first === undefined || values.some(value => value.kind !== first.kind)) return 'string'
+  if (first === undefined || values.some(value => value.kind !== first.kind && !(isEmpty(value) && first.items.length > 0))) return 'string'
   if (first.items.length === 0) {
     const types = new Set(values.map(({ start, end }) => scalarType(bytes, start, end, scan, true)))
     return types.values().reduce((a, b) => joinedType(a, b) ?? 'string')

@@ -3,8 +3,7 @@
  * remaining nanoseconds are stored separately.
  */
 import { decimalText } from '../decimals.ts'
-import { fourDigits } from '../json/number-digits.ts'
-import { KnownText, knownText } from '../known-text.ts'
+import { KnownText } from '../known-text.ts'
 import type { LeafColumn, LeafValues } from '../leaf-column.ts'
 import type { PrintedBytes } from '../printed-bytes.ts'
 
@@ -53,13 +52,6 @@ const lastMonth = { id: 0, daysBefore: 0 }
 
 /** As `parseTime`, for the bytes of `2026-03-01` and of `2026-03-01T10:00:00Z` with up to nine places. Returns their end, or -1. */
 export function parseUsualTime(bytes: Uint8Array, start: number, end: number, time: Time): number {
-  const at = parseLocalTime(bytes, start, end, time, 0x54)
-  if (at < 0 || at === start + dateLength) return at
-  return at < end && bytes[at] === 0x5a ? at + 1 : -1
-}
-
-/** As `parseUsualTime`, but stops before the zone. `separator` is the byte between date and time. */
-export function parseLocalTime(bytes: Uint8Array, start: number, end: number, time: Time, separator: number): number {
   if (start + dateLength >= end || bytes[start + 4] !== 0x2d || bytes[start + 7] !== 0x2d) return -1
   const year = bytePair(bytes, start) * 100 + bytePair(bytes, start + 2)
   const month = bytePair(bytes, start + 5)
@@ -73,7 +65,7 @@ export function parseLocalTime(bytes: Uint8Array, start: number, end: number, ti
   if (day > 28 && days >= daysBefore(year, month + 1)) return -1
   time.seconds = days * daySeconds
   time.nanos = 0
-  if (bytes[start + dateLength] !== separator) return start + dateLength
+  if (bytes[start + dateLength] !== 0x54) return start + dateLength
   let at = start + secondsLength
   if (at >= end || bytes[start + 13] !== 0x3a || bytes[start + 16] !== 0x3a) return -1
   const hour = bytePair(bytes, start + 11)
@@ -88,42 +80,7 @@ export function parseLocalTime(bytes: Uint8Array, start: number, end: number, ti
     if (at === first) return -1
     time.nanos = digits * powersOfTen[first + 9 - at]!
   }
-  return at
-}
-
-/**
- * Style bits for times, above the bits of other values. `date` is a day without a time. The others stand for the decimal places of
- * `timeSpellings`: `places << n` for 0 to 9 places, and `s`, `m` and `u` for those letters.
- */
-export const timeStyle = { date: 1 << 8, places: 1 << 9, s: 1 << 19, m: 1 << 20, u: 1 << 21 } as const
-
-/** Returns the styles that reproduce a time which `parseLocalTime` read from `length` bytes. */
-export function usualTimeStyles(length: number, nanos: number): number {
-  if (length === dateLength) return timeStyle.date
-  const places = Math.max(0, length - secondsLength - 1)
-  const fewest = (step: number): boolean => places === 0 || (places % step === 0 && (nanos | 0) % powersOfTen[9 - places + step]! !== 0)
-  return (timeStyle.places << places) | (fewest(1) ? timeStyle.s : 0) | (fewest(3) ? timeStyle.m : 0) | (fewest(6) ? timeStyle.u : 0)
-}
-
-/** A spelling of dates or times in quotes that `parseLocalTime` can read. */
-export interface UsualSpelling {
-  readonly separator: number
-  /** A bit of `timeStyle`. */
-  readonly style: number
-  /** The zone and the closing quote. */
-  readonly end: KnownText
-  /** The offset of the zone in seconds. */
-  readonly offset: number
-}
-
-export const dateSpelling: UsualSpelling = { separator: 0x54, style: timeStyle.date, end: knownText('"'), offset: 0 }
-
-/** Returns null unless `spelling` is one of the `timeSpellings` in quotes, with all seconds and a zone that has no name. */
-export function usualSpellingOf(spelling: string): UsualSpelling | null {
-  const [, separator, places, zone] = /^"([Tt ])([\dsmu])(Z| ?[+-][\d:]+)"$/.exec(spelling) ?? []
-  if (separator === undefined || !spellingPattern.test(spelling.slice(1, -1))) return null
-  const style = places === 's' || places === 'm' || places === 'u' ? timeStyle[places] : timeStyle.places << Number(places)
-  return { separator: separator.charCodeAt(0), style, end: knownText(`${zone}"`), offset: offsetOf(zone!) }
+  return at < end && bytes[at] === 0x5a ? at + 1 : -1
 }
 
 const powersOfTen = Int32Array.from({ length: 10 }, (_, exponent) => 10 ** exponent)
@@ -196,15 +153,6 @@ export function parseEpoch(text: string, unit: string, time: Time): boolean {
   return isInRange(time)
 }
 
-/** As `parseEpoch`, for a safe integer that is not negative. */
-export function setEpoch(count: number, unit: string, time: Time): boolean {
-  const places = epochPlaces.get(unit) ?? 0
-  const rest = count % powersOfTen[places]!
-  time.seconds = unit === 'days' ? count * daySeconds : (count - rest) / powersOfTen[places]!
-  time.nanos = rest * powersOfTen[9 - places]!
-  return isInRange(time)
-}
-
 /** Formats a time as a count of `unit` since 1970, with decimal places down to the nanosecond. */
 export function exactEpochText({ seconds, nanos }: Time, unit: string): string {
   return decimalText(BigInt(seconds) * 1_000_000_000n + BigInt(nanos), 9 - (epochPlaces.get(unit) ?? 0))
@@ -232,19 +180,36 @@ export function timeSpellings(text: string): string[] {
   return [fraction.length, 'm', 'u', 's', 'j'].map(places => `${separator}${places}${zone}`)
 }
 
+/** One of the `timeSpellings`, taken apart. */
+export interface TimeLayout {
+  readonly separator: string
+  /** A time has `places` decimal places. If `step` is not 0, it has as many times `step` more as it needs. */
+  readonly places: number
+  readonly step: number
+  readonly omitsSeconds: boolean
+  readonly zone: string
+  /** The offset of the zone in seconds. */
+  readonly offset: number
+}
+
+const steps: Readonly<Record<string, number>> = { s: 1, m: 3, j: 3, u: 6 }
+
+export function timeLayoutOf(spelling: string): TimeLayout | null {
+  const [, separator, places = '', zone = ''] = spellingPattern.exec(spelling) ?? []
+  if (separator === undefined) return null
+  const step = steps[places] ?? 0
+  return { separator, places: step === 0 ? Number(places) : 0, step, omitsSeconds: places === 'j', zone, offset: offsetOf(zone) }
+}
+
 /**
  * Returns a function that appends a time in one of the `timeSpellings`, with `quote` (one byte, or empty) before and after it. The function
  * returns false for a time outside the years 1 to 9999.
  */
 export function timePrinter(spelling: string, quote = ''): (out: PrintedBytes, time: Time) => boolean {
-  const [, separator = 'T', places = 'm', zone = 'Z'] = spellingPattern.exec(spelling) ?? []
-  const offset = offsetOf(zone)
-  const step = places === 's' ? 1 : places === 'm' || places === 'j' ? 3 : places === 'u' ? 6 : 0
-  const fewest = step === 0 ? Number(places) : 0
+  const { separator, places: fewest, step, omitsSeconds, zone, offset } = timeLayoutOf(spelling) ?? timeLayoutOf('TmZ')!
   const end = new KnownText(Buffer.from(zone + quote))
   const quoteByte = quote.charCodeAt(0) | 0
   const separatorByte = separator.charCodeAt(0)
-  const hasAllSeconds = places !== 'j'
   return (out, time) => {
     if (!isInRange(time)) return false
     const days = Math.floor((time.seconds + offset) / daySeconds) | 0
@@ -272,7 +237,7 @@ export function timePrinter(spelling: string, quote = ''): (out: PrintedBytes, t
       view.setInt32(used + 13, fourDigits[(lower / 10) | 0]!, true)
       view.setUint8(used + 17, 0x30 + (lower % 10))
     }
-    const clockEnd = used + (length > 0 ? 9 + Math.min(9, length) : hasAllSeconds || second !== 0 ? 8 : 5)
+    const clockEnd = used + (length > 0 ? 9 + Math.min(9, length) : omitsSeconds && second === 0 ? 5 : 8)
     end.writeTo(view, clockEnd)
     out.used = clockEnd + end.length
     return true
@@ -281,6 +246,11 @@ export function timePrinter(spelling: string, quote = ''): (out: PrintedBytes, t
 
 /** The length of `10:00:00.000000000`. */
 const clockBytesMax = 18
+
+/** The four digits of 0 to 9999, as a little-endian word. */
+const fourDigits = new Int32Array(10_000)
+for (let n = 0; n < fourDigits.length; n++)
+  fourDigits[n] = 0x30303030 | (n / 1000) | (((n / 100) % 10) << 8) | (((n / 10) % 10) << 16) | ((n % 10) << 24)
 
 function twoDigits(value: number): number {
   return fourDigits[value]! >> 16

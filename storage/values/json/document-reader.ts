@@ -6,11 +6,12 @@
  */
 import { DocumentSteps } from './document-steps.ts'
 import type { BegunObject, DocumentStep, Target } from './document-steps.ts'
+import { nodesBelow } from '../field-node.ts'
 import type { FieldNode } from '../field-node.ts'
 import { isText, isWord, letterN, letterT, repairedDocument, skipPrelude, skipSpace, skipValue } from './json-syntax.ts'
 import { everyStyle, foundNumber, numberStyles, numberType, readNumber, readString, stringStyles, style } from './json-text.ts'
 import type { FoundNumber } from './json-text.ts'
-import type { LeafColumn } from '../leaf-column.ts'
+import type { LeafColumn, LeafType } from '../leaf-column.ts'
 import type { MissCounter, MissReason } from '../missed-fields.ts'
 import type { ValueSchema, ValueType } from '../schema-growth.ts'
 import { Prefixes } from './prefixes.ts'
@@ -123,7 +124,7 @@ export class DocumentReader implements ValueReader {
       const step = steps.known(place, this.#view, at, end) ?? (this.#isValid() ? steps.learn(place, this.#buffer, at, end) : null)
       if (step === null) break
       if (this.#path[this.#values] !== step) this.#deviate(step)
-      if (step.begun.length > 0) this.#enter(step.begun)
+      if (step.begun.length > 0) this.#enter(step.begun, row)
       if (step.accepts === 0) {
         for (let i = 0; i < this.#objects; i++) this.#begun[i]!.rows.push(row)
         return true
@@ -182,12 +183,28 @@ export class DocumentReader implements ValueReader {
     else this.#fits = false
   }
 
-  #enter(begun: readonly BegunObject[]): void {
+  #enter(begun: readonly BegunObject[], row: number): void {
     for (const object of begun) {
+      this.#visit(object.node, row)
       object.node.width = 0
       object.node.parent!.countField()
       this.#begun[this.#objects++] = object
     }
+  }
+
+  #visit(node: FieldNode, row: number): void {
+    if (node.lastDocument === this.#document) this.#forget(node, row)
+    node.lastDocument = this.#document
+  }
+
+  /** Forgets the value of a field that comes again, since JSON parsers take the last one. */
+  #forget(node: FieldNode, row: number): void {
+    const nodes = new Set([node, ...nodesBelow(node)])
+    for (const { leaf, type, path } of nodes) if (leaf >= 0) this.#columns.leaf(type as LeafType, path).clearRow(row)
+    const begun = this.#begun.slice(0, this.#objects).filter(object => !nodes.has(object.node))
+    this.#begun.splice(0, this.#objects, ...begun)
+    this.#objects = begun.length
+    this.#fits = false
   }
 
   /** Stores the value at `at` and returns its end, or -1 if it is not valid JSON. */
@@ -196,13 +213,7 @@ export class DocumentReader implements ValueReader {
     const number = this.#number
     const byte = bytes[at]!
     if (!hasMark) this.#fits = false
-    if (node !== null) {
-      if (node.lastDocument === this.#document) {
-        this.#miss(node, 'repeated', null)
-        return skipValue(bytes, at, end, number, 0)
-      }
-      node.lastDocument = this.#document
-    }
+    if (node !== null) this.#visit(node, row)
     if (byte === letterN && target !== 'none') {
       this.#styleOf[this.#values] = everyStyle
       this.#nulls |= 1 << Math.min(this.#values, 31)

@@ -1,25 +1,9 @@
-/** Copies and skips the usual content of JSON strings, which needs neither an escape nor a check of its UTF-8, four bytes at a time. */
+/** Skips the usual content of JSON strings, which needs neither an escape nor a check of its UTF-8, four bytes at a time. */
 
-/** How many bytes past `end` `copyPlain` may read and write. */
+/** How many bytes past `end` `skipPlain` may read. */
 export const plainSlack = 3
 
-/**
- * Copies `from[start, end)` to `at`, up to the first byte that is `"`, `\` or not printable ASCII. Returns the position of that byte, or a
- * position at or after `end` if there is none. Bytes after that position may be copied too.
- */
-export function copyPlain(from: DataView, start: number, end: number, to: DataView, at: number): number {
-  const shift = at - start
-  let next = start
-  for (; next < end; next += 4) {
-    const word = from.getInt32(next, true)
-    to.setInt32(next + shift, word, true)
-    const found = specialBits(word)
-    if (found !== 0) return next + firstByteOf(found)
-  }
-  return next
-}
-
-/** As `copyPlain`, without the copy. */
+/** Returns the position of the first byte of `from[start, end)` that is `"`, `\` or not printable ASCII, or one at or after `end`. */
 export function skipPlain(from: DataView, start: number, end: number): number {
   let next = start
   for (; next < end; next += 4) {

@@ -15,16 +15,13 @@
  */
 import { parsedString } from './json-syntax.ts'
 import { floatText, numberText, printedBytesMax, printString, style } from './json-text.ts'
-import { numberBytesMax, writeDecimal, writeLong, writeWhole } from './number-digits.ts'
-import { PaddedText } from './padded-text.ts'
-import { StepPrinter } from './step-printer.ts'
-import { PrintSteps } from './steps.ts'
-import type { ScalarPrinter } from './steps.ts'
 import { digitsOf } from '../decimal-type.ts'
 import { decimalText, unscaledAt } from '../decimals.ts'
 import { shortestFloat } from '../floats.ts'
+import { levelAt } from '../leaf-column.ts'
 import type { LeafValues } from '../leaf-column.ts'
 import type { PrintedBytes } from '../printed-bytes.ts'
+import { leavesByPath } from '../typed-columns.ts'
 import { columnName, fieldName, pathName } from '../value-fields.ts'
 import type { ValuePrinter } from '../value-format.ts'
 
@@ -68,24 +65,14 @@ export function printValue(out: PrintedBytes, leaf: LeafValues, row: number, let
     }
     case 'long': {
       const [low, high] = [leaf.words[row * 2]!, leaf.words[row * 2 + 1]!]
-      out.reserve(numberBytesMax)
-      const end = writeLong(out.view, out.used, low, high)
-      if (end < 0) return out.ascii(String((BigInt(high) << 32n) + BigInt(low >>> 0)))
-      out.used = end
-      return
+      const value = high * two32 + (low >>> 0)
+      return out.ascii(String(Number.isSafeInteger(value) ? value : (BigInt(high) << 32n) + BigInt(low >>> 0)))
     }
     case 'integer':
-      out.reserve(numberBytesMax)
-      out.used = writeWhole(out.view, out.used, leaf.words[row]!)
-      return
+      return out.ascii(String(leaf.words[row]!))
     case 'double': {
       const value = doubleAt(leaf.words, row)
-      if (!Number.isFinite(value)) return out.append(nullText, 0, 4)
-      out.reserve(numberBytesMax)
-      const end = writeDecimal(out.view, out.used, value, letter === letters.float)
-      if (end < 0) return out.ascii(letter === letters.float ? floatText(value) : numberText(value))
-      out.used = end
-      return
+      return out.ascii(!Number.isFinite(value) ? 'null' : letter === letters.float ? floatText(value) : numberText(value))
     }
     case 'boolean':
       return out.ascii(leaf.words[row] === 0 ? 'false' : 'true')
@@ -110,19 +97,8 @@ function stringStyle(letter: number): number {
   return letter === letters.ascii ? style.ascii : letter === letters.html ? style.html : style.plain
 }
 
-/** Returns the bit of `style` in which a mark with this letter prints its value, or 0 if there is none. */
-function styleOf({ type }: LeafValues, letter: number): number {
-  if (type === 'string') return letter === letters.json ? 0 : stringStyle(letter)
-  return letter === letters.float ? style.float : style.number
-}
-
-const nullText = Buffer.from('null')
-const nullMark = new PaddedText(nullText)
 export const letters = { ascii: 0x61, html: 0x68, float: 0x66, json: 0x6a } as const
-/** The printer for each letter of a mark. A mark without a letter has 0. */
-const markPrinters: ReadonlyMap<number, ScalarPrinter> = new Map(
-  [0, ...Object.values(letters)].map(letter => [letter, (out, leaf, row) => printValue(out, leaf, row, letter)]),
-)
+const markLetters: ReadonlySet<number | undefined> = new Set(Object.values(letters))
 
 const scratch = new Float64Array(1)
 const scratchWords = new Int32Array(scratch.buffer)
@@ -148,8 +124,8 @@ function timeText(ms: number): string | null {
 export function printerOf(text: Uint8Array, leaves: readonly LeafValues[], prefix: Uint8Array): ValuePrinter | null {
   const buffer = Buffer.from(text.buffer, text.byteOffset, text.length)
   const printed = new Set<LeafValues>()
-  const byPath = new Map(leaves.map(leaf => [pathName(leaf.path), leaf]))
-  const steps = new PrintSteps()
+  const byPath = leavesByPath(leaves)
+  const marks: { readonly before: Uint8Array; readonly leaf: LeafValues | null; readonly letter: number }[] = []
   const path: string[] = []
   let from = 0
   let field = ''
@@ -177,19 +153,13 @@ export function printerOf(text: Uint8Array, leaves: readonly LeafValues[], prefi
         path.pop()
         break
       case 0x3f: {
-        const letter = markPrinters.has(text[at + 1] ?? -1) ? text[at + 1]! : 0
+        const letter = markLetters.has(text[at + 1]) ? text[at + 1]! : 0
         const leaf = byPath.get(pathName([...path, field])) ?? null
         // A column may appear at only one mark. Otherwise a small row could print gigabytes.
         if (!hasName || (leaf !== null && printed.has(leaf))) return null
         if (leaf !== null) printed.add(leaf)
         hasName = false
-        const before = new PaddedText(text.subarray(from, at))
-        const place = { first: before, later: before, otherwise: nullMark }
-        if (leaf === null) steps.absent(place)
-        else {
-          const print = markPrinters.get(letter)!
-          steps.scalar(place, leaf.path.length, { cursor: steps.cursor(leaf), nanos: null, print, style: styleOf(leaf, letter) })
-        }
+        marks.push({ before: text.subarray(from, at), leaf, letter })
         if (letter !== 0) at++
         from = at + 1
         break
@@ -197,8 +167,19 @@ export function printerOf(text: Uint8Array, leaves: readonly LeafValues[], prefi
       default:
     }
   }
-  const rest = new PaddedText(text.subarray(from))
-  return new StepPrinter(prefix, steps, { close: rest, empty: rest })
+  const rest = text.subarray(from)
+  return {
+    leaves: [...printed],
+    print(out, row) {
+      out.all(prefix)
+      for (const { before, leaf, letter } of marks) {
+        out.all(before)
+        if (leaf === null || levelAt(leaf, row) < leaf.path.length) out.ascii('null')
+        else printValue(out, leaf, row, letter)
+      }
+      out.all(rest)
+    },
+  }
 }
 
 /** Types that a template prints without a loss. */

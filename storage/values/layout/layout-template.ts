@@ -5,6 +5,7 @@
  * Templates have all that is needed to print a row, so reading a table never needs a registry.
  */
 import type { LeafType, LeafValues } from '../leaf-column.ts'
+import { leavesByPath } from '../typed-columns.ts'
 import { pathName } from '../value-fields.ts'
 import type { ColumnPath } from '../value-fields.ts'
 import type { ValuePrinter } from '../value-format.ts'
@@ -29,7 +30,7 @@ export function layoutPrinter(template: Uint8Array, leaves: readonly LeafValues[
   const layout = isHex(hex) ? parsedColumnLayout(format, words[4]!) : null
   if (layout === null) return null
 
-  const byPath = new Map(leaves.map(leaf => [pathName(leaf.path), leaf]))
+  const byPath = leavesByPath(leaves)
   const printed = new Set<string>()
   let isValid = true
   const site = new Site({ format, root: 'null', types: [] }, layout, (type, path) => {

@@ -20,7 +20,7 @@ import { World, compacted } from './world.ts'
 
 runSchemaJobsInline()
 const auto = { values: { format: 'auto', columnsMax: 200 } }
-const [plain, repeated, malformed, stray] = ['{"n":1}', '{"n":1,"n":2}', 'text', '{"n":true}']
+const [plain, nameless, malformed, stray] = ['{"n":1}', '{"n":1,"":2}', 'text', '{"n":true}']
 const flawsOf = topic => columnFlawsOf(topic.led.table).join('\n')
 const noticesIn = topic =>
   noticesOf(topic.led.table)
@@ -51,7 +51,7 @@ const removals = {
   },
 }
 for (const [name, remove] of Object.entries(removals)) {
-  for (const flawed of [repeated, malformed, stray]) {
+  for (const flawed of [nameless, malformed, stray]) {
     test(`the flaw of ${flawed} ends when ${name} takes its row out of a file`, () =>
       withTopic(auto, async (topic, world) => {
         await topic.flush(`a=${flawed}`, `a=${plain}`, `b=${plain}`, `c=${plain}`)
@@ -66,16 +66,16 @@ for (const [name, remove] of Object.entries(removals)) {
 
 for (const [last, rewrites] of [
   [plain, 1],
-  [repeated, 0],
+  [nameless, 0],
 ]) {
   test(`a flaw that stays costs ${rewrites} rewrites if another file has ${last}`, () =>
     withTopic(auto, async (topic, world) => {
-      await topic.flush(`a=${plain}`, `b=${repeated}`)
+      await topic.flush(`a=${plain}`, `b=${nameless}`)
       await topic.flush(`c=${last}`)
       const backfill = mock.method(world.parquet, 'backfill')
       await topic.deleteRecords(0, 1)
       await world.env.clock.sleep(600_000)
-      assert.match(flawsOf(topic), /field twice/)
+      assert.match(flawsOf(topic), /name is empty/)
       assert.equal(backfill.mock.callCount(), rewrites)
     }))
 }
@@ -83,12 +83,12 @@ for (const [last, rewrites] of [
 test('a flaw ends when another program deletes its rows, also beside a file of that program', () =>
   withTopic(auto, async (topic, world) => {
     await topic.flush(`a=${plain}`)
-    await topic.flush(`b=${repeated}`)
+    await topic.flush(`b=${nameless}`)
     const [first, second] = topic.files
     const add = await copyOf(topic, first, { numRecords: 1, nullCount: { value: 1 } })
     await topic.foreign({ adds: [add], removes: [removalOf(first, true, 1)] }, 'UPDATE')
     await world.env.clock.sleep(120_000)
-    assert.match(flawsOf(topic), /field twice/)
+    assert.match(flawsOf(topic), /name is empty/)
     await topic.foreign({ removes: [removalOf(second, true, 1)] }, 'DELETE')
     await world.until(() => flawsOf(topic) === '')
     assert.ok(topic.snapshot.hasFile(add.path))
@@ -154,9 +154,9 @@ test('an append of another program brings no metaData action, which would fail t
     assert.deepEqual([await topic.query(), topic.files.filter(({ marks }) => !marks?.includes('json'))], ['a@0 b@1 c@2', []])
     assert.equal(topic.snapshot.metadata, metadata)
 
-    await topic.flush('d={"m":1,"m":2}')
+    await topic.flush('d={"m":1,"":2}')
     const flawed = topic.snapshot.metadata
-    assert.match(flawed.configuration['bayou.column.flaws'], /field twice/)
+    assert.match(flawed.configuration['bayou.column.flaws'], /name is empty/)
     await topic.deleteRecords(0, 4)
     await world.env.clock.sleep(300_000)
     assert.equal(flawsOf(topic), '')

@@ -79,18 +79,15 @@ function assertColumns(table: JsonTable, documents: readonly Buffer[]): void {
     }
   }
   for (const [row, document] of documents.entries()) {
-    const parsed = parsedWithoutRepeats(document)
+    const parsed = parsedOrNull(document)
     if (parsed !== null) visit(valueFieldsOf(table.metadata), parsed, '', row)
   }
 }
 
-/** Null for a document that is no JSON, or that has a field twice: `JSON.parse` takes the last value, and a column the first. */
-function parsedWithoutRepeats(document: Buffer): unknown {
-  const text = document.toString().replace(/^\ufeff/, '')
-  const names = (json: string): number => json.replace(/"(?:[^"\\]|\\.)*"/g, '').split(':').length
+/** Null for a document that is no JSON. */
+function parsedOrNull(document: Buffer): unknown {
   try {
-    const parsed: unknown = JSON.parse(text)
-    return names(text) === names(JSON.stringify(parsed)) ? parsed : null
+    return JSON.parse(document.toString().replace(/^\ufeff/, ''))
   } catch {
     return null
   }

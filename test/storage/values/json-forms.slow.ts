@@ -183,9 +183,9 @@ test('what does not fit is counted, and its message is stored as bytes', async (
   const damaged = ['{"l":[1,]}', '{"new":[1', '[1]', '{"l":[1]} x']
   const { types, missed, asBytes, rows } = await tableOf('d:decimal(4,2),m:map,ts:epoch-millis', [[first], [...others, ...damaged]])
   assert.equal(types, '{d:decimal(4,2),m:map<long>,l:[long],at:date,ts:timestamp}')
-  assert.deepEqual(missed, ['d number', 'm.* repeated', 'l type', 'at type', 'ts type', '* message'])
+  assert.deepEqual(missed, ['d number', 'l type', 'at type', 'ts type', '* message'])
   assert.equal(asBytes, others.length + damaged.length)
-  assert.deepEqual(rows.slice(3, 5), [{ m: [['a', 1]] }, { l: [1, null] }])
+  assert.deepEqual(rows.slice(3, 5), [{ m: [['a', 2]] }, { l: [1, null] }])
 })
 
 test('columns of a table keep their types, and a later hint adds a column', async () => {

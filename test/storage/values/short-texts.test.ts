@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { dictionaryOf } from '../../../storage/parquet/format/dictionary.ts'
-import { copyPlain, plainSlack } from '../../../storage/values/json/plain-text.ts'
+import { plainSlack, skipPlain } from '../../../storage/values/json/plain-text.ts'
 import { KnownText } from '../../../storage/values/known-text.ts'
 
 const fuzz = { numRuns: Number(process.env['FUZZ_RUNS'] ?? 300), seed: Number(process.env['FUZZ_SEED'] ?? 1) }
@@ -11,14 +11,12 @@ const viewOf = bytes => new DataView(bytes.buffer, bytes.byteOffset, bytes.lengt
 
 test('a plain text ends at its first quote, backslash or byte that is no printable ASCII', () => {
   const isPlain = byte => byte >= 0x20 && byte < 0x7f && byte !== 0x22 && byte !== 0x5c
-  const target = new Uint8Array(16)
   for (let byte = 0; byte < 256; byte++)
     for (const neighbour of [0x20, 0x21, 0x23, 0x5d, 0x7e])
       for (let at = 0; at < 6; at++) {
         const source = Buffer.from([...Array(at).fill(neighbour), byte, neighbour, 0xff, ...Array(plainSlack).fill(0)])
-        const end = copyPlain(viewOf(source), 0, source.length - plainSlack, viewOf(target), 1)
+        const end = skipPlain(viewOf(source), 0, source.length - plainSlack)
         assert.equal(end, isPlain(byte) ? at + 2 : at)
-        assert.ok(source.subarray(0, end).equals(target.subarray(1, end + 1)))
       }
 })
 

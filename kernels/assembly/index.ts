@@ -1,0 +1,10 @@
+/** The functions that `storage/kernels/kernel.ts` calls. */
+export { beginLeaf, decodeDictionary, decodePage, endLeaf } from './pages/decode'
+export { findDistinct, findStringBounds, writeDeltas } from './pages/encode'
+export { beginColumns, newColumn, newPath, newSpelling, zoneOf } from './print/columns'
+export { printRows } from './print/documents'
+export { formProgram } from './print/form-program'
+export { markProgram } from './print/mark-program'
+export { beginPrograms, hasSpaceFor } from './print/program'
+export { readDocument } from './read/documents'
+export { addKey, addLeaf, addText, beginPlan, newMember, newSlot, setRoot } from './read/plan'

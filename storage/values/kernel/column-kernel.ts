@@ -1,0 +1,101 @@
+/** The instance of the kernels in whose memory the typed columns of one file are filled. All readers of that file share it. */
+import { Arena } from '../../kernels/arena.ts'
+import type { Address, ReadHost } from '../../kernels/interface.ts'
+import { FIRST_ADDRESS, Kernel, MIB, SLACK_BYTES, isTrap, kernelFaults, kernels } from '../../kernels/kernel.ts'
+import { messageOf } from '../../tasks/message-of.ts'
+import type { LeafColumn } from '../leaf-column.ts'
+
+/** Where the parts of the memory begin. The reference reads a document that is too long for its part, or whose trace is. */
+export const DOCUMENT = FIRST_ADDRESS
+export const DOCUMENT_BYTES_MAX = 8 * MIB - SLACK_BYTES
+export const TRACE = DOCUMENT + 8 * MIB
+export const TRACE_END = TRACE + 16 * MIB
+const MEMORY_BYTES = 256 * MIB
+/** A memory cannot shrink, so one whose columns have taken more than this serves no further file. */
+const KEPT_BYTES_MAX = 64 * MIB
+const IDLE_MAX = 2
+
+/** What the kernel calls for the document that it is reading. */
+export type DocumentHost = Omit<ReadHost, 'growLeaf'>
+
+const idle: Kernel[] = []
+let caller: ColumnKernel | null = null
+const host: ReadHost = {
+  growLeaf: (leaf, entries, rows, bytes) => caller!.growLeaf(leaf, entries, rows, bytes),
+  readScalar: (slot, entry, token, repetition) => caller!.document!.readScalar(slot, entry, token, repetition),
+  readWithoutColumn: (member, token, end) => caller!.document!.readWithoutColumn(member, token, end),
+  noteWidth: (slot, width) => caller!.document!.noteWidth(slot, width),
+}
+
+export class ColumnKernel {
+  /** Set if the columns may be wrong, so that the reference has to fill them again. */
+  hasFault = false
+  document: DocumentHost | null = null
+  #kernel: Kernel | null = null
+  #arena: Arena | null = null
+  readonly #leaves: LeafColumn[] = []
+
+  /** Whether the columns are in the memory of a kernel. */
+  get isStarted(): boolean {
+    return this.#kernel !== null
+  }
+
+  get kernel(): Kernel {
+    return this.#kernel!
+  }
+
+  get arena(): Arena {
+    return this.#arena!
+  }
+
+  /** Starts the kernel if need be. Returns false if it cannot be used. */
+  start(): boolean {
+    if (this.#kernel === null && kernels.areUsed) {
+      this.#kernel = idle.pop() ?? Kernel.start(MEMORY_BYTES, { 'read-host': host })
+      this.#arena = this.#kernel && new Arena(this.#kernel.bytes.buffer, TRACE_END + SLACK_BYTES)
+    }
+    return this.isUsable
+  }
+
+  get isUsable(): boolean {
+    return this.#arena !== null && !this.#arena.isFull && !this.hasFault
+  }
+
+  /** Moves a leaf into the memory, unless it is there. Returns its address, which is valid only while `isUsable` holds. */
+  addressOf(leaf: LeafColumn): Address {
+    if (leaf.address === 0 && this.isUsable) leaf.moveInto(this.arena, this.#leaves.push(leaf) - 1)
+    return leaf.address
+  }
+
+  /** Has the kernel read the document that is in its memory. Returns the end of the trace, or 0. */
+  read(document: DocumentHost, plan: Address, end: Address, row: number): Address {
+    // oxlint-disable-next-line typescript/no-this-alias -- for the calls of the kernel
+    caller = this
+    this.document = document
+    return this.#kernel!.exports.readDocument(plan, DOCUMENT, end, row, TRACE, TRACE_END)
+  }
+
+  growLeaf(leaf: number, entries: number, rows: number, bytes: number): number {
+    this.#leaves[leaf]!.reserve(entries, rows, bytes)
+    return Number(this.isUsable)
+  }
+
+  /** Throws the error again unless it is a trap. */
+  noteTrap(error: unknown): void {
+    if (!isTrap(error)) throw error
+    this.noteFault(`the reader has trapped: ${messageOf(error)}`)
+  }
+
+  noteFault(fault: string): void {
+    if (!this.hasFault) kernelFaults.publish(fault)
+    this.hasFault = true
+  }
+
+  /** Frees the memory for the next file. The leaves that were in it must not be used afterwards. */
+  release(): void {
+    if (this.#arena?.isFull === true) kernelFaults.publish('the memory of the reader is full')
+    if (this.isUsable && this.arena.usedBytes <= KEPT_BYTES_MAX && idle.length < IDLE_MAX) idle.push(this.kernel)
+    this.#kernel = this.#arena = null
+    if (caller === this) caller = null
+  }
+}
