@@ -93,7 +93,7 @@ const differences = [
     'and can be cancelled even after it has finished ' +
     '([reassignments](CLUSTERS.md#reassignments)). A broker that does not lead a partition answers WriteTxnMarkers, ShareFetch and ShareAcknowledge ' +
     'with NOT_LEADER_OR_FOLLOWER, and only the coordinator describes the offsets of share groups.',
-  'For a consumer that is far behind, Bayou rebuilds batches from the files of the table. If producers used different codecs for the records of one file, these batches are sent uncompressed, unless the topic has a `compression.type`.',
+  'For a consumer that is far behind, Bayou rebuilds batches from the files of the table. If producers used different codecs for the records of one file, these batches are sent uncompressed, unless the topic has a `compression.type`. Snappy has the framing of Java if all records of the file had it, and is otherwise one raw block.',
   'From EndTxn v5 on, an attempt to commit a transaction that the coordinator has already aborted gets `PRODUCER_FENCED` instead of `INVALID_TXN_STATE`, so that Kafka Streams goes on after a timeout.',
   'A fetch that leaves records behind is answered at once, even with fewer bytes than `fetch.min.bytes`. Kafka waits if that minimum is more than the limits of the partitions allow.',
   'ListOffsets by timestamp finds records only. Kafka can also return the offset of a transaction marker, which has the time of the broker.',
