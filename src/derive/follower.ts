@@ -8,6 +8,8 @@ import { logConfigOf } from '../topics/topic-log-config.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import { changeDerivation } from '../http/api/derived/changes.ts'
 import { dropsDeletes } from '../http/api/derived/deletes.ts'
+import { presentNote, withStep } from '../http/api/derived/left-out.ts'
+import type { LeftOut } from '../http/api/derived/left-out.ts'
 import { connectAs, positionsOf } from '../http/api/derived/progress.ts'
 import { keyConflict } from '../http/api/derived/rules.ts'
 import { joinedNotes, noNotes } from '../sql/derive/calls.ts'
@@ -15,7 +17,7 @@ import type { Notes } from '../sql/derive/calls.ts'
 import { Evaluator, targetOf } from '../sql/derive/evaluator.ts'
 import type { Evaluated, FetchedPart, RunJob } from '../sql/derive/evaluator.ts'
 import { keepsPartitions, planOf, planText, skippingFormat } from '../sql/derive/plan.ts'
-import type { Plan } from '../sql/derive/plan.ts'
+import type { Plan, SourceShape } from '../sql/derive/plan.ts'
 import { SqlError } from '../sql/errors.ts'
 import { StopError, Supervisor } from '../../storage/tasks/supervisor.ts'
 import type { Patience, Supervised } from '../../storage/tasks/supervisor.ts'
@@ -35,6 +37,7 @@ export interface FollowerParts extends LocalParts {
 
 interface Source extends ReadSource {
   readonly evaluator: Evaluator
+  readonly shape: SourceShape
   failuresInARow: number
 }
 
@@ -133,7 +136,13 @@ export class Follower implements Supervised {
     for (const [index, source] of this.#derivation.sources.entries()) {
       const topic = this.#sources[index]!
       const evaluator = new Evaluator(plan, index, topic.id, broker.engine.layouts, broker.config)
-      sources.push({ topic, evaluator, failuresInARow: 0, positions: await positionsOf(reading, this.#topic.id, source, topic, true) })
+      sources.push({
+        topic,
+        evaluator,
+        shape: plan.sources[index]!,
+        failuresInARow: 0,
+        positions: await positionsOf(reading, this.#topic.id, source, topic, true),
+      })
     }
     const reader = (this.#reader = new SourceReader(reading.kafka, this.#topic.name, sources))
     const run = processes.runnerFor(signal)
@@ -218,10 +227,14 @@ export class Follower implements Supervised {
     step.batches.push(...batches.map(([partition, batch]) => ({ topic: this.#topic, partition, batch })))
     step.batches.push(...(await errorBatches(broker, kafka, this.#topic, source.topic, failures)))
     const failedIn = Map.groupBy(failures, ({ partition }) => partition)
+    // The first position that advances takes the notes of the step.
+    let notes = result?.notes
     for (const { partition, from, to } of fetched) {
       const offset = next === null || partition < next.partition ? to : partition === next.partition ? next.offset : from
       if (offset === from) continue
-      const position = { offset, failed: source.positions[partition]!.failed + (failedIn.get(partition)?.length ?? 0) }
+      const { failed, leftOut } = source.positions[partition]!
+      const position = { offset, failed: failed + (failedIn.get(partition)?.length ?? 0), leftOut: this.#noted(source, leftOut, notes) }
+      notes = undefined
       step.offsets.push({ source: source.topic, partition, position: (source.positions[partition] = position) })
     }
     if (result !== null) this.notes[source.topic.id] = joinedNotes(this.notes[source.topic.id] ?? noNotes, result.notes)
@@ -238,6 +251,14 @@ export class Follower implements Supervised {
         : `${FAILURES_IN_A_ROW_MAX} records in a row have failed, and so has ${record} (${kind}). See bayou derive errors ${name}, then alter or resume it`,
     )
     return []
+  }
+
+  #noted({ topic, shape }: Source, before: LeftOut | undefined, notes: Notes | undefined): LeftOut | undefined {
+    if (notes === undefined || notes.leftOut === 0) return before
+    const { config, env } = this.#parts.broker
+    const note = presentNote(before, shape, this.#topic, config, env.clock.now())
+    const hasNews = note === undefined || notes.fields.some(name => this.notes[topic.id]?.fields.includes(name) !== true)
+    return withStep(note, shape, hasNews ? notes : { ...notes, examples: [] }, env.clock.now())
   }
 
   /** Evaluates the records, and retries with fewer while they exceed the SQL limits. Throws StopError if a single record exceeds them. */

@@ -32,6 +32,10 @@ export interface Inspection {
   readonly unsureNames: readonly string[]
   /** Whether the statement applies a JSON function to `key` or `value`, which returns null for a BLOB. */
   readonly readsBytesAsText: boolean
+  /** Whether a JSON function reads `decode(value)`. */
+  readonly parsesValue: boolean
+  /** Which of the names `key` and `value` the statement casts to text. */
+  readonly castToText: readonly string[]
   readonly tableUses: readonly TableUse[]
 }
 
@@ -95,6 +99,13 @@ export type Ask = { readonly id: string } & (
    */
   | { readonly kind: 'statistics'; readonly files: readonly number[]; readonly paths: readonly (readonly string[])[] }
 )
+
+/**
+ * SQL functions of a JSON text, which are NULL unless it repeats a field. One returns it with only the last values, and the other the names
+ * of these fields, with U+0000 between them.
+ */
+export const lastValues = '__bayou_last_values'
+export const repeatedNames = '__bayou_repeated_names'
 
 /** Up to this many files, reading their footers is quicker than reading the statistics in the Delta log. */
 export const footersMax = 32

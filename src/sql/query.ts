@@ -118,19 +118,20 @@ async function answer(job: Job, { sql, sinceMs, limit }: Query, { inspection, na
     if (sinceMs !== null && !isCut) warnings.push(`"since" does not apply to ${name.path.join('.')}: all its rows count.`)
     const source = { topic, fields: table.fields, metadata: table.state?.metadata ?? null }
     const covered = isCut ? `(FROM ${rows} WHERE "timestamp" >= ${timeText(sinceMs)})` : rows
-    const select = maintained?.select ?? view.select(source, covered)
+    const selectFrom = (relation: string): string => view.select(source, relation)
+    const select = maintained?.select ?? selectFrom(covered)
     const path = keepsName(name, names) ? name.path : [`bayou view ${index}`]
     for (let parts = 1; parts < path.length; parts++) definitions.push(`CREATE SCHEMA IF NOT EXISTS ${pathText(path.slice(0, parts))}`)
     definitions.push(`CREATE OR REPLACE VIEW ${pathText(path)} AS ${select}`)
     if (path !== name.path) renames.push(...name.references.map(reference => ({ reference, to: pathText(path) })))
     await job.pauseFor(table)
-    const seen = topicViewOf(name, { name: pathText(path), select, rows: covered, table }, formats, inspection)
+    const seen = topicViewOf(name, { name: pathText(path), select, selectFrom, rows: covered, table }, formats, inspection)
     views.push(maintained === null ? seen : ofMaintainedRows(seen, maintained))
   }
   if (definitions.length > 0) await job.execute(definitions.join(';\n'))
 
   const select = () => job.selectJson(withRenames(sql, renames), limit)
-  const { columns, rows, rowCount, cutAt } = await withMessageFields({ job, views, inspection, services: topics, warnings }, select)
+  const { columns, rows, rowCount, cutAt } = await withMessageFields({ job, sql, views, inspection, services: topics, warnings }, select)
   if (cutAt === 'bytes') warnings.push(`The result ends after ${rowCount} rows, because it may have at most 16 MiB.`)
   if (inspection.readsBytesAsText && views.some(({ hasRecords }) => hasRecords))
     warnings.push('The key and the value of a record are bytes: JSON functions need decode(value).')
@@ -143,7 +144,13 @@ async function answer(job: Job, { sql, sinceMs, limit }: Query, { inspection, na
 }
 
 function ofMaintainedRows(view: TopicView, { columns, files }: MaintainedRows): TopicView {
-  return { ...view, columns, table: { ...view.table, files }, progress: view.progress && { ...view.progress, stale: [] } }
+  return {
+    ...view,
+    selectFrom: undefined,
+    columns,
+    table: { ...view.table, files },
+    progress: view.progress && { ...view.progress, stale: [] },
+  }
 }
 
 async function namesOf(references: readonly TableReference[], { schemas }: Query, topics: Topics): Promise<Name[]> {

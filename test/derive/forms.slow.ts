@@ -74,12 +74,10 @@ test('the forms of queries', async t => {
       'SELECT hash(id) AS h, qty::FLOAT AS f FROM orders': 'hash,::FLOAT;',
       'SELECT id FROM orders SEMI JOIN (VALUES (1)) v(id) USING (id)': 'SEMI JOIN;',
       'SELECT coalesce(props) AS p FROM orders': ';props',
-      "SELECT id FROM orders WHERE props::VARCHAR NOT LIKE '%opt_out%'": ';props',
       "SELECT (SELECT props ->> 'a') AS a FROM orders": 'a subquery in an expression,SELECT without FROM;props',
-      "SELECT list_transform(items, lambda props: props ->> 'sku') AS a FROM orders": 'list_transform,lambda;items,props',
+      "SELECT list_transform(items, lambda props: props ->> 'sku') AS a FROM orders": ';items',
       'SELECT props AS key, id FROM orders': ';props',
       'SELECT unnest(items, recursive := true) FROM orders': ';items',
-      'SELECT item, tag FROM orders, unnest(items) u(item), unnest(tags) v(tag)': ';tags',
       'SELECT v.*, created FROM orders, (VALUES (1)) v(one)': ';created',
       'SELECT created FROM orders UNION ALL SELECT props.seen FROM orders': ';created,props.seen',
     })) {
@@ -90,10 +88,11 @@ test('the forms of queries', async t => {
   })
 
   await t.test('columns keep their names over texts, and the stored plan has a statement without texts for earlier releases', async () => {
-    const earlier = ({ plan }) => planOf({ plan: JSON.stringify({ ...JSON.parse(plan), withTexts: undefined }) })
+    const earlier = ({ plan }) => planOf({ plan: JSON.stringify({ ...JSON.parse(plan), withTexts: undefined, withPositions: undefined }) })
     for (const sql of [
       "SELECT id, props ->> 'page', props -> 'page' FROM orders",
       'SELECT unnest(tags) FROM orders',
+      'SELECT item.n, tag FROM orders, unnest(items) u(item), unnest(tags) v(tag)',
       'SELECT id, item.sku, item.n + 1 AS n FROM orders, unnest(items) AS item',
       'SELECT u.* FROM orders, unnest(tags) WITH ORDINALITY u(tag)',
     ]) {

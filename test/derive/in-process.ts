@@ -9,7 +9,9 @@ import { layoutOf } from '../../storage/schemas/formats/layouts.ts'
 import type { SizedSchema } from '../../storage/schemas/schema-layouts.ts'
 import { defaultConfig } from '../../src/config/settings.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
+import { SCHEMA_COLUMNS_MAX } from '../../src/sql/derive/calls.ts'
 import { Evaluator } from '../../src/sql/derive/evaluator.ts'
+import { withNamedFields } from '../../src/sql/derive/named-fields.ts'
 import { planFormat, planOf, planText } from '../../src/sql/derive/plan.ts'
 import { valuesConfigOf } from '../../src/sql/derive/source-schemas.ts'
 import type { Job } from '../../src/sql/job.ts'
@@ -49,11 +51,14 @@ export async function compiled(job: Job, sql: string, samples: Record<string, re
   const config = valuesConfigOf({}, defaultConfig())
   const names = [...new Set((await job.inspect(sql)).references.map(({ path }) => path.join('.')))]
   const sources = []
-  for (const topic of names)
-    sources.push({
-      paths: [[topic]],
-      fields: valueFieldsOf(await typing.columnsOf({ topic, config, table: null }, [batchOf(samples[topic]!)])),
-    })
+  const columnsOf = async (batch: Uint8Array, more = {}) =>
+    valueFieldsOf(await typing.columnsOf({ topic: 't', config: { ...config, ...more }, table: null }, [batch]))
+  for (const topic of names) {
+    const batch = batchOf(samples[topic]!)
+    const fields = await columnsOf(batch)
+    const found = await withNamedFields(job, sql, fields, batch, named => columnsOf(named, { columnsMax: SCHEMA_COLUMNS_MAX }))
+    sources.push({ paths: [[topic]], fields, ...found })
+  }
   const shapes = await job.derive('compile', { sql, sources })
   const idsOf = (topic: string) => samples[topic]!.flatMap(one => (Buffer.isBuffer(one) && one[0] === 0 ? one.readInt32BE(1) : []))
   const plans = shapes.sources.map((shape, at) => ({ ...shape, configs: {}, schemaIds: idsOf(names[at]!) }))

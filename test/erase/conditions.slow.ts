@@ -56,3 +56,14 @@ for (const keepsTable of [false, true])
     await refused(preview(topic, "decode(value) = 'secret'"), 409, 'ERASURE_REFUSED', /another program has appended/)
     assert.equal((await preview(topic, "decode(value) = 'other'")).records, 1)
   })
+
+test('a condition sees the last value of a repeated field, or the erasure says that it did not', async () => {
+  const api = apiAt(subject.broker.http)
+  const preview = (topic: string, where: string) => api.call('POST /topics/:topic/erasures/preview', { topic, where })
+  for (const format of ['auto', 'bytes']) {
+    const topic = await newTopic(api, 1, { 'bayou.value.format': format })
+    await produce(api, topic, ['{"user":"anonymous","user":"u1"}', '{"user":"u1","user":"u2"}'])
+    assert.deepEqual((await preview(topic, `"user" = 'u1'`)).partitions, [{ partition: 0, records: 1, firstOffset: 0, lastOffset: 0 }])
+    assert.match((await preview(topic, `(decode(value) ->> 'user') = 'u1'`)).notReached.join(), /saw the first value of a repeated field/)
+  }
+})

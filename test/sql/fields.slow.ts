@@ -111,14 +111,38 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await expect('SELECT year(until), paid FROM endless', [[9999, null]])
   })
 
-  test('a field that an object has twice causes a warning, although its column is not NULL', async () => {
-    for (const format of ['auto', 'json']) {
-      const topic = `twice_${format}`
+  test('a field that an object has twice has its last value', async () => {
+    for (const format of ['auto', 'json', 'bytes']) {
+      const [topic, usual] = [`twice_${format}`, format === 'bytes' ? [fromJson] : []]
       await create(topic, format)
-      await flushed(topic, '{"a":1,"a":2,"b":5}', '{"a":10,"b":5}')
-      await expect(`SELECT sum(a) FROM ${topic}`, [[11]], /\("a": 1 that repeat their field\)/)
-      await expect(`SELECT sum(b) FROM ${topic}`, [[10]])
+      await flushed(topic, '{"a":1,"a":2,"b":5,"o":{"n":1,"n":2}}', '{"a":10,"b":5}')
+      await expect(`SELECT sum(a), sum(o.n), sum(b) FROM ${topic}`, [[12, 2, 10]], ...usual)
+      await expect(`SELECT count(*) FROM ${topic} WHERE a = 2`, [[1]], ...usual)
     }
+    await expect(
+      "SELECT count(*) FROM twice_bytes WHERE (decode(value) ->> 'a') = '2'",
+      [[0]],
+      /repeat "a"\. JSON functions take the first/,
+    )
+    await expect("SELECT count(*) FROM twice_bytes WHERE (decode(value) ->> 'b') = '5'", [[2]])
+  })
+
+  test('a cast of a key to text causes a warning if it escapes bytes', async () => {
+    await create('places', 'bytes')
+    await api.call('POST /topics/:topic/records', { topic: 'places', records: ['Oslo', 'Köln'].map(key => ({ key, value: 'x' })) })
+    await expect('SELECT key::VARCHAR FROM places WHERE "offset" = 0', [['Oslo']])
+    await expect("SELECT count(*) FROM places WHERE CAST(key AS VARCHAR) = 'Köln'", [[0]], /decode\(key\) is the text/)
+  })
+
+  test('the check of messages in value finds what deep lists lack', async () => {
+    const nested = (depth: number, leaf: object): object =>
+      depth === 0 ? leaf : { kind: 'block', children: [nested(depth - 1, leaf), {}] }
+    await create('pages', 'json', { 'bayou.value.json.types': 'full' })
+    await flushed('pages', JSON.stringify({ id: 1, body: nested(9, { n: 1 }) }))
+    await flushed('pages', JSON.stringify({ id: 2, body: nested(9, { n: 2 }) }).replace('"id":2', '"id":2,"other":NaN'))
+    await expect('SELECT count(body) FROM pages', [[2]])
+    await flushed('pages', JSON.stringify({ id: 3, body: nested(9, { n: 'x' }) }))
+    await expect('SELECT count(body) FROM pages', [[3]], /children\.n": 1 of another type/)
   })
 
   test('values that cannot be read or do not fit are counted, and tombstones are not', async () => {

@@ -31,7 +31,7 @@ async function tableWith(version: number, key: string, select: string): Promise<
   await store.put(`t/${key}`, [file])
   const files = [{ key, objectBytes: file.length, deletionVector: null } as TableFile]
   const fields = [{ name: 'n', physicalName: 'n', type: { kind: 'primitive', name: 'long' } }] as const
-  return { store, location: 't', version, fields, partitionColumns: [], files, log: { clock: realEnv.clock } }
+  return { store, location: 't', version, fields, partitionColumns: [], files, state: null, log: { clock: realEnv.clock } }
 }
 
 /** It lowers its priority after a second of work, so it is within its statement by then. */

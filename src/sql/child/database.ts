@@ -7,6 +7,7 @@ import { literal } from '../sql-text.ts'
 import { duckdb } from './duckdb.ts'
 import { hintFor } from './hints.ts'
 import { inspect } from './inspect.ts'
+import { defineLastValues } from './last-values.ts'
 import { jsonValue } from './json-values.ts'
 import { disabledOptimizers } from './mount.ts'
 import type { Supply } from './scan/local-files.ts'
@@ -63,6 +64,7 @@ export class Database {
     await connection.run(`SET max_temp_directory_size = '${limits.spillBytes}B'`)
     // DuckDB estimates files that are read with a schema at one row, and would choose a nested loop for ASOF joins.
     await connection.run('SET asof_loop_join_threshold = 0')
+    defineLastValues(connection)
     await connection.run(`SET allowed_configs = ['${planSettings.join("', '")}']`)
     await connection.run(`SET allowed_directories = ['./']; SET enable_external_access = false; SET lock_configuration = true`)
     return new Database(instance, connection, limits, sendRows, supply)

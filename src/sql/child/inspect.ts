@@ -57,10 +57,13 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
   if (statements.length !== 1) throw new SqlError('invalid', `one statement is needed, but the text has ${statements.length}`)
 
   const references: TableReference[] = []
-  let readsBytesAsText = false
+  const castToText = new Set<string>()
+  let [readsBytesAsText, parsesValue] = [false, false]
   const visit = (node: Node, ctes: readonly string[]): void => {
     assertReading(node)
-    readsBytesAsText ||= takesBytesAsText(node)
+    readsBytesAsText ||= node.type === 'FUNCTION' && isBytes(jsonOperandOf(node))
+    if (isBytes(textOperandOf(node))) castToText.add(textOperandOf(node)!.column_names!.at(-1)!.toLowerCase())
+    parsesValue ||= isDecodedValue(jsonOperandOf(node))
     const path = node.qualified_name?.path ?? []
     if (node.type === 'BASE_TABLE' && !namesCte(path, ctes)) {
       const { query_location: at = 0, query_location_length: length = 0 } = node
@@ -83,7 +86,14 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
     }
   }
   visit(statements[0]!, [])
-  return { references, ...columnNamesOf(statements[0]!), readsBytesAsText, tableUses: await tableUsesOf(connection, statements[0]!) }
+  return {
+    references,
+    ...columnNamesOf(statements[0]!),
+    readsBytesAsText,
+    parsesValue,
+    castToText: [...castToText],
+    tableUses: await tableUsesOf(connection, statements[0]!),
+  }
 }
 
 function columnNamesOf(statement: Node): Pick<Inspection, 'columnNames' | 'unsureNames'> {
@@ -149,8 +159,25 @@ function functionOf(node: Node): string {
   return folded(String(node['function_name']))
 }
 
-function takesBytesAsText(node: Node): boolean {
-  const isJson = node.type === 'FUNCTION' && /^(->>?|json_\w+)$/.test(functionOf(node))
-  const operand = isJson ? ((node['arguments'] as Node[] | undefined)?.[0]?.['expression'] as Node | undefined) : undefined
-  return /^(key|value)$/i.test(operand?.column_names?.at(-1) ?? '')
+function jsonOperandOf(node: Node): Node | undefined {
+  if (node['class'] === 'LAMBDA') return node['syntax_type'] === 'LAMBDA_KEYWORD' ? undefined : (node['lhs'] as Node)
+  return node.type === 'FUNCTION' && /^(->>?|(from_)?json(_\w+)?)$/.test(functionOf(node)) ? firstArgumentOf(node) : undefined
+}
+
+function textOperandOf(node: Node): Node | undefined {
+  const type = node['class'] === 'CAST' ? (node['type_expr'] as Node | undefined)?.['type_name'] : undefined
+  return /^(varchar|text|string)$/i.test(String(type)) ? (node['child'] as Node) : undefined
+}
+
+function firstArgumentOf(node: Node): Node | undefined {
+  return (node['arguments'] as Node[] | undefined)?.[0]?.['expression'] as Node | undefined
+}
+
+function isBytes(node: Node | undefined): boolean {
+  return /^(key|value)$/i.test(node?.column_names?.at(-1) ?? '')
+}
+
+function isDecodedValue(node: Node | undefined): boolean {
+  if (node?.['class'] === 'CAST') return isDecodedValue(node['child'] as Node)
+  return node?.type === 'FUNCTION' && functionOf(node) === 'decode' && /^value$/i.test(firstArgumentOf(node)?.column_names?.at(-1) ?? '')
 }

@@ -7,11 +7,32 @@ import type { Compiled, Outline, Plan, SourceShape } from './plan.ts'
 /** The column limit for values with schemas. It is high because a field whose type has changed needs a second column. */
 export const SCHEMA_COLUMNS_MAX = 20_000
 
-export interface QuerySource {
+/** The members that the newest messages have had at a path, also those without a column. */
+export interface Seen {
+  readonly members?: readonly (readonly [name: string, Seen])[]
+  /** Set if the members are too many to list, or if the value was always null, `[]` or `{}`. */
+  readonly keeps?: 'all' | 'empty'
+}
+
+/** What the newest JSON messages of a source have besides typed values. Paths have the producer's names. */
+export interface Survey {
+  /** The fields that the query names, and that have had no value. */
+  readonly blanks: readonly { readonly path: readonly string[]; readonly isList: boolean }[]
+  /** The objects that the query takes whole, and whose members are too many for a struct. */
+  readonly maps: readonly (readonly string[])[]
+  /** Whether a star stands for the members of an object that has too many to give each a type. */
+  readonly isCut: boolean
+  /** Empty unless the query has a star. */
+  readonly seen: Seen
+}
+
+export interface QuerySource extends Partial<Survey> {
   /** The names by which the query refers to the source, each split at its dots. */
   readonly paths: readonly (readonly string[])[]
   /** All typed columns of the source. */
   readonly fields: readonly ValueField[]
+  /** The SQL types of fields that no column can have, by the producer's names. */
+  readonly types?: readonly (readonly [path: readonly string[], type: string])[]
 }
 
 /** Committed batches of one partition. */
@@ -69,16 +90,19 @@ export interface Notes {
   /** The number of records in which a `*` has left out a field. `fields` names some of these fields. */
   readonly leftOut: number
   readonly fields: readonly string[]
+  /** The records in which one of `fields` was seen first. */
+  readonly examples: readonly (readonly [partition: number, offset: number])[]
   /** Names that the query uses without a qualifier for parts of the Kafka record, and that also occur as fields of messages. */
   readonly hidden: readonly string[]
 }
 
-export const noNotes: Notes = { leftOut: 0, fields: [], hidden: [] }
+export const noNotes: Notes = { leftOut: 0, fields: [], examples: [], hidden: [] }
 export const NOTED_FIELDS_MAX = 20
 
+/** The result has no examples. */
 export function joinedNotes(a: Notes, b: Notes): Notes {
   const joined = (part: 'fields' | 'hidden'): string[] => [...new Set([...a[part], ...b[part]])].slice(0, NOTED_FIELDS_MAX)
-  return { leftOut: a.leftOut + b.leftOut, fields: joined('fields'), hidden: joined('hidden') }
+  return { leftOut: a.leftOut + b.leftOut, fields: joined('fields'), examples: [], hidden: joined('hidden') }
 }
 
 /** A value in the JSON of a row, with the type hint that makes the table read it as the query's type. */
@@ -95,11 +119,13 @@ export interface Leaf {
 export interface Findings {
   /** For each source, the columns that `*` stands for; null if the query has no `*` for it. */
   readonly starred: readonly (readonly string[] | null)[]
+  /** For each source, the objects that a `*` copies whole, because their members are too many to list. */
+  readonly unlisted: readonly (readonly string[])[]
   /** The constructs of SQL that the query has. */
   readonly constructs: readonly string[]
   /** If the query names a time that has nanoseconds: its computed timestamp columns, which keep only microseconds. */
   readonly inMicroseconds: readonly string[]
-  /** The fields that no source has, and that a cast declares. */
+  /** The fields that have had no value, and that expressions read as text. */
   readonly declared: readonly string[]
   readonly leaves: readonly Leaf[]
   /** For each source, the outline of its rows; null if it is not known. */
@@ -137,6 +163,8 @@ export interface StepResult {
 export interface DeriveCalls {
   /** Returns when the process can take a step. */
   prepare(input: null): null
+  /** Reads a batch of messages from `file`, and writes there what the query names of them. Returns null if none is plain JSON. */
+  survey(input: { readonly sql: string; readonly file: string }): Survey | null
   /** The query must have passed `inspect`. Throws SqlError with the reason if it cannot be run record by record. */
   compile(input: {
     readonly sql: string

@@ -17,12 +17,22 @@ export interface FieldPath {
   readonly path: readonly string[]
   /** Set if so many names lead to a list that the query unnests. The others are then within the element that a row stems from. */
   readonly listDepth?: number
+  /**
+   * Set if the statement returns `positionsName`: the lists on the path that the query unnests. Each has the number of names that lead to
+   * it, and its level, which counts the lists that the row has been joined with before.
+   */
+  readonly lists?: readonly (readonly [depth: number, level: number])[]
+}
+
+export interface UsedField extends ValueField {
+  /** Set on an object of which expressions use only these members, and not the whole. */
+  readonly isPartial?: true
 }
 
 /** A field whose text the statement reads (ADR 145). */
 export interface FieldText {
   readonly path: readonly string[]
-  /** For a list, the text may be its elements joined by `elementSeparator`, or their number. Any other value then fails its record. */
+  /** For a list, the text may be its elements joined by `elementSeparator`, or, in plans of 0.6.0 and 0.7.0, their number. Any other value then fails its record. */
   readonly form: 'json' | 'elements' | 'count'
 }
 
@@ -31,6 +41,8 @@ export interface Unproved {
   readonly constructs: readonly string[]
   /** The objects that expressions take whole, and the fields that are typed although the query only passes them on. */
   readonly converted: readonly string[]
+  /** Set if the query casts bytes to text. */
+  readonly castsBytes?: true
 }
 
 /** A field that the query only passes on. Its text is copied (ADR 102). */
@@ -39,6 +51,9 @@ export interface Copy extends FieldPath {
   readonly member: number
   /** Set if the field is only selected by a `*`. The copy then keeps only these members. */
   readonly members?: Members
+  /** With `members`: the paths within the field that are kept with all their members, and those that are kept only while they are empty. */
+  readonly whole?: readonly (readonly string[])[]
+  readonly empty?: readonly (readonly string[])[]
 }
 
 /** The structure of a JSON value. A scalar is named by the type that its column gets without a hint. */
@@ -57,7 +72,7 @@ export type Outline =
 /** How the records of a source become rows. */
 export interface SourceShape {
   /** The typed columns that the query's expressions use, with the types that they had when the query was set. */
-  readonly fields: readonly ValueField[]
+  readonly fields: readonly UsedField[]
   /** `fields`, and also the columns that the query only passes on. The statement sees NULL in the latter. */
   readonly named?: readonly ValueField[]
   readonly copies?: readonly Copy[]
@@ -74,6 +89,8 @@ export interface SourceShape {
   readonly own: readonly string[]
   /** The typed columns with times that the query passes on unchanged. The statement reads them from `exactName`. */
   readonly exact?: readonly string[]
+  /** Conditions that each record with rows passes: SQL that returns the numbers of those that fail one, and the paths that it reads. */
+  readonly filters?: readonly { readonly rejects: string; readonly paths: readonly (readonly string[])[] }[]
 }
 
 export interface SourcePlan extends SourceShape {
@@ -86,7 +103,7 @@ export interface SourcePlan extends SourceShape {
 export interface Compiled {
   /**
    * The SQL that reads the relations named by `sourceName`. For each row it returns the number of the source record, then the value, key,
-   * timestamp and headers, and `elementName` if fields are copied from list elements. The rows are in the order of the derived topic.
+   * timestamp and headers, and `elementName` or `positionsName` if fields are copied from list elements. The rows are in the order of the derived topic.
    */
   readonly statement: string
   /**
@@ -116,12 +133,16 @@ export interface Compiled {
   readonly unproved?: Unproved
   /** Set if the statement reads `texts`: how releases before 0.6.0, which cannot provide them, evaluate the query. */
   readonly withoutTexts?: Evaluation
+  /** Set if the statement returns `positionsName` or calls `lastValues`: how releases 0.6.0 and 0.7.0, which know neither, evaluate the query. */
+  readonly withoutPositions?: Alternative
 }
 
 /** The parts of a plan that say how its rows are computed. */
 export interface Evaluation extends Pick<Compiled, 'statement' | 'probe' | 'printing' | 'members' | 'computed'> {
   readonly sources: readonly SourceShape[]
 }
+
+type Alternative = Evaluation & { readonly unproved: Unproved }
 
 export interface Plan extends Compiled {
   readonly v: number
@@ -150,6 +171,7 @@ export interface Plan extends Compiled {
 /** A plan as it is stored: a plan of format 1, with the parts that differ in a later format under `later`. */
 interface StoredPlan extends Plan {
   readonly withTexts?: Evaluation
+  readonly withPositions?: Alternative
   readonly later?: Pick<Plan, 'v' | 'probe'> & { readonly statement?: string; readonly fields: readonly (readonly ValueField[] | null)[] }
 }
 
@@ -157,11 +179,13 @@ interface StoredPlan extends Plan {
  * Serializes a plan so that release 0.4.0 can run it as one of format 1, which types all named fields and prints them as JSON. That release
  * gets no probe, because it would mistake rejected records for failed ones.
  */
-export function planText({ withoutTexts, ...plan }: Plan): string {
+export function planText({ withoutTexts, withoutPositions, ...newest }: Plan): string {
+  const plan = withoutPositions === undefined ? newest : evaluatedBy(withoutPositions, newest)
   const { v, statement, printing, probe, sources, ...same } = withoutTexts === undefined ? plan : evaluatedBy(withoutTexts, plan)
   const stored: StoredPlan = {
     ...same,
     ...(withoutTexts !== undefined && { withTexts: evaluationOf(plan) }),
+    ...(withoutPositions !== undefined && { withPositions: alternativeOf(newest) }),
     v: 1,
     statement: printing ?? statement,
     probe: null,
@@ -178,14 +202,19 @@ export function planText({ withoutTexts, ...plan }: Plan): string {
 
 /** Parses the plan of a derivation. Its `v` is 1 only if release 0.4.0 has set the query. */
 export function planOf({ plan: text }: { readonly plan: string }): Plan {
-  const { later, withTexts, ...plan } = JSON.parse(text) as StoredPlan
+  const { later, withTexts, withPositions, ...plan } = JSON.parse(text) as StoredPlan
   if (later === undefined) return plan
   const { fields, ...parts } = later
   const sources = plan.sources.map((source, at) =>
     fields[at] === null ? source : { ...source, named: source.fields, fields: fields[at]! },
   )
   const typed = { ...plan, ...parts, ...(parts.statement !== undefined && { printing: plan.statement }), sources }
-  return withTexts === undefined ? typed : { ...evaluatedBy(withTexts, typed), withoutTexts: evaluationOf(typed) }
+  const overTexts = withTexts === undefined ? typed : { ...evaluatedBy(withTexts, typed), withoutTexts: evaluationOf(typed) }
+  return withPositions === undefined ? overTexts : { ...evaluatedBy(withPositions, overTexts), withoutPositions: alternativeOf(overTexts) }
+}
+
+export function alternativeOf(plan: Evaluation & Pick<Compiled, 'unproved'>): Alternative {
+  return { ...evaluationOf(plan), unproved: plan.unproved! }
 }
 
 export function evaluationOf({ statement, probe, printing, members, computed, sources }: Evaluation): Evaluation {
@@ -213,6 +242,9 @@ export const exactName = `${hiddenPrefix}exact`
 export const textsName = `${hiddenPrefix}texts`
 /** The text of the list element that a row stems from. */
 export const elementName = `${hiddenPrefix}element`
+
+/** A text with `level:position ` for each list that a row stems from. Positions begin at 1. */
+export const positionsName = `${hiddenPrefix}positions`
 
 export function sourceName(index: number): string {
   return `${hiddenPrefix}source_${index}`

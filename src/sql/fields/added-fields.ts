@@ -1,6 +1,7 @@
 /** Adds the fields that a statement names to the view of a topic that has no columns for them. */
 import type { Trial } from '../../../storage/flush/trial-typing.ts'
 import { isUnread, asBytesReasons } from '../../../storage/values/as-bytes-reasons.ts'
+import { repeatedNames } from '../calls.ts'
 import type { Scope } from '../calls.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier, literal } from '../sql-text.ts'
@@ -40,7 +41,7 @@ export async function addFields(job: Job, view: TopicView, names: readonly strin
   const ofSchemas = all.withId > 0 || isAuto ? await decodeRows(job, { from: rows }, asAuto(view), services) : null
   if (ofSchemas !== null && (isAuto || unreadOf(ofSchemas) < all.count - all.objects))
     return await addDecoded(job, view, wanted, ofSchemas, all.kind)
-  const added = await addJson(job, view, wanted, all.count - all.objects)
+  const added = await addJson(job, view, wanted, all.count - all.objects, all.repeats > 0)
   if (added.columns.length > 0 || all.objects === 0) return added
   if (all.envelopes > 0) return await addDecoded(job, view, wanted, await decodeRows(job, { from: rows }, asAuto(view), services), 'JSON')
   const keys = `SELECT DISTINCT unnest(json_keys(${document})) FROM (FROM ${rows} LIMIT ${SAMPLE_ROWS}) ORDER BY 1`
@@ -89,18 +90,19 @@ async function kindsOf(job: Job, rows: string, view: TopicView) {
     'count(*)',
     `count(*) FILTER (${hasId(view)})`,
     "count(*) FILTER (json_type(document) = 'OBJECT')",
+    `count(${repeatedNames}(document::VARCHAR))`,
     `count(*) FILTER (CASE WHEN contains(document, '"payload"') THEN json_exists(document, '/schema/type') END)`,
   ]
   const found = await job.select(`SELECT ${counts.join(', ')} FROM (SELECT "value", "headers", ${document} AS document FROM ${rows})`, 1)
-  const [count, withId, objects, envelopes] = found.rows[0] as [number, number, number, number]
-  return { count, withId, objects, envelopes, kind: withId === 0 ? 'JSON' : 'messages with a registered schema' }
+  const [count, withId, objects, repeats, envelopes] = found.rows[0] as [number, number, number, number, number]
+  return { count, withId, objects, repeats, envelopes, kind: withId === 0 ? 'JSON' : 'messages with a registered schema' }
 }
 
 function unreadOf({ asBytes }: DecodedRows): number {
   return asBytesReasons.filter(isUnread).reduce((sum, reason) => sum + (asBytes[reason] ?? 0), 0)
 }
 
-async function addJson(job: Job, view: TopicView, names: readonly string[], invalid: number): Promise<AddedFields> {
+async function addJson(job: Job, view: TopicView, names: readonly string[], invalid: number, hasRepeats: boolean): Promise<AddedFields> {
   const used = Map.groupBy(
     view.uses.flatMap(({ paths }) => paths),
     ([name]) => name,
@@ -110,7 +112,7 @@ async function addJson(job: Job, view: TopicView, names: readonly string[], inva
     const below = used.get(name) ?? []
     return isWhole || below.length === 0 ? [[name]] : below
   })
-  const json = new JsonFields(job, `${view.rows} WHERE ${view.filter}`)
+  const json = new JsonFields(job, `${view.rows} WHERE ${view.filter}`, hasRepeats)
   const columns = await json.columnsFor(paths)
   if (columns.length === 0) return nothing
   const values = columns.map(({ name, value }) => `${value} AS ${identifier(name)}`)

@@ -137,17 +137,38 @@ export function startsWith(path: readonly string[], start: readonly string[]): b
   return start.every((name, at) => path[at] === name)
 }
 
-/** Returns a SQL expression for the number of values that a row has in the leaves of these columns. `row` is the alias of its table. */
+/** Matches the names and the scalars in JSON. */
+const JSON_TOKEN = literal(String.raw`"(?:[^"\\]|\\.)*":?|[^,:\[\]{}"]+`)
+
+/**
+ * Returns a SQL expression for the number of values that a row has in the leaves of these columns. `row` is the alias of its table. It has no
+ * lambda within another, since each level would double DuckDB's plan.
+ */
 export function valuesIn(columns: readonly Column[], row: string): string {
-  const counts = leavesOf(columns).map(({ steps: [name, ...steps] }) => countBelow(`${row}.${identifier(name as string)}`, steps))
+  const counts = columns.flatMap(column => {
+    if (!withDescendants(column).some(({ steps }) => steps.some(step => typeof step !== 'string')))
+      return leavesOf([column]).map(({ names }) => `(${row}.${valueAt(names)} IS NOT NULL)::BIGINT`)
+    const values = valuesAt(`${row}.${identifier(column.names[0]!)}`, column.steps.slice(1))
+    if (column.children.length === 0) return `coalesce(list_count(${values}), 0)`
+    const tokens = `regexp_extract_all(to_json(${values})::VARCHAR, ${JSON_TOKEN})`
+    return `coalesce(len(list_filter(${tokens}, lambda token: token <> 'null' AND NOT suffix(token, ':'))), 0)`
+  })
   return counts.length === 1 ? counts[0]! : `list_sum([0, ${counts.join(', ')}])`
 }
 
-function countBelow(value: string, [step, ...rest]: readonly PathStep[]): string {
-  if (step === undefined) return `(${value} IS NOT NULL)::BIGINT`
-  if (typeof step === 'string') return countBelow(`${value}[${literal(step)}]`, rest)
-  const item = `"item ${rest.length}"`
-  return `coalesce(list_sum(list_transform(${step.into === 'map' ? `map_values(${value})` : value}, lambda ${item}: ${countBelow(item, rest)})), 0)`
+/** Returns SQL for the value at the end of some steps, or for one list of all values there if the steps lead into lists or maps. */
+function valuesAt(column: string, steps: readonly PathStep[]): string {
+  let [values, isList, member] = [column, false, '']
+  const taken = (change: (value: string) => string): string =>
+    isList ? `list_transform(${values}, lambda item: ${change(`item${member}`)})` : change(values + member)
+  for (const step of steps) {
+    if (typeof step === 'string') member += `[${literal(step)}]`
+    else {
+      const items = taken(value => (step.into === 'map' ? `map_values(${value})` : value))
+      ;[values, isList, member] = [isList ? `flatten(${items})` : items, true, '']
+    }
+  }
+  return member === '' ? values : taken(value => value)
 }
 
 export function valueAt([column, ...fields]: readonly string[]): string {

@@ -1,5 +1,6 @@
 /** Makes columns of the fields that a statement names, on a topic whose JSON is only in `value`. DuckDB parses it. */
 import { fieldName } from '../../../storage/values/value-fields.ts'
+import { lastValues } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { folded, literal } from '../sql-text.ts'
@@ -16,8 +17,9 @@ export interface JsonColumn {
   readonly value: string
 }
 
+export const valueText = `ltrim(decode("value", 'replace'), chr(65279))`
 /** NULL unless the value is JSON, with or without a byte order mark. */
-export const document = `TRY_CAST(ltrim(decode("value", 'replace'), chr(65279)) AS JSON)`
+export const document = `TRY_CAST(${valueText} AS JSON)`
 const KEYS_MAX = 1000
 /** A field whose structure takes more characters than this, such as a map with ids as keys, does not become a struct with all its keys. */
 const STRUCTURE_LENGTH_MAX = 10_000
@@ -27,12 +29,14 @@ export class JsonFields {
   /** Keys that differ only in case from those that became columns or fields. */
   readonly otherSpellings: { readonly taken: readonly string[]; readonly other: readonly string[] }[] = []
   readonly #job: Job
+  readonly #document: string
   readonly #documents: string
 
-  /** `rows` is a relation with the column `value`. */
-  constructor(job: Job, rows: string) {
+  /** `rows` is a relation with the column `value`. `hasRepeats` says whether one of its messages repeats a field. */
+  constructor(job: Job, rows: string, hasRepeats: boolean) {
     this.#job = job
-    this.#documents = `(SELECT ${document} AS document FROM ${rows})`
+    this.#document = hasRepeats ? `coalesce(TRY_CAST(${lastValues}(${valueText}) AS JSON), ${document})` : document
+    this.#documents = `(SELECT ${this.#document} AS document FROM ${rows})`
   }
 
   /** `paths`: names of columns, each with the fields below it that are needed. Those that no message has are left out. */
@@ -50,7 +54,7 @@ export class JsonFields {
     for (const [at, { key, name }] of wanted.entries()) {
       if (columns.has(name)) continue
       const structure = await this.#fitted([key], described[at]!, restsOf(paths, name))
-      columns.set(name, { name, value: `json_transform(${document} -> ${pointerTo([key])}, ${literal(JSON.stringify(structure))})` })
+      columns.set(name, { name, value: `json_transform(${this.#document} -> ${pointerTo([key])}, ${literal(JSON.stringify(structure))})` })
     }
     return [...columns.values()]
   }

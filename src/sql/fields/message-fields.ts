@@ -13,9 +13,10 @@ import { NARROW_FIELDS_MAX } from '../wide-structs.ts'
 import { addFields, hiddenColumns } from './added-fields.ts'
 import type { AddedFields } from './added-fields.ts'
 import { leavesOf, messageColumns, namedColumns, pathText, startsWith, valuesIn, withDescendants } from './columns.ts'
-import type { NamedColumn } from './columns.ts'
+import type { Column, NamedColumn } from './columns.ts'
 import { limitHints } from './fields-beyond-limit.ts'
-import { columnNameHints, hiddenFieldWarnings, recordWarnings, siblingWarnings, spellingWarnings } from './other-columns.ts'
+import { columnNameHints, escapeWarnings, hiddenFieldWarnings, recordWarnings, siblingWarnings, spellingWarnings } from './other-columns.ts'
+import { hasFirstValues, parsedValueWarnings, withLastValues } from './repeated-fields.ts'
 import { changeWarnings, changesOf } from './schema-history.ts'
 import type { SchemaChange } from './schema-change.ts'
 import { textOrderWarnings } from './text-order.ts'
@@ -25,6 +26,7 @@ import { asBytesWarnings } from './values-as-bytes.ts'
 
 export interface FieldParts {
   readonly job: Job
+  readonly sql: string
   readonly views: readonly TopicView[]
   readonly inspection: Inspection
   readonly services: FieldServices
@@ -40,7 +42,13 @@ const UNKNOWN_NAME =
  * something else.
  */
 export async function withMessageFields<T>(parts: FieldParts, select: () => Promise<T>): Promise<T> {
-  const { job, views, inspection, services, warnings } = parts
+  const { job, inspection, services, warnings } = parts
+  const views: TopicView[] = []
+  for (const view of parts.views) {
+    const mended = !hasFirstValues(view) || namedIn(view).length === 0 ? { view, warnings: [] } : await withLastValues(job, view, services)
+    views.push(mended.view)
+    warnings.push(...mended.warnings)
+  }
   const added = new Map<TopicView, AddedFields>()
   const ofBytes = views.filter(storesBytes)
   const add = async (names: readonly string[], to: (view: TopicView) => TopicView = view => view): Promise<void> => {
@@ -65,7 +73,7 @@ export async function withMessageFields<T>(parts: FieldParts, select: () => Prom
   }
   await add([...inspection.unsureNames, ...ofBytes.flatMap(({ uses }) => uses.flatMap(({ rowNames }) => rowNames))], unfiltered)
   const result = await run()
-  for (const view of views) warnings.push(...(added.get(view)?.warnings ?? []), ...(await checked(job, view, added.get(view), services)))
+  for (const view of views) warnings.push(...(added.get(view)?.warnings ?? []), ...(await checked(parts, view, added.get(view))))
   return result
 }
 
@@ -101,8 +109,15 @@ function withTypeHint(error: unknown, views: readonly TopicView[]): unknown {
   )
 }
 
+/** Returns the typed columns that the statement names. */
+function namedIn({ table, roots, uses }: TopicView, all = messageColumns(table.fields).flatMap(withDescendants)): NamedColumn[] {
+  const columnsIn = (root: readonly string[]): Column[] =>
+    all.filter(({ names }) => names.length === root.length + 1 && startsWith(names, root))
+  return roots.flatMap(root => namedColumns(columnsIn(root), uses))
+}
+
 /** Runs the checks of a view and returns their warnings. A check that fails becomes a warning, and does not fail the query. */
-async function checked(job: Job, view: TopicView, added: AddedFields | undefined, services: FieldServices): Promise<string[]> {
+async function checked({ job, sql, inspection, services }: FieldParts, view: TopicView, added: AddedFields | undefined): Promise<string[]> {
   const warnings: string[] = []
   const check = async (what: string, find: () => Promise<string[]>): Promise<void> => {
     await job.pauseFor(view.table)
@@ -115,17 +130,14 @@ async function checked(job: Job, view: TopicView, added: AddedFields | undefined
   }
   if (view.filter === 'false' || view.table.files.length === 0) return []
   await check('The order of texts', () => textOrderWarnings(job, view, added?.columns ?? []))
+  if (inspection.parsesValue && view.hasRecords && view.uses.some(({ decoded }) => decoded.map(folded).includes('value')))
+    await check('The repeated fields', () => parsedValueWarnings(job, view, sql))
+  if (view.hasRecords && inspection.castToText.length > 0) await check('The bytes', () => escapeWarnings(job, view, inspection.castToText))
   if (view.roots.length === 0) return warnings
 
   const top = messageColumns(view.table.fields)
   const all = top.flatMap(withDescendants)
-  const roots = all.filter(({ names }) => view.roots.some(root => names.length === root.length + 1 && startsWith(names, root)))
-  const named = view.roots.flatMap(root =>
-    namedColumns(
-      roots.filter(({ names }) => startsWith(names, root)),
-      view.uses,
-    ),
-  )
+  const named = namedIn(view, all)
   const isParsed = (added?.columns.length ?? 0) > 0 || view.uses.some(({ decoded }) => decoded.map(folded).includes('value'))
   await check('The names', async () => [
     ...hiddenFieldWarnings(

@@ -132,3 +132,16 @@ export async function recordWarnings(job: Job, view: TopicView): Promise<string[
   }
   return warnings
 }
+
+/** Warns if the statement casts `key` or `value` to text, and that escapes some of their bytes. `names` are those that it casts. */
+export async function escapeWarnings(job: Job, { topic, uses, rows, filter }: TopicView, names: readonly string[]): Promise<string[]> {
+  const warnings: string[] = []
+  for (const name of names.filter(one => uses.some(({ paths }) => paths.some(([first]) => folded(first!) === one)))) {
+    const escaped = `SELECT 1 FROM ${rows} WHERE ${filter} AND strlen("${name}"::VARCHAR) > octet_length("${name}") LIMIT 1`
+    if ((await job.select(escaped, 1, 'covered')).rowCount > 0)
+      warnings.push(
+        String.raw`A cast of "${name}" of ${topic} to text turns Köln into K\xC3\xB6ln and a quote into \x22. decode(${name}) is the text.`,
+      )
+  }
+  return warnings
+}

@@ -28,6 +28,8 @@ export interface TopicView extends Formats {
   readonly name: string
   /** The SELECT that defines the view. */
   readonly select: string
+  /** Returns that SELECT for another relation in place of `rows`. Absent if the view reads a current-state table. */
+  readonly selectFrom?: ((rows: string) => string) | undefined
   readonly columns: readonly DeltaField[]
   readonly table: Table
   /**
@@ -58,7 +60,7 @@ export interface FieldServices {
 /** `path`: the name in the statement. `rows`: the relation that `select` is made of. */
 export function topicViewOf(
   { view, topic, path }: { readonly view: View; readonly topic: TopicRecord; readonly path: readonly string[] },
-  { name, select, rows, table }: Pick<TopicView, 'name' | 'select' | 'rows' | 'table'>,
+  { name, select, selectFrom, rows, table }: Pick<TopicView, 'name' | 'select' | 'selectFrom' | 'rows' | 'table'>,
   formats: Formats,
   { tableUses }: Inspection,
 ): TopicView {
@@ -78,6 +80,7 @@ export function topicViewOf(
     topic: topic.name,
     name,
     select,
+    selectFrom,
     columns: view.columns(source),
     table,
     rows,

@@ -2,11 +2,13 @@
  * Warns if a message that is stored as bytes in `value` has values that its columns lack. The encoder reads such messages again, into the
  * columns of the table, and the result is compared with the stored columns.
  */
-import { hasRepeatedFields } from '../../../storage/delta/column-flaws.ts'
+import { columnFlawsIn, isInOtherColumn } from '../../../storage/delta/column-flaws.ts'
 import { unpackStats } from '../../../storage/delta/column-stats.ts'
 import type { TableFile } from '../../../storage/delta/table-file.ts'
+import { typingOf, wasTyped } from '../../../storage/delta/typing.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { STEP_ITEMS } from '../../../storage/tasks/time-slices.ts'
+import { countedMark, parseMarks, unmarkedMark } from '../../../storage/values/auto/marks.ts'
 import { anyScaleType } from '../../../storage/values/declared/declared-types.ts'
 import type { MissReason } from '../../../storage/values/missed-fields.ts'
 import { isRepeatedStep } from '../../../storage/values/repeats.ts'
@@ -59,13 +61,12 @@ export async function asBytesWarnings(
   const files = table.files.filter(file => valuesOf(file) > 0)
   const width = leavesOf(messageColumns(table.fields)).length
   const isWide = width > NARROW_FIELDS_MAX
-  if (files.length === 0 || (isWide && isComplete(view)) || (await areAllTyped(job, view, files))) return []
+  if (files.length === 0 || (isWide && isComplete(view)) || lacksNothing(view, files) || (await areAllTyped(job, view, files))) return []
   const columns = named.map(({ column }) => column)
   const names = columns.map(column => pathText(column.names))
   const namesMany = leavesOf(columns).length > NARROW_FIELDS_MAX
-  const hasRepeats = table.state !== null && hasRepeatedFields(table.state)
   const mayLack =
-    !namesMany && !hasRepeats && named.every(({ column, spelled }) => spelled !== null && isExactOrNull(column))
+    !namesMany && named.every(({ column, spelled }) => spelled !== null && isExactOrNull(column))
       ? `(${columns.map(column => `${valueAt(column.names)} IS NULL`).join(' OR ')})`
       : 'true'
   // This condition also matches tombstones, but it does not need to read `value`.
@@ -99,6 +100,18 @@ export async function asBytesWarnings(
   return left > 0 ? [...warnings, `${more}: only ${limit} were checked. ${cureOf(view)}`] : warnings
 }
 
+/** Whether the marks of a file list all that its columns lack. Those of the first releases and of other programs do not. */
+export function hasFullMarks({ marks }: TableFile): boolean {
+  return parseMarks(marks).includes(countedMark) && !parseMarks(marks).includes(unmarkedMark)
+}
+
+/** Whether the log shows that the messages of these files are in `value` only for their spelling. */
+function lacksNothing({ table: { state }, progress }: TopicView, files: readonly TableFile[]): boolean {
+  const typing = state && typingOf(state.metadata)
+  if (typing === null || !wasTyped(typing) || progress?.files !== 0) return false
+  return new Map(files.map(file => [file.marks, file])).values().every(hasFullMarks) && columnFlawsIn(state!).every(isInOtherColumn)
+}
+
 /** How many messages of these files a check reads. */
 export function checkedRowsMax(files: readonly TableFile[]): number {
   const rowBytes = sumOf(files, ({ objectBytes }) => objectBytes) / sumOf(files, ({ records = 1 }) => records)
@@ -123,7 +136,7 @@ async function areAllTyped(job: Job, { table }: TopicView, files: readonly Table
   return true
 }
 
-function valuesOf({ records = Infinity, nullValues = 0 }: TableFile): number {
+export function valuesOf({ records = Infinity, nullValues = 0 }: TableFile): number {
   return records - nullValues
 }
 

@@ -12,6 +12,7 @@ const of = (names: string, compute: (...values) => unknown) => (order: Order) =>
   return values.some(isNull) ? null : compute(...values)
 }
 const ofTime = (compute: (time: Date) => unknown) => of('created', text => compute(new Date(text)))
+const iso = (time: Date | number): string => new Date(time).toISOString().replace('.000', '')
 const textOf = (value?: number | null) => (isNull(value) ? null : String(value))
 const rounded = (number: number): number => Math.sign(number) * Math.round(Math.abs(number))
 const sample = ordersOf('JSON', 1)[0]!.order
@@ -36,6 +37,10 @@ export const conditions: Meanings = {
   "NOT starts_with(email, 'ann')": of('email', email => !email.startsWith('ann')),
   "contains(email, 'm')": of('email', email => email.includes('m')),
   "list_contains(tags, 'p')": of('tags', tags => tags.includes('p')),
+  "email NOT ILIKE 'A%'": of('email', email => !/^a/i.test(email)),
+  "ends_with(email, 'org')": of('email', email => email.endsWith('org')),
+  "regexp_matches(email, '^[a-z]+@')": of('email', email => /^[a-z]+@/.test(email)),
+  "email SIMILAR TO '[0-9]+'": of('email', email => /^\d+$/.test(email)),
   'props IS NOT NULL': ({ props }) => !isNull(props),
   "props.page IS NOT DISTINCT FROM '/'": ({ props }) => props?.page === '/',
   "(props ->> 'opt_out') IS DISTINCT FROM 'true'": ({ props }) => props?.opt_out !== true,
@@ -81,6 +86,65 @@ export const expressions: Meanings = {
   'json_keys(props)': of('props', Object.keys),
   'len(items)': of('items', items => items.length),
   "{'state': status, 'page': props.page}": ({ status, props }) => ({ state: status, page: props?.page }),
+  "if(qty > 1, 'many', 'few')": ({ qty }) => (qty > 1 ? 'many' : 'few'),
+  '[greatest(qty, 1), least(qty, 1)]': ({ qty }) => [Math.max(qty ?? 1, 1), Math.min(qty ?? 1, 1)],
+  'try(email::SMALLINT)': ({ email }) => (email === '42' ? 42 : null),
+  'id::HUGEINT // 2': of('id', id => Math.trunc(id / 2)),
+  'sign(price) * trunc(price)': of('price', price => Math.abs(Math.trunc(price))),
+  'sqrt(pow(price, 2))': of('price', Math.abs),
+  'round(ln(id) + log10(id), 3)': of('id', id => Number((Math.log(id) + Math.log10(id)).toFixed(3))),
+  "concat_ws('-', status, email)": ({ status, email }) => [status, email].filter(one => !isNull(one)).join('-'),
+  "printf('%s:%.2f', status, price)": of('status price', (status, price) => `${status}:${price.toFixed(2)}`),
+  "format('{}/{}', status, id)": of('status id', (status, id) => `${status}/${id}`),
+  "ltrim(email) || '|' || rtrim(email)": of('email', email => `${email.trimStart()}|${email.trimEnd()}`),
+  "lpad(id, 3, '0') || rpad(status, 5, '.')": of(
+    'id status',
+    (id, status) => `${id}`.padStart(3, '0').slice(0, 3) + status.padEnd(5, '.').slice(0, 5),
+  ),
+  'reverse(status)': of('status', status => Array.from(status).toReversed().join('')),
+  'left(email, 2) || right(email, 2)': of('email', email => [...Array.from(email).slice(0, 2), ...Array.from(email).slice(-2)].join('')),
+  "string_split(email, '@')": of('email', email => email.split('@')),
+  "strpos(email, '@')": of('email', email => email.indexOf('@') + 1),
+  "url_decode(status || '%C3%B6')": of('status', status => `${status}ö`),
+  'sha1(email)': of('email', email => hash('sha1', email)),
+  "regexp_extract(email, '@(\\w+)', 1)": of('email', email => /@(\w+)/.exec(email)?.[1] ?? ''),
+  "regexp_extract_all(email, '[a-z]+')": of('email', email => email.match(/[a-z]+/g) ?? []),
+  "regexp_replace(email, '[aeiou]', '*', 'g')": of('email', email => email.replaceAll(/[aeiou]/g, '*')),
+  'substr(created, 1, 13)': of('created', created => created.slice(0, 13)),
+  'epoch(created)': ofTime(time => Number(time) / 1000),
+  'to_timestamp(id % 100)': of('id', id => iso((id % 100) * 1000)),
+  'make_timestamp(id % 100 * 1000000)': of('id', id => iso((id % 100) * 1000).slice(0, -1)),
+  'make_date(2024, 1, 1 + id % 20)': of('id', id => iso(Date.UTC(2024, 0, 1 + (id % 20))).slice(0, 10)),
+  "strptime(strftime(created, '%d.%m.%Y %H:%M'), '%d.%m.%Y %H:%M')": ofTime(time => `${iso(time).slice(0, 16)}:00`),
+  "try_strptime(email, '%y')": ({ email }) => (email === '42' ? '2042-01-01T00:00:00' : null),
+  "created + INTERVAL 90 MINUTE - INTERVAL '1 day'": ofTime(time => iso(Number(time) + (90 - 1440) * 60_000)),
+  "date_diff('second', '2020-01-01 00:00:00Z', created)": ofTime(time => (Number(time) - Date.UTC(2020, 0)) / 1000),
+  '[extract(second FROM created), minute(created)]': order => [
+    ofTime(time => time.getUTCSeconds())(order),
+    ofTime(time => time.getUTCMinutes())(order),
+  ],
+  'quarter(created) * 10 + dayofweek(created)': ofTime(time => (Math.floor(time.getUTCMonth() / 3) + 1) * 10 + time.getUTCDay()),
+  'created::TIMESTAMP::TIME': ofTime(time => iso(time).slice(11, 19)),
+  'json_type(props)': of('props', () => 'OBJECT'),
+  'json_array_length(items)': of('items', items => items.length),
+  "[upper(one) FOR one IN tags IF one <> '']": of('tags', tags => tags.filter(Boolean).map(tag => tag.toUpperCase())),
+  "map_from_entries([row('state', status)])": ({ status }) => ({ state: status }),
+  "props['page']": ({ props }) => props?.page,
+  "props::VARCHAR LIKE '%opt_out%'": of('props', props => 'opt_out' in props),
+  'tags[1]': ({ tags }) => tags?.[0],
+  'tags[2:3]': of('tags', tags => tags.slice(1, 3)),
+  'items[-1].sku': ({ items }) => items?.at(-1)?.sku,
+  "array_to_string(list_sort(list_filter(tags, lambda one: one <> '')), '+')": of('tags', tags =>
+    tags.filter(Boolean).toSorted().join('+'),
+  ),
+  'list_transform(items, lambda one: one.sku)': of('items', items => items.map(item => item?.sku)),
+  ...Object.fromEntries(
+    Object.entries({ sum: (a, b) => a + b, min: Math.min, max: Math.max }).map(([name, join]) => [
+      `list_${name}(list_transform(items, lambda one: one.n))`,
+      of('items', items => items.reduce((all, item) => (isNull(item?.n) ? all : all === null ? item.n : join(all, item.n)), null)),
+    ]),
+  ),
+  "json_object('state', to_json(status))": ({ status }) => ({ state: status }),
 }
 
 const each = (list: Order[] | undefined, rowOf: (element: Order | null, at: number) => Order): Order[] => (list ?? []).map(rowOf)
@@ -102,8 +166,11 @@ export const tails: Meanings<Order[]> = {
     each(items, item => ({ due: item?.due, sku: item?.sku?.toUpperCase() })),
   '* EXCLUDE (tags) FROM $t LEFT JOIN unnest(tags) u(tag) ON true': order =>
     each(order['tags']?.length > 0 ? order['tags'] : [null], tag => ({ ...star(order, sample, 'tags'), tag })),
+  'item.due, tag FROM $t, unnest(items) u(item), unnest(tags) v(tag)': ({ items, tags }) =>
+    (items ?? []).flatMap(item => each(tags, tag => ({ due: item?.due, tag }))),
   'unnest([1, 2]) AS part FROM $t': () => [{ part: 1 }, { part: 2 }],
-  'e.key AS member FROM $t, json_each(props) e': ({ props }) => each(Object.keys(props ?? {}), member => ({ member })),
+  'e.key AS member FROM $t, json_each(props) e(key, value, type, atom, number)': ({ props }) =>
+    each(Object.keys(props ?? {}), member => ({ member })),
   [`label FROM $t JOIN ${labels}`]: order => (labelOf(order) === undefined ? [] : [{ label: labelOf(order) }]),
   [`label FROM $t LEFT JOIN ${labels}`]: order => [{ label: labelOf(order) }],
 }

@@ -14,6 +14,7 @@ import type { Run } from '../../../../storage/parquet/positions.ts'
 import { storedOf } from '../../../sql/changes/apply.ts'
 import type { Stored } from '../../../sql/changes/apply.ts'
 import { SqlError } from '../../../sql/errors.ts'
+import { firstValueWords } from '../../../sql/fields/repeated-fields.ts'
 import { listText, rowsText } from '../../../sql/fields/topic-view.ts'
 import type { Job } from '../../../sql/job.ts'
 import { folded, identifier } from '../../../sql/sql-text.ts'
@@ -79,6 +80,7 @@ export async function selectRecords(
   const gaps = [
     ...sparedGaps(spared),
     warnings.length > 0 && 'Records that the condition could not see, as the warnings of its query say.',
+    warnings.some(warning => warning.includes(firstValueWords)) && `Records in which the condition saw ${firstValueWords}, not the last.`,
     where !== undefined &&
       current?.stored.facts.isDatabase === true &&
       'Large values that a later change has left out, and that its row in the current-state table has taken over, unless the condition matches that row too.',

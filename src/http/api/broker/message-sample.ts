@@ -38,12 +38,13 @@ interface SampleOptions {
   /** The registry subject for values that carry no schema id. */
   readonly subject: string | undefined
   readonly partitionsMax?: number
+  readonly bytesMax?: number
 }
 
 /** Reads backwards from the ends of the partitions in rounds, so that the byte limit cuts off the oldest records. */
 export async function sampleOf(
   topic: string,
-  { recordsMax, subject, partitionsMax = PARTITIONS_MAX }: SampleOptions,
+  { recordsMax, subject, partitionsMax = PARTITIONS_MAX, bytesMax = BYTES_MAX }: SampleOptions,
   schemas: SchemaLookup,
   context: Context,
 ): Promise<MessageSample> {
@@ -58,7 +59,7 @@ export async function sampleOf(
   /** The messages of each round. The round with the oldest records comes first. */
   const rounds: (Message & { readonly key: Uint8Array | null; readonly headers: RecordHeader[] })[][] = []
   let bytes = 0
-  for (let [done, depth] = [0, 1]; done < each && bytes < BYTES_MAX; [done, depth] = [depth, 4 * depth]) {
+  for (let [done, depth] = [0, 1]; done < each && bytes < bytesMax; [done, depth] = [depth, 4 * depth]) {
     const ranges = filled.map(({ partition, start, end }) => ({
       partition,
       from: Math.max(start, end - Math.min(depth, each)),
@@ -73,7 +74,7 @@ export async function sampleOf(
       const kind = kindOf(record)
       counts.set(kind, (counts.get(kind) ?? 0) + 1)
       // The first round, which reads the newest record of each partition, has a higher byte limit.
-      if ((bytes += record.recordEnd - record.valueStart + (key?.length ?? 0)) >= (done === 0 ? 4 : 1) * BYTES_MAX)
+      if ((bytes += record.recordEnd - record.valueStart + (key?.length ?? 0)) >= Math.max(bytesMax, done === 0 ? 4 * BYTES_MAX : 0))
         for (const range of ranges) range.to = range.from
       return true
     })

@@ -16,8 +16,10 @@ import type { KnownSchema } from '../../../../storage/values/schema/schema-reade
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import { configsOf } from '../../../topics/topic-configs.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
-import type { Findings } from '../../../sql/derive/calls.ts'
+import { SCHEMA_COLUMNS_MAX } from '../../../sql/derive/calls.ts'
+import type { Findings, QuerySource } from '../../../sql/derive/calls.ts'
 import { formWarnings } from '../../../sql/derive/forms.ts'
+import { withNamedFields } from '../../../sql/derive/named-fields.ts'
 import { hasHadOtherKeys, planFormat, planText } from '../../../sql/derive/plan.ts'
 import type { Plan, SourcePlan } from '../../../sql/derive/plan.ts'
 import { valuesConfigOf } from '../../../sql/derive/source-schemas.ts'
@@ -30,6 +32,7 @@ import { findTopic } from '../broker/sql.ts'
 import { EARLIEST, LATEST, offsetsAt, placesOf, topicOf } from '../kafka/partitions.ts'
 import { areChanges, hasDroppedDeletes, hasLostChanges, hasStates } from './deletes.ts'
 import { examplesOf } from './examples.ts'
+import { sourceTypesOf } from './source-types.ts'
 
 export interface Definition {
   readonly plan: Plan
@@ -43,10 +46,10 @@ export interface Definition {
 }
 
 interface TypedSource extends Pick<SourcePlan, 'configs' | 'schemaIds'> {
-  readonly fields: readonly ValueField[]
+  readonly found: Omit<QuerySource, 'paths'>
   /** The number of sampled records if the types come only from the newest records, otherwise null. */
   readonly sampled: number | null
-  /** Whether the source has fields without a column, for example because of the column limit. */
+  /** Whether the source has fields that `found` lacks, for example because of the column limit. */
   readonly lacksColumns: boolean
   /** Whether SQL reads the source's fields from schemaless JSON, in which times are strings. */
   readonly isTextInSql: boolean
@@ -55,6 +58,7 @@ interface TypedSource extends Pick<SourcePlan, 'configs' | 'schemaIds'> {
 const SOURCES_MAX = 20
 const PLAN_LENGTH_MAX = 400_000
 const SAMPLE_RECORDS = 10_000
+const SAMPLE_BYTES = 8 * 1024 * 1024
 const LISTED_MAX = 20
 const SCHEMAS_MAX = 100
 /** The reasons for which a whole field has no column. */
@@ -75,10 +79,11 @@ export async function define(job: Job, sql: string, context: BrokerContext): Pro
   }
   const named = [...paths.values()]
   const typed: TypedSource[] = []
-  for (const { topic } of named) typed.push(await typedSource(topic, context))
+  for (const { topic } of named) typed.push(await typedSource(job, sql, topic, context))
+  const types = await Promise.all(named.map(({ topic }, at) => sourceTypesOf(topic, typed[at]!.schemaIds, context.parts.broker)))
   const { findings, ...compiled } = await job.derive('compile', {
     sql,
-    sources: named.map((one, at) => ({ paths: one.paths, fields: typed[at]!.fields })),
+    sources: named.map((one, at) => ({ paths: one.paths, ...typed[at]!.found, types: types[at]! })),
   })
   const { starred, inMicroseconds, declared, outlines } = findings
   const sources = compiled.sources.map((shape, at) => ({ ...shape, configs: typed[at]!.configs, schemaIds: typed[at]!.schemaIds }))
@@ -94,6 +99,11 @@ export async function define(job: Job, sql: string, context: BrokerContext): Pro
   for (const [at, { topic }] of named.entries()) {
     const columns = starred[at] ?? null
     if (columns !== null) warnings.push(starWarning(topic.name, columns))
+    const whole = findings.unlisted[at]!
+    if (whole.length > 0)
+      warnings.push(
+        `The star copies ${whole.slice(0, LISTED_MAX).join(', ')} with all members, also those that producers add later, because these are too many to list.`,
+      )
     if (typed[at]!.lacksColumns && (columns !== null || sources[at]!.fields.some(({ type }) => typeof type !== 'string')))
       warnings.push(
         `Some fields of ${topic.name} have no column, for example beyond bayou.value.columns.max, so stars, and structs in expressions, leave them out. Take them from value, or pass whole messages on with a bare SELECT *.`,
@@ -108,15 +118,15 @@ export async function define(job: Job, sql: string, context: BrokerContext): Pro
     warnings.push(
       `A nested field named ${part} sets the ${part} of the record, and is no field of the rows. To keep it as a field, select it AS value_${part}, and EXCLUDE it from a star. If it is meant for the record, select it AS "record.${part}".`,
     )
-  if (declared.length > 0) warnings.push(`No record has had ${declared.join(', ')} yet. The cast gets the text of such a field.`)
+  if (declared.length > 0) warnings.push(`No record has had ${declared.join(', ')} yet. Expressions get the text of such a field.`)
   warnings.push(...formWarnings(plan.unproved!, true))
   if (inMicroseconds.length > 0)
     warnings.push(
       `The times in ${inMicroseconds.join(', ')} have microseconds, although the query reads times with nanoseconds. A field keeps these only if the query passes it on unchanged.`,
     )
   const topics = named.map(({ topic }) => topic)
-  const deleting = topics.filter((topic, at) => hasStates(topic, context.parts.broker.config) || areChanges(typed[at]!.fields))
-  return { plan, sources: topics, fields: typed.map(({ fields }) => fields), deleting, findings, warnings }
+  const deleting = topics.filter((topic, at) => hasStates(topic, context.parts.broker.config) || areChanges(typed[at]!.found.fields))
+  return { plan, sources: topics, fields: typed.map(({ found }) => found.fields), deleting, findings, warnings }
 }
 
 function timesIn(fields: readonly ValueField[], parent = ''): string[] {
@@ -143,21 +153,17 @@ async function sourceAt(path: readonly string[], context: BrokerContext): Promis
 
 /**
  * Determines the fields of a source: the columns of its table if its format is `auto`, plus those that its newest records and its
- * registered schema would add. For a derived topic without records, examples of its rows stand in for them.
+ * registered schema would add, and those that the query names in its newest records. For a derived topic without records, examples of its rows stand in for them.
  */
-async function typedSource(topic: TopicRecord, context: BrokerContext): Promise<TypedSource> {
+async function typedSource(job: Job, sql: string, topic: TopicRecord, context: BrokerContext): Promise<TypedSource> {
   const { broker, tables } = context.parts
   const { typing, layouts } = broker.engine
   const configs = Object.fromEntries(Object.entries(topic.configs).filter(([name]) => READING_CONFIGS.includes(name)))
   const config = valuesConfigOf(configsOf(topic), broker.config)
   const isAuto = !isAttached(topic) && formatsOf(topic, broker.config).values?.format === 'auto'
   const state = isAuto ? await (await tables.reader.open(topic, { flush: true, signal: context.signal })).readIfExists() : null
-  const sample = await sampleOf(
-    topic.name,
-    { recordsMax: SAMPLE_RECORDS, subject: config.subject, partitionsMax: Infinity },
-    broker.schemas,
-    context,
-  )
+  const options = { recordsMax: SAMPLE_RECORDS, subject: config.subject, partitionsMax: Infinity }
+  const sample = await sampleOf(topic.name, options, broker.schemas, context)
   const table = state?.metadata ?? null
   const tableLacks = [...marksIn(state?.files ?? [])].some(mark => WITHOUT_COLUMN.has(parsedLack(mark)?.reason))
   const batch = sample.batch ?? examplesOf(topic, config.jsonHints)
@@ -165,7 +171,14 @@ async function typedSource(topic: TopicRecord, context: BrokerContext): Promise<
   if (batch === null) {
     const { id, schema } = await layouts.latest(config.subject ?? `${topic.name}-value`)
     const fields = withColumnsOf(schema, table === null ? [] : valueFieldsOf(table), config)
-    return { configs, fields, schemaIds: id === undefined ? [] : [id], sampled: null, lacksColumns: tableLacks, isTextInSql: false }
+    return {
+      configs,
+      found: { fields },
+      schemaIds: id === undefined ? [] : [id],
+      sampled: null,
+      lacksColumns: tableLacks,
+      isTextInSql: false,
+    }
   }
   const { metadata, values } = await typing.typed({ topic: topic.name, config, table }, [batch])
   const refs = values.marks.flatMap(mark => parsedSchemaKey(partsOf(mark)[0]) ?? []).filter(({ part }) => part === 'value')
@@ -177,13 +190,22 @@ async function typedSource(topic: TopicRecord, context: BrokerContext): Promise<
   }
   const latest = refs.length === 0 ? [] : await Promise.all(Array.from(new Set(subjects), async name => (await layouts.latest(name)).id))
   const ids = [...latest, ...written.toSorted((a, b) => (b ?? 0) - (a ?? 0))].filter(id => id !== undefined)
-  const isAll = isAuto || sample.batch === null || (await heldBy(topic, context)) <= sample.records
+  const unlimited = { topic: topic.name, config: { ...config, columnsMax: SCHEMA_COLUMNS_MAX }, table: null }
+  const fields = valueFieldsOf(metadata)
+  const held = sample.batch === null ? 0 : await heldBy(topic, context)
+  // Typing whole messages takes long, but only what the query names is typed of the larger sample.
+  const isCut = sample.records < Math.min(held, SAMPLE_RECORDS) && sample.formats.includes('JSON')
+  const larger = isCut ? await sampleOf(topic.name, { ...options, bytesMax: SAMPLE_BYTES }, broker.schemas, context) : sample
+  const columnsOf = async (named: Uint8Array): Promise<readonly ValueField[]> => valueFieldsOf(await typing.columnsOf(unlimited, [named]))
+  const found = await withNamedFields(job, sql, fields, larger.batch ?? batch, columnsOf)
+  const isAll = held <= larger.records
   return {
     configs,
-    fields: valueFieldsOf(metadata),
+    found: found ?? { fields },
     schemaIds: [...new Set(ids)].slice(0, SCHEMAS_MAX),
-    sampled: isAll ? null : sample.records,
-    lacksColumns: tableLacks || values.missed.some(({ reason }) => WITHOUT_COLUMN.has(reason)),
+    sampled: isAuto || isAll ? null : larger.records,
+    lacksColumns:
+      found?.isCut === false ? tableLacks && !isAll : tableLacks || values.missed.some(({ reason }) => WITHOUT_COLUMN.has(reason)),
     isTextInSql: !isAuto && refs.length === 0,
   }
 }

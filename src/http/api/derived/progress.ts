@@ -10,6 +10,7 @@ import type { Asking } from '../../../calls/calls.ts'
 import { LocalConnection } from '../../../calls/local-connection.ts'
 import type { LocalParts } from '../../../calls/local-connection.ts'
 import { derivedHost, derivedIdOf } from '../../../security/derived-clients.ts'
+import type { LeftOut } from './left-out.ts'
 
 /** The progress in one partition of a source. */
 export interface Position {
@@ -17,6 +18,8 @@ export interface Position {
   readonly offset: number
   /** The number of records that have failed so far. */
   readonly failed: number
+  /** It may count records of other partitions too. */
+  readonly leftOut?: LeftOut | undefined
 }
 
 const UNTIL_STABLE: ReadonlySet<number> = new Set([...TRANSIENT, KafkaError.UNSTABLE_OFFSET_COMMIT])
@@ -33,8 +36,8 @@ export function connectAs(topicId: TopicId, { owner, host }: Pick<Derivation, 'o
 }
 
 /** Returns the metadata for a committed offset. The id distinguishes the source from an earlier topic of the same name. */
-export function metadataOf(sourceId: TopicId, { failed }: Position): string {
-  return JSON.stringify({ id: sourceId, failed })
+export function metadataOf(sourceId: TopicId, { failed, leftOut }: Position): string {
+  return JSON.stringify({ id: sourceId, failed, leftOut })
 }
 
 /**
@@ -56,8 +59,8 @@ export async function positionsOf(
   return partitionIndexes.map(partition => {
     const answer = answers.get(partition)!
     check(answer, `topic ${name}`)
-    const noted = jsonOrUndefined(answer.metadata ?? '') as { readonly id: string; readonly failed: number } | undefined
-    const [offset, failed] = noted?.id === id ? [answer.committedOffset, noted.failed] : [0, 0]
-    return { offset: Math.max(offset, skipBelow[partition] ?? 0), failed }
+    const noted = jsonOrUndefined(answer.metadata ?? '') as (Omit<Position, 'offset'> & { readonly id: string }) | undefined
+    const [offset, failed, leftOut] = noted?.id === id ? [answer.committedOffset, noted.failed, noted.leftOut] : [0, 0]
+    return { offset: Math.max(offset, skipBelow[partition] ?? 0), failed, leftOut }
   })
 }

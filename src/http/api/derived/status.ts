@@ -5,10 +5,8 @@ import { isDerived } from '../../../../storage/journal/derivations.ts'
 import type { DerivationSource } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import type { TopicId } from '../../../../storage/types.ts'
-import { noNotes } from '../../../sql/derive/calls.ts'
-import type { Notes } from '../../../sql/derive/calls.ts'
 import { formWarnings } from '../../../sql/derive/forms.ts'
-import { passesBytes, planOf } from '../../../sql/derive/plan.ts'
+import { planOf } from '../../../sql/derive/plan.ts'
 import { onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { askAll } from '../broker/reports.ts'
@@ -16,8 +14,10 @@ import { ApiError } from '../contract/api-error.ts'
 import type { DerivedTopic } from '../contract/derived.ts'
 import { LATEST, offsetsAt } from '../kafka/partitions.ts'
 import { filterWarnings } from './deletes.ts'
+import { fieldWarnings } from './field-warnings.ts'
 import { chainOf, failureWarnings, hidingSources, lacksOf } from './lacks.ts'
 import { connectAs, positionsOf } from './progress.ts'
+import type { Position } from './progress.ts'
 import { historyWarnings } from './retention.ts'
 
 /** Returns the derived topics that the caller may describe. */
@@ -63,19 +63,19 @@ export async function statusesOf(topics: readonly TopicRecord[], context: Broker
   await atOnce(8, topics, async topic => {
     const { sql, state, owner, onError } = topic.derivation!
     const hide = hidingSources([topic], context)
-    const sources: DerivedTopic['sources'] = []
+    const [sources, allPositions]: [DerivedTopic['sources'], (readonly Position[])[]] = [[], []]
     for (const source of topic.derivation!.sources) {
-      const progress = await progressIn(source, topic, context)
+      const { positions, ...progress } = await progressIn(source, topic, context)
       sources.push({ ...progress, name: hide(progress.name) })
+      allPositions.push(positions)
     }
     const sum = (part: 'lag' | 'failed'): number | null =>
       sources.reduce<number | null>((all, one) => (all === null || one[part] === null ? null : all + one[part]), 0)
     const seesQuery = caller.permission.allows('records') && caller.may(onTopic('DESCRIBE_CONFIGS', topic.name))
     const shown = { problem: problems.get(topic.id) ?? null, sql: seesQuery ? sql : null, owner: `User:${owner}` }
     const lacks = lacksIn(topic)
-    const warnings = [...lacks, ...unprovedWarnings(topic, seesQuery), ...fieldWarnings(topic, notes.get(topic.id) ?? {}, context)].map(
-      hide,
-    )
+    const ofFields = await fieldWarnings(topic, notes.get(topic.id) ?? {}, allPositions, context)
+    const warnings = [...lacks, ...unprovedWarnings(topic, seesQuery), ...ofFields].map(hide)
     statuses.push({ name: topic.name, state, ...shown, onError, sources, lag: sum('lag'), failed: sum('failed'), warnings })
   })
   return statuses.sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -90,35 +90,14 @@ function unprovedWarnings({ name, derivation }: TopicRecord, seesQuery: boolean)
   ]
 }
 
-/**
- * Warns about source fields that the query leaves out or hides. `notes` is keyed by source id. Only a caller that may read a source sees
- * the names of the omitted fields.
- */
-function fieldWarnings({ name, derivation }: TopicRecord, notes: Record<string, Notes>, { caller, parts }: BrokerContext): string[] {
-  const plan = planOf(derivation!)
-  const again = `Set the query again with bayou derive alter ${name}`
-  if (plan.v === 1 && !passesBytes(plan) && plan.sources.some(({ fields }) => fields.length > 0))
-    return [
-      `Release 0.4.0 has set its query, so the fields that it passes on are typed and printed again: times are in UTC, objects lack their later members, and a value of another type fails its record. ${again}`,
-    ]
-  return derivation!.sources.flatMap(({ id, name: first }) => {
-    const [source, { leftOut, fields, hidden }] = [parts.broker.topics.byId(id)?.name ?? first, notes[id] ?? noNotes]
-    const named = caller.permission.allows('records') && caller.may(onTopic('READ', source)) ? `: ${fields.join(', ')}` : ''
-    return [
-      ...(leftOut > 0
-        ? [`Since it last started, a star has left out new fields in ${leftOut} of the records of ${source}${named}. ${again}`]
-        : []),
-      ...hidden.map(
-        part => `Messages of ${source} now have a field ${part}, but in the query that is the Kafka record's. The field is value_${part}.`,
-      ),
-    ]
-  })
-}
-
 /** Reads the progress in a source with the owner's rights, because a reader of a derived topic needs no right on its sources. */
-async function progressIn(source: DerivationSource, topic: TopicRecord, context: BrokerContext): Promise<DerivedTopic['sources'][number]> {
+async function progressIn(
+  source: DerivationSource,
+  topic: TopicRecord,
+  context: BrokerContext,
+): Promise<DerivedTopic['sources'][number] & { readonly positions: readonly Position[] }> {
   const record = context.parts.broker.topics.byId(source.id)
-  const unknown = { name: record?.name ?? source.name, lag: null, failed: null }
+  const unknown = { name: record?.name ?? source.name, lag: null, failed: null, positions: [] }
   if (record === null) return unknown
   const asOwner = { ...context, kafka: connectAs(topic.id, topic.derivation!, context.parts) }
   try {
@@ -126,7 +105,7 @@ async function progressIn(source: DerivationSource, topic: TopicRecord, context:
     const ends = await offsetsAt(asOwner, places, LATEST, { isCommitted: true })
     const positions = await positionsOf(asOwner, topic.id, source, record, false)
     const lag = positions.reduce((sum, { offset }, partition) => sum + Math.max(0, ends[partition]! - offset), 0)
-    return { name: record.name, lag, failed: positions.reduce((sum, { failed }) => sum + failed, 0) }
+    return { name: record.name, lag, failed: positions.reduce((sum, { failed }) => sum + failed, 0), positions }
   } catch (error) {
     if (error instanceof ApiError) return unknown
     throw error

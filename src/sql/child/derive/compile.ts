@@ -1,72 +1,83 @@
 /** Compiles the query of a derived topic into the SQL statement that is run in each step, that is, on each portion of source records. */
 import { isDeepStrictEqual } from 'node:util'
 import type { DuckDBConnection } from '@duckdb/node-api'
-import { columnName, withDoubles } from '../../../../storage/values/value-fields.ts'
+import { withDoubles } from '../../../../storage/values/value-fields.ts'
 import type { DeriveCalls, QuerySource } from '../../derive/calls.ts'
 import { unprovedOf } from '../../derive/forms.ts'
-import { elementName, evaluationOf, hiddenPrefix, rowName, orderName, separator } from '../../derive/plan.ts'
+import { alternativeOf, elementName, evaluationOf, hiddenPrefix, rowName, orderName, positionsName, separator } from '../../derive/plan.ts'
 import type { SourceShape } from '../../derive/plan.ts'
 import { SqlError } from '../../errors.ts'
 import { folded, literal } from '../../sql-text.ts'
+import { castsBytes, stepsOf, takesElementByName } from './bound-plan.ts'
 import { constructsIn } from './constructs.ts'
+import { Declarations } from './declarations.ts'
+import { filtersOf } from './filters.ts'
 import { functionsOf, readsTodaysOffset } from './functions.ts'
 import { leavesIn } from './leaves.ts'
 import { outlineOf } from './outlines.ts'
 import { partsOf } from './outputs.ts'
 import type { Output } from './outputs.ts'
+import type { Access } from './passed-fields.ts'
 import { probesOf } from './probes.ts'
 import { relationWith } from './readings.ts'
 import { impliedParts } from './record-names.ts'
-import { over } from './relations.ts'
+import { columnsOf, over } from './relations.ts'
 import { Rewriter, fillsAfter } from './rewrite.ts'
-import { isFurther } from './source-use.ts'
-import { aliasOf, namesIn, nodesOf, refusal, selectOf } from './tree.ts'
+import { withSourceTypes } from './source-types.ts'
+import { isFurther } from './typed-fields.ts'
+import { aliasOf, namesIn, nodesOf, parsed, printed, refusal, selectOf } from './tree.ts'
 import type { Node } from './tree.ts'
+import { UsedMembers } from './used-members.ts'
 
 type Result = ReturnType<DeriveCalls['compile']>
 
-const UNKNOWN_NAME = /(?:Referenced column|does not have a column named|^Binder Error: Column) "([^"]+)"/
 const DECLARED_MAX = 200
 
 export async function compile(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
-  const serialized = await textOf(connection, 'json_serialize_sql($1::VARCHAR, skip_null := true, skip_empty := true)', sql)
-  // Drop source locations: the largest one does not fit a JavaScript number, and none is needed.
-  const withoutLocations = (name: string, value: unknown): unknown => (name.startsWith('query_location') ? undefined : value)
-  const query = (JSON.parse(serialized, withoutLocations) as { statements?: { node: Node }[] }).statements?.[0]?.node
-  if (query === undefined) throw refusal('this statement', 'It takes a SELECT.')
-  const cast = [...nodesOf(query)].flatMap(node => (node.class === 'CAST' && (node['child'] as Node).column_names?.at(-1)) || [])
-  // A cast declares a field that no record has yet. It is added as a string, which accepts any value.
-  for (const declared: string[] = []; ;) {
+  const [query, functions] = [await parsed(connection, sql), await functionsOf(connection)]
+  const declarations = new Declarations(query, given)
+  const rewriterOf = (access: Access): Rewriter => new Rewriter(structuredClone(query), declarations.sources, functions, access)
+  const compileBy = (rewriter: Rewriter): Promise<Result> => compileTree(connection, query, rewriter, given, declarations)
+  for (let mended = 0; ; mended++) {
+    const rewriter = rewriterOf('types')
     try {
-      return await compileBoth(connection, query, given, declared)
+      return await withTexts(await compileBy(rewriter), rewriterOf, compileBy)
     } catch (error) {
-      const unknown = error instanceof SqlError ? folded(UNKNOWN_NAME.exec(error.message)?.[1] ?? '') : ''
-      const name = cast.find(one => folded(one) === unknown && columnName(one, true) === one)
-      if (name === undefined || declared.includes(name) || declared.length === DECLARED_MAX) throw error
-      declared.push(name)
+      if (
+        !(error instanceof SqlError) ||
+        mended === DECLARED_MAX ||
+        !declarations.mend(error.message, rewriterOf('positions').passed.unknown)
+      )
+        throw error
     }
   }
 }
 
-/** Compiles the query over typed fields, as earlier releases run it, and then over the text of fields if it reads any (ADR 145). */
-async function compileBoth(connection: DuckDBConnection, query: Node, given: readonly QuerySource[], declared: string[]): Promise<Result> {
-  const sources = given.map(({ paths, fields }) => {
-    const lacked = declared.filter(name => !fields.some(field => folded(field.name) === folded(name)))
-    return { paths, fields: [...fields, ...lacked.map(name => ({ name, type: 'string', field: name }) as const)] }
-  })
-  const functions = await functionsOf(connection)
-  const rewriterOf = (readsTexts: boolean): Rewriter => new Rewriter(structuredClone(query), sources, functions, readsTexts)
-  const typed = await compileTree(connection, query, rewriterOf(false), given, declared)
-  const rewriter = rewriterOf(true)
-  if (!rewriter.passed.hasTexts) return typed
-  // If the query does not bind in the same way over texts, it keeps its typed fields, which `unproved` then names.
-  try {
-    const { printing: _, ...result } = await compileTree(connection, query, rewriter, given, declared)
-    return isDeepStrictEqual(result.columns, typed.columns) ? { ...result, withoutTexts: evaluationOf(typed) } : typed
-  } catch (error) {
-    if (error instanceof SqlError) return typed
-    throw error
+/**
+ * Compiles the query again for each further kind of `Access` that it needs. The plan keeps the earlier results for earlier releases. If the
+ * query does not bind in the same way, it keeps its typed fields, which `unproved` then names.
+ */
+async function withTexts(
+  typed: Result,
+  rewriterOf: (access: Access) => Rewriter,
+  compileBy: (rewriter: Rewriter) => Promise<Result>,
+): Promise<Result> {
+  const alike = async (rewriter: Rewriter): Promise<Result | undefined> => {
+    try {
+      const { printing: _, ...result } = await compileBy(rewriter)
+      return isDeepStrictEqual(result.columns, typed.columns) ? result : undefined
+    } catch (error) {
+      if (error instanceof SqlError) return undefined
+      throw error
+    }
   }
+  const [withText, withPositions] = [rewriterOf('texts'), rewriterOf('positions')]
+  const overTexts = withText.passed.hasTexts ? await alike(withText) : undefined
+  const earlier = overTexts === undefined ? typed : { ...overTexts, withoutTexts: evaluationOf(typed) }
+  const newest = withPositions.passed.levels > 1 || withPositions.passed.parsesBytes ? await alike(withPositions) : undefined
+  return newest === undefined
+    ? earlier
+    : { ...newest, ...(overTexts && { withoutTexts: evaluationOf(typed) }), withoutPositions: alternativeOf(earlier) }
 }
 
 async function compileTree(
@@ -74,32 +85,38 @@ async function compileTree(
   written: Node,
   rewriter: Rewriter,
   given: readonly QuerySource[],
-  declared: string[],
+  { declared }: Declarations,
 ): Promise<Result> {
   const constructs = constructsIn(written)
   const isOfOneTable = written.from_table?.type === 'BASE_TABLE' && written.cte_map?.map === undefined
-  const sqlOf = (node: Node): Promise<string> =>
-    textOf(connection, 'json_deserialize_sql($1::JSON)', JSON.stringify({ error: false, statements: [{ node }] }))
   const tree = rewriter.rewrite()
   const { uses, passed, bare, mayDrop, readsChanges, choosesDeletes, passesTruncates } = rewriter
-  for (const [item, former] of passed.unnamed) item.alias = (await sqlOf(selectOf([former]))).replace('SELECT ', '')
-  const rewritten = await sqlOf(tree)
+  for (const [item, former] of passed.unnamed) item.alias = (await printed(connection, selectOf([former]))).replace('SELECT ', '')
   const typed = uses.map((use, at): SourceShape => {
     const [{ fields: named, ...shape }, fields, stars] = [use.shape, passed.usedOf(at), passed.starsOf(at)]
-    const isAll = JSON.stringify(named) === JSON.stringify(fields)
     return {
       ...shape,
       fields,
-      ...(!isAll && { named }),
+      named,
       ...(stars.length > 0 && { stars }),
       ...(bare.length > 0 && { bare }),
       ...(passed.hasTexts && { texts: passed.texts[at]! }),
     }
   })
-  const outputsWith = (relationOf: (shape: SourceShape, source: number) => string): Promise<Output[]> =>
-    outputsOf(connection, over(typed.map(relationOf), `SELECT * FROM (${rewritten})`))
-  const empty = typed.map(shape => relationWith(shape, null))
-  const outputs = await outputsWith((_, at) => empty[at]!)
+  const withTypes = withSourceTypes(typed, given)
+  const sqlOf = async (node: Node): Promise<string> => withTypes(await printed(connection, node))
+  const rewritten = await sqlOf(tree)
+  const outputsWith = (relationOf: (source: number) => string): Promise<Output[]> =>
+    outputsOf(
+      connection,
+      over(
+        typed.map((_, at) => relationOf(at)),
+        `SELECT * FROM (${rewritten})`,
+      ),
+    )
+  const whole = typed.map(({ named, ...shape }) => ({ ...shape, fields: named! }))
+  const empty = whole.map(shape => relationWith(shape, null))
+  const outputs = await outputsWith(at => empty[at]!)
   const parts = partsOf(
     outputs,
     fieldNamesOf(
@@ -120,49 +137,86 @@ async function compileTree(
       }
     }),
   )
-  const shapes = typed.map((shape, at) => (copies[at]!.length === 0 ? shape : { ...shape, copies: copies[at]! }))
   const computed = [...parts.members.keys()].filter(at => !copies.every(all => all.some(({ member }) => member === at)))
   const hasMembers = parts.members.length > 0 && copies.some(all => all.length > 0)
   const texts = computed.map(at => parts.members[at]!.json)
-  const value = !hasMembers ? parts.value : texts.length === 0 ? null : `concat_ws(${literal(separator)}, ${texts.join(', ')})`
+  const isCopiedWhole = parts.members.length === 0 && copies.every(all => all.length > 0)
+  const value = !hasMembers
+    ? isCopiedWhole
+      ? null
+      : parts.value
+    : texts.length === 0
+      ? null
+      : `concat_ws(${literal(separator)}, ${texts.join(', ')})`
   const key = rewriter.keepsKey ? null : parts.key
   const keyPlace = outputs.findIndex(({ name }) => folded(name) === 'key')
-  const others = [key, parts.timestamp, parts.headers, ...(copies.flat().some(copy => 'listDepth' in copy) ? [elementName] : [])]
+  const elements = passed.positions.size > 0 ? positionsName : elementName
+  const others = [key, parts.timestamp, parts.headers, ...(copies.flat().some(copy => 'listDepth' in copy) ? [elements] : [])]
   const statementWith = (message: string | null): string =>
     `SELECT ${[rowName, message, ...others].map(part => part ?? 'NULL').join(', ')} FROM (${rewritten}) ORDER BY ${rowName}, ${orderName}`
   const statement = statementWith(value)
   await outputsOf(connection, over(empty, statement))
-  if (await readsTodaysOffset(connection, over(empty, statement)))
+  const bound = await stepsOf(connection, over(empty, statement))
+  const steps = bound ?? []
+  if (readsTodaysOffset(steps))
     throw refusal(
       'a time of day AT TIME ZONE, which takes the offset that the zone has today',
       'Convert the timestamp, and cast the result.',
     )
+  if (steps.some(takesElementByName))
+    throw refusal('a name as the index of a list', "For a header, write decode(list_filter(headers, lambda h: h.key = 'name')[-1].value).")
+  const binds = (select: string): Promise<boolean> => connection.run(over(empty, select)).then(Boolean, () => false)
   const probes: string[] = []
   for (const { select, around } of probesOf(tree)) {
     const probe = around(await sqlOf(select))
-    if (await connection.run(over(empty, probe)).then(Boolean, () => false)) probes.push(probe)
+    if (await binds(probe)) probes.push(probe)
   }
+  const members = new UsedMembers(bound)
+  const shapes: SourceShape[] = []
+  for (const [at, { named, ...shape }] of typed.entries()) {
+    const [fields, filters]: [SourceShape['fields'], NonNullable<SourceShape['filters']>[number][]] = [members.narrowed(typed[at]!), []]
+    for (const { select, paths } of filtersOf(tree, at)) {
+      const rejects = await sqlOf(select)
+      if (await binds(rejects)) filters.push({ rejects, paths })
+    }
+    const isAll = JSON.stringify(named) === JSON.stringify(fields, (name, value: unknown) => (name === 'isPartial' ? undefined : value))
+    shapes.push({
+      ...shape,
+      fields,
+      ...(!isAll && { named: named! }),
+      ...(copies[at]!.length > 0 && { copies: copies[at]! }),
+      ...(filters.length > 0 && { filters }),
+    })
+  }
+  const used = new Set(shapes.flatMap(({ fields }) => columnsOf(fields).map(({ names }) => folded(names.join('.')))))
   // If a source has times with nanoseconds, a time that the query passes on unchanged becomes a text, which keeps them. So the computed
   // outputs that are still timestamps have only microseconds. They are collected for a warning.
   const isComputed = ({ name }: Output): boolean => !passed.copies.every(all => all.some(copy => outputs[copy.member]!.name === name))
-  const inMicroseconds = uses.some((use, at) => use.hasNanos(typed[at]!.fields))
-    ? (await outputsWith((shape, at) => relationWith(shape, null, new Map(), uses[at]!.all))).filter(isCut).filter(isComputed)
+  const inMicroseconds = uses.some((use, at) => use.hasNanos(shapes[at]!.fields))
+    ? (await outputsWith(at => relationWith(shapes[at]!, null, new Map(), uses[at]!.all))).filter(isCut).filter(isComputed)
     : []
-  const widened = await outputsWith(shape => relationWith({ ...shape, fields: withDoubles(shape.fields) }, null)).catch(() => outputs)
+  const widened = await outputsWith(at => relationWith({ ...shapes[at]!, fields: withDoubles(shapes[at]!.fields) }, null)).catch(
+    () => outputs,
+  )
   const onlyCopies = isOfOneTable && !mayDrop && !rewriter.multiplies && [value, ...others].every(part => part === null)
   return {
     statement,
     probe: probes.length === 0 ? null : probes.join(' UNION ALL '),
-    ...(hasMembers && { members: parts.members.map(({ field }) => field), computed, printing: statementWith(parts.value) }),
+    ...(hasMembers && { members: parts.members.map(({ field }) => field), computed }),
+    ...(value !== parts.value && { printing: statementWith(parts.value) }),
     ...(onlyCopies && { onlyCopies }),
     columns: outputs.map(({ name, type }) => ({ name, type: type.alias ?? type.toString() })),
     sets: { key: key !== null, timestamp: parts.timestamp !== null, headers: parts.headers !== null },
     ...(key !== null && mapsKeys(written, keyPlace) && { mapsKeys: true }),
     multiplies: rewriter.multiplies,
-    unproved: unprovedOf(constructs, [...passed.converted]),
+    unproved: {
+      ...unprovedOf(constructs, [...new Set([...passed.converted, ...members.whole])]),
+      ...(castsBytes(steps) && { castsBytes: true }),
+    },
     sources: shapes,
     findings: {
       starred: uses.map(use => use.inStars),
+      unlisted: uses.map(use => [...use.unlisted]),
       constructs,
       inMicroseconds: inMicroseconds.map(({ name }) => name),
       leaves: leavesIn(
@@ -172,7 +226,7 @@ async function compileTree(
         given.map(({ fields }, at) => ({ fields, copies: copies[at]! })),
       ),
       outlines: given.map(({ fields }, at) => outlineOf(parts, copies[at]!, fields)),
-      declared,
+      declared: [...declared].flatMap(([path, { isSeen }]) => (!isSeen || used.has(folded(path)) ? path : [])),
       mayDrop,
       readsChanges,
       choosesDeletes,
@@ -193,10 +247,6 @@ function mapsKeys(query: Node, place: number): boolean {
   const item = items.some(one => one.class === 'STAR') ? items.find(({ alias }) => folded(alias ?? '') === 'key') : items[place]
   if (table.type !== 'BASE_TABLE' || item === undefined) return false
   return namesIn([...nodesOf(item)]).every(path => ['key', `${folded(aliasOf(table))}.key`].includes(folded(path.join('.'))))
-}
-
-async function textOf(connection: DuckDBConnection, expression: string, argument: string): Promise<string> {
-  return (await connection.runAndReadAll(`SELECT ${expression}`, [argument])).value(0, 0) as string
 }
 
 function isCut({ name, type }: Output): boolean {
@@ -231,7 +281,7 @@ async function outputsOf(connection: DuckDBConnection, sql: string): Promise<Out
     if (message.startsWith('Out of Memory')) throw error
     // Cut off the rest of the message: it shows the rewritten statement, and suggests only columns that the query already uses.
     const reason = message.replace(/\s*(Candidate (bindings|Entries)|LINE \d+):.*/s, '')
-    const lacks = /not found in FROM|before it is defined|does not have a column|Could not find key/.test(reason)
+    const lacks = /not found in FROM|before it is defined|does not have a column|Could not find key|Referenced table/.test(reason)
     throw new SqlError(
       'invalid',
       reason,

@@ -6,21 +6,15 @@
  * the records of the same schema, so that records of other schemas cannot affect its types.
  */
 import type { DuckDBConnection } from '@duckdb/node-api'
-import type { RecordCursor } from '../../../../protocol/records/record.ts'
-import { declarationOf } from '../../../../storage/values/json-forms/connect-schema.ts'
-import { placesOf } from '../../../../storage/values/json-forms/envelopes.ts'
-import { braceOpen, skipPrelude, skipSpace, skipValue } from '../../../../storage/values/json/json-syntax.ts'
-import { foundNumber } from '../../../../storage/values/json/json-text.ts'
-import { jsonOrUndefined } from '../../../../storage/json/json-or-undefined.ts'
-import { findHeader, idEnd, idHeaders, refAt } from '../../../../storage/values/schema/schema-ids.ts'
-import type { SchemaRef, Span } from '../../../../storage/values/schema/schema-ids.ts'
-import { schemaOwner } from '../../../../storage/values/value-fields.ts'
+import type { SchemaRef } from '../../../../storage/values/schema/schema-ids.ts'
+import { columnName, schemaOwner } from '../../../../storage/values/value-fields.ts'
 import type { AsBytesReason } from '../../../../storage/values/as-bytes-reasons.ts'
 import { rowName } from '../../derive/plan.ts'
 import type { FieldPath } from '../../derive/plan.ts'
 import { messageColumns } from '../../fields/columns.ts'
 import type { Column } from '../../fields/columns.ts'
-import { identifier, literal } from '../../sql-text.ts'
+import { folded, identifier, literal } from '../../sql-text.ts'
+import { locate } from './locate.ts'
 import { isNanos, nanosOf, timeText } from './nanoseconds.ts'
 import { leafTypeOf, relationOf, tableFields } from './relations.ts'
 import type { StepRecords } from './step-records.ts'
@@ -39,9 +33,6 @@ export interface Documents {
   readonly printed: ReadonlyMap<number, Uint8Array>
   readonly failed: ReadonlyMap<number, DocumentFailure>
 }
-
-const number = foundNumber()
-const header: Span = { start: -1, end: -1 }
 
 /** Finds the documents of a step. `rowCounts` is by record. It prints only records that yield rows, and none if `copies` is empty. */
 export async function documentsOf(
@@ -64,6 +55,7 @@ export async function documentsOf(
     return true
   })
   const wanted = new Set<SchemaRef>()
+  const copied = new Set(copies.map(({ path }) => folded(columnName(path[0]!, true))))
   for (const alike of bySchema.values()) {
     const file = nextFile()
     const typed = typeWhole({ records, rows: alike, options, file })
@@ -76,7 +68,7 @@ export async function documentsOf(
     }
     if (typed.unread.size === alike.length) continue
     const roots = messageColumns(tableFields(typed.fields)).filter(({ fields }) => fields[0] !== schemaOwner)
-    const document = objectOf(roots, '', name => copies.some(({ path }) => path[0] === name))
+    const document = objectOf(roots, '', name => copied.has(folded(columnName(name, true))))
     const sql = `SELECT ${document} FROM (${relationOf({ fields: typed.fields, own: [] }, literal(file))}) AS t ORDER BY ${rowName}`
     for (const [at, [json]] of (await connection.runAndReadAll(sql)).getRows().entries())
       printed.set(alike[at]!, Buffer.from(json as string))
@@ -104,35 +96,6 @@ export function readDocument(
 function areNested(path: string, missed: string): boolean {
   const other = missed.replaceAll('.*', '')
   return missed === '*' || `${path}.`.startsWith(`${other}.`) || other.startsWith(`${path}.`)
-}
-
-/**
- * Returns where the JSON of a record begins, or the range of the `payload` of a Kafka Connect envelope, or, if the value must be printed as
- * JSON first, a name for its schema. `envelopes` caches whether a text is a Kafka Connect schema.
- */
-function locate(
-  record: RecordCursor,
-  { schemas, subject }: Typing['options'],
-  envelopes: Map<string, boolean>,
-): number | readonly [number, number] | string {
-  const { bytes, valueStart: start, valueEnd: end } = record
-  findHeader(record, idHeaders.value, header)
-  const inHeader = header.start >= 0 && idEnd(bytes, header.start, header.end) >= 0
-  const body = inHeader ? start : Math.max(start, idEnd(bytes, start, end))
-  const ref = inHeader ? refAt(bytes, header.start) : body > start ? refAt(bytes, start) : null
-  const open = skipPrelude(bytes, body, end)
-  const hasSchema =
-    ref === null
-      ? subject !== undefined && skipSpace(bytes, skipValue(bytes, open, end, number, 0), end) !== end
-      : typeof schemas?.byRef.get(ref) !== 'string' || schemas.connect?.has(ref) === true
-  if (hasSchema || open >= end || bytes[open] !== braceOpen) return String(ref)
-  const places = placesOf(bytes, open, end)
-  if (places === null) return open
-  const [schema, payload] = places
-  const text = Buffer.from(bytes.buffer, bytes.byteOffset, end).toString('utf8', ...schema)
-  if (text === 'null' && bytes[payload[0]] === braceOpen) return payload
-  if (!envelopes.has(text)) envelopes.set(text, text === 'null' || declarationOf(jsonOrUndefined(text), [], '', 0) !== null)
-  return envelopes.get(text)! ? `envelope ${text}` : open
 }
 
 /**

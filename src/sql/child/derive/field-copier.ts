@@ -8,9 +8,12 @@ import { KnownText } from '../../../../storage/values/known-text.ts'
 import type { PrintedBytes } from '../../../../storage/values/printed-bytes.ts'
 import type { Notes } from '../../derive/calls.ts'
 import { separator } from '../../derive/plan.ts'
-import type { Compiled, FieldPath, SourceShape } from '../../derive/plan.ts'
-import { DocumentReader, Field, NoteTaker, append } from './document-reader.ts'
-import type { StringColumn } from './string-column.ts'
+import type { Compiled, Copy, FieldPath, SourceShape } from '../../derive/plan.ts'
+import { DocumentReader, NoteTaker, append } from './document-reader.ts'
+import { ListElements } from './list-elements.ts'
+import { Field } from './member-finder.ts'
+import { unspelledIn } from './typed-fields.ts'
+import type { StringColumn } from '../string-column.ts'
 
 interface Slot {
   /** The bytes in front of its value. */
@@ -35,17 +38,23 @@ export class FieldCopier {
   readonly #notes = new NoteTaker()
   readonly #message: DocumentReader
   #element: DocumentReader | undefined
+  readonly #lists: ListElements
   readonly #slots: readonly Slot[]
   readonly #isObject: boolean
   /** Where each computed field of the current row begins, and last where one more would begin. */
   readonly #bounds: Int32Array
   readonly #fromComputed = new RangeCopier()
 
-  constructor({ members, computed = [] }: Compiled, { copies = [], stars = [], bare = [] }: SourceShape) {
-    this.#message = new DocumentReader('', this.#notes, bare)
-    const readerOf = ({ path, listDepth }: FieldPath): DocumentReader =>
-      listDepth === undefined ? this.#message : (this.#element ??= new DocumentReader(path.slice(0, listDepth).join('.'), this.#notes))
-    const fieldOf = (one: FieldPath): Field => readerOf(one).fieldAt(one.path.slice(one.listDepth))
+  constructor({ members, computed = [] }: Compiled, { fields, named = fields, copies = [], stars = [], bare = [] }: SourceShape) {
+    const unspelled = unspelledIn(named)
+    const readerAt = (path: readonly string[]): DocumentReader => new DocumentReader(new Field(path.join('.'), unspelled), this.#notes)
+    this.#message = new DocumentReader(new Field('', unspelled), this.#notes, bare)
+    this.#lists = new ListElements(this.#message, readerAt)
+    const readerOf = ({ path, listDepth, lists = [] }: FieldPath): DocumentReader =>
+      listDepth === undefined || lists.length > 0
+        ? this.#lists.readerOf(path, lists)
+        : (this.#element ??= readerAt(path.slice(0, listDepth)))
+    const fieldOf = (one: FieldPath): Field => readerOf(one).root.at(one.path.slice(one.listDepth))
     const byMember = new Map(copies.map(copy => [copy.member, copy]))
     this.#isObject = members !== undefined
     this.copies = this.#isObject || copies.length > 0
@@ -56,15 +65,20 @@ export class FieldCopier {
         head: new KnownText(Buffer.from(name === null ? '' : `${member === 0 ? '{' : ','}${JSON.stringify(name)}:`)),
         reader: copy === undefined ? this.#message : readerOf(copy),
         field: copy === undefined ? null : fieldOf(copy),
-        kept: copy?.members === undefined ? null : new Field(copy.path.join('.'), null).withMembers(copy.members),
+        kept: copy?.members === undefined ? null : keptOf(copy, unspelled),
         computed: computed.indexOf(member),
       }
     })
     for (const star of stars) fieldOf(star).withMembers(star.known.map(name => [name])).isStarred = true
   }
 
-  get notes(): Notes {
+  get notes(): Omit<Notes, 'examples'> {
     return this.#notes.notes
+  }
+
+  /** The number of the fields in `notes`. */
+  get namesNoted(): number {
+    return this.#notes.fields.size
   }
 
   /** Takes the document of the next record. Returns false if it is no JSON object. */
@@ -73,10 +87,11 @@ export class FieldCopier {
     return this.#message.read(bytes, start, end)
   }
 
-  /** Takes the list element of the next row. It is a part of a valid document, or NULL, in which case it has no fields. */
+  /** Takes the list element of the next row, or the positions of its elements. An element is a part of a valid document, or NULL. */
   readElement(elements: StringColumn, row: number): void {
     if (elements.isNull(row)) this.#element?.clear()
-    else this.#element?.read(elements.bytes, elements.startOf(row), elements.endOf(row))
+    else if (this.#element === undefined) this.#lists.select(elements.bytes, elements.startOf(row), elements.endOf(row))
+    else this.#element.read(elements.bytes, elements.startOf(row), elements.endOf(row))
   }
 
   /**
@@ -103,4 +118,11 @@ export class FieldCopier {
     if (this.#isObject) out.byte(braceClose)
     return true
   }
+}
+
+function keptOf({ path, members = [], whole = [], empty = [] }: Copy, unspelled: ReadonlySet<string>): Field {
+  const kept = new Field(path.join('.'), unspelled).withMembers(members)
+  for (const below of whole) kept.at(below).keeps = 'all'
+  for (const below of empty) kept.at(below).keeps = 'empty'
+  return kept
 }

@@ -2,14 +2,17 @@
  * Passes the producer's text of some fields to the statement of a derived topic, for JSON paths and for `unnest` (ADR 145). The texts of a
  * record are the value of one row in a Parquet file, which lies beside the file with its typed fields.
  */
+import { RangeCopier } from '../../../../protocol/records/copy.ts'
 import { isText, wellFormed } from '../../../../storage/values/json/json-syntax.ts'
 import { PrintedBytes } from '../../../../storage/values/printed-bytes.ts'
 import { elementName, elementSeparator, separator, textsName } from '../../derive/plan.ts'
 import type { FieldText } from '../../derive/plan.ts'
 import { literal } from '../../sql-text.ts'
-import { DocumentReader, NoteTaker } from './document-reader.ts'
+import { DocumentReader, NoteTaker, append } from './document-reader.ts'
 import { readDocument } from './documents.ts'
 import type { Documents, DocumentFailure } from './documents.ts'
+import { withLastValues } from '../last-values.ts'
+import { Field } from './member-finder.ts'
 import { relationOf } from './relations.ts'
 import type { StepRecords } from './step-records.ts'
 import { writeValues } from './typed-records.ts'
@@ -23,27 +26,35 @@ export class FieldTexts {
   /** The texts of a record lie between the bound with its row number and the next one. */
   readonly #bounds: Int32Array
 
-  constructor(texts: readonly (FieldText | null)[], records: StepRecords, documents: Documents) {
-    const [out, reader] = [this.#out, new DocumentReader('', new NoteTaker())]
-    const fields = texts.map(text => text && reader.fieldAt(text.path))
+  /** `isParsed`: whether the statement has JSON functions. */
+  constructor(texts: readonly (FieldText | null)[], records: StepRecords, documents: Documents, isParsed: boolean) {
+    const [out, reader, copier] = [this.#out, new DocumentReader(new Field(''), new NoteTaker()), new RangeCopier()]
+    const fields = texts.map(text => text && reader.root.at(text.path))
+    const bounds: number[] = []
+    const add = (start: number, end: number): void => {
+      const other = isParsed ? withLastValues(reader.bytes, start, end) : null
+      out.reserve(end - start)
+      if (other === null) append(out, copier, reader.bytes, start, end)
+      else out.append(other, 0, other.length)
+    }
     const isRead = texts.some(text => text !== null)
     const print = (): DocumentFailure | undefined => {
+      let failure: DocumentFailure | undefined
       for (let at = 0; at < fields.length; at++) {
         const field = fields[at]!
         if (at > 0) out.ascii(separator)
         if (field === null || !reader.has(field)) continue
         if (reader.hasControl(field)) return 'malformed'
-        out.reserve(field.end - field.start)
         const { form } = texts[at]!
-        const start = out.used
-        if (form === 'json') reader.copy(out, field, null)
-        const count = form === 'json' ? 0 : reader.copyElements(out, field, elementSeparator)
-        if (count < 0) return { field: field.path }
-        if (form !== 'count') continue
-        out.used = start
-        out.ascii(String(count))
+        if (form === 'json') add(field.start, field.end)
+        else if (!reader.findElements(field, bounds)) failure ??= { field: field.path }
+        if (form === 'count') out.ascii(String(bounds.length / 2))
+        for (let index = 0; form === 'elements' && index < bounds.length; index += 2) {
+          if (index > 0) out.ascii(elementSeparator)
+          add(bounds[index]!, bounds[index + 1]!)
+        }
       }
-      return undefined
+      return failure
     }
     this.#bounds = new Int32Array(records.count + 1)
     records.forEach(({ bytes, valueStart }, row) => {

@@ -1,6 +1,6 @@
 /** Finds the functions of DuckDB whose result does not follow from one record alone, for the checks of a derived topic's query. */
 import type { DuckDBConnection } from '@duckdb/node-api'
-import { nodesOf } from './tree.ts'
+import type { Step } from './bound-plan.ts'
 
 export interface Functions {
   /** Clocks, random values and the state of the session. */
@@ -26,16 +26,9 @@ export function functionsOf(connection: DuckDBConnection): Promise<Functions> {
   return (known ??= listFunctions(connection))
 }
 
-/**
- * Whether a statement converts a time of day into a time zone, which uses the offset that the zone has today. This inspects the statement's
- * plan, because only that has the types.
- */
-export async function readsTodaysOffset(connection: DuckDBConnection, statement: string): Promise<boolean> {
-  if (!/timezone|time zone/i.test(statement.replaceAll(/timestamp with time zone/gi, ''))) return false
-  const sql = 'SELECT json_serialize_plan($1::VARCHAR, skip_null := true, skip_empty := true, optimize := false)::VARCHAR'
-  const plan = JSON.parse((await connection.runAndReadAll(sql, [statement])).value(0, 0) as string) as object
-  const calls = [...nodesOf(plan)] as { qname?: { path: string[] }; return_type?: { id: string } }[]
-  return calls.some(({ qname, return_type: type }) => qname?.path.at(-1) === 'timezone' && /^TIME[ _]/.test(type?.id ?? ''))
+/** Whether a statement converts a time of day into a time zone, which uses the offset that the zone has today. */
+export function readsTodaysOffset(steps: readonly Step[]): boolean {
+  return steps.some(({ name, result }) => name === 'timezone' && /^TIME[ _]/.test(result!.id))
 }
 
 async function listFunctions(connection: DuckDBConnection): Promise<Functions> {

@@ -35,7 +35,7 @@ export function addPositions(table: Node, { positions, added }: Positioned, cont
   if (table.type !== 'TABLE_FUNCTION') {
     if (!nodesOf(table).some(context.unnests)) return
     const inner = positionsIn(table.subquery?.node, context)
-    // The column that `unnestWithTexts` has added.
+    // The columns that `unnestBeside` has added.
     for (const { alias = '' } of table.subquery!.node.select_list!) if (alias.startsWith(hiddenPrefix)) added.push(alias)
     return void table.subquery!.node.select_list!.push(...inner.map(position => ({ ...position, alias: hidden() })))
   }

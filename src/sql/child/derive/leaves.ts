@@ -7,7 +7,7 @@ import { folded } from '../../sql-text.ts'
 import { duckdb } from '../duckdb.ts'
 import { leavesOf } from './outputs.ts'
 import type { Output, RecordParts } from './outputs.ts'
-import { isFurther, writtenName } from './source-use.ts'
+import { isFurther, writtenName } from './typed-fields.ts'
 
 interface Source {
   readonly fields: readonly ValueField[]

@@ -3,7 +3,7 @@ import { groupKind } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import type { FieldPath } from '../../derive/plan.ts'
 import { folded } from '../../sql-text.ts'
-import { isFurther, writtenName } from './source-use.ts'
+import { isFurther, itemOf, writtenName } from './typed-fields.ts'
 import type { Node } from './tree.ts'
 
 /** Where a column comes from, for the records of one source. */
@@ -13,6 +13,9 @@ export interface Origin {
   readonly path: readonly ValueField[]
   /** As in `FieldPath`. */
   readonly listDepth?: number
+  readonly lists?: NonNullable<FieldPath['lists']>
+  /** Set if it is in the element whose text the row carries. */
+  readonly hasText?: boolean
   /** False if the column was selected only through `*`. */
   readonly isNamed: boolean
   /** The last item of a SELECT that has passed it on. */
@@ -46,15 +49,25 @@ export function memberOf({ origins }: Passed, name: string): Passed | undefined 
   return { name, origins: origins.map((origin, at) => ({ ...origin, path: [...origin.path, fields[at]!] })) }
 }
 
-/** Returns the origin of the elements of a list. */
-export function elementOf({ source, path }: Origin, isNamed: boolean): Origin {
+/** Returns the origin of the elements of a list. It has a `level` if the statement returns their positions. */
+export function elementOf({ source, path, lists = [] }: Origin, isNamed: boolean, level?: number): Origin {
   const list = path.at(-1)!
-  const { type } = ((list.type as readonly ValueField[])[0]!.type as readonly ValueField[])[0]!
-  return { source, path: [...path.slice(0, -1), { ...list, type }], listDepth: path.length, isNamed }
+  const element = { ...list, type: itemOf(list.type as readonly ValueField[]).type }
+  return {
+    source,
+    path: [...path.slice(0, -1), element],
+    listDepth: path.length,
+    isNamed,
+    ...(level !== undefined && { lists: [...lists, [path.length, level]] }),
+  }
 }
 
-export function fieldPathOf({ path, listDepth }: Origin): FieldPath {
-  return { path: path.map((field, depth) => writtenName(field, depth === 0)), ...(listDepth !== undefined && { listDepth }) }
+export function fieldPathOf({ path, listDepth, lists }: Origin): FieldPath {
+  return {
+    path: path.map((field, depth) => writtenName(field, depth === 0)),
+    ...(listDepth !== undefined && { listDepth }),
+    ...(lists && { lists }),
+  }
 }
 
 /** Whether all origins are the same field of messages. */

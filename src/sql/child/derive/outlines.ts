@@ -6,7 +6,7 @@ import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import type { Copy, Outline } from '../../derive/plan.ts'
 import { duckdb } from '../duckdb.ts'
 import type { RecordParts } from './outputs.ts'
-import { isFurther, writtenName } from './source-use.ts'
+import { isFurther, writtenName } from './typed-fields.ts'
 
 const { DuckDBTypeId: ids } = duckdb
 const all = (outline: Outline, ...types: number[]) => types.map(type => [type, outline] as const)
@@ -46,10 +46,16 @@ function computed(type: DuckDBType): Outline | null {
   return SCALARS.get(type.typeId) ?? null
 }
 
-function outlineOfCopy(fields: readonly ValueField[], { path, listDepth }: Copy): Outline | null {
-  const outline = copied(fields, path, true)
+function outlineOfCopy(fields: readonly ValueField[], { path, listDepth, lists }: Copy): Outline | null {
+  let outline = copied(fields, path, true)
   // A path through a list yields a list of its values, of which a row has one.
-  return listDepth !== undefined && typeof outline === 'object' && outline?.kind === 'list' ? outline.of : outline
+  for (
+    let left = lists?.length ?? Number(listDepth !== undefined);
+    left > 0 && typeof outline === 'object' && outline?.kind === 'list';
+    left--
+  )
+    outline = outline.of
+  return outline
 }
 
 /** Returns the outline of the field at `path` below a column of this type. */

@@ -67,7 +67,9 @@ export function partsOf(outputs: readonly Output[], fieldNames: ReadonlyMap<stri
 
 /** The values below a column, with the type hints that they need: JSON tells neither a decimal from a DOUBLE, nor a text from a date. */
 export function leavesOf(type: DuckDBType, path: readonly string[]): Pick<Leaf, 'path' | 'hint'>[] {
-  if (type.typeId === ids.LIST || type.typeId === ids.ARRAY) return leavesOf(type.valueType, path)
+  // The hint `text` would make a text of the whole list.
+  if (type.typeId === ids.LIST || type.typeId === ids.ARRAY)
+    return leavesOf(type.valueType, path).map(leaf => (leaf.path === path && leaf.hint === 'text' ? { path, hint: null } : leaf))
   if (type.typeId === ids.MAP) return [{ path, hint: 'map' }, ...leavesOf(type.valueType, [...path, '*'])]
   if (type.typeId === ids.STRUCT) return type.entryTypes.flatMap((entry, at) => leavesOf(entry, [...path, type.entryNames[at]!]))
   if (type.typeId === ids.DECIMAL) return [{ path, hint: `decimal(${type.width},${type.scale})` }]

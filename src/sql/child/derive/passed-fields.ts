@@ -12,20 +12,24 @@ import { bySource, computed, elementOf, fieldPathOf, fieldsOf, isOneField, kindO
 import type { Origin, Passed } from './origins.ts'
 import { isPart } from './outputs.ts'
 import { ownColumns } from './relations.ts'
+import { presence } from './source-use.ts'
 import type { SourceUse } from './source-use.ts'
 import {
-  countAt,
   elementsAt,
-  isLength,
+  isLambda,
   jsonAt,
-  jsonOperandsIn,
+  textOperandsIn,
+  mayBeOfType,
+  parametersIn,
+  positionsIn,
+  printedAsText,
   replace,
+  takeLastValues,
   textAt,
-  unnestColumnsOf,
-  unnestWithTexts,
-  unnestedBy,
 } from './text-syntax.ts'
-import { aliasOf, argumentsOf, call, changedIn, column as columnNode, namesIn, nodesOf } from './tree.ts'
+import { unnestBeside, unnestColumnsOf, unnestedBy, unquoted } from './text-syntax.ts'
+import type { TextOperand } from './text-syntax.ts'
+import { aliasOf, argumentsOf, call, changedIn, column as columnNode, namesIn, nodesOf, tablesIn, text } from './tree.ts'
 import type { Node } from './tree.ts'
 
 /** A relation whose rows come from sources. */
@@ -34,6 +38,8 @@ interface Relation {
   /** Its leading columns, as far as they are known. They are all of its columns unless `hasMore` is set. */
   readonly columns: readonly Passed[]
   readonly hasMore: boolean
+  /** The most lists that one of its rows stems from, of those whose elements are followed. */
+  readonly levels?: number
   /** Set if it is a source itself. */
   readonly use?: SourceUse
 }
@@ -48,10 +54,24 @@ type Ctes = ReadonlyMap<string, Relation | null>
 const LISTS =
   /^(list_(value|transform|filter|concat|sort|distinct)|(string|str)_split\w*|split|range|generate_series|map_(keys|values|entries)|json_keys)$/
 
+/**
+ * How a plan gets at the producer's text. With `types`, it does not: JSON functions and `unnest` read typed fields, as releases before 0.6.0
+ * need it. With `texts`, a row carries the text of one list element, as in 0.6.0 and 0.7.0. With `positions`, it also says which elements of
+ * all its lists it stems from, and JSON functions over bytes take the last value of a repeated field.
+ */
+export type Access = 'types' | 'texts' | 'positions'
+
+/** A name that leads to no field: `known` are the columns that it does lead to, and `rest` are its other parts. */
+export interface Unknown {
+  readonly source: number
+  readonly known: readonly string[]
+  readonly rest: readonly string[]
+  readonly written: readonly string[]
+}
+
 export interface PassedParts {
   readonly uses: readonly SourceUse[]
-  /** False for the plan that releases before 0.6.0 run, in which JSON functions and `unnest` read typed fields. */
-  readonly readsTexts: boolean
+  readonly access: Access
   /** Returns -1 for a table that is no source. */
   readonly sourceOf: (table: Node) => number
   readonly unnests: (node: Node) => boolean
@@ -68,9 +88,16 @@ export class PassedFields {
   readonly texts: (FieldText | null)[][]
   /** For each select that unnests a field, the expression for the text of the element. */
   readonly elements = new Map<Node, Node>()
+  /** For each select that unnests fields, the parts that it adds to `positionsName`. */
+  readonly positions = new Map<Node, Node[]>()
+  /** The most lists that a row stems from. */
+  levels = 0
+  /** Whether a JSON function reads the bytes of a key or value. It is known only with `positions`. */
+  parsesBytes = false
+  readonly unknown: Unknown[] = []
   /** The changed select items that have no alias, each with its former syntax, from which DuckDB has made the name of its column. */
   readonly unnamed = new Map<Node, Node>()
-  /** As in `Unproved`. */
+  /** The fields that are typed although the query only passes them on, or reads their text. */
   readonly converted = new Set<string>()
   /** The indexes in `texts`, by the JSON of their entries. */
   readonly #textIndexes = new Map<string, number>()
@@ -89,12 +116,12 @@ export class PassedFields {
       for (const [source, origins] of bySource(column)) {
         const { name } = column
         // A string or a number in the column `value` is written raw, not as JSON, so only a nested field can be copied there.
-        if (isPart(name) && (folded(name) !== 'value' || kindOf(origins[0]!) === undefined)) this.#read({ name, origins }, [], true)
+        if (isPart(name) && (folded(name) !== 'value' || kindOf(origins[0]!) === undefined)) this.#read({ name, origins }, [])
         else if (!isOneField(origins)) this.#use({ name, origins })
         else {
           const field = fieldPathOf(origins[0]!)
-          const members = origins.every(({ isNamed }) => isNamed) ? undefined : parts.uses[source]!.membersAt(field.path)
-          this.copies[source]!.push({ name, member, ...field, ...(members !== undefined && { members }) })
+          const kept = origins.every(({ isNamed }) => isNamed) ? {} : parts.uses[source]!.keptAt(field.path)
+          this.copies[source]!.push({ name, member, ...field, ...kept })
           for (const { item } of origins) this.items.add(item)
         }
       }
@@ -116,17 +143,9 @@ export class PassedFields {
     })
   }
 
-  /**
-   * Marks the fields behind a column as used by an expression. `below` is the path of the nested field that is used. `seesMembers` says
-   * whether the result may depend on all members of an object there.
-   */
-  #read({ name, origins }: Passed, below: readonly string[], seesMembers: boolean): void {
-    for (const origin of origins.filter(({ path }) => path.length > 0)) {
-      this.#used[origin.source]!.push([...origin.path.map(one => one.name), ...below])
-      const inner = seesMembers ? memberAt({ name, origins: [origin] }, below)?.origins[0] : undefined
-      const members = inner === undefined ? [] : this.#parts.uses[origin.source]!.membersAt(fieldPathOf(inner).path)
-      if (members.some(([member, nested]) => member !== null || nested !== undefined)) this.#convert([inner!])
-    }
+  /** Marks the fields behind a column as used by an expression. `below` is the path of the nested field that is used. */
+  #read({ origins }: Passed, below: readonly string[]): void {
+    for (const { source, path } of origins) if (path.length > 0) this.#used[source]!.push([...path.map(({ name }) => name), ...below])
   }
 
   #convert(origins: readonly Origin[]): void {
@@ -135,7 +154,7 @@ export class PassedFields {
 
   /** Stops copying a column: marks the fields behind it as used, and returns it as a computed one. */
   #use({ name, origins }: Passed): Passed {
-    this.#read({ name, origins }, [], false)
+    this.#read({ name, origins }, [])
     this.#convert(origins)
     return computed(
       name,
@@ -157,7 +176,8 @@ export class PassedFields {
     const length = Math.min(a.columns.length, b.columns.length)
     for (const column of [...a.columns.slice(length), ...b.columns.slice(length)]) this.#use(column)
     const columns = a.columns.slice(0, length).map(({ name, origins }, at) => ({ name, origins: [...origins, ...b.columns[at]!.origins] }))
-    return { sources: [...new Set([...a.sources, ...b.sources])], columns, hasMore: a.hasMore || b.hasMore }
+    const levels = Math.max(a.levels ?? 0, b.levels ?? 0)
+    return { sources: [...new Set([...a.sources, ...b.sources])], columns, hasMore: a.hasMore || b.hasMore, levels }
   }
 
   #unitedByName(a: Relation, b: Relation): Relation {
@@ -204,18 +224,35 @@ export class PassedFields {
     if (at < 0) return null
     const [from, joins] = [scope[at]!.relation!, joinsIn(select.from_table!)]
     const named = (path: readonly string[] | undefined): Passed | undefined => path && resolve(path, scope)
+    let levels = from.levels ?? 0
+    /** Returns the origins of the elements of a list, unless they cannot be followed. `joined` is the table that unnests it. */
+    const unnested = (unnest: Node | undefined, joined?: Node): Origin[] | undefined => {
+      const list = named(unnestedBy(unnest))
+      if (this.#parts.access === 'types' || list?.origins.every(origin => kindOf(origin) === 'list') !== true) return undefined
+      const [texts, hasPositions] = [levels === 0 ? this.#textOf(list, 'elements') : undefined, this.#parts.access === 'positions']
+      if (texts === undefined && !hasPositions) return undefined
+      if (texts === undefined) this.#read(list, [presence])
+      const positions = positionsIn(texts === undefined ? argumentsOf(unnest!)[0]! : elementsAt(texts))
+      const beside = [texts === undefined ? undefined : call('unnest', elementsAt(texts)), hasPositions ? positions : undefined]
+      const [[element, position], level] = [joined === undefined ? beside : unnestBeside(joined, positions, beside), levels++]
+      if (element !== undefined) this.elements.set(select, element)
+      if (position !== undefined)
+        this.positions.set(select, [...(this.positions.get(select) ?? []), text(`${level}:`), position, text(' ')])
+      this.levels = Math.max(this.levels, levels)
+      return list.origins.map(origin => ({
+        ...elementOf(origin, joined === undefined, hasPositions ? level : undefined),
+        hasText: texts !== undefined,
+      }))
+    }
     for (const [index, table] of tables.entries()) {
       const [name, ordinality] = unnestColumnsOf(table) ?? []
-      const list = name === undefined ? undefined : named(unnestedBy(table.function))
-      const elements = list && this.#elementsOf(list, select, from)
-      if (elements === undefined) continue
-      this.elements.set(select, unnestWithTexts(table, elements))
-      const element = { name: name!, origins: list!.origins.map(origin => elementOf(origin, false)) }
-      const columns = [element, ...(ordinality === undefined ? [] : [computed(ordinality, from.sources)])]
+      const origins = name === undefined ? undefined : unnested(table.function, table)
+      if (origins === undefined) continue
+      const columns = [{ name: name!, origins }, ...(ordinality === undefined ? [] : [computed(ordinality, from.sources)])]
       scope[index]!.relation = { sources: from.sources, columns, hasMore: false }
     }
     const others: unknown[] = [select['where_clause'], joins, tables.filter((_, index) => scope[index]!.relation === null)]
-    if (this.#parts.readsTexts) this.#redirectJson(select, others, scope)
+    this.#redirect(select, others, scope)
     // UNNEST makes several columns of a struct.
     const mayBeStruct = ({ column_names: path, function_name: called = '' }: Node): boolean =>
       path === undefined
@@ -231,13 +268,10 @@ export class PassedFields {
     for (const item of select.select_list ?? []) {
       const passed = named(item.column_names)
       const name = item.alias ?? item.column_names?.at(-1) ?? ''
-      const list = named(unnestedBy(item))
-      const elements = list && this.#elementsOf(list, select, from)
+      const elements = unnested(item)
       if (passed !== undefined) add({ name, origins: passed.origins.map(origin => ({ ...origin, isNamed: true, item })) })
-      else if (elements !== undefined) {
-        this.elements.set(select, call('unnest', elements))
-        add({ name, origins: list!.origins.map(origin => elementOf(origin, true)) })
-      } else if (item.class === 'STAR') {
+      else if (elements !== undefined) add({ name, origins: elements })
+      else if (item.class === 'STAR') {
         others.push(item.replace_list)
         for (const [index, { alias, relation }] of this.#behind(item, scope, from.sources).entries()) {
           // USING merges columns, which moves those of the later tables.
@@ -252,14 +286,15 @@ export class PassedFields {
       }
     }
     this.#readNames([...nodesOf(others)], scope, all)
-    return { sources: from.sources, columns: this.#distinct(columns), hasMore }
+    return { sources: from.sources, columns: this.#distinct(columns), hasMore, levels }
   }
 
   /** Marks the fields that expressions name. A name may also be that of a select item, and may begin with the alias of a table. */
   #readNames(nodes: readonly Node[], scope: Scope, items: readonly Passed[]): void {
     const columns = [...scope.flatMap(({ relation }) => relation?.columns ?? []), ...items]
-    const counted = new Set(nodes.flatMap(countedBy))
-    for (const node of nodes) {
+    const inLambdas = new Set(nodes.flatMap(node => (isLambda(node) ? boundIn(node) : [])))
+    for (const node of nodes.filter(one => !inLambdas.has(one))) {
+      if (node.column_names !== undefined) this.#noteUnknown(node.column_names, scope)
       const list = this.#parts.unnests(node) ? argumentsOf(node)[0]?.column_names : undefined
       if (list !== undefined) this.#convert(resolve(list, scope)?.origins ?? [])
       // A star in a subquery may stand for the members of a struct, or for the columns of a table.
@@ -270,9 +305,20 @@ export class PassedFields {
         // The name of a table alone is its whole row.
         if (path.length === 1 && resolve(path, scope) === undefined) for (const column of table?.columns ?? []) this.#use(column)
         for (const [name, ...below] of table !== undefined && path.length > 1 ? [path, path.slice(1)] : [path])
-          for (const column of columns.filter(one => folded(one.name) === folded(name!))) this.#read(column, below, !counted.has(node))
+          for (const column of columns.filter(one => folded(one.name) === folded(name!))) this.#read(column, below)
       }
     }
+  }
+
+  #noteUnknown(written: readonly string[], scope: Scope): void {
+    const length = written.findLastIndex((_, at) => resolve(written.slice(0, at + 1), scope) !== undefined) + 1
+    if (length === written.length) return
+    for (const { source, path } of length === 0 ? [] : resolve(written.slice(0, length), scope)!.origins)
+      if (path.length > 0) this.unknown.push({ source, known: path.map(({ name }) => name), rest: written.slice(length), written })
+    if (length > 0) return
+    const rest = written.length > 1 && scope.some(({ alias }) => alias === folded(written[0]!)) ? written.slice(1) : written
+    for (const source of new Set(scope.flatMap(({ relation }) => relation?.sources ?? [])))
+      this.unknown.push({ source, known: [], rest, written })
   }
 
   /** Returns the index in `texts` for a column, or undefined unless it is one field in the messages of each source. */
@@ -288,33 +334,51 @@ export class PassedFields {
     return this.#textIndexes.get(key)
   }
 
-  /** Returns the expression for the texts of a list's elements. A row carries the text of one element, so a second list gets none. */
-  #elementsOf(list: Passed, select: Node, from: Relation): Node | undefined {
-    const hasElement = this.elements.has(select) || from.columns.some(({ origins }) => origins.some(isInElement))
-    if (!this.#parts.readsTexts || hasElement || list.origins.some(origin => kindOf(origin) !== 'list')) return undefined
-    const index = this.#textOf(list, 'elements')
-    return index === undefined ? undefined : elementsAt(index)
-  }
-
-  /** Makes the JSON functions in the items and the other `clauses` of a select read the text of objects and lists. */
-  #redirectJson(select: Node, clauses: object, scope: Scope): void {
-    const textOf = (column: Passed, isCounted: boolean): Node | undefined => {
+  /**
+   * Makes the items and the other `clauses` of a select read the producer's text of a field that is no text, wherever they take it for one: in
+   * JSON and text functions, in a comparison with a text such as `'n/a'`, and in the cast of an object.
+   */
+  #redirect(select: Node, clauses: object, scope: Scope): void {
+    const jsonOf = (column: Passed): Node | undefined => {
+      if (this.#parts.access === 'types') return undefined
       const { path, listDepth } = fieldPathOf(column.origins[0]!)
-      if (!isCounted && listDepth !== undefined && isOneField(column.origins))
+      if (column.origins.every(({ hasText }) => hasText) && isOneField(column.origins))
         return jsonAt(this.elements.get(select) ?? columnNode(elementName), path.slice(listDepth))
-      const index = this.#textOf(column, isCounted ? 'count' : 'json')
-      return index === undefined ? undefined : (isCounted ? countAt : textAt)(index)
+      const index = this.#textOf(column, 'json')
+      return index === undefined ? undefined : textAt(index)
     }
-    for (const part of [...(select.select_list ?? []), { clauses }] as Node[])
-      for (const { node, names, isCounted } of jsonOperandsIn(part)) {
-        const column = resolve(names, scope)
-        if (column?.origins.every(isCounted ? isListOfObjects : kindOf) !== true) continue
-        const text = textOf(column, isCounted)
-        if (text === undefined) continue
-        const isUnnamed = part.class !== undefined && part.class !== 'STAR' && part.alias === undefined
-        if (isUnnamed && !this.unnamed.has(part)) this.unnamed.set(part, structuredClone(part))
-        replace(node, text)
+    const textOf = ({ node, reads, others = [] }: TextOperand, column: Passed): Node | undefined => {
+      const { origins } = column
+      const typed = origins.filter(({ source, path }) => path.length > 0 && !this.#parts.uses[source]!.isText(path))
+      if (typed.length === 0) return undefined
+      if (reads === 'json') return jsonOf(column)
+      if (reads === 'cast' || reads === 'joined') {
+        // As in SQL over the table, a time is printed in UTC, so the warning is for producers that have written a text.
+        this.#convert(typed.filter(({ source, path }) => path.at(-1)!.type === 'timestamp' && this.#parts.uses[source]!.hasTextAt(path)))
+        const json = reads === 'cast' && origins.every(origin => kindOf(origin) === 'struct') ? jsonOf(column) : undefined
+        return json && unquoted(json)
       }
+      if (reads === 'compared' && typed.every(({ path }) => others.every(other => mayBeOfType(other, path.at(-1)!.type)))) return undefined
+      if (reads === 'text or list' && origins.some(origin => (kindOf(origin) ?? 'struct') !== 'struct')) return undefined
+      const json = jsonOf(column)
+      if (json !== undefined) return unquoted(json)
+      const types = column.origins.map(({ path }) => path.at(-1)?.type)
+      if (types.some(type => type === 'timestamp' || typeof type === 'object')) this.#convert(column.origins)
+      return printedAsText({ ...node, alias: '' }, types.includes('timestamp'))
+    }
+    for (const part of [...(select.select_list ?? []), { clauses }] as Node[]) {
+      const former = part.class !== undefined && part.class !== 'STAR' && part.alias === undefined ? structuredClone(part) : undefined
+      const parsesBytes = this.#parts.access === 'positions' && takeLastValues(part)
+      let isChanged = parsesBytes
+      for (const operand of textOperandsIn(part)) {
+        const column = resolve(operand.names, scope)
+        const other = column && textOf(operand, column)
+        if (other !== undefined) replace(operand.node, other)
+        isChanged ||= other !== undefined
+      }
+      if (isChanged && former !== undefined) this.unnamed.set(part, former)
+      this.parsesBytes ||= parsesBytes
+    }
   }
 
   /** Returns the tables, or the struct, that a star stands for. */
@@ -369,22 +433,14 @@ function memberAt(column: Passed | undefined, names: readonly string[]): Passed 
   return names.reduce<Passed | undefined>((struct, name) => struct && memberOf(struct, name), column)
 }
 
-function isListOfObjects(origin: Origin): boolean {
-  return kindOf(origin) === 'list' && kindOf(elementOf(origin, true)) === 'struct'
+/** Returns the names in a lambda that are just one of its parameters. */
+function boundIn(lambda: Node): Node[] {
+  const parameters = parametersIn([lambda])
+  return [...nodesOf(lambda)].filter(({ column_names: path }) => path?.length === 1 && parameters.has(folded(path[0]!)))
 }
 
 function isInElement({ listDepth }: Origin): boolean {
   return listDepth !== undefined
-}
-
-/** Returns the operands of which a node only tells whether they exist, or how long they are. */
-function countedBy(node: Node): Node[] {
-  if (node.type === 'OPERATOR_IS_NULL' || node.type === 'OPERATOR_IS_NOT_NULL') return node.children!
-  return isLength(node) ? argumentsOf(node) : []
-}
-
-function tablesIn(from: Node): Node[] {
-  return from.type === 'JOIN' ? [...tablesIn(from.left!), ...tablesIn(from.right!)] : [from]
 }
 
 /** Returns the joins of a FROM, without their tables. */

@@ -83,8 +83,8 @@ function withCopiedFields(shape: SourceShape, rows: string): string {
   const types = new Map(tableFields(shape.named).map(({ name, type }) => [name, type]))
   const padded = (type: DeltaType, column: Column | undefined, value: string): string => {
     if (column === undefined) return `NULL::${typeText(type)}`
-    if (type.kind === 'array' && type.element.kind === 'struct' && typeText(type.element) !== typeText(column.type)) {
-      const item = `"item ${column.steps.length}"`
+    if (type.kind === 'array' && column.type.kind === 'struct' && typeText(type.element) !== typeText(column.type)) {
+      const item = `"item ${value.length}"`
       return `list_transform(${value}, lambda ${item}: ${padded(type.element, column, item)})`
     }
     if (type.kind !== 'struct') return value

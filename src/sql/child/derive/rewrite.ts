@@ -2,17 +2,18 @@
  * Checks that each row of a derived topic's query follows from one record, and rewrites the syntax tree so that each row identifies its
  * record. A relation *flows* if its rows come from a source topic. Each flowing relation gets two columns after its own: `rowName`, the
  * number of the record, and `orderName`, a list that orders the rows of one record. If the query reads the text of fields,
- * `textsName` and `elementName` follow.
+ * `textsName` and `elementName` follow. If it copies from several lists, so does `positionsName`.
  */
 import { hasEnvelopes } from '../../../../storage/current/envelopes.ts'
 import type { QuerySource } from '../../derive/calls.ts'
-import { elementName, exactName, hiddenPrefix, orderName, rowName, sourceName, textsName } from '../../derive/plan.ts'
+import { elementName, exactName, hiddenPrefix, orderName, positionsName, rowName, sourceName, textsName } from '../../derive/plan.ts'
 import { folded } from '../../sql-text.ts'
 import { addPositions } from './joined-lists.ts'
 import type { Positioned } from './joined-lists.ts'
 import { keywords } from './functions.ts'
 import type { Functions } from './functions.ts'
 import { PassedFields } from './passed-fields.ts'
+import type { Access } from './passed-fields.ts'
 import { passItem } from './passed-times.ts'
 import { resolveRecordNames } from './record-names.ts'
 import { SourceUse } from './source-use.ts'
@@ -63,14 +64,14 @@ export class Rewriter {
   #names = 0
   readonly #root: Node
 
-  /** `readsTexts` is as in `PassedParts`. Throws SqlError. */
-  constructor(query: Node, sources: readonly QuerySource[], functions: Functions, readsTexts: boolean) {
+  /** Throws SqlError. */
+  constructor(query: Node, sources: readonly QuerySource[], functions: Functions, access: Access) {
     this.#root = query
     const masked = maskedIn(query)
     const spelled = new Set([...masked, ...namesIn([...nodesOf(query)]).flatMap(path => path.map(folded))])
     this.#sources = sources
     this.#functions = functions
-    this.uses = sources.map(({ fields }) => new SourceUse(fields, masked, spelled))
+    this.uses = sources.map(source => new SourceUse(source, masked, spelled))
     this.#checkExpressions(query)
     if (!this.#flows(query, new Map())) throw refusal('a query that reads no topic', 'Name a topic in its FROM.')
     this.bare = resolveRecordNames(query, this.uses)
@@ -82,7 +83,7 @@ export class Rewriter {
     for (const select of this.#bareSelects(query) ?? []) select.select_list = [column('value')]
     this.passed = new PassedFields(query, {
       uses: this.uses,
-      readsTexts,
+      access,
       sourceOf: table => this.#sourceOf(table),
       unnests: node => this.#unnests(node),
     })
@@ -200,6 +201,10 @@ export class Rewriter {
     select.select_list = [...items, { ...column(rowName), alias: rowName }, { ...order, alias: orderName }]
     if (this.passed.hasTexts)
       select.select_list.push(column(textsName), { ...(this.passed.elements.get(select) ?? column(elementName)), alias: elementName })
+    if (this.passed.positions.size > 0) {
+      const positions = [use === undefined ? column(positionsName) : text(''), ...(this.passed.positions.get(select) ?? [])]
+      select.select_list.push({ ...call('concat', ...positions), alias: positionsName })
+    }
     if (!expressions.some(node => this.#unnests(node))) return select
     this.multiplies = this.mayDrop = true
     // The rows of one list leave a SELECT in their order, but a later join may shuffle them.
@@ -255,7 +260,7 @@ export class Rewriter {
       return
     }
     star.exclude_list = [...(star.exclude_list ?? []), rowName, orderName, ...(this.passed.hasTexts ? [textsName, elementName] : [])]
-    if (use === undefined) return
+    if (use === undefined) return void (this.passed.positions.size > 0 && star.exclude_list.push(positionsName))
     const isOfSource = ({ table = alias }: { table?: string }): boolean => folded(table) === folded(alias)
     const qualified = star.qualified_exclude_list ?? []
     const excluded = [...star.exclude_list, ...qualified.filter(isOfSource).map(one => one.column)]

@@ -4,6 +4,8 @@
  */
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { hiddenPrefix } from '../../derive/plan.ts'
+import { planOfSql } from './bound-plan.ts'
+import type { PlanNode } from './bound-plan.ts'
 import { nodesOf } from './tree.ts'
 
 /** The rounding that a wider type of one field would cause. */
@@ -12,19 +14,6 @@ export interface Roundings {
   readonly byDouble: boolean
   /** Whether the field as a DECIMAL may lose decimal places in a cast to another DECIMAL. */
   readonly ofDecimal: boolean
-}
-
-/** The parts of `json_serialize_plan` that are read: of operators, then of expressions. */
-interface PlanNode {
-  readonly type?: string
-  readonly children?: readonly PlanNode[]
-  readonly ctename?: string
-  readonly table_index?: number
-  readonly cte_index?: number
-  readonly qname?: { readonly path: readonly string[] }
-  readonly arguments?: readonly object[]
-  readonly return_type?: object
-  readonly value?: { readonly value?: unknown }
 }
 
 interface Leaf {
@@ -70,8 +59,7 @@ function cutsPlaces({ from, to }: Cast): boolean {
 
 /** Returns null if the statement does not bind. */
 async function castsOf(connection: DuckDBConnection, statement: string): Promise<Cast[] | null> {
-  const sql = 'SELECT json_serialize_plan($1::VARCHAR, skip_null := true, skip_empty := true, optimize := false)::VARCHAR'
-  const { plans } = JSON.parse((await connection.runAndReadAll(sql, [statement])).value(0, 0) as string) as { plans?: PlanNode[] }
+  const plans = await planOfSql(connection, statement)
   if (plans === undefined) return null
   const sources = new Set<number | undefined>()
   const isSource = ({ type, cte_index: index, children }: PlanNode): boolean =>

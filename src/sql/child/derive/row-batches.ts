@@ -15,7 +15,7 @@ import type { FieldCopier } from './field-copier.ts'
 import { BYTES_MAX } from './rows.ts'
 import type { Rows, RowsByRecord } from './rows.ts'
 import type { StepMemory } from './step-memory.ts'
-import type { StringColumn } from './string-column.ts'
+import type { StringColumn } from '../string-column.ts'
 
 /** A key or a value: the range of some bytes, or null. */
 class Part {

@@ -1,7 +1,7 @@
 /** The rows that the query of a derived topic returns for one step, by column, so that no object is made for each row. */
 import type { DuckDBDataChunk, DuckDBValue } from '@duckdb/node-api'
 import type { Compiled } from '../../derive/plan.ts'
-import { ChunkStrings, StringColumn } from './string-column.ts'
+import { ChunkStrings, StringColumn } from '../string-column.ts'
 
 /** Size limit for the output rows of a step, and thus also for those of one record. */
 export const BYTES_MAX = 16 * 1024 * 1024

@@ -1,16 +1,22 @@
 /** Tracks which columns a query uses of one source. Only these are ever shown to DuckDB. */
-import { columnName, fieldName, groupKind, keyColumn, ownerOf, schemaColumn } from '../../../../storage/values/value-fields.ts'
+import { columnName, groupKind, keyColumn, ownerOf, schemaColumn } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
-import type { Members, SourceShape } from '../../derive/plan.ts'
-import { messageColumns, withDescendants } from '../../fields/columns.ts'
+import type { QuerySource, Seen } from '../../derive/calls.ts'
+import { hiddenPrefix } from '../../derive/plan.ts'
+import type { Copy, Members, SourceShape } from '../../derive/plan.ts'
+import { messageColumns, startsWith, withDescendants } from '../../fields/columns.ts'
 import type { Column } from '../../fields/columns.ts'
 import { folded } from '../../sql-text.ts'
 import { isTime, nanosOf } from './nanoseconds.ts'
 import { keyOf } from './readings.ts'
 import { columnsOf, ownColumns, tableFields } from './relations.ts'
 import { refusal } from './tree.ts'
+import { isFurther, writtenName } from './typed-fields.ts'
 
 type Path = readonly string[]
+
+/** The last name of a path that needs an object or a list, but none of its members. */
+export const presence = `${hiddenPrefix}presence`
 
 export class SourceUse {
   readonly #fields: readonly ValueField[]
@@ -21,17 +27,25 @@ export class SourceUse {
   #members: Members | undefined
   /** The columns that the query's `*` expressions over this source stand for; null if it has none. */
   inStars: string[] | null = null
+  /** The paths of the objects that `keptAt` has kept whole. */
+  readonly unlisted = new Set<string>()
 
   /** All fields of the source, including the extra columns that hold other types or nanoseconds (`isFurther`). */
   readonly all: readonly ValueField[]
+  readonly #seen: Seen
+  readonly #isJson: boolean
+  readonly #types: NonNullable<QuerySource['types']>
   readonly #masked: ReadonlySet<string>
   readonly #spelled: ReadonlySet<string>
 
   /**
    * `masked`: the names that any part of the query leaves out, replaces or renames. `spelled`: all names in the query. Both are lower case.
    */
-  constructor(fields: readonly ValueField[], masked: ReadonlySet<string>, spelled: ReadonlySet<string>) {
+  constructor({ fields, seen, types = [] }: QuerySource, masked: ReadonlySet<string>, spelled: ReadonlySet<string>) {
     this.all = fields
+    this.#seen = seen ?? {}
+    this.#isJson = seen !== undefined
+    this.#types = types
     this.#masked = masked
     this.#spelled = spelled
     this.#fields = fields.filter(field => this.#isShown(field)).map(field => this.#pruned(field))
@@ -76,6 +90,7 @@ export class SourceUse {
       if (column === undefined) return undefined
     }
     if (column === undefined || !withDescendants(column).some(isTime)) return undefined
+    if (this.#types.some(([typed]) => startsWith(typed, column.fields))) return undefined
     this.#exact.add(column.names[0]!)
     return column
   }
@@ -102,6 +117,46 @@ export class SourceUse {
     )
   }
 
+  /** Returns what a star keeps of the field at a path: the members that have columns, and those that the newest messages have had. */
+  keptAt(path: Path): Pick<Copy, 'members' | 'whole' | 'empty'> {
+    const [whole, empty]: [Path[], Path[]] = [[], []]
+    const keptOf = (typed: Members, { members = [] }: Seen, parent: Path): Members => {
+      if (typed.some(([name]) => name === null)) return typed
+      const all = new Map(typed.map(([name, below]) => [name, below]))
+      for (const [name, seen] of members) {
+        if (seen.keeps === 'all') whole.push([...parent, name])
+        if (seen.keeps === 'empty' && !all.has(name)) empty.push([...parent, name])
+        else all.set(name, keptOf(all.get(name) ?? [], seen, [...parent, name]))
+      }
+      return Array.from(all, ([name, below = []]) => (below.length === 0 ? [name] : [name, below]))
+    }
+    const seen = path.reduce<Seen>(
+      (outer, name) => (outer.keeps === 'all' ? outer : (outer.members?.find(([other]) => other === name)?.[1] ?? {})),
+      this.#seen,
+    )
+    const typed = this.membersAt(path)
+    const [isWhole, members] = [seen.keeps === 'all' && !typed.some(([name]) => name === null), keptOf(typed, seen, [])]
+    for (const below of isWhole ? [[]] : whole) this.unlisted.add([...path, ...below].join('.'))
+    if (isWhole) return {}
+    return { members, ...(whole.length > 0 && { whole }), ...(empty.length > 0 && { empty }) }
+  }
+
+  /** Whether the column at the end of a path has a type that text functions take. */
+  isText(path: readonly ValueField[]): boolean {
+    const { type } = path.at(-1)!
+    return (type === 'string' || type === 'binary') && !this.#hasTypeAt(path)
+  }
+
+  /** Whether the values at a path come from JSON, and not from a schema or from the query of a derived source. */
+  hasTextAt(path: readonly ValueField[]): boolean {
+    return this.#isJson && !this.#hasTypeAt(path)
+  }
+
+  #hasTypeAt(path: readonly ValueField[]): boolean {
+    const written = path.map((field, depth) => writtenName(field, depth === 0)).join('\0')
+    return this.#types.some(([typed]) => typed.join('\0') === written)
+  }
+
   get shape(): SourceShape {
     const own = ownColumns.map(({ name }) => name).filter(name => this.#paths.some(([first]) => first === folded(name)))
     return { fields: along(this.#paths, this.#fields), own, ...(this.#exact.size > 0 && { exact: [...this.#exact] }) }
@@ -124,18 +179,6 @@ export class SourceUse {
       type: field.type.filter(inner => this.#isShown(inner) && !this.#isMasked(inner, false)).map(inner => this.#pruned(inner)),
     }
   }
-}
-
-/** Whether this is an extra column beside the main column of its field, for values of another type or for nanoseconds. */
-export function isFurther({ name, field = '' }: ValueField): boolean {
-  const [suffix] = /:\w+$| nanos$|^\0.*/.exec(field) ?? []
-  return suffix !== undefined && !name.includes(suffix)
-}
-
-/** The name that the producer has written for the field of a column. */
-export function writtenName(column: ValueField, isTopLevel: boolean): string {
-  if (column.field === undefined) return isTopLevel ? fieldName(column.name) : column.name
-  return isFurther(column) ? column.field.replace(/(:timestamp)?:\w+$| nanos$/, '') : column.field
 }
 
 /** Returns the nested members of a field whose columns have these types. */
@@ -179,6 +222,6 @@ function narrowed(field: ValueField, paths: readonly Path[]): ValueField {
   if (typeof type === 'string' || groupKind(type) === 'map') return field
   if (groupKind(type) === 'list')
     return { ...field, type: [{ ...type[0]!, type: (type[0]!.type as readonly ValueField[]).map(element => narrowed(element, paths)) }] }
-  const isWhole = paths.some(([next]) => !type.some(({ name }) => folded(name) === next))
+  const isWhole = paths.some(([next]) => next !== presence && !type.some(({ name }) => folded(name) === next))
   return isWhole ? field : { ...field, type: along(paths, type) }
 }

@@ -1,45 +1,99 @@
-/** Finds the JSON functions and the `unnest` calls in a query, and builds the syntax with which they read the producer's text (ADR 145). */
+/** Finds the JSON and text functions and the `unnest` calls in a query, and builds the syntax with which they read the producer's text (ADR 145). */
+import type { ValueField } from '../../../../storage/values/value-fields.ts'
+import { lastValues } from '../../calls.ts'
 import { elementSeparator, hiddenPrefix, textsName } from '../../derive/plan.ts'
 import { folded } from '../../sql-text.ts'
-import { aliasOf, argumentsOf, call, castTypeOf, column, integer, nodesOf, selectOf, text } from './tree.ts'
+import { aliasOf, argumentsOf, call, cast, castTypeOf, column, integer, nodesOf, selectOf, text } from './tree.ts'
 import type { Node } from './tree.ts'
 
 /** Functions whose first argument is a JSON document. */
 const READS_JSON = /^(->>?|from_json\w*|json_(extract\w*|transform\w*|value|exists|contains|keys|type|structure|array_length|each|tree))$/
 
-/** A node whose value a JSON function reads, and the name of the column behind it. */
-export interface JsonOperand {
+/** Functions whose first argument must be a text. The second kind also takes a list. */
+const READS_TEXT =
+  /^(!?~~[*~]?|\^@|substr(ing)?|left|right|[lr]?trim|[lr]pad|lower|upper|replace|translate|(starts|ends)_with|(pre|suf)fix|instr|strpos|position|strlen|regexp_\w+|split(_part)?|str(ing)?_(split\w*|to_array)|(try_)?strptime|md5\w*|sha(1|256)|encode|url_(en|de)code)$/
+const READS_TEXT_OR_LIST = /^(len|length|contains|reverse)$/
+
+/** A node whose value is read as JSON or as text, and the name of the column behind it. */
+export interface TextOperand {
   readonly node: Node
   readonly names: readonly string[]
-  /** Set if the node is a call of `len`. Counting typed objects would fail a record for the type of any member. */
-  readonly isCounted: boolean
+  /** `cast` is a cast to text, and `joined` is a part of a text. `compared` is tested for equality with the constant texts in `others`. */
+  readonly reads: 'json' | 'text' | 'text or list' | 'cast' | 'joined' | 'compared'
+  readonly others?: readonly string[]
 }
 
-/** Leaves out subqueries and the parameters of lambdas, where a name may mean something other than a column of the FROM. */
-export function jsonOperandsIn(part: object): JsonOperand[] {
-  const nodes = [...nodesOf(part, ({ type }) => type !== 'SUBQUERY')]
-  const parameters = nodes.flatMap(node => (isLambda(node) ? [...nodesOf(node['lhs'] as Node)] : []))
-  const shadowed = new Set(parameters.flatMap(({ column_names: names = [] }) => names.map(folded)))
-  return nodes.flatMap(reader => {
-    const isCounted = isLength(reader)
-    const isArrow = reader.class === 'LAMBDA' && !isLambda(reader)
-    const node = isArrow
-      ? (reader['lhs'] as Node)
-      : isCounted || READS_JSON.test(folded(reader.function_name ?? ''))
-        ? argumentsOf(reader)[0]
-        : undefined
-    const names = node && (isCounted ? node : withoutJsonCast(node)).column_names
-    return names === undefined || shadowed.has(folded(names[0]!)) ? [] : [{ node: isCounted ? reader : node!, names, isCounted }]
+const EQUALITIES = /^COMPARE_(EQUAL|NOTEQUAL|(NOT_)?(IN|DISTINCT_FROM))$/
+
+/** Leaves out the parameters of lambdas, and by default subqueries, where a name may mean something other than a column of the FROM. */
+export function textOperandsIn(part: object, isOpen = ({ type }: Node): boolean => type !== 'SUBQUERY'): TextOperand[] {
+  const nodes = [...nodesOf(part, isOpen)]
+  const shadowed = parametersIn(nodes)
+  return nodes.flatMap(operandsOf).flatMap(operand => {
+    const names = (operand.reads === 'json' ? withoutJsonCast(operand.node) : operand.node).column_names
+    return names === undefined || shadowed.has(folded(names[0]!)) ? [] : { ...operand, names }
   })
+}
+
+/** Makes the JSON functions over `decode(…)` take the last value of a repeated field. Returns whether there are any. */
+export function takeLastValues(part: object): boolean {
+  const operands = [...nodesOf(part)]
+    .flatMap(operandsOf)
+    .flatMap(({ node, reads }): Node[] => (reads === 'json' ? [withoutJsonCast(node)] : []))
+  const decoded = operands.filter(node => folded(node.function_name ?? '') === 'decode')
+  for (const node of decoded)
+    replace(node, {
+      class: 'OPERATOR',
+      type: 'OPERATOR_COALESCE',
+      children: [call(lastValues, structuredClone(node)), structuredClone(node)],
+    })
+  return decoded.length > 0
+}
+
+/** The names of the parameters of lambdas, in lower case. */
+export function parametersIn(nodes: readonly Node[]): Set<string> {
+  const parameters = nodes.flatMap(node => (isLambda(node) ? [...nodesOf(node['lhs'] as Node)] : []))
+  return new Set(parameters.flatMap(({ column_names: names = [] }) => names.map(folded)))
+}
+
+function operandsOf(reader: Node): Omit<TextOperand, 'names'>[] {
+  const as = (reads: TextOperand['reads'], nodes: readonly unknown[]) => nodes.map(node => ({ node: node as Node, reads }))
+  if (reader.class === 'LAMBDA') return isLambda(reader) ? [] : as('json', [reader['lhs']])
+  if (reader.class === 'CAST') return castTypeOf(reader) === 'VARCHAR' ? as('cast', [reader['child']]) : []
+  if (reader.type === 'ARRAY_SLICE') return as('text or list', reader.children!.slice(0, 1))
+  if (EQUALITIES.test(reader.type!)) return comparedIn(reader.children ?? [reader.left!, reader.right!])
+  if (reader.function_name === undefined) return []
+  // In `email.replace(a, b)`, the first argument is in the name.
+  if ((reader.qualified_name?.path?.filter(name => name !== 'main').length ?? 1) > 1) return []
+  const [name, first] = [folded(reader.function_name), argumentsOf(reader).slice(0, 1)]
+  if (name === 'nullif') return comparedIn(argumentsOf(reader))
+  if (/^(\|\||concat(_ws)?)$/.test(name)) return as('joined', argumentsOf(reader))
+  return READS_JSON.test(name)
+    ? as('json', first)
+    : READS_TEXT.test(name)
+      ? as('text', first)
+      : READS_TEXT_OR_LIST.test(name)
+        ? as('text or list', first)
+        : []
+}
+
+function comparedIn(nodes: readonly Node[]): Omit<TextOperand, 'names'>[] {
+  const literals = nodes.map(node => node['literal'] as { kind: string; text?: string } | undefined)
+  const [node, other] = nodes.filter((_, at) => literals[at]?.kind !== 'STRING')
+  const others = literals.flatMap(literal => (literal?.kind === 'STRING' ? (literal.text ?? '') : []))
+  return node === undefined || other !== undefined ? [] : [{ node, reads: 'compared', others }]
+}
+
+/** Whether DuckDB might cast a constant text to the type of a column. */
+export function mayBeOfType(constant: string, type: ValueField['type']): boolean {
+  if (typeof type === 'object') return /^\s*[{[]/.test(constant)
+  if (type === 'boolean') return /^\s*(t|f|true|false|y|n|yes|no|0|1)\s*$/i.test(constant)
+  return /^\s*[-+]?(\.?\d|(inf|infinity|nan|epoch)\s*$)/i.test(constant)
 }
 
 /** The parser uses the same class for the JSON operator `->`. */
 export function isLambda(node: Node): boolean {
   return node.class === 'LAMBDA' && node['syntax_type'] === 'LAMBDA_KEYWORD'
-}
-
-export function isLength(node: Node): boolean {
-  return /^len(gth)?$/i.test(node.function_name ?? '')
 }
 
 function withoutJsonCast(node: Node): Node {
@@ -64,10 +118,20 @@ export function elementsAt(index: number): Node {
   return call('string_split', textAt(index), text(elementSeparator))
 }
 
-/** The number of the elements. */
-export function countAt(index: number): Node {
-  const type = { class: 'TYPE', type: 'TYPE', type_name: 'BIGINT', qualified_name: { path: ['BIGINT'] } }
-  return { class: 'CAST', type: 'OPERATOR_CAST', child: textAt(index), type_expr: type }
+/** The text of a JSON string, or any other JSON as it is. */
+export function unquoted(json: Node): Node {
+  return call('json_extract_string', json, text('$'))
+}
+
+/** A typed value as text, for where the producer's is not at hand. A time is in ISO 8601. */
+export function printedAsText(value: Node, isTime: boolean): Node {
+  const plain = cast(value, 'VARCHAR')
+  return isTime ? call('replace', call('replace', plain, text(' '), text('T')), text('+00'), text('Z')) : plain
+}
+
+/** The position of each element of a list, beside an `unnest` of that list. */
+export function positionsIn(list: Node): Node {
+  return call('unnest', call('generate_series', integer(1), call('len', structuredClone(list))))
 }
 
 /** The JSON at a path in a text. JSON's null becomes NULL, as it does in a typed field. */
@@ -84,20 +148,19 @@ export function unnestColumnsOf(table: Node): string[] | undefined {
 }
 
 /**
- * Turns `unnest(list)` in a FROM into a lateral subquery that also unnests the texts of the elements, and returns the column of these.
- * DuckDB pads the shorter of two lists with NULL, so the typed list may be NULL.
+ * Turns `unnest(list)` in a FROM into a lateral subquery that has `others` too, which unnest lists of the same length, and returns their
+ * columns. DuckDB pads the shorter of two lists with NULL, so the typed list may be NULL. `positions` is for WITH ORDINALITY.
  */
-export function unnestWithTexts(table: Node, elements: Node): Node {
+export function unnestBeside(table: Node, positions: Node, others: readonly (Node | undefined)[]): (Node | undefined)[] {
   const [alias, [name, ordinality]] = [aliasOf(table), unnestColumnsOf(table)!]
-  const hidden = `${hiddenPrefix}text ${folded(alias)}`
-  const positions = call('unnest', call('generate_series', integer(1), call('len', elements)))
+  const hidden = others.map((other, at) => other && { ...other, alias: `${hiddenPrefix}beside${at} ${folded(alias)}` })
   const items = [
     { ...table.function, alias: name! },
     ...(ordinality === undefined ? [] : [{ ...positions, alias: ordinality }]),
-    { ...call('unnest', elements), alias: hidden },
+    ...hidden.filter(item => item !== undefined),
   ]
   replace(table, { type: 'SUBQUERY', alias, subquery: { node: selectOf(items) } })
-  return column(hidden)
+  return hidden.map(item => item && column(item.alias))
 }
 
 /** Changes a node in place, except for its alias. */

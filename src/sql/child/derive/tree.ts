@@ -1,4 +1,5 @@
 /** DuckDB's syntax tree, as `json_serialize_sql` writes it without nulls and empty lists. */
+import type { DuckDBConnection } from '@duckdb/node-api'
 import { SqlError } from '../../errors.ts'
 import { folded } from '../../sql-text.ts'
 
@@ -34,6 +35,24 @@ export interface Node {
   [name: string]: unknown
 }
 
+/** Throws SqlError unless the statement is a SELECT. */
+export async function parsed(connection: DuckDBConnection, sql: string): Promise<Node> {
+  const serialized = await textOf(connection, 'json_serialize_sql($1::VARCHAR, skip_null := true, skip_empty := true)', sql)
+  // Drop source locations: the largest one does not fit a JavaScript number, and none is needed.
+  const withoutLocations = (name: string, value: unknown): unknown => (name.startsWith('query_location') ? undefined : value)
+  const query = (JSON.parse(serialized, withoutLocations) as { statements?: { node: Node }[] }).statements?.[0]?.node
+  if (query === undefined) throw refusal('this statement', 'It takes a SELECT.')
+  return query
+}
+
+export function printed(connection: DuckDBConnection, node: Node): Promise<string> {
+  return textOf(connection, 'json_deserialize_sql($1::JSON)', JSON.stringify({ error: false, statements: [{ node }] }))
+}
+
+async function textOf(connection: DuckDBConnection, expression: string, argument: string): Promise<string> {
+  return (await connection.runAndReadAll(`SELECT ${expression}`, [argument])).value(0, 0) as string
+}
+
 /** The node and all below it. It does not look below the nodes that are not `isOpen`. */
 export function* nodesOf(node: object | undefined, isOpen: (node: Node) => boolean = () => true): Generator<Node> {
   if (node === undefined) return
@@ -60,6 +79,10 @@ export function conjunctsOf(condition: Node | undefined): Node[] {
 
 export function argumentsOf(node: Node): Node[] {
   return ((node['arguments'] ?? []) as { expression: Node }[]).map(({ expression }) => expression)
+}
+
+export function tablesIn(from: Node): Node[] {
+  return from.type === 'JOIN' ? [...tablesIn(from.left!), ...tablesIn(from.right!)] : [from]
 }
 
 export function aliasOf(table: Node): string {
@@ -105,6 +128,15 @@ export function call(name: string, ...operands: Node[]): Node {
   }
 }
 
+export function cast(child: Node, type: string): Node {
+  return {
+    class: 'CAST',
+    type: 'OPERATOR_CAST',
+    child,
+    type_expr: { class: 'TYPE', type: 'TYPE', type_name: type, qualified_name: { path: [type] } },
+  }
+}
+
 /** `row_number() OVER ()`. */
 export const rowNumber: Node = {
   class: 'WINDOW',
@@ -135,8 +167,8 @@ const TYPE_SYNONYMS: Readonly<Record<string, string>> = {
 }
 
 /** The type of a cast in upper case, without its parameters. */
-export function castTypeOf(cast: Node): string {
-  const name = String((cast['type_expr'] as Node | undefined)?.['type_name']).toUpperCase()
+export function castTypeOf(node: Node): string {
+  const name = String((node['type_expr'] as Node | undefined)?.['type_name']).toUpperCase()
   return TYPE_SYNONYMS[name] ?? name
 }
 

@@ -7,11 +7,12 @@ import type { DuckDBConnection } from '@duckdb/node-api'
 import type { RecordCursor } from '../../../../protocol/records/record.ts'
 import { RowColumns } from '../../../../storage/parquet/row-columns.ts'
 import { TopicFileWriter } from '../../../../storage/parquet/topic-file-writer.ts'
+import { ColumnKernel } from '../../../../storage/values/kernel/column-kernel.ts'
 import type { MissedField } from '../../../../storage/values/missed-fields.ts'
-import type { SchemaRef } from '../../../../storage/values/schema/schema-ids.ts'
+import type { RecordParts, SchemaRef } from '../../../../storage/values/schema/schema-ids.ts'
 import { ValueEncoder } from '../../../../storage/values/value-encoder.ts'
 import type { ValueOptions } from '../../../../storage/values/value-encoder.ts'
-import { joinedFields } from '../../../../storage/values/value-fields.ts'
+import { joinedFields, schemaOwner } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import { isUnread } from '../../../../storage/values/as-bytes-reasons.ts'
 import type { AsBytesReason } from '../../../../storage/values/as-bytes-reasons.ts'
@@ -21,8 +22,11 @@ import { SCHEMA_COLUMNS_MAX } from '../../derive/calls.ts'
 import { messageColumns, valuesIn } from '../../fields/columns.ts'
 import type { Column } from '../../fields/columns.ts'
 import { literal } from '../../sql-text.ts'
+import { FieldPicker } from './field-picker.ts'
+import { locate } from './locate.ts'
 import { isTime } from './nanoseconds.ts'
 import { columnsOf, relationOf, tableFields } from './relations.ts'
+import { unspelledIn } from './typed-fields.ts'
 import type { StepRecords } from './step-records.ts'
 
 /** The result of typing. Its maps are keyed by the row number in the file. */
@@ -31,8 +35,8 @@ export interface TypedRecords {
   /** The columns of the file. */
   readonly stored: readonly ValueField[]
   readonly unread: ReadonlyMap<number, AsBytesReason>
-  /** The named columns that lack a value of the record. */
-  readonly misfits: ReadonlyMap<number, ReadonlySet<Column>>
+  /** The named columns that lack a value of the record, each with the column that has the value instead, if there is one. */
+  readonly misfits: ReadonlyMap<number, ReadonlyMap<Column, Column | null>>
 }
 
 export interface Typing {
@@ -44,6 +48,8 @@ export interface Typing {
   readonly shape: SourceShape
   readonly options: Omit<ValueOptions, 'table' | 'added'>
   readonly file: string
+  /** A message of at most so many bytes is typed whole. Its misfits may then be the fault of other fields. */
+  readonly wholeBytesMax?: number
 }
 
 /** The result of `typeWhole`. Its maps are keyed by the row number in the file. */
@@ -52,6 +58,8 @@ export interface WholeRecords extends Pick<TypedRecords, 'wanted' | 'unread'> {
   /** The fields of the record that have a value in no column. */
   readonly missed: ReadonlyMap<number, readonly string[]>
 }
+
+type Encodable = RecordParts & { readonly timestamp: number }
 
 const ATTEMPTS_MAX = 4
 const memory = new RowColumns()
@@ -83,6 +91,7 @@ function encode(
   ownNames: readonly string[],
   encoder: ValueEncoder | null,
   onMiss: (row: number) => unknown,
+  picked: (record: RecordCursor) => Encodable = record => record,
 ): { readonly unread: Map<number, AsBytesReason>; readonly write: () => void } {
   const writer = new TopicFileWriter(memory, { compression: 'none', packed: true }, encoder?.columns)
   const unread = new Map<number, AsBytesReason>()
@@ -92,7 +101,7 @@ function encode(
     if (ofStep !== rows[row]) return row < rows.length
     if (partition !== lastPartition) memory.startPartition((lastPartition = partition))
     memory.start(record.offset, record.timestamp, timestampType)
-    if (encoder !== null && !encoder.take(record, row) && record.valueStart >= 0) {
+    if (encoder !== null && !encoder.take(picked(record), row) && record.valueStart >= 0) {
       if (isUnread(encoder.lastReason)) unread.set(row, encoder.lastReason!)
       onMiss(row)
     }
@@ -130,37 +139,81 @@ function newMisses(): (encoder: ValueEncoder) => MissedField[] {
 }
 
 /**
- * Types the records for a query. Fields that the query does not name get columns as in a flush, but not in the file. They cannot make a
- * record fail.
+ * Types the records for a query. Of plain JSON, the encoder sees only the named fields. The other fields of a schema get columns as in a
+ * flush, but not in the file.
  */
-export async function typeRecords(connection: DuckDBConnection, { records, rows, shape, options, file }: Typing): Promise<TypedRecords> {
+export async function typeRecords(connection: DuckDBConnection, typing: Typing): Promise<TypedRecords> {
+  const { records, rows, shape, options, file, wholeBytesMax = 0 } = typing
   const named = columnsOf(shape.fields)
-  const columnsMax = options.columnsMax + named.length
+  const columnsMax = options.columnsMax + 2 * named.length
   const encoder =
-    named.length === 0 ? null : new ValueEncoder({ ...options, columnsMax, table: shape.fields, added: [] }, memory.takeSpare())
-  const [misfits, missedSince] = [new Map<number, Set<Column>>(), missesOf(named, shape.exact ?? [])]
-  const misfit = (row: number, column: Column): unknown => misfits.set(row, (misfits.get(row) ?? new Set()).add(column))
-  const { unread, write } = encode({ records, rows, file }, shape.own, encoder, row => {
-    for (const column of missedSince(encoder!)) if (!isUnread(encoder!.lastReason)) misfit(row, column)
-  })
-  const { wanted = [], added = [] } = encoder?.result() ?? {}
-  // A schema that declares another type for a field puts its values into a column beside the named one.
+    named.length === 0
+      ? null
+      : new ValueEncoder({ ...options, columnsMax, table: shape.fields, added: [] }, memory.takeSpare(), new ColumnKernel())
+  const [misfits, missedSince] = [new Map<number, Map<Column, Column | null>>(), missesOf(named, shape.exact ?? [])]
+  const misfit = (row: number, column: Column, other: Column | null): unknown =>
+    misfits.set(row, (misfits.get(row) ?? new Map<Column, Column | null>()).set(column, other))
+  const onMiss = (row: number): void => {
+    for (const column of missedSince(encoder!)) if (!isUnread(encoder!.lastReason)) misfit(row, column, null)
+  }
+  const { unread, write } = encode({ records, rows, file }, shape.own, encoder, onMiss, pickerOf(shape, options, wholeBytesMax))
+  const { wanted = [], added = [], needsReference = false } = encoder?.result() ?? {}
+  if (needsReference && options.needsReference !== true) {
+    memory.retire()
+    return await typeRecords(connection, { ...typing, options: { ...options, needsReference } })
+  }
+  // A value of another type goes into a column beside the named one.
   const fields = joinedFields(shape.fields, added)
   for (const name of unnamedOf(named, fields)) encoder!.columns.omitted.add(name)
   write()
-  for (const [column, siblings] of added.length === 0 ? [] : siblingsOf(named, fields)) {
-    const sql = `SELECT ${rowName} FROM (${relationOf({ fields, own: [] }, literal(file))}) AS t WHERE ${valuesIn(siblings, 't')} > 0`
-    for (const [found] of (await connection.runAndReadAll(sql)).getRows()) misfit(Number(found), column)
+  for (const [column, sibling] of added.length === 0 ? [] : siblingsOf(named, fields, unspelledIn(shape.fields))) {
+    const sql = `SELECT ${rowName} FROM (${relationOf({ fields, own: [] }, literal(file))}) AS t WHERE ${valuesIn([sibling], 't')} > 0`
+    for (const [found] of (await connection.runAndReadAll(sql)).getRows()) misfit(Number(found), column, sibling)
   }
   return { wanted, stored: fields, unread, misfits }
 }
 
+/** Returns a function that cuts the plain JSON of a record down to the named fields. Its result is valid until the next call. */
+function pickerOf({ fields }: SourceShape, options: Typing['options'], wholeBytesMax: number): (record: RecordCursor) => Encodable {
+  const { byRef, latestId = -1 } = options.schemas ?? {}
+  // The picked JSON has no schema id, and so few bytes might pass for a value of the subject's binary schema.
+  if (fields.some(({ field }) => field === schemaOwner) || typeof byRef?.get(latestId) === 'object') return record => record
+  const [picker, envelopes] = [new FieldPicker(fields), new Map<string, boolean>()]
+  const picked = new PickedRecord()
+  return record => {
+    const found = record.valueStart < 0 || record.valueEnd - record.valueStart <= wholeBytesMax ? '' : locate(record, options, envelopes)
+    if (typeof found === 'string') return record
+    const isPicked = typeof found === 'number' ? picker.pick(record.bytes, found, record.valueEnd) : picker.pick(record.bytes, ...found)
+    if (!isPicked) return record
+    picked.bytes = picker.out.bytes
+    picked.valueEnd = picker.out.used
+    picked.timestamp = record.timestamp
+    return picked
+  }
+}
+
+/** A record that has only a value. */
+class PickedRecord implements Encodable {
+  bytes: Uint8Array = new Uint8Array(0)
+  timestamp = 0
+  valueEnd = 0
+  readonly valueStart = 0
+  readonly keyStart = -1
+  readonly keyEnd = -1
+  readonly headerCount = 0
+  readonly headerKeyStart = -1
+  readonly headerKeyEnd = -1
+  readonly headerValueStart = -1
+  readonly headerValueEnd = -1
+  nextHeader = (): boolean => false
+  rewindHeaders = (): void => {}
+}
+
 /** The top-level columns of fields that the query does not name. The field of a column with nanoseconds begins with that of its time. */
 function unnamedOf(named: readonly Column[], fields: readonly ValueField[]): string[] {
-  const roots = named.filter(({ names }) => names.length === 1)
-  return messageColumns(tableFields(fields))
-    .filter(column => !roots.some(({ fields: [field] }) => column.fields[0]!.startsWith(field!)))
-    .map(({ names }) => names[0]!)
+  const all = messageColumns(tableFields(fields))
+  const roots = all.filter(({ names: [name] }) => named.some(({ names }) => names[0] === name))
+  return all.filter(column => !roots.some(({ key }) => column.key.startsWith(key))).map(({ names }) => names[0]!)
 }
 
 function addOwnColumns(record: RecordCursor, own: Record<'key' | 'value' | 'headers', boolean>): void {
@@ -191,15 +244,19 @@ function missesOf(named: readonly Column[], exact: readonly string[]): (encoder:
     })
 }
 
-/** The named columns whose fields have further columns, which the query does not name. */
-function siblingsOf(named: readonly Column[], fields: readonly ValueField[]): (readonly [Column, Column[]])[] {
+/** The further columns of the named fields, which the query does not name. Any spelling counts for the paths in `unspelled`. */
+function siblingsOf(
+  named: readonly Column[],
+  fields: readonly ValueField[],
+  unspelled: ReadonlySet<string>,
+): (readonly [Column, Column])[] {
   const names = new Set(named.map(column => column.names.join('\0')))
   const others = Map.groupBy(
     columnsOf(fields).filter(column => !names.has(column.names.join('\0'))),
-    column => column.fields.join('\0'),
+    ({ key }) => key,
   )
   return named.flatMap(column => {
-    const siblings = others.get(column.fields.join('\0'))
-    return siblings === undefined ? [] : [[column, siblings] as const]
+    const isSibling = (other: Column): boolean => other.fields.at(-1) === column.fields.at(-1) || unspelled.has(column.fields.join('.'))
+    return (others.get(column.key) ?? []).filter(isSibling).map(other => [column, other] as const)
   })
 }

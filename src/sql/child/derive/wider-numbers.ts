@@ -4,8 +4,6 @@
  */
 import type { DuckDBConnection } from '@duckdb/node-api'
 import type { LeafType } from '../../../../storage/values/leaf-column.ts'
-import { listStep, mapStep } from '../../../../storage/values/repeats.ts'
-import { pathName, withTypes } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import type { SourceShape } from '../../derive/plan.ts'
 import type { Column } from '../../fields/columns.ts'
@@ -32,19 +30,9 @@ const QUERIES_MAX = 200
 /** Caches the results of `roundingsIn`: by the SQL statement, then by the path of the column (`keyOf`). */
 const knownRoundings = new Map<string, Map<string, Roundings>>()
 
-/** Returns the fields with the next wider type in each of the columns; null if one has none. */
-export function widened(fields: readonly ValueField[], columns: Iterable<Column>): ValueField[] | null {
-  const types = new Map<string, LeafType>()
-  for (const { type, steps } of columns) {
-    const name = type.kind === 'primitive' ? type.name : ''
-    const wider = name.startsWith('decimal') && name !== WIDEST ? WIDEST : next[name]
-    if (wider === undefined) return null
-    const path = steps.flatMap(step =>
-      typeof step === 'string' ? [step] : step.into === 'map' ? [mapStep, 'value'] : [listStep, 'element'],
-    )
-    types.set(pathName(path), wider)
-  }
-  return withTypes(fields, types)
+/** Returns the next wider type, if there is one. */
+export function widerType(type: string): LeafType | undefined {
+  return type.startsWith('decimal') && type !== WIDEST ? WIDEST : next[type]
 }
 
 /**

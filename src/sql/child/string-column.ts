@@ -3,8 +3,8 @@
  * which costs more than most queries.
  */
 import type { DuckDBDataChunk } from '@duckdb/node-api'
-import { PrintedBytes } from '../../../../storage/values/printed-bytes.ts'
-import { bindings, duckdb } from '../duckdb.ts'
+import { PrintedBytes } from '../../../storage/values/printed-bytes.ts'
+import { bindings, duckdb } from './duckdb.ts'
 
 /**
  * The layout of `duckdb_string_t` (duckdb.h): a length of 32 bits, then either the bytes of a short value, or a prefix of four bytes and a

@@ -1,0 +1,92 @@
+/** Warns of the fields of sources that the query of a derived topic leaves out or hides. */
+import type { Derivation } from '../../../../storage/journal/derivations.ts'
+import type { TopicRecord } from '../../../../storage/journal/entries.ts'
+import { NOTED_FIELDS_MAX, noNotes } from '../../../sql/derive/calls.ts'
+import type { Notes } from '../../../sql/derive/calls.ts'
+import { passesBytes, planOf } from '../../../sql/derive/plan.ts'
+import { SqlError } from '../../../sql/errors.ts'
+import { onTopic } from '../../gate/caller.ts'
+import type { BrokerContext } from '../broker/context.ts'
+import { ApiError } from '../contract/api-error.ts'
+import { inJob } from './define.ts'
+import { EXAMPLES_MAX, presentNote } from './left-out.ts'
+import type { Position } from './progress.ts'
+import { tryRecords } from './trial.ts'
+
+/** A status waits this long for a process of SQL, and then goes without the names. */
+const NAMES_WAIT_MS = 5000
+/** The names in the examples of a source, by their places. Each broker reads them once for a query. */
+const namesRead = new WeakMap<Derivation, Map<string, readonly string[]>>()
+
+/**
+ * `notes` are those of the running follower, by source id, and `positions` are by the index of the source. Only a caller that may read a
+ * source sees the names of its fields.
+ */
+export async function fieldWarnings(
+  topic: TopicRecord,
+  notes: Record<string, Notes>,
+  positions: readonly (readonly Position[])[],
+  context: BrokerContext,
+): Promise<string[]> {
+  const { caller, parts, clock } = context
+  const [plan, again] = [planOf(topic.derivation!), `Set the query again with bayou derive alter ${topic.name}`]
+  if (plan.v === 1 && !passesBytes(plan) && plan.sources.some(({ fields }) => fields.length > 0))
+    return [
+      `Release 0.4.0 has set its query, so the fields that it passes on are typed and printed again: times are in UTC, objects lack their later members, and a value of another type fails its record. ${again}`,
+    ]
+  const warnings: string[] = []
+  for (const [at, { id, name }] of topic.derivation!.sources.entries()) {
+    const [source, { leftOut, fields, hidden }] = [parts.broker.topics.byId(id), notes[id] ?? noNotes]
+    const stored = positions[at]!.flatMap(one => presentNote(one.leftOut, plan.sources[at]!, topic, parts.broker.config, clock.now()) ?? [])
+    const [records = 0, earlier = 0] = (['records', 'earlier'] as const).map(part => stored.reduce((sum, note) => sum + note[part], 0))
+    const [shown, names] = [source?.name ?? name, new Set<string>()]
+    // A leader of an earlier release has its count only in memory.
+    const count = stored.length === 0 && notes[id]?.examples === undefined ? leftOut : records
+    if (count > 0 && source !== null && caller.permission.allows('records') && caller.may(onTopic('READ', source.name))) {
+      const examples = records > leftOut ? stored.flatMap(note => note.examples).slice(0, 2 * EXAMPLES_MAX) : []
+      for (const field of [...(await namesIn(examples, topic, at, source, context)), ...fields]) names.add(field)
+    }
+    const named = names.size === 0 ? '' : `: ${[...names].slice(0, NOTED_FIELDS_MAX).join(', ')}`
+    if (count > 0) warnings.push(`A star has left out new fields in ${count} of the records of ${shown}${named}. ${again}`)
+    if (earlier > 0)
+      warnings.push(`The rows of ${earlier} of the records of ${shown} lack fields that the star of an earlier query has left out.`)
+    for (const part of hidden)
+      warnings.push(
+        `Messages of ${shown} now have a field ${part}, but in the query that is the Kafka record's. The field is value_${part}.`,
+      )
+  }
+  return warnings
+}
+
+async function namesIn(
+  examples: Notes['examples'],
+  topic: TopicRecord,
+  index: number,
+  source: TopicRecord,
+  context: BrokerContext,
+): Promise<string[]> {
+  const derivation = topic.derivation!
+  const known = namesRead.get(derivation) ?? namesRead.set(derivation, new Map()).get(derivation)!
+  const keyOf = (example: Notes['examples'][number]): string => [index, ...example].join()
+  const unread = examples.filter(example => !known.has(keyOf(example)))
+  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(NAMES_WAIT_MS)])
+  try {
+    if (unread.length > 0)
+      await inJob({ ...context, signal }, async job => {
+        for (const [partition, from] of unread) {
+          const { notes } = await tryRecords(
+            { job, plan: planOf(derivation), target: topic },
+            index,
+            source,
+            [{ partition, from, to: from + 1 }],
+            context,
+          )
+          known.set(keyOf([partition, from]), notes.fields)
+        }
+      })
+  } catch (error) {
+    // The warning holds without the names.
+    if (!(error instanceof SqlError || error instanceof ApiError || (signal.aborted && !context.signal.aborted))) throw error
+  }
+  return examples.flatMap(example => known.get(keyOf(example)) ?? [])
+}

@@ -1,0 +1,120 @@
+/**
+ * Tells from DuckDB's plan what a statement does with the values of its sources. Most nodes of a plan only carry a value on, or take a part
+ * of it. All others are *operations*, whose results may depend on the whole value and on its type.
+ */
+import type { DuckDBConnection } from '@duckdb/node-api'
+import { hiddenPrefix } from '../../derive/plan.ts'
+import { nodesOf } from './tree.ts'
+
+export interface BoundType {
+  readonly id: string
+  readonly type_info?: { readonly child_types?: readonly { readonly first: string }[]; readonly alias?: string }
+}
+
+/** The parts of `json_serialize_plan` that are read: of operators, then of expressions. */
+export interface PlanNode {
+  readonly type?: string
+  readonly children?: readonly PlanNode[]
+  readonly ctename?: string
+  readonly table_index?: number
+  readonly cte_index?: number
+  readonly conditions?: readonly { readonly left: PlanNode; readonly right: PlanNode; readonly comparison: string }[]
+  readonly groups?: readonly PlanNode[]
+  readonly expression_class?: string
+  readonly alias?: string
+  readonly qname?: { readonly path: readonly string[] }
+  readonly arguments?: readonly object[]
+  readonly return_type?: BoundType
+  readonly value?: { readonly type: BoundType; readonly value?: unknown }
+}
+
+export interface Step {
+  readonly name: string
+  readonly operands: readonly PlanNode[]
+  readonly result?: BoundType | undefined
+}
+
+/** These carry any value, and the next ones a list. Of a text, the latter would read the characters. */
+const CARRIERS = /^(struct_pack|list_value|OPERATOR_(IS_NULL|IS_NOT_NULL|COALESCE|TRY)|BOUND_UNNEST)$/
+const LIST_CARRIERS = /^((array|list)_(extract|element|slice|transform|apply|filter|concat|length)|len|length)$/
+/** With these, a statement prints times and sets the timestamp, after a cast that the query does not have (`outputs.ts`). */
+const PRINT_TIMES = new Set(['replace', 'isinf'])
+/** Operators that compare the values of their expressions. */
+const COMPARING = /^LOGICAL_(ORDER_BY|TOP_N|DISTINCT|WINDOW|EXCEPT|INTERSECT)$/
+
+/** Returns undefined if the statement does not bind. */
+export async function planOfSql(connection: DuckDBConnection, statement: string): Promise<readonly PlanNode[] | undefined> {
+  const sql = 'SELECT json_serialize_plan($1::VARCHAR, skip_null := true, skip_empty := true, optimize := false)::VARCHAR'
+  return (JSON.parse((await connection.runAndReadAll(sql, [statement])).value(0, 0) as string) as { plans?: PlanNode[] }).plans
+}
+
+/** Returns the nodes that have operands, except for those that make the relations of the sources. Returns null if it does not bind. */
+export async function stepsOf(connection: DuckDBConnection, statement: string): Promise<Step[] | null> {
+  const plans = await planOfSql(connection, statement)
+  return plans === undefined ? null : stepsIn(plans, !/NOT DISTINCT/i.test(statement))
+}
+
+/** DuckDB joins and groups by the columns that a subquery takes from outside. `addsJoins` says that each join by NOT DISTINCT is of that kind. */
+function stepsIn(plans: readonly PlanNode[], addsJoins: boolean): Step[] {
+  return plans.flatMap(({ children = [], ...operator }): Step[] => {
+    if (operator.ctename?.startsWith(hiddenPrefix) === true) return stepsIn(children.slice(1), addsJoins)
+    const expressions = ([...nodesOf(operator)] as PlanNode[]).filter(node => node.expression_class !== undefined)
+    const compared = [
+      ...(COMPARING.test(operator.type!) ? expressions : []),
+      ...(operator.conditions ?? []).flatMap(({ left, right, comparison }) =>
+        addsJoins && comparison.includes('NOT_DISTINCT') ? [] : [left, right],
+      ),
+      ...(operator.groups ?? []).filter(({ alias = '' }) => !alias.startsWith('#[')),
+    ]
+    const own = expressions.flatMap(({ children: operands, qname, type, return_type: result }) =>
+      operands === undefined ? [] : { name: qname?.path.at(-1) ?? type!, operands, result },
+    )
+    return [...own, { name: operator.type!, operands: compared }, ...stepsIn(children, addsJoins)]
+  })
+}
+
+export function isOperation(step: Step): boolean {
+  const { name, operands } = step
+  return !(CARRIERS.test(name) || isExtraction(step) || (LIST_CARRIERS.test(name) && typeOf(operands[0]!).id === 'LIST'))
+}
+
+/** Whether it takes the member of a struct by its name. */
+export function isExtraction({ name, operands: [struct, member] }: Step): boolean {
+  return /^(struct|array)_extract$/.test(name) && typeOf(struct!).id === 'STRUCT' && typeof member?.value?.value === 'string'
+}
+
+/** Whether a list is asked for the element with a name, as in `headers['source']`, which fails for each record. */
+export function takesElementByName({ name, operands: [list, index] }: Step): boolean {
+  const given = index?.type === 'OPERATOR_CAST' ? index.children![0]!.value?.value : undefined
+  return name === 'array_extract' && typeOf(list!).id === 'LIST' && typeof given === 'string' && Number.isNaN(Number(given))
+}
+
+export function isCast({ name }: Step): boolean {
+  return name === '__cast'
+}
+
+/** Whether two plans of a statement differ only in the types that they carry and cast. */
+export function haveSameOperations(...plans: readonly (readonly Step[])[]): boolean {
+  const [first, second] = plans.map(plan =>
+    plan
+      .filter(step => isOperation(step) && !isCast(step))
+      .map(({ name, operands }) =>
+        JSON.stringify([name, operands.map(operand => typeOf(PRINT_TIMES.has(name) ? uncast(operand) : operand))]),
+      ),
+  )
+  return first!.join() === second!.join()
+}
+
+export function typeOf(expression: PlanNode): BoundType {
+  return expression.return_type ?? expression.value?.type ?? { id: '' }
+}
+
+function uncast(node: PlanNode): PlanNode {
+  const operand = node.type === 'OPERATOR_CAST' ? node.children![0]! : node
+  return [node, operand].some(one => typeOf(one).id.startsWith('TIMESTAMP')) ? operand : node
+}
+
+/** Whether a statement casts bytes to text, which escapes quotes and all that is not ASCII. */
+export function castsBytes(steps: readonly Step[]): boolean {
+  return steps.some(step => isCast(step) && typeOf(step.operands[0]!).id === 'BLOB' && step.result!.id === 'VARCHAR')
+}

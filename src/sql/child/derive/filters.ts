@@ -1,0 +1,61 @@
+/**
+ * A record that a condition rejects does not fail for a value of another type which that condition does not read. Events of several kinds
+ * often have one field with different types, and a query picks its kind in the WHERE.
+ */
+import type { DuckDBConnection } from '@duckdb/node-api'
+import { rowName, sourceName } from '../../derive/plan.ts'
+import type { SourceShape } from '../../derive/plan.ts'
+import { startsWith } from '../../fields/columns.ts'
+import type { Column } from '../../fields/columns.ts'
+import { folded } from '../../sql-text.ts'
+import { aliasOf, cast, column, conjunctsOf, integer, namesIn, nodesOf, selectOf, tablesIn } from './tree.ts'
+import type { Node } from './tree.ts'
+
+/** Returns a SELECT of the rejected records for each condition on a source that a rewritten query reads once. It may fail to bind. */
+export function filtersOf(query: Node, source: number): { readonly select: Node; readonly paths: string[][] }[] {
+  const isSource = (table: Node): boolean => table.type === 'BASE_TABLE' && table.qualified_name?.path?.[0] === sourceName(source)
+  const [select, other] = nodesOf(query).filter(({ from_table: from }) => from !== undefined && tablesIn(from).some(isSource))
+  if (select === undefined || other !== undefined) return []
+  const tables = tablesIn(select.from_table!)
+  const [table, joined] = [tables.find(isSource)!, tables.filter(one => !isSource(one)).map(one => folded(aliasOf(one)))]
+  return conjunctsOf(select['where_clause'] as Node | undefined).flatMap(condition => {
+    const names = namesIn([...nodesOf(condition)]).map(path => path.map(folded))
+    if (names.some(([first]) => joined.includes(first!))) return []
+    const isRejected = {
+      class: 'CASE',
+      type: 'CASE_EXPR',
+      case_checks: [{ when_expr: condition, then_expr: integer(0) }],
+      else_expr: integer(1),
+    }
+    const rejects = { class: 'OPERATOR', type: 'OPERATOR_TRY', children: [cast(isRejected, 'BOOLEAN')] }
+    const paths = names.flatMap(path => (path.length > 1 && path[0] === folded(aliasOf(table)) ? [path, path.slice(1)] : [path]))
+    return { select: { ...selectOf([column(rowName)], table), where_clause: rejects }, paths }
+  })
+}
+
+/** Tells the rejected records of one file. */
+export class Rejections {
+  readonly #connection: DuckDBConnection
+  readonly #filters: NonNullable<SourceShape['filters']>
+  readonly #over: (statement: string) => string
+  readonly #rejected = new Map<string, ReadonlySet<unknown>>()
+
+  /** `over` makes a statement read the file. */
+  constructor(connection: DuckDBConnection, { filters = [] }: SourceShape, over: (statement: string) => string) {
+    this.#connection = connection
+    this.#filters = filters
+    this.#over = over
+  }
+
+  /** Returns those of some rows of the file that no condition rejects which reads none of `columns`. */
+  async without(rows: readonly number[], columns: readonly Column[]): Promise<readonly number[]> {
+    const doubted = columns.map(({ names }) => names.map(folded))
+    for (const { rejects, paths } of this.#filters) {
+      if (paths.some(path => doubted.some(other => startsWith(path, other) || startsWith(other, path)))) continue
+      if (!this.#rejected.has(rejects))
+        this.#rejected.set(rejects, new Set((await this.#connection.runAndReadAll(this.#over(rejects))).getColumns()[0]))
+      rows = rows.filter(row => !this.#rejected.get(rejects)!.has(row))
+    }
+    return rows
+  }
+}

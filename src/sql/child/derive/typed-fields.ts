@@ -1,0 +1,37 @@
+/** Relates typed columns to the fields that producers write. */
+import { listStep } from '../../../../storage/values/repeats.ts'
+import { fieldName, groupKind, ownerOf } from '../../../../storage/values/value-fields.ts'
+import type { ValueField } from '../../../../storage/values/value-fields.ts'
+
+/** Whether this is an extra column beside the main column of its field, for values of another type or for nanoseconds. */
+export function isFurther({ name, field = '' }: ValueField): boolean {
+  const [suffix] = /:\w+$| nanos$|^\0.*/.exec(field) ?? []
+  return suffix !== undefined && !name.includes(suffix)
+}
+
+/** The name that the producer has written for the field of a column. */
+export function writtenName(column: ValueField, isTopLevel: boolean): string {
+  if (column.field === undefined) return isTopLevel ? fieldName(column.name) : column.name
+  return isFurther(column) ? column.field.replace(/(:timestamp)?:\w+$| nanos$/, '') : column.field
+}
+
+/** Returns the dotted paths of the fields that any spelling fills, because their columns were named before a message had them. */
+export function unspelledIn(fields: readonly ValueField[], parent = ''): Set<string> {
+  return new Set(
+    fields.flatMap(field => {
+      const path = parent + writtenName(field, parent === '')
+      let { type } = field
+      while (typeof type === 'object' && groupKind(type) === 'list') type = itemOf(type).type
+      return [...(ownerOf(field) === null ? [path] : []), ...(typeof type === 'object' ? unspelledIn(type, `${path}.`) : [])]
+    }),
+  )
+}
+
+/** The elements of a list, or the values of a map. */
+export function itemOf(group: readonly ValueField[]): ValueField {
+  return (group[0]!.type as readonly ValueField[]).at(-1)!
+}
+
+export function withItem(list: ValueField, item: ValueField): ValueField {
+  return { ...list, type: [{ name: listStep, type: [item] }] }
+}
