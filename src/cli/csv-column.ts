@@ -55,11 +55,12 @@ export class CsvColumn {
   #zeroEnded: string | undefined
   /** The numbers of digits after a dot. Amounts have one such number, and versions have several. */
   readonly #scales = new Set<number>()
-  #isEmpty = true
+  readonly #isNamedVersion: boolean
 
   constructor(name: string, { isText, isKey, decimal }: CellOptions) {
     this.name = name
     this.#isKey = isKey
+    this.#isNamedVersion = /(?<!con)version|release/i.test(name)
     this.#hasGivenMark = decimal !== undefined
     this.#label = `${JSON.stringify(name)}:`
     this.#marks = isText ? [] : decimal === undefined ? ['.', ','] : [decimal]
@@ -67,13 +68,8 @@ export class CsvColumn {
     this.#isId = isText
   }
 
-  get isEmpty(): boolean {
-    return this.#isEmpty
-  }
-
   note(cell: string, line: number): void {
     const text = cell.trim()
-    this.#isEmpty &&= text === ''
     if (text !== '' && (cell.startsWith(' ') || (this.#isKey && cell !== text))) this.#padded ??= `${JSON.stringify(cell)} in line ${line}`
     if (text === '' || this.#isId) return
     this.#cells++
@@ -87,8 +83,10 @@ export class CsvColumn {
     if (this.#marks.length === 0) return
     if (LIKE_CODE.test(text)) this.#code ??= `${text} in line ${line}`
     const fraction = /^\d+\.(\d+)$/.exec(text)?.[1]
-    if (fraction !== undefined) this.#scales.add(fraction.length)
-    if (fraction !== undefined && /^[1-9]\d*0$/.test(fraction)) this.#zeroEnded ??= `${text} in line ${line}`
+    if (fraction === undefined) return
+    this.#scales.add(fraction.length)
+    // Without that name, 1.50 is far more often a price than a version.
+    if (this.#isNamedVersion ? /^[1-9]\d*0$/.test(fraction) : fraction === '10') this.#zeroEnded ??= `${text} in line ${line}`
   }
 
   /** To be called after the last `note`. Throws ApiError if the numbers can be read in two ways. */
@@ -109,7 +107,7 @@ export class CsvColumn {
       warn(`in the column ${this.name}, the mark of ${this.#marked} is read as that of decimals. Otherwise name it with --decimal`)
     }
     const [mark] = this.#marks
-    const mayBeVersions = this.#scales.size > 1 || /version|release/i.test(this.name)
+    const mayBeVersions = this.#scales.size > 1 || this.#isNamedVersion
     if (mark === ',' && hasCommas && !this.#hasGivenMark) warnOfNumbers(`the comma is the decimal mark, as for ${this.#marked}`)
     else if (mark !== undefined && this.#code !== undefined) warnOfNumbers(`${this.#code} has an exponent`)
     else if (mark === '.' && this.#zeroEnded !== undefined && mayBeVersions) warnOfNumbers(`${this.#zeroEnded} loses its last zero`)

@@ -3,52 +3,57 @@ import { invalid, isFigure, isFilled } from './csv-rows.ts'
 import type { CsvLayout, Row } from './csv-rows.ts'
 
 export interface Header {
-  /** Empty for a column without a name, which spreadsheets often append. */
+  /** Empty for a column without a name, which spreadsheets often add. */
   readonly names: readonly string[]
-  /** The number of first columns that have no name in the file. pandas and R write the labels of rows there. */
-  readonly indexes: number
+  /** The first column has no name in the file. pandas and R write the labels of rows there. */
+  readonly hasLabels: boolean
   /** The line on which it ends; 0 if the names are not in the file. */
   readonly line: number
 }
 
 export const HEADER_HINT = 'The first row must name each column once. Remove titles above it.'
-const COLUMNS_HINT = 'If the file has no header, name its columns with --columns a,b,c.'
+export const COLUMNS_HINT = 'If the file has no header, name its columns with --columns a,b,c.'
 
 /** `given` are the names that the user has chosen, if any. Throws ApiError. */
-export function headerOf(
-  first: Row,
-  { rows, titles }: CsvLayout,
-  given: readonly string[] | undefined,
-  warn: (text: string) => void,
-): Header {
+export function headerOf(first: Row, layout: CsvLayout, given: readonly string[] | undefined, warn: (text: string) => void): Header {
   const cells = first.cells.map(cell => cell.trim())
   if (given !== undefined) {
-    const isInFile = given.every((name, at) => name === cells[at])
-    return { names: distinct(given, '--columns'), indexes: 0, line: isInFile ? first.line : 0 }
+    const isInFile = cells.every((cell, at) => cell === '' || cell.toLowerCase() === given[at]?.toLowerCase())
+    return { names: distinct(given, '--columns'), hasLabels: false, line: isInFile ? first.line : 0 }
   }
-  const indexes = cells.findIndex(isFilled)
-  const below = rows.slice(titles.length + 1)
-  const hasLabels = below.some(row => row.cells.slice(0, indexes).some(isFilled))
-  if (!hasLabels && isLikeData(cells, below)) {
-    const problem = `line ${first.line} looks like data, because it has figures such as ${cells.find(isFigure)} in place of names`
-    // Years, dates and sizes are also the names of columns, mostly after a column of labels.
-    const isSure =
-      cells.some(cell => isFigure(cell) && /^\W*\d+[.,]\d+$|\d:\d/.test(cell)) ||
-      (isFigure(cells[indexes]!) && !cells.filter(isFilled).every(isFigure))
-    if (isSure) throw invalid(problem, `${COLUMNS_HINT} If that line is the header, repeat its names there.`)
-    warn(`${problem}. It is taken as the header. ${COLUMNS_HINT}`)
-  }
-  const names = cells.map((cell, at) => (at < indexes ? unusedName(at === 0 ? 'index' : `index_${at + 1}`, cells) : cell))
-  return { names: distinct(names, `the header in line ${first.line}`), indexes, line: first.line }
+  const below = layout.rows.slice(layout.titles.length + 1)
+  const datum = datumIn(cells, below)
+  if (datum !== undefined) warn(`line ${first.line} is taken as the header, but looks like data because of ${datum}. ${COLUMNS_HINT}`)
+  const hasLabels = datum === undefined && isLabelled(cells, below, layout.isFromR)
+  const names = hasLabels ? cells.with(0, unusedName('index', cells)) : cells
+  return { names: distinct(names, `the header in line ${first.line}`), hasLabels, line: first.line }
 }
 
-/** A row of data has figures, and in no column does it differ in that from all rows below. */
-function isLikeData(cells: readonly string[], below: readonly Row[]): boolean {
+/** A number, a date or a time, also with the letters that programs write in them. */
+const isValue = (cell: string): boolean => isFigure(cell.trim().replace(/(?<=\d)(T(?=\d\d:)|e(?=[+-]\d)|Z$)/gi, ''))
+
+/**
+ * Returns a cell that suggests a row of data, unless the row differs in kind from those below. Years, dates and sizes after a column of text
+ * are common names, and suggest nothing.
+ */
+function datumIn(cells: readonly string[], below: readonly Row[]): string | undefined {
   const standsOut = (cell: string, at: number): boolean => {
     const others = below.map(row => row.cells[at] ?? '').filter(isFilled)
-    return isFilled(cell) && others.length > 0 && others.every(other => isFigure(other) !== isFigure(cell))
+    return isFilled(cell) && others.length > 0 && others.every(other => isValue(other) !== isValue(cell))
   }
-  return cells.some(isFigure) && !cells.some(standsOut)
+  if (cells.some(standsOut)) return undefined
+  return cells.find((cell, at) => isValue(cell) && (at === 0 || /^\W*\d+[.,]\d+$|\d:\d/.test(cell)))
+}
+
+/**
+ * Whether the first column evidently has the labels of pandas or R: it counts the rows, or values follow directly below names. A file without
+ * a header, or with two rows of names, can also begin with an empty cell.
+ */
+function isLabelled(header: readonly string[], below: readonly Row[], isFromR: boolean): boolean {
+  const [label = '', ...cells] = below[0]?.cells ?? []
+  if (header[0] !== '' || !isFilled(label)) return false
+  if (below.every((row, at) => row.cells[0] === String(isFromR ? at + 1 : at))) return true
+  return (isFromR || isValue(label)) && !header.some(isValue) && cells.some(isValue)
 }
 
 function unusedName(name: string, taken: readonly string[]): string {

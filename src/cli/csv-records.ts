@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer'
 import { CsvColumn } from './csv-column.ts'
 import type { CellOptions } from './csv-column.ts'
-import { HEADER_HINT, headerOf } from './csv-header.ts'
+import { COLUMNS_HINT, HEADER_HINT, headerOf } from './csv-header.ts'
 import type { Header } from './csv-header.ts'
 import { invalid, isFilled, layoutOf, rowsOf } from './csv-rows.ts'
 import type { Row } from './csv-rows.ts'
@@ -43,14 +43,11 @@ export async function* csvRecords(input: Buffer, options: CsvOptions, warn: (tex
     }
   }
   if (header === undefined) throw invalid('the input has no header')
-  const { indexes, line: headerLine } = header
-  // A spreadsheet may begin with empty columns.
-  columns = columns.map((column, at) => (at < indexes && column!.isEmpty ? null : column))
-  const labels = columns.slice(0, indexes).flatMap(column => column?.name ?? [])
+  const { hasLabels, line: headerLine } = header
   const hasCommas = layout.delimiter === ','
-  const likelyMark = labels.length === 0 ? undefined : hasCommas ? '.' : layout.isFromR ? ',' : undefined
+  const likelyMark = !hasLabels ? undefined : hasCommas ? '.' : layout.isFromR ? ',' : undefined
   for (const column of columns) column?.decide({ hasCommas, likelyMark }, warn)
-  if (labels.length > 0) warn(`the labels of the rows have no name in the header, and are sent as ${labels.join(' and ')}`)
+  if (hasLabels) warn(`the labels of the rows have no name in the header, and are sent as ${header.names[0]}`)
   for (const { line, cells } of titlesEnd === 0 ? [] : layout.titles)
     warn(`line ${line} is skipped as a title above the header in line ${headerLine}: ${cells.join(' ').trim().slice(0, SHOWN_LENGTH)}`)
   if (layout.isSpaced) warn('the header has a space after each delimiter, so spaces around cells are dropped. Those within quotes stay')
@@ -80,15 +77,19 @@ function columnsOf({ names }: Header, options: CsvOptions): (CsvColumn | null)[]
 
 function note({ cells, line }: Row, columns: readonly (CsvColumn | null)[], header: Header): void {
   const width = columns.findLastIndex(column => column !== null) + 1
-  const hint = header.line === 0 ? 'Name each column in --columns.' : HEADER_HINT
   if (cells.length < width) throw invalid(`line ${line} has ${counted(cells.length, 'cell')}, but the header has ${width}`)
-  if (
-    columns.every((column, at) => column === null || (at < header.indexes ? '' : column.name) === cells[at]!.replace(/^\ufeff/, '').trim())
-  )
+  const nameAt = (at: number): string | undefined => (at === 0 && header.hasLabels ? '' : header.names[at])
+  if (columns.every((column, at) => column === null || nameAt(at) === cells[at]!.replace(/^\ufeff/, '').trim()))
     throw invalid(`line ${line} repeats the header`, 'Send each file by itself.')
   for (const [at, cell] of cells.entries()) {
     const column = columns[at] ?? null
     if (column !== null) column.note(cell, line)
-    else if (cell.trim() !== '') throw invalid(`line ${line} has a value in column ${at + 1}, which has no name`, hint)
+    else if (cell.trim() !== '') throw invalid(`line ${line} has a value in column ${at + 1}, which has no name`, hintFor(at, header))
   }
+}
+
+/** The hint for a column without a name. */
+function hintFor(at: number, header: Header): string {
+  if (header.line === 0) return 'Name each column in --columns.'
+  return at === 0 ? `The header must be one row that names each column, also an index of pandas or R. ${COLUMNS_HINT}` : HEADER_HINT
 }

@@ -80,8 +80,7 @@ export function invalid(message: string, hint?: string): ApiError {
 async function readingOf(input: Buffer, delimiter: string, skippedLines: number): Promise<CsvLayout> {
   const mayBeSpaced = delimiter.trim() === delimiter
   const lines = input.toString('utf8', 0, PIECE_BYTES).split(/\r\n|\r|\n/)
-  const isFromR = lines[0]!.startsWith(`""${delimiter}"`) && /^"[^"]+"/.test(lines[1] ?? '')
-  const rows = await firstRows(input, { delimiter, skippedLines, isSpaced: mayBeSpaced, isFromR })
+  const rows = await firstRows(input, { delimiter, skippedLines, isSpaced: mayBeSpaced, isFromR: false })
   const isSpacedAt = (at: number): boolean => {
     const later = (lines[(rows[at]?.line ?? 0) - 1] ?? '')
       .replaceAll(/"[^"]*"/g, 'x')
@@ -90,6 +89,7 @@ async function readingOf(input: Buffer, delimiter: string, skippedLines: number)
     return mayBeSpaced && later.some(cell => cell.trim() !== '') && later.every(cell => cell === '' || cell.startsWith(' '))
   }
   const at = headerIn(rows, isSpacedAt)
+  const isFromR = at === 0 && lines[0]!.startsWith(`""${delimiter}"`) && /^"[^"\s]/.test(lines[1] ?? '')
   return { delimiter, skippedLines, isSpaced: isSpacedAt(at), isFromR, titles: rows.slice(0, at), rows }
 }
 
@@ -132,4 +132,4 @@ function isSplitBelow(rows: readonly Row[]): boolean {
 const widthOf = (row: Row | undefined): number => row?.cells.length ?? 0
 export const isFilled = (cell: string): boolean => cell.trim() !== ''
 /** A number, a date or a time. */
-export const isFigure = (cell: string): boolean => /^\W{0,2}\d[\d\W]*(T\d\d:[\d\W]*Z?|e[+-]\d+)?$/i.test(cell.trim())
+export const isFigure = (cell: string): boolean => /^\W{0,2}\d[\d\W]*$/.test(cell.trim())

@@ -130,25 +130,60 @@ test('the files of pandas and R are sent with the labels of their rows', async (
   assert.deepEqual(await read('"","land","celsius","ok"\n"1","NA",20.5,TRUE\n"2",NA,NA,FALSE\n'), records)
   assert.deepEqual(await read('"";"land";"celsius";"ok"\n"1";"NA";20,5;TRUE\n"2";NA;NA;FALSE\n'), records)
   assert.deepEqual(await read(',0\n0,1.5\n'), ['{"index":0,"0":1.5}', LABELS])
-  assert.equal((await read(',,index\nfr,2024,7\n'))[0], '{"row_index":"fr","index_2":2024,"index":7}')
+  assert.equal((await read(',index\n2024-01-01,7\n'))[0], '{"row_index":"2024-01-01","index":7}')
+  assert.equal((await read('"","mpg"\n"Mazda RX4",21\n'))[0], '{"index":"Mazda RX4","mpg":21}')
+  for (const file of [',name\n0,ann\n1,bob\n', '"","name"\n"1","ann"\n"2","bob"\n']) assert.equal((await read(file)).length, 3, file)
   assert.equal((await read(',n\n7,1\n', { text: ['index'] }))[0], '{"index":"7","n":1}')
   assert.match((await read(',v\n0,1.125\n')).join(), /^\{"index":0,"v":1.125\},in the column v, the mark of 1.125 in line 2 is read as/)
   await assert.rejects(read(',v\n0,1\n,v\n'), /line 3 repeats the header/)
   assert.deepEqual(await read('"","land"\n"",NA\n'), ['{"land":"NA"}'], 'an empty first column has no labels')
 })
 
+test('a first column without a name is refused if the rows at the top may be something else', async () => {
+  const withoutHeader = [
+    ',2024-01-01 10:00,21.5\nA1,2024-01-01 10:01,21.7\n',
+    ',2024-01-01 10:00,21.5\n0,2024-01-01 10:01,21.7\n',
+    ',ann,5\n7,bob,6\n',
+    ',ann,ceo\n1,bob,cto\n1,cy,cfo\n',
+    '"","ann","5"\n"A1","bob","6"\n',
+  ]
+  const withTwoHeaders = [
+    ',amount,amount2\n,sum,mean\ncountry,,\nfr,1,2\n',
+    ',amount,amount2\n,sum,mean\n0,1,2\n',
+    ',Q1,Q2\nregion,units,units\nnorth,1,2\n',
+    ',Q1,Q2\nregion,2023,2024\nnorth,1,2\n',
+    ',amount\ncountry,\nfr,1\n',
+    '"","amount"\n"country",""\n"fr",1\n',
+  ]
+  for (const file of [...withoutHeader, ...withTwoHeaders, ',a,b\n,1,x\nTotal,1,\n'])
+    await assert.rejects(read(file), { message: /has a value in column 1, which has no name/, hint: /index.*--columns/ }, file)
+})
+
 test('a first row of data is not taken for the header in silence', async () => {
-  for (const row of ['1,2026-05-04 10:00:00,20.5', '2026-05-04T10:00:00Z;hall', '7\tann\t31', 'hall,20.5,20.5', ',1,hall', '20.5'])
-    for (const rows of [[row], [row, row.replace('0', '1')]])
-      await assert.rejects(read(rows.join('\n')), { message: /^line 1 looks like data.*nothing was sent/, hint: /--columns/ })
-  assert.match((await read('land,2023,2024\nfr,1,3\n')).join(), /^\{"land":"fr","2023":1,"2024":3\},line 1 looks like data.*--columns/)
-  for (const file of ['id,0.5\n1,2\n', 'name,2024\nann,yes\n', 'a,b\nx,y\n']) assert.equal((await read(file)).length, 1, file)
+  for (const row of ['1,2026-05-04 10:00:00,20.5', '2026-05-04T10:00:00Z;hall', '7\tann\t31', 'hall,20.5', '20.5'])
+    for (const rows of [[row], [row, row.replace(/\d/, '3')]])
+      assert.match((await read(rows.join('\n'))).at(-1)!, /^line 1 is taken as the header, but looks like data.*--columns/)
+})
+
+test('a header may have figures', async () => {
+  for (const header of ['service,0.5,0.99', 'station,08:00,09:00', 'Kostenstelle;01.2024;02.2024', 'Modell;7,5;8,5'])
+    assert.match((await read(`${header}\n${['a', 1, 2].join(header.includes(';') ? ';' : ',')}\n`))[0]!, /^\{"\w+":"a",".+":1,".+":2\}$/)
+  assert.equal((await read('0,1,label\n0.5,0.25,cat\n'))[0], '{"0":0.5,"1":0.25,"label":"cat"}')
+  for (const file of ['land,2021,2022\nfr,1,3\n', 'land,2021-01-01\nfr,1\n', 'metric,50%,99.9%\nms,3,9\n', 'id,0.5\n1,2\n', 'a,b\nx,y\n'])
+    assert.equal((await read(file)).length, 1, `no warning for ${file}`)
+})
+
+test('times and exponents do not decide which row is the header', async () => {
+  assert.equal((await read('Report\n\nid,2024-01-01T00:00Z,1e-3\na,1,2\n'))[0], '{"id":"a","2024-01-01T00:00Z":1,"1e-3":2}')
+  await assert.rejects(read('user,time\nann,never,web\nbob,2024-01-01T10:00:00Z,web\n'), /line 2 has a value in column 3/)
+  assert.equal((await read('"","Report"\n"id","a","b"\n"x",NA,1\n'))[0], '{"id":"x","a":"NA","b":1}')
 })
 
 test('the columns of a file without a header can be named', async () => {
   const columns = ['id', '0.5']
   assert.deepEqual(await read('1;20,5\n2;3\n', { columns }), ['{"id":1,"0.5":20.5}', '{"id":2,"0.5":3}'])
   assert.deepEqual(await read('id,0.5\nann,3\n', { columns }), ['{"id":"ann","0.5":3}'])
+  for (const header of ['ID,0.5', ',0.5']) assert.deepEqual(await read(`${header}\nann,3\n`, { columns }), ['{"id":"ann","0.5":3}'])
   await assert.rejects(read('1,2,3\n', { columns }), { message: /column 3, which has no name/, hint: /--columns/ })
 })
 
@@ -156,11 +191,15 @@ test('lists, versions and codes become numbers only with a warning that names th
   assert.match(await column(['1,2', '3']), /^1.2 3 the column a is sent as numbers, so the comma .* 1,2 in line 2.*--text a$/)
   assert.match(await column(['1.9', '1.10']), /the column a is sent as numbers, so 1.10 in line 3 loses its last zero/)
   assert.match((await read('version\n1.10\n')).at(-1)!, /^the column version is sent as numbers/)
+  assert.match((await read('appVersion\n1.20\n')).at(-1)!, /^the column appVersion is sent as numbers/)
+  assert.deepEqual(await read('conversion\n0.10\n'), ['{"conversion":0.10}'])
   assert.match(await column(['1234', '12E3']), /the column a is sent as numbers, so 12E3 in line 3 has an exponent/)
   assert.equal(await column(['1,2'], { decimal: ',' }), '1.2')
   for (const cells of [
     ['9.50', '12.25', '7'],
     ['20.0', '3.25'],
+    ['1.50', '2.5'],
+    ['1.10', '2.50'],
     ['1e+05', '1.0E10'],
   ])
     assert.equal(await column(cells), cells.join(' '))
