@@ -52,7 +52,7 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
       directory.one('StatefulSet').spec.volumeClaimTemplates?.map(claim => claim.metadata.name),
       ['data'],
     )
-    assert.deepEqual(Object.keys(directory.environmentOf(0)), ['RELEASE_NAMESPACE', 'BAYOU_ADVERTISE', 'BAYOU_DECLARATIONS_FILE'])
+    assert.deepEqual(Object.keys(directory.environmentOf(0)), ['NAMESPACE_OF_POD', 'BAYOU_FALLBACK_ADVERTISE', 'BAYOU_DECLARATIONS_FILE'])
     const existing = await render(join(folder('values'), 'directory.yaml'))
     assert.equal(existing.one('StatefulSet').spec.volumeClaimTemplates, undefined)
     assert.equal(existing.all('Service')[0]?.spec.ports[0]?.nodePort, 30_092)
@@ -85,7 +85,7 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
     const { name } = rendered.container.env!.find(({ valueFrom }) => valueFrom?.secretKeyRef?.name === 'bayou-http')!
     const { config } = loadConfig({
       flags: { '--config': 'bayou.yaml' },
-      environment: { [name]: token },
+      environment: { ...rendered.environmentOf(0), [name]: token },
       readFile: () => rendered.settingsFile,
     })
     assert.deepEqual([config['http.auth'], config['http.token']], ['bearer', token])
@@ -221,16 +221,54 @@ describe('the chart', { skip: noHelm, concurrency: 2 }, () => {
   })
 
   it('takes the namespace of its addresses from the pod, so the manifests can be applied anywhere', async () => {
-    const secured = 'listeners.kafka.protocol=SASL_PLAINTEXT,users.existingSecret=users'
+    const secured = 'store.url=s3://lake,listeners.kafka.protocol=SASL_PLAINTEXT,users.existingSecret=users'
     const external = 'store.url=s3://lake,external.enabled=true,external.address=kafka.example.com:9092'
     for (const values of ['replicas=1', secured, external, 'minio.enabled=true']) {
-      assert.doesNotMatch(JSON.stringify((await render(null, values, '--skip-tests')).manifests), /\.events\./, values)
-      const variables = (await render(null, values, '--show-only=templates/statefulset.yaml')).environmentOf(0, 'shop')
-      assert.match(Object.values(variables).join(' '), /\bdemo-bayou-0\.demo-bayou-headless\.shop\.svc\.cluster\.local:9092/, values)
-      if (values.startsWith('minio')) assert.equal(variables['AWS_ENDPOINT_URL'], 'http://demo-bayou-minio.shop.svc.cluster.local:9000')
+      const rendered = await render(null, values, '--show-only=templates/statefulset.yaml', '--show-only=templates/configmap.yaml')
+      assert.doesNotMatch(JSON.stringify(rendered.pod), /\.events\./, values)
+      for (const { advertised } of listenersOf(rendered.configOf(0, 'shop')))
+        assert.equal(advertised?.host, 'demo-bayou-0.demo-bayou-headless.shop.svc.cluster.local', values)
+      if (values.startsWith('minio'))
+        assert.equal(rendered.environmentOf(0, 'shop')['AWS_ENDPOINT_URL'], 'http://demo-bayou-minio.shop.svc.cluster.local:9000')
     }
-    const own = await render(null, 'extraEnv[0].name=BAYOU_ADVERTISE,extraEnv[0].value=kafka.example.com:9092')
-    assert.equal(own.container.env!.filter(({ name }) => name === 'BAYOU_ADVERTISE').length, 1, 'Kubernetes refuses to apply a name twice')
+  })
+
+  it('keeps the precedence of its address among those of config and extraEnv', async () => {
+    const pod = 'demo-bayou-0.demo-bayou-headless.events.svc.cluster.local'
+    const sasl = { listeners: { kafka: { protocol: 'SASL_PLAINTEXT' } } }
+    const ofKafka = { config: { 'kafka.variables.enable': true } }
+    const cases: [values: object, variables: Record<string, string>, hosts: (string | undefined)[]][] = [
+      [{}, { BAYOU_ADVERTISE: 'own:1' }, ['own']],
+      [{}, { KAFKA_ADVERTISED_LISTENERS: 'PLAINTEXT://own:1' }, [pod]],
+      [ofKafka, { KAFKA_CFG_ADVERTISED_LISTENERS: 'PLAINTEXT://own:1' }, ['own']],
+      [{ ...ofKafka, ...sasl }, { KAFKA_CFG_ADVERTISED_LISTENERS: 'SASL_PLAINTEXT://own:1' }, ['own']],
+      [{}, { BAYOU_LISTENERS: 'PLAINTEXT://127.0.0.1:9094' }, [undefined]],
+      [{ advertise: 'own:1' }, {}, ['own']],
+      [
+        { ...sasl, store: { url: 's3://lake' } },
+        {
+          BAYOU_LISTENERS: 'SASL_PLAINTEXT://0.0.0.0:9092,PLAINTEXT://0.0.0.0:9094',
+          BAYOU_ADVERTISED_LISTENERS: '$(BAYOU_ADVERTISED_LISTENERS),PLAINTEXT://own:9094',
+        },
+        [pod, 'own'],
+      ],
+    ]
+    for (const [values, variables, hosts] of cases) {
+      const all = { ...values, extraEnv: Object.entries(variables).map(([name, value]) => ({ name, value })) }
+      const { config } = await render(null, ...Object.entries(all).map(([name, value]) => `--set-json=${name}=${JSON.stringify(value)}`))
+      assert.deepEqual(
+        listenersOf(config).map(({ advertised }) => advertised?.host),
+        hosts,
+        JSON.stringify(all),
+      )
+    }
+  })
+
+  it('lets commands in a pod with a volume run without the settings file', async () => {
+    for (const protocol of ['PLAINTEXT', 'SASL_PLAINTEXT']) {
+      const environment = (await render(null, `listeners.kafka.protocol=${protocol}`)).environmentOf(0)
+      assert.doesNotThrow(() => loadConfig({ flags: {}, environment }), protocol)
+    }
   })
 
   it('advertises another endpoint to readers than the brokers use', async () => {

@@ -149,9 +149,9 @@ export class Rendered {
     return 'problem' in read ? assert.fail(read.problem) : read
   }
 
-  configOf(index: number): Config {
-    return loadConfig({ flags: { '--config': 'bayou.yaml' }, environment: this.environmentOf(index), readFile: () => this.settingsFile })
-      .config
+  configOf(index: number, namespace?: string): Config {
+    const environment = this.environmentOf(index, namespace)
+    return loadConfig({ flags: { '--config': 'bayou.yaml' }, environment, readFile: () => this.settingsFile }).config
   }
 
   /** The variables of a pod, without those from Secrets. Pod n is in zone `zone-n`, on a node with the address 10.0.0.n. */

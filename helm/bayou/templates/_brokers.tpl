@@ -21,41 +21,18 @@ scaling restarts none of them.
   valueFrom:
     fieldRef: { fieldPath: "metadata.labels['{{ .Values.zones.rackLabel }}']" }
 {{- end }}
-{{- end -}}
-
-{{/* A rendered chart can be applied in any namespace, so addresses take that of the pod. The usual name, POD_NAMESPACE, may be in extraEnv. */}}
-{{- define "bayou.namespaceEnv" -}}
-- name: RELEASE_NAMESPACE
-  valueFrom:
-    fieldRef: { fieldPath: metadata.namespace }
-{{- end -}}
-
-{{/* Takes (context, port). The address of a pod, for its variables. */}}
-{{- define "bayou.podAddress" -}}
-{{- $root := first . -}}
-{{- $pod := ternary "$(POD_NAME)" (printf "%s-0" (include "bayou.fullname" $root)) (not (empty $root.Values.store.url)) -}}
-{{- printf "%s.%s.$(RELEASE_NAMESPACE).svc.%s:%d" $pod (include "bayou.headless" $root) $root.Values.clusterDomain (int (last .)) -}}
-{{- end -}}
-
-{{/* The addresses that a broker gives to clients, unless extraEnv replaces them. */}}
-{{- define "bayou.advertiseEnv" -}}
-{{- $value := default (include "bayou.podAddress" (list . .Values.listeners.kafka.port)) .Values.advertise -}}
-{{- $protocol := .Values.listeners.kafka.protocol -}}
-{{- $name := "BAYOU_ADVERTISED_LISTENERS" -}}
-{{- if .Values.external.enabled -}}
-{{- $value = printf "%s://%s,EXTERNAL://%s" $protocol $value (include "bayou.externalAddress" .) -}}
-{{- else if ne $protocol "PLAINTEXT" -}}
-{{- $value = printf "%s://%s" $protocol $value -}}
-{{- else -}}
-{{- $name = "BAYOU_ADVERTISE" -}}
-{{- end -}}
-{{- $own := ternary (printf "^%s$" $name) "^(BAYOU|KAFKA)_ADVERTISE(D_LISTENERS)?$" (not (empty .Values.store.url)) -}}
-{{- $isGiven := false -}}
-{{- range .Values.extraEnv }}{{ if regexMatch $own .name }}{{ $isGiven = true }}{{ end }}{{ end -}}
-{{- if not $isGiven -}}
-- name: {{ $name }}
-  value: {{ $value | quote }}
-{{- end -}}
+{{- $inside := default (printf "$(POD_NAME).%s:%d" (include "bayou.ownDomain" .) (int .Values.listeners.kafka.port)) .Values.advertise }}
+{{- $protocol := .Values.listeners.kafka.protocol }}
+{{- if .Values.external.enabled }}
+- name: BAYOU_ADVERTISED_LISTENERS
+  value: {{ printf "%s://%s,EXTERNAL://%s" $protocol $inside (include "bayou.externalAddress" .) | quote }}
+{{- else if ne $protocol "PLAINTEXT" }}
+- name: BAYOU_ADVERTISED_LISTENERS
+  value: {{ printf "%s://%s" $protocol $inside | quote }}
+{{- else }}
+- name: BAYOU_ADVERTISE
+  value: {{ $inside | quote }}
+{{- end }}
 {{- end -}}
 
 {{/*
@@ -91,11 +68,33 @@ each sync. There the field is left out, unless autoscaling.keepReplicas is set.
 {{- printf "%s.%s.svc.%s" (include "bayou.headless" .) .Release.Namespace .Values.clusterDomain -}}
 {{- end -}}
 
+{{/* A rendered chart can be applied in any namespace, so variables take that of the pod. The usual name, POD_NAMESPACE, may be in extraEnv. */}}
+{{- define "bayou.namespaceEnv" -}}
+- name: NAMESPACE_OF_POD
+  valueFrom:
+    fieldRef: { fieldPath: metadata.namespace }
+{{- end -}}
+
+{{/* Like bayou.podDomain, for variables. */}}
+{{- define "bayou.ownDomain" -}}
+{{- printf "%s.$(NAMESPACE_OF_POD).svc.%s" (include "bayou.headless" .) .Values.clusterDomain -}}
+{{- end -}}
+
+{{/*
+The address of a broker on a volume, or nothing if it is in the settings file, which cannot refer to the namespace of the pod. It becomes
+BAYOU_FALLBACK_ADVERTISE, which other variables override as they override the file. That has no effect on listeners with TLS or SASL.
+*/}}
+{{- define "bayou.fallbackAdvertise" -}}
+{{- if not (or .Values.store.url .Values.advertise (ne .Values.listeners.kafka.protocol "PLAINTEXT") (include "bayou.seesCluster" .)) -}}
+{{- printf "%s-0.%s:%d" (include "bayou.fullname" .) (include "bayou.ownDomain" .) (int .Values.listeners.kafka.port) -}}
+{{- end -}}
+{{- end -}}
+
 {{/* The address of one broker on the external listener. With external.address, clients are not told of it. */}}
 {{- define "bayou.externalAddress" -}}
 {{- $external := .Values.external -}}
 {{- if $external.address -}}
-{{- include "bayou.podAddress" (list . $external.port) -}}
+{{- printf "$(POD_NAME).%s:%d" (include "bayou.ownDomain" .) (int $external.port) -}}
 {{- else -}}
 {{- /* Kubernetes cannot add numbers, so the index of a pod is the last digit of its node port. */ -}}
 {{- $port := ternary (printf "%d$(POD_INDEX)" (div $external.firstNodePort 10)) (toString $external.port) (eq $external.type "NodePort") -}}

@@ -153,11 +153,6 @@ securityContext:
   "log.format" "json" -}}
 {{- $address := printf "0.0.0.0:%d" (int .Values.listeners.kafka.port) -}}
 {{- $protocol := .Values.listeners.kafka.protocol -}}
-{{- /* bayou.advertiseEnv overrides this address. Without a cluster, the namespace is not known here. */ -}}
-{{- $advertise := include "bayou.advertise" . -}}
-{{- if not (or .Values.advertise (include "bayou.seesCluster" .)) -}}
-{{- $advertise = replace (include "bayou.podDomain" .) (include "bayou.headless" .) $advertise -}}
-{{- end -}}
 {{- if .Values.external.enabled -}}
 {{- $_ := set $own "listeners" (printf "%s://%s,EXTERNAL://0.0.0.0:%d" $protocol $address (int .Values.external.port)) -}}
 {{- $_ := set $own "listener.security.protocol.map" (printf "%s:%s,EXTERNAL:%s" $protocol $protocol $protocol) -}}
@@ -165,10 +160,10 @@ securityContext:
 {{- with .Values.external.address }}{{- $_ := set $own "one.address" . -}}{{- end -}}
 {{- else if eq $protocol "PLAINTEXT" -}}
 {{- $_ := set $own "listen" $address -}}
-{{- $_ := set $own "advertise" $advertise -}}
+{{- if not (include "bayou.fallbackAdvertise" .) }}{{ $_ := set $own "advertise" (include "bayou.advertise" .) }}{{ end -}}
 {{- else -}}
 {{- $_ := set $own "listeners" (printf "%s://%s" $protocol $address) -}}
-{{- $_ := set $own "advertised.listeners" (printf "%s://%s" $protocol $advertise) -}}
+{{- $_ := set $own "advertised.listeners" (printf "%s://%s" $protocol (include "bayou.advertise" .)) -}}
 {{- end -}}
 {{- if include "bayou.tlsSecret" . -}}
 {{- $_ := set $own "ssl.keystore.certificate.chain" "/etc/bayou-tls/tls.crt" -}}

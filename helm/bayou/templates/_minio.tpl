@@ -12,7 +12,7 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- $store := .Values.store -}}
 {{- /* With a cluster, the namespace is known, and bayou.checkStoreChange compares this text with that of the running brokers. */ -}}
 {{- $isKnown := or (include "bayou.seesCluster" .) (contains (printf "-minio.%s.svc." .Release.Namespace) $store.endpoint) -}}
-{{- $namespace := ternary .Release.Namespace "$(RELEASE_NAMESPACE)" (not (empty $isKnown)) -}}
+{{- $namespace := ternary .Release.Namespace "$(NAMESPACE_OF_POD)" (not (empty $isKnown)) -}}
 {{- $endpoint := printf "http://%s.%s.svc.%s:9000" (include "bayou.minio" .) $namespace .Values.clusterDomain -}}
 {{- range $name, $value := dict "url" "s3://bayou/data" "endpoint" $endpoint "region" "us-east-1" -}}
 {{- if ne (get $store $name | default $value) $value -}}

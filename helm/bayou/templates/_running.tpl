@@ -96,7 +96,7 @@ restart would put two clusters behind one Service. While no broker is ready, as 
 {{- $url := include "bayou.store" $ | trimSuffix "/" -}}
 {{- $env := concat (include "bayou.storeEnv" $ | fromYamlArray) ($.Values.extraEnv | default list) -}}
 {{- $wanted := include "bayou.serverOf" (list $url $env) | fromJson | merge (dict "store" $url "volume" $.Values.persistence.existingClaim) -}}
-{{- $current := include "bayou.serverOf" (list $url (include "bayou.runningEnv" $ | replace "$(RELEASE_NAMESPACE)" $.Release.Namespace | fromJsonArray)) | fromJson -}}
+{{- $current := include "bayou.serverOf" (list $url (include "bayou.runningEnv" $ | replace "$(NAMESPACE_OF_POD)" $.Release.Namespace | fromJsonArray)) | fromJson -}}
 {{- $_ := set $current "store" (include "bayou.runningSettings" $ | fromYaml | dig "store" "" | trimSuffix "/") -}}
 {{- range $running.spec.template.spec.volumes -}}
 {{- if eq .name "data" }}{{ $_ := set $current "volume" (dig "persistentVolumeClaim" "claimName" "" .) }}{{ end -}}

@@ -87,8 +87,9 @@ spec:
             {{- if not $directory }}
             {{- include "bayou.brokerEnv" . | nindent 12 }}
             {{- end }}
-            {{- with include "bayou.advertiseEnv" . }}
-            {{- . | nindent 12 }}
+            {{- with include "bayou.fallbackAdvertise" . }}
+            - name: BAYOU_FALLBACK_ADVERTISE
+              value: {{ . | quote }}
             {{- end }}
             {{- with include "bayou.storeEnv" . | trim }}
             {{- . | nindent 12 }}
