@@ -14,6 +14,7 @@ import type { MissedField } from '../../storage/values/missed-fields.ts'
 export class FlushTroubles {
   readonly #byShard = new Map<ShardId, string>()
   readonly #missed = new Map<ShardId, MissedFields>()
+  readonly #plain = new Set<ShardId>()
 
   /**
    * Watches leadership changes. The trouble of a shard that returns to this broker is forgotten, because another broker may have flushed it
@@ -21,7 +22,7 @@ export class FlushTroubles {
    */
   follow(bundles: Pick<LedBundles, 'watch'>, journal: Pick<Journal, 'state'>): void {
     bundles.watch((bundle, status) => {
-      if (status === 'elsewhere' && !isInternalBundle(bundle)) this.#missed.delete(bundle)
+      if (status === 'elsewhere' && !isInternalBundle(bundle)) for (const seen of [this.#missed, this.#plain]) seen.delete(bundle)
       if (status !== 'arriving') return
       if (!isInternalBundle(bundle)) return void this.#byShard.delete(bundle)
       for (const id of this.#byShard.keys()) {
@@ -46,6 +47,11 @@ export class FlushTroubles {
     const all = this.#missed.get(shardId) ?? new MissedFields()
     this.#missed.set(shardId, all)
     return all.add(fields)
+  }
+
+  /** Notes a flush of text or bytes. Returns whether it is the shard's first. */
+  isFirstPlain(shardId: ShardId): boolean {
+    return this.#plain.size < this.#plain.add(shardId).size
   }
 
   missedBy(shardId: ShardId): MissedField[] {

@@ -25,11 +25,13 @@ export function engineObserver(env: Env, log: Logger, metrics: Metrics, troubles
         metrics.tables.flushed(rows, bytes, millis, asBytes)
         troubles.flushed(id)
         log.debug({ topic, rows, bytes, millis: Math.round(millis), version }, 'flushed')
-        const fields = troubles.missed(id, isPlain ? missed.filter(({ reason }) => reason !== 'message') : missed)
+        const fields = troubles.missed(id, missed)
         if (fields.length > 0) log.warn({ topic, fields }, 'fields of messages have no column; queries find them only in `value`')
-        const unread = Object.entries(asBytes).filter(([reason]) => isUnread(reason as AsBytesReason))
+        if (isPlain && asBytes['no-id'] !== undefined && troubles.isFirstPlain(id))
+          log.info({ topic }, 'messages get no columns, because they are not JSON objects and have no schema id')
+        const unread = Object.entries(asBytes).filter(([reason]) => isUnread(reason as AsBytesReason) && !(isPlain && reason === 'no-id'))
         // Messages that are not JSON were already reported by the warning about fields above.
-        if (unread.length > 0 && !isPlain && !missed.some(({ reason }) => reason === 'message'))
+        if (unread.length > 0 && !missed.some(({ reason }) => reason === 'message'))
           warn('messages could not be read with a schema; queries find them only in `value`', { topic, ...Object.fromEntries(unread) })
       },
       trouble: ({ id, name: topic }, message, cause) => {

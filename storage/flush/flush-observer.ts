@@ -14,7 +14,7 @@ export interface FlushResult {
   readonly asBytes?: AsBytesCounts
   /** Fields of these messages that got no column. */
   readonly missed?: readonly MissedField[]
-  /** The messages are text or bytes that are meant to have no columns. */
+  /** Messages without a schema id may be meant as text or bytes, since the table has no typed columns. */
   readonly isPlain?: boolean
 }
 

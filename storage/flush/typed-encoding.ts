@@ -163,14 +163,10 @@ export function asBytesCountsOf({ values, hasFailedValues, rows, nullCounts }: E
   return hasFailedValues === true ? { failed: rows - nullCounts.value } : (values?.asBytes ?? {})
 }
 
-/**
- * Whether the file has text or bytes that are meant to have no columns: under `auto`, no value has brought the table a column, and most have
- * no schema id. Other bytes may begin like an id or like JSON by chance.
- */
+/** Whether values without a schema id may be meant as text or bytes: under `auto` without a subject, no value has brought the table a column. */
 export function isPlain({ values }: EncodedFile): boolean {
   if (values?.options.format !== 'auto' || values.options.subject !== undefined) return false
-  const hasColumns = [...values.options.table, ...values.added].some(({ name }) => name !== keyColumn)
-  return !hasColumns && 2 * (values.asBytes['no-id'] ?? 0) >= values.valuesAsBytes
+  return [...values.options.table, ...values.added].every(({ name }) => name === keyColumn)
 }
 
 /** The typed columns of files, for the commit that adds them. */
