@@ -67,7 +67,7 @@ async function describe({ api, terminal, show }: Session): Promise<void> {
 
 /** The rows of the brokers count the internal ones too. */
 function withInternal(own: number, internal = 0): Cell {
-  return internal === 0 ? own : `${own + internal} (${own} of yours, ${internal} internal)`
+  return internal === 0 ? own : `${own} (${own + internal} with internal topics)`
 }
 
 function statusCells(status: BrokerStatus | null): Cell[] {

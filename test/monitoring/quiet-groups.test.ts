@@ -186,8 +186,6 @@ test('a group with commits in only some partitions is named, as information', as
 test('the figures of bayou cluster agree with its rows', async () => {
   const { out } = await bayou({ BAYOU_URL: url }, 'cluster')
   const [, topics, partitions] = /^0 +\S+ +\S+ +(\d+) +(\d+) +ready/m.exec(out) ?? assert.fail(out)
-  assert.match(
-    out,
-    new RegExp(`^Topics +${topics} .*\\nPartitions +${partitions} \\(${Number(partitions) - 1} of yours, 1 internal\\)$`, 'm'),
-  )
+  const lineOf = (all: string | undefined): string => `${Number(all) - 1} \\(${all} with internal topics\\)`
+  assert.match(out, new RegExp(`^Topics +${lineOf(topics)}\\nPartitions +${lineOf(partitions)}$`, 'm'))
 })
