@@ -63,7 +63,7 @@ const HEAP_MIB_MAX = 384
 export async function readDeclarations(job: ParseJob, clock: Clock): Promise<Declarations | InvalidFile> {
   if (Buffer.byteLength(job.text) > FILE_BYTES_MAX) return { problem: `it has more than ${FILE_BYTES_MAX / 2 ** 20} MiB`, acls: null }
   if (job.text.trim() === '{}') return noDeclarations
-  const program = new URL(`./parse-worker.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url)
+  const program = new URL('./parse-worker.ts', import.meta.url)
   const thread = new JobThread<ParseJob, Declarations | InvalidFile>(program, clock, { heapMiBMax: HEAP_MIB_MAX })
   try {
     return await thread.run(job)

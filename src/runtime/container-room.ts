@@ -3,14 +3,13 @@
  * they may exceed that of the container, and Kubernetes then kills all of its processes.
  */
 import type { ChildProcess } from 'node:child_process'
-import { extname } from 'node:path'
 import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
 import { startThread } from '../../storage/threads/start-thread.ts'
 import { containerLimit, processUse } from './container-use.ts'
 import type { WatchedChild } from './container-watch.ts'
 
-const program = new URL(`./container-watch${extname(import.meta.url)}`, import.meta.url)
+const program = new URL('./container-watch.ts', import.meta.url)
 /** The watcher thread stays for this long after the last child process has ended, since a job that was refused is soon tried again. */
 const IDLE_MS = 30_000
 

@@ -29,8 +29,7 @@ export class ThreadedCheckpointEngine implements CheckpointEngine {
   readonly #largeThread: JobThread<CheckpointJob, CheckpointAnswer>
 
   constructor(clock: Pick<Clock, 'schedule'>) {
-    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-    const program = new URL(`./checkpoint-worker.${extension}`, import.meta.url)
+    const program = new URL('./checkpoint-worker.ts', import.meta.url)
     this.#thread = new JobThread(program, clock, { heapMiBMax: HEAP_MIB_MAX })
     this.#largeThread = new JobThread(program, clock, { heapMiBMax: HEAP_MIB_MAX, idleMs: LARGE_IDLE_MS })
   }

@@ -96,8 +96,7 @@ export class IcebergTables {
   constructor(parts: IcebergTablesParts) {
     this.#parts = parts
     this.#folder = parts.current === undefined ? icebergFolders.topics : icebergFolders.current
-    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-    this.#deletes = new JobThread(new URL(`./deletes-worker.${extension}`, import.meta.url), parts.env.clock)
+    this.#deletes = new JobThread(new URL('./deletes-worker.ts', import.meta.url), parts.env.clock)
   }
 
   /**

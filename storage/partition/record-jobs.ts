@@ -53,8 +53,7 @@ export class ThreadedRecordJobs implements RecordJobs {
   readonly #thread: JobThread<RecordJob, unknown>
 
   constructor(clock: Pick<Clock, 'schedule'>) {
-    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-    this.#thread = new JobThread(new URL(`./record-worker.${extension}`, import.meta.url), clock)
+    this.#thread = new JobThread(new URL('./record-worker.ts', import.meta.url), clock)
   }
 
   async run<N extends Name>(name: N, ...given: Parameters<Functions[N]>): Promise<ReturnType<Functions[N]>> {

@@ -26,8 +26,7 @@ export class ThreadedSchemaJobs implements SchemaJobs {
   readonly #threads: readonly JobThread<Job, JobAnswer>[]
 
   constructor(clock: Pick<Clock, 'schedule'>) {
-    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-    const program = new URL(`./schema-worker.${extension}`, import.meta.url)
+    const program = new URL('./schema-worker.ts', import.meta.url)
     this.#threads = stages.map(() => new JobThread(program, clock, { heapMiBMax: HEAP_MIB_MAX }))
   }
 

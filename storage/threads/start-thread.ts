@@ -1,4 +1,5 @@
 /** Starts worker threads. */
+import { extname } from 'node:path'
 import { Worker, getEnvironmentData, setEnvironmentData } from 'node:worker_threads'
 import type { WorkerOptions } from 'node:worker_threads'
 
@@ -7,10 +8,13 @@ const LOADED = 'bayou.loaded'
 const loadedFlags = new WeakMap<Worker, Int32Array>()
 
 /**
+ * `source` is the TypeScript file of the thread's program. The package runs the compiled file in its place.
+ *
  * A thread inherits the flags of its process. With `--input-type`, as in `node --input-type=module -e …`, it would refuse to load its
  * program from a file, so then it inherits none.
  */
-export function startThread(program: URL, options: WorkerOptions = {}): Worker {
+export function startThread(source: URL, options: WorkerOptions = {}): Worker {
+  const program = new URL(source.href.replace(/\.ts$/, extname(import.meta.url)))
   const hasInputType = process.execArgv.some(flag => flag.startsWith('--input-type'))
   const flag = new Int32Array(new SharedArrayBuffer(4))
   setEnvironmentData(LOADED, flag)

@@ -205,8 +205,7 @@ interface ThreadEvents {
   kernelFault(fault: string): void
 }
 
-/** With the extension of this file, so that it works compiled and uncompiled. */
-const workerUrl = new URL(import.meta.url.endsWith('.ts') ? './parquet-worker.ts' : './parquet-worker.js', import.meta.url)
+const workerUrl = new URL('./parquet-worker.ts', import.meta.url)
 
 class Thread {
   /** The thread gets no new jobs. */

@@ -44,9 +44,8 @@ export class ValueValidation {
 
   /** A thread starts with its first batch. */
   constructor(deps: VersionsDependencies) {
-    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
     this.#deps = deps
-    const program = new URL(`./validation-worker.${extension}`, import.meta.url)
+    const program = new URL('./validation-worker.ts', import.meta.url)
     this.#thread = new JobThread(program, deps.clock, { heapMiBMax: HEAP_MIB_MAX })
     this.#jsonThread = new JobThread(program, deps.clock, { heapMiBMax: HEAP_MIB_MAX })
   }

@@ -11,8 +11,7 @@ export class DisplayThread {
   readonly #thread: JobThread<DisplayJob, unknown>
 
   constructor(clock: Pick<Clock, 'schedule'>) {
-    const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-    this.#thread = new JobThread(new URL(`./display-worker.${extension}`, import.meta.url), clock, { heapMiBMax: HEAP_MIB_MAX })
+    this.#thread = new JobThread(new URL('./display-worker.ts', import.meta.url), clock, { heapMiBMax: HEAP_MIB_MAX })
   }
 
   run<Name extends keyof DisplayOperations>(
