@@ -79,8 +79,8 @@ const targets: readonly Target[] = [
   },
   {
     figure: 'a replay of them from the table, with kcat',
-    target: '≥ 0.5 × Kafka',
-    measured: run => checks(...besideKafka(run, 'events-replay', 'megabytesPerSecond', { label: '', unit: 'MB/s', least: 0.5 })),
+    target: '≥ 0.6 × Kafka',
+    measured: run => checks(...besideKafka(run, 'events-replay', 'megabytesPerSecond', { label: '', unit: 'MB/s', least: 0.6 })),
   },
   {
     figure: 'CPU time of the broker for them',

@@ -10,6 +10,7 @@ import { cpus, loadavg, release, totalmem } from 'node:os'
 import { dirname } from 'node:path'
 import { parseArgs } from 'node:util'
 import { cases, chooseCases } from './cases/all.ts'
+import { untilIdle } from './idle.ts'
 import { buildLoad } from './load.ts'
 import { deltaPython } from './peers/delta-queue.ts'
 import { kafkaClassPath } from './peers/kafka-jars.ts'
@@ -35,6 +36,7 @@ const { values: options, positionals } = parseArgs({
     'peer-address': { type: 'string' },
     'peer-pid': { type: 'string' },
     quick: { type: 'boolean', default: false },
+    now: { type: 'boolean', default: false },
     repeat: { type: 'string' },
     seconds: { type: 'string' },
     gigabytes: { type: 'string' },
@@ -57,10 +59,11 @@ async function main(): Promise<void> {
 }
 
 async function run(): Promise<void> {
-  const startedAt = performance.now()
   const stores = chooseStores()
   const chosen = chooseCases(options.case ?? null)
   const equipment = await equip(new Set(chosen.flatMap(({ needs }) => needs ?? [])))
+  if (!options.quick && !options.now) await untilIdle()
+  const startedAt = performance.now()
   const machine = {
     cpu: cpus()[0]?.model ?? '',
     cores: cpus().length,
@@ -164,6 +167,7 @@ async function writeJson(file: string, report: Report): Promise<void> {
 function usage(): void {
   console.log(`npm run bench -- [flags]
   --quick          short cases, one repeat: no figures to quote
+  --now            does not wait for an idle machine; nor does --quick
   --case REGEX     cases whose name begins so
   --store NAMES    ${storeNames.join(', ')} or both (dir and minio); default: each case where the published tables have it
   --peers NAMES    ${peerNames.join(', ')}, beside Bayou; NISSHI_BIN names the binary of Nisshi

@@ -197,9 +197,14 @@ function render(report: Report, groups: Groups, heads = ['Bayou', 'Kafka', 'Bayo
   return lines.length === 0 ? null : [`| | ${heads.join(' | ')} |`, `|---|${'--:|'.repeat(heads.length)}`, ...lines].join('\n')
 }
 
+/** The results that may be published. */
+export function repeatedRun(report: Report, store: StoreName): Run {
+  return new Run({ ...report, results: report.results.filter(({ repeats }) => repeats.length >= REPEATS_MIN) }, store)
+}
+
 /** Returns Bayou's figure, then Kafka's and the ratio if there are such. */
 function cellsOf(report: Report, [, cases, key, store = 'minio']: Row): readonly (Spread | undefined)[] | null {
-  const run = new Run({ ...report, results: report.results.filter(({ repeats }) => repeats.length >= REPEATS_MIN) }, store)
+  const run = repeatedRun(report, store)
   const [ours] = [cases]
     .flat()
     .flatMap(name => run.spread(name, key) ?? [])

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { renderGrowth } from './growth-table.ts'
 import { renderKeyFigures } from './key-figures.ts'
+import { renderKinds } from './kinds-table.ts'
 import { plotsOf } from './plots.ts'
 import type { Plot } from './plots.ts'
 import {
@@ -35,13 +36,20 @@ export async function writeReport(files: readonly string[], folder = resultsFold
 export async function writeKeyFigures(files: readonly string[], root = checkout): Promise<void> {
   const report = await readReports(files)
   const withHead = (table: string | null): string | null => table && `${head(report)}\n\n${table}`
-  const figures = withHead(renderPublishedFigures(report))
-  await writeParts(join(root, 'docs', 'PERFORMANCE.md'), {
-    bucket: withHead(renderPublishedBucket(report)),
-    waiting: withHead(renderPublishedWaiting(report)),
-    bills: renderPublishedBills(report),
+  const figures = renderPublishedFigures(report)
+  const tables = Object.entries({
     'key figures': figures && `${figures}\n\n${await writePlots(report, join(root, 'docs'))}`,
-    costs: withHead(renderPublishedCosts(report)),
+    costs: renderPublishedCosts(report),
+    kinds: renderKinds(report),
+    bucket: renderPublishedBucket(report),
+    waiting: renderPublishedWaiting(report),
+  })
+  // The page describes its run once. A table from a later run describes its own.
+  const isWhole = tables.every(([, table]) => table !== null)
+  await writeParts(join(root, 'docs', 'PERFORMANCE.md'), {
+    run: isWhole ? head(report) : null,
+    ...Object.fromEntries(tables.map(([name, table]) => [name, isWhole ? table : withHead(table)])),
+    bills: renderPublishedBills(report),
   })
   await writeParts(join(root, 'bench', 'README.md'), { details: withHead(renderPublishedDetails(report)), growth: renderGrowth(report) })
 }

@@ -6,6 +6,7 @@ import { parseArgs } from 'node:util'
 import { Kafka, logLevel } from 'kafkajs'
 import { realEnv } from '../src/runtime/real-env.ts'
 import { withTimeout } from '../storage/tasks/timeout.ts'
+import { untilIdle } from './idle.ts'
 import { buildLoad, runLoad } from './load.ts'
 import { deltaPython, startTableReader } from './peers/delta-queue.ts'
 import { median } from './stats.ts'
@@ -22,6 +23,7 @@ const usage = `node bench/table-latency.ts [flags]
   --readers NAMES   default delta-rs,kafkajs
   --flush MS,…      table.flush.interval.ms, or "default"; default default,100
   --store NAME      default minio
+  --now             does not wait for an idle machine
   --profile DIR     CPU profiles of Bayou`
 
 const { values: flags } = parseArgs({
@@ -34,6 +36,7 @@ const { values: flags } = parseArgs({
     flush: { type: 'string', default: 'default,100' },
     store: { type: 'string', default: 'minio' },
     profile: { type: 'string' },
+    now: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 })
@@ -124,6 +127,7 @@ async function main(): Promise<void> {
   const names = flags.readers.split(',').map(name => oneOf('readers', name, ['delta-rs', 'kafkajs'] as const))
   const intervals = flags.flush.split(',').map(ms => (ms === 'default' ? null : numberOf('flush', ms, 1)))
   const program = await buildLoad(console.error)
+  if (!flags.now) await untilIdle()
   const store = await openBenchStore(oneOf('store', flags.store, storeNames))
   /** The percentiles of each run, by the first cells of their row. */
   const rows = new Map<string, number[][]>()

@@ -20,6 +20,7 @@ import { growthCases } from './growth.ts'
 import { httpShareCases } from './http-shares.ts'
 import { icebergCases } from './iceberg.ts'
 import { jsonCases } from './json.ts'
+import { kindCases } from './kinds.ts'
 import { latencyCases } from './latency.ts'
 import { optimizeCases } from './optimize.ts'
 import { otherWriterCases } from './other-writers.ts'
@@ -50,6 +51,7 @@ export const cases: readonly Case[] = [
   ...otherWriterCases,
   ...optimizeCases,
   ...eventCases,
+  ...kindCases,
   ...jsonCases,
   ...backfillCases,
   ...schemaCases,

@@ -79,6 +79,8 @@ const clients: Case = {
     const acknowledged = quantiles(JSON.parse(printed) as number[])
 
     const kafkajsParallel = await kafkajsSendRate(address, 'flood', 1000, seconds)
+    // A serial producer is quicker until it has spent what the budget has saved.
+    await kafkajsSendRate(address, 'flood', 1, 2 * seconds)
     const kafkajsSerial = await kafkajsSendRate(address, 'flood', 1, seconds)
     const kafkajsIdempotent = await kafkajsSendRate(address, 'flood', 10, seconds, { idempotent: true })
     const flags = { topic: 'flood', 'num-records': 1500 * seconds, 'record-size': 1000, throughput: -1, 'bootstrap-server': address }

@@ -29,9 +29,9 @@ export const eventCases: readonly Case[] = [
     async run(context) {
       const events = await eventsOf(context)
       const target = await context.start({ args: typed })
-      await fill(context, target, 'warm-up', events)
+      await fillTable(context, target, 'warm-up', events.file)
       const meter = await Meter.start(target)
-      const seconds = await fill(context, target, 'events', events)
+      const seconds = await fillTable(context, target, 'events', events.file)
       const cost = await meter.stop(events.megabytes)
       const sinkSeconds = target.subject === 'bayou' ? seconds : await fillWithSink(context, target, events)
       await target.stop()
@@ -48,10 +48,10 @@ export const eventCases: readonly Case[] = [
       const target = await context.start({ args: typed })
       const measure = async (topic: string, codec: Codec): Promise<Numbers> => {
         const meter = await Meter.start(target)
-        const seconds = await fill(context, target, topic, events, codec)
+        const seconds = await fillTable(context, target, topic, events.file, codec)
         return { megabytesPerSecond: events.megabytes / seconds, ...(await meter.stop(events.megabytes)) }
       }
-      await fill(context, target, 'warm-up', events, 'zstd')
+      await fillTable(context, target, 'warm-up', events.file, 'zstd')
       const [plain, zstd] = [await measure('plain', 'none'), await measure('zstd', 'zstd')]
       await target.stop()
       return { ...zstd, ...(target.pid !== 0 && { ratioCpu: zstd['cpuSeconds']! / plain['cpuSeconds']! }) }
@@ -66,7 +66,7 @@ export const eventCases: readonly Case[] = [
       const events = await eventsOf(context)
       const args = [...typed, '--lane-retention-bytes', '0']
       let target = await context.start({ args })
-      for (const topic of ['warm-up', 'events']) await fill(context, target, topic, events)
+      for (const topic of ['warm-up', 'events']) await fillTable(context, target, topic, events.file)
       if (target.subject === 'bayou') {
         await atRest(target)
         await target.stop()
@@ -95,8 +95,8 @@ async function eventsOf({ quick }: CaseContext): Promise<Events> {
   return { file, records, megabytes: ((await stat(file)).size - records) / MB }
 }
 
-/** Returns the seconds until all events are acknowledged, and with Bayou in the table. */
-async function fill(context: CaseContext, target: Target, topic: string, { file }: Events, codec?: Codec): Promise<number> {
+/** Returns the seconds until all lines of the file are acknowledged, and with Bayou in the table. */
+export async function fillTable(context: CaseContext, target: Target, topic: string, file: string, codec?: Codec): Promise<number> {
   await load(context, target, 'create', { topic })
   if (target.subject === 'bayou') await atRest(target)
   const startedAt = performance.now()

@@ -142,6 +142,21 @@ describe('report of the bench', () => {
     assert.deepEqual(await readdir(docs), ['PERFORMANCE.md'])
   })
 
+  it('a run with all tables is described once', async t => {
+    const { root, json, page } = await checkout(t)
+    const parts = ['run', 'key figures', 'costs', 'kinds', 'bucket', 'waiting']
+    await writeFile(page, parts.map(name => `<!-- ${name}: generated -->\n<!-- ${name}: end -->\n`).join(''))
+    const rates = (speed: number) => thrice({ megabytesPerSecond: speed, replayMegabytesPerSecond: 4 * speed })
+    const onS3 = [result('bucket-replay', 'bayou', rates(1)), result('waiting-kafka-go', 'bayou', thrice({ recordsPerSecond: 1 }))]
+    const onMinio = ['produce-1k', 'events-table', 'kinds-wide'].map(name => result(name, 'bayou', rates(50)))
+    const results = [...onMinio, result('kinds-wide', 'kafka', rates(100)), ...onS3.map(one => ({ ...one, store: 's3' as const }))]
+    await writeFile(json, JSON.stringify(report(results)))
+    await writeKeyFigures([json], root)
+    const text = await readFile(page, 'utf8')
+    assert.equal(text.match(/^Run of /gm)?.length, 1)
+    assert.match(text, /^\| 120 fields \| 50 \| 0.5 \| 200 \| 0.5 \|/m)
+  })
+
   it('shows a broker that was given by its address', () => {
     const text = renderTables(report([result('bursts-10k', 'bayou', [{ p99Ms: 30 }]), result('bursts-10k', 'other', [{ p99Ms: 10 }])]))
     assert.match(text, /^\| `bursts-10k` \| p99, ms \| 30 \| 10 \| 3 × \|$/m)
