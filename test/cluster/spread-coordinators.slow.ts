@@ -163,6 +163,8 @@ test('shards compact the files from before their split, and a lone successor has
   const commitAll = async (ids, offset) => {
     for (const [bundle, some] of Map.groupBy(ids, id => bundleOfGroup(services, id))) {
       const client = await (await own.leaderOf(bundle)).connect()
+      // A new leader loads the groups first, and a commit waits only briefly for that.
+      await offsetsOf(client, some)
       assert.deepEqual(new Set(await Promise.all(some.map(id => commit(client, id, offset)))), new Set(['NONE']))
     }
   }
