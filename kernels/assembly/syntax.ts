@@ -3,7 +3,7 @@
  * by two zero bytes, which end every loop. A function that returns an address returns 0 for a text that is no JSON.
  */
 import { BACKSLASH, BRACE_OPEN, BRACKET_OPEN, COLON, COMMA, MINUS, NULL_WORD, POINT, QUOTE, TRUE_WORD, ZERO } from './bytes'
-import { byteAt, escapedLanes, isDigit, isFalseAt } from './bytes'
+import { byteAt, escapedLanes, isDigit, isFalseAt, lanesWith } from './bytes'
 
 const NESTING_MAX = 100
 
@@ -87,10 +87,20 @@ export function skipColon(start: usize): usize {
 
 /** Whether the text is JSON other than a string or null. Writes the two zero bytes at `end`. */
 export function isOtherJson(start: usize, end: usize): bool {
+  const length = end - start
   const first = byteAt(start)
-  if (start == end || first == QUOTE || first == 0x6e) return false
+  if (first > 0x39 && (first | 0x20) != BRACE_OPEN) return length == 4 ? load<u32>(start) == TRUE_WORD : length == 5 && isFalseAt(start)
+  // Most texts that begin with a digit are ids or times, which soon have a character that no number has.
+  if (length == 0 || first == QUOTE || (isDigit(first) && usize(ctz(~i8x16.bitmask(numberLanes(v128.load(start))))) < min(length, 16)))
+    return false
   store<u16>(end, 0)
   return skipValue(start, 0) == end
+}
+
+/** The lanes from `+` to `9`, and those with `e` or `E`. */
+function numberLanes(bytes: v128): v128 {
+  const upToNine = i8x16.lt_s(i8x16.add(bytes, i8x16.splat(i8(0x80 - 0x2b))), i8x16.splat(i8(15 - 0x80)))
+  return v128.or(upToNine, lanesWith(v128.or(bytes, i8x16.splat(0x20)), 0x65))
 }
 
 /** Returns the length of the character that begins with a byte above 0x7f, or 0 if it is not valid UTF-8 (RFC 3629, section 4). */

@@ -98,6 +98,8 @@ const HEADER_COPY_MAX = 48
 const HANDED_OVER_PART = 0.9
 /** The most bytes that a varint of 32 bits takes. */
 const VARINT_MAX = 5
+/** The average sizes of values for which `#stageValues` pays. */
+const [STAGED_MIN, STAGED_MAX] = [100, 1500]
 
 const encoder = new TextEncoder()
 const EMPTY = new Uint8Array(0)
@@ -258,6 +260,8 @@ export class BatchBuilder {
     const baseTimestamp = this.#baseTimestamp
     let maxTimestamp = this.#maxTimestamp
     let row = from
+    const staged = this.#stageValues(run, from, to)
+    const shift = this.#length + runBytesMax(run, from, staged) - valueOffsets[staged]!
     for (; row < to && (row === from || this.#length < bytesEnough); row++) {
       const keyStart = keyOffsets === null ? 0 : keyOffsets[row]!
       const keyLength = keyOffsets === null ? -1 : keyOffsets[row + 1]! - keyStart
@@ -281,7 +285,9 @@ export class BatchBuilder {
       at = writeVarint(bytes, at, keyLength)
       if (keyLength > 0) at = this.#copy(this.#keys, at, keyBytes, keyStart, keyStart + keyLength)
       at = writeVarint(bytes, at, valueLength)
-      at = this.#copy(this.#values, at, valueBytes, valueStart, valueStart + valueLength)
+      if (row < staged) bytes.copyWithin(at, valueStart + shift, valueStart + shift + valueLength)
+      else this.#copy(this.#values, at, valueBytes, valueStart, valueStart + valueLength)
+      at += valueLength
       bytes[at++] = 0
       this.#length = at
     }
@@ -289,6 +295,22 @@ export class BatchBuilder {
     this.#count += row - from
     this.#lastOffsetDelta = firstOffsetDelta + row - from - 1
     return row
+  }
+
+  /**
+   * Copies the values of as many rows as fit to the end of the space that their records can take, and returns the next row. A move within an
+   * array needs no call of native code, which costs more than a second copy if the values are of medium size.
+   */
+  #stageValues(run: RecordRun, from: number, to: number): number {
+    const { valueBytes, valueOffsets } = run
+    const average = (valueOffsets[to]! - valueOffsets[from]!) / (to - from)
+    if (average < STAGED_MIN || average > STAGED_MAX) return from
+    this.#reserve(1)
+    let end = from
+    while (end < to && this.#length + runBytesMax(run, from, end + 1) <= this.#bytes.length) end++
+    const values = valueBytes.subarray(valueOffsets[from], valueOffsets[end])
+    this.#bytes.set(values, this.#length + runBytesMax(run, from, end) - values.length)
+    return end
   }
 
   /** Adds a header to the record that the next `append…` writes. */
@@ -382,6 +404,12 @@ export class BatchBuilder {
     this.#bytes = bytes
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   }
+}
+
+/** The most bytes that the records [from, to) of a run take. Each has five varints, and a byte each for its attributes and its headers. */
+function runBytesMax({ keyOffsets, valueOffsets }: RecordRun, from: number, to: number): number {
+  const keys = keyOffsets === null ? 0 : keyOffsets[to]! - keyOffsets[from]!
+  return keys + valueOffsets[to]! - valueOffsets[from]! + (to - from) * (5 * VARINT_MAX + 2)
 }
 
 /** UTF-8 of a header key. If it is short ASCII, as nearly all keys are, the next call may overwrite the result. */

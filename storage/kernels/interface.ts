@@ -84,6 +84,7 @@ export interface ReadHost {
   readScalar(slot: number, entry: number, token: Address, repetition: number): Address
   readWithoutColumn(member: number, token: Address, end: Address): Address
   noteWidth(slot: number, width: number): void
+  findZone(text: Address, length: number): number
 }
 
 export interface PrintHost {

@@ -94,7 +94,7 @@ export async function backfill(
       others.open(view.typed)
       for (const row of order) {
         const offset = offsetAt(view, row)!
-        if (writer.bytes >= bytesMax || values.columns.items.endsFile) rest.next = { partition: index, offset }
+        if (writer.bytes >= bytesMax || values.columns.items.endsFile || values.isInVain) rest.next = { partition: index, offset }
         if (rest.next !== null) return false
         record.read(row)
         if (record.schemaId !== undefined || (view.value !== null && isValid(view.value.validity, row) && others.hasValues(row)))

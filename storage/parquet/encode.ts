@@ -81,11 +81,6 @@ export interface UnreadableBatch {
 const timestampDeltaMax = 2 ** 52
 /** Bytes of records after which the size of the row group is checked. */
 const checkBytes = 8 * 1024
-/**
- * After each so many bytes of records, an attempt whose columns have run out ends. That has shown enough to choose the objects that become
- * text, and wide messages can need several attempts.
- */
-const trialBytes = 4 * 1024 * 1024
 export const batchBytesMaxDefault = 256 * 1024 * 1024
 
 /** Builds one file. */
@@ -102,7 +97,6 @@ export class BatchEncoder {
   #taken = 0
   #recordBytes = 0
   #isCut = false
-  #nextTrialBytes = trialBytes
   /** If set, the file takes no further batch, and its `values` ask for another attempt. */
   isAbandoned = false
 
@@ -137,10 +131,7 @@ export class BatchEncoder {
       const [first, last] = known ? [baseOffset(batch, 0), lastOffset(batch, 0)] : [-1, -1]
       this.#unreadable.push({ run: this.#run, baseOffset: first, lastOffset: last, reason })
     } else if (!isControl(attributes(batch, 0))) this.#writer.codecs.addBatch(batch)
-    if (this.#recordBytes >= this.#nextTrialBytes) {
-      this.#nextTrialBytes = this.#recordBytes + trialBytes
-      this.isAbandoned = this.#values?.isInVain === true
-    }
+    this.isAbandoned = this.#values?.isInVain === true
     if (!this.isAbandoned) this.#writer.cutIfFull()
   }
 
@@ -153,7 +144,7 @@ export class BatchEncoder {
 
   finish(): EncodedFile {
     this.#writer.marks.add(this.#values?.marks ?? [])
-    if (this.#values?.isInVain === true) this.#writer.columns.clear()
+    if (this.#values?.isDiscarded === true) this.#writer.columns.clear()
     const written = this.#writer.finish()
     const taken = this.#isCut ? { taken: this.#taken } : {}
     return { ...written, ...taken, unreadable: this.#unreadable, ...(this.#values === null ? {} : { values: this.#values.result() }) }
@@ -176,6 +167,7 @@ function appendBatch(
   const mark = columns.mark()
   try {
     cursor.reset(batch, 0, { maxBytes: bytesMax ?? batchBytesMaxDefault, isBorrowed: true })
+    values?.columns.kernel?.expect(cursor.bytes)
     const problem = appendRecords(batch, cursor, limits, writer, values)
     if (problem !== null) columns.rollback(mark)
     return problem
@@ -183,6 +175,8 @@ function appendBatch(
     columns.rollback(mark)
     if (error instanceof RecordFormatError || error instanceof DecompressionError) return error.message
     throw error
+  } finally {
+    values?.columns.kernel?.expect(null)
   }
 }
 

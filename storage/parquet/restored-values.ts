@@ -33,19 +33,21 @@ export class RestoredValues {
     const end = Math.min(to, from + PRINTED_ROWS_MAX)
     const offsets = new Int32Array(end - from + 1)
     const bits = new Uint8Array((end - from + 7) >> 3).fill(0xff)
+    const first = this.#typed.from
     writer.used = 0
     let row = from
     let nulls = 0
     let nextStored = from
     while (row < end && writer.used < partBytes) {
       if (nextStored <= row) nextStored = firstValid(this.#stored.value, row, end)
-      const next = inKernel !== null && nextStored > row ? this.#kernel!.print(row, nextStored, partBytes, offsets, row - from + 1) : row
+      const isKernels = inKernel !== null && nextStored > row
+      const next = isKernels ? this.#kernel!.print(first + row, first + nextStored, partBytes, offsets, row - from + 1) - first : row
       if (next > row) {
         row = next
         continue
       }
       const at = row - from
-      const typed = inKernel !== null && nextStored > row ? this.#kernel!.rows : this.#typed
+      const typed = isKernels ? { ...this.#kernel!.rows, from: first } : this.#typed
       if (!printValue(writer, typed, this.#stored, row++)) {
         bits[at >> 3]! ^= 1 << (at & 7)
         nulls++
@@ -73,7 +75,7 @@ function firstValid(column: BytesView | null, from: number, end: number): number
 }
 
 /** Appends the value that consumers get for a row. Returns false if it has none. */
-export function printValue(writer: ValueWriter, typed: TypedRows | null, stored: RowView, row: number): boolean {
+function printValue(writer: ValueWriter, typed: TypedRows | null, stored: RowView, row: number): boolean {
   const { value } = stored
   if (value !== null && isValid(value.validity, row)) {
     writer.append(value.bytes, value.offsets[row]!, value.offsets[row + 1]!)

@@ -1,12 +1,12 @@
 /** Presents a row of a data file as the record that consumers get, so that the encoder of typed columns can read it again. */
 import { levelAt } from '../values/leaf-column.ts'
 import type { LeafValues } from '../values/leaf-column.ts'
+import { PrintedBytes } from '../values/printed-bytes.ts'
 import type { RecordParts } from '../values/schema/schema-ids.ts'
 import { isInSchemaStruct } from '../values/value-fields.ts'
-import { ValueWriter } from '../values/value-writer.ts'
 import { isValid } from './arrow-views.ts'
 import type { BytesView } from './arrow-views.ts'
-import { printValue } from './restored-values.ts'
+import { RestoredValues } from './restored-values.ts'
 import { timestampMsAt } from './row-view.ts'
 import type { RowView } from './row-view.ts'
 
@@ -24,11 +24,14 @@ export class StoredRecord implements RecordParts {
   headerValueEnd = -1
   /** The schema with which the value was read when the row was written. */
   schemaId: number | undefined = undefined
-  readonly #out = new ValueWriter()
+  readonly #out = new PrintedBytes()
   /** Start and end of the key and of the value of each header. */
   readonly #headers: number[] = []
   #header = 0
   #view: RowView | null = null
+  #values: RestoredValues | null = null
+  /** The values that were restored last, which begin with the row `from`. */
+  #part: { readonly values: BytesView; readonly from: number } | null = null
   #ids: LeafValues | undefined = undefined
 
   get value(): Uint8Array {
@@ -38,6 +41,8 @@ export class StoredRecord implements RecordParts {
   /** Selects the rows for `read`. `view` must have its typed columns as they are stored, not message values restored from them. */
   open(view: RowView): void {
     this.#view = view
+    this.#part = null
+    this.#values = view.typed && new RestoredValues(view.typed, view, this.#values)
     this.#ids = view.typed?.leaves.find(({ path, type }) => type === 'long' && isInSchemaStruct(path))
   }
 
@@ -48,7 +53,7 @@ export class StoredRecord implements RecordParts {
     this.timestamp = timestampMsAt(view, row)
     this.keyStart = this.#append(view.key, row)
     this.keyEnd = out.used
-    this.valueStart = printValue(out, view.typed, view, row) ? this.keyEnd : -1
+    this.valueStart = this.#values === null ? this.#append(view.value, row) : this.#appendRestored(this.#values, row)
     this.valueEnd = out.used
     this.#readHeaders(view, row)
     this.bytes = out.bytes
@@ -69,6 +74,13 @@ export class StoredRecord implements RecordParts {
 
   rewindHeaders(): void {
     this.#header = 0
+  }
+
+  /** If the rows are read in their order, the next ones are restored too. */
+  #appendRestored(values: RestoredValues, row: number): number {
+    const end = this.#part === null ? -1 : this.#part.from + this.#part.values.length
+    if (row >= end || row < this.#part!.from) this.#part = { values: values.read(row, row === end ? this.#view!.rows : row + 1), from: row }
+    return this.#append(this.#part!.values, row - this.#part!.from)
   }
 
   #readHeaders({ headers, headerKey, headerValue }: RowView, row: number): void {

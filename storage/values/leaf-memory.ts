@@ -26,17 +26,15 @@ export function capacityFor(needed: number): number {
 
 export class LeafMemory {
   state: Int32Array = new Int32Array(leafWords)
-  #arena: Arena | null = null
-
   /** The address of the state in the memory of the kernel, or 0. */
-  get address(): Address {
-    return this.#arena?.has(this.state) === true ? this.state.byteOffset : 0
-  }
+  address: Address = 0
+  #arena: Arena | null = null
 
   /** Afterwards, the caller must pass each array to `resized`. */
   enter(arena: Arena): void {
     this.#arena = arena
     this.state = this.#copied(this.state, leafWords, leafWords)
+    this.address = arena.has(this.state) ? this.state.byteOffset : 0
   }
 
   /** Returns an array of `length` elements that replaces `array`, and has its first `kept` ones. The others may have any value. */

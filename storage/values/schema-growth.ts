@@ -67,6 +67,8 @@ export class ValueSchema {
   readonly candidates = new CandidateTypes()
   /** Whether a field keeps one column while its type widens. */
   readonly widens: boolean
+  /** Set once it is certain that a new struct will become text, so that the file is encoded again. */
+  losesStructs = false
   #columnsMax: number
   readonly #declaredMax: number
   readonly #isFixed: boolean
@@ -160,6 +162,9 @@ export class ValueSchema {
     if (this.leaves.length + sizeOf(type).leaves <= Math.max(this.leaves.length, this.#columnsMax))
       return this.#own(this.#addShape(parent, name, type), field, true)
     if (parent.refused.size < refusedMax) parent.refused.add(field)
+    // A search for each refusal would take quadratic time.
+    if (this.#newStructs > 0 && (parent.refused.size & (parent.refused.size - 1)) === 0)
+      this.losesStructs ||= largestStructs(this.root).length > 0
     return 'limit'
   }
 

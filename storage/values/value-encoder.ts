@@ -70,7 +70,12 @@ export interface TypedValues {
 }
 
 /** The reference prints back the first value that the kernel has read, and one more after each so many bytes. */
-const sampleBytes = 1024 * 1024
+const sampleBytes = 4 * 1024 * 1024
+/**
+ * After each so many bytes of values, an attempt whose columns have run out ends. That has shown enough to choose the objects that become
+ * text, and wide messages can need many attempts.
+ */
+const trialBytes = 4 * 1024 * 1024
 
 export class ValueEncoder {
   readonly columns: TypedColumns
@@ -90,8 +95,9 @@ export class ValueEncoder {
   #wasCleared = false
   /** Why values that are not empty have no columns at all. */
   readonly #unread = new Set<'malformed' | 'message'>()
-
   #uncheckedBytes = sampleBytes
+  #trialBytes = 0
+  #isCrowded = false
 
   /** `spare`: the emptied columns of an earlier file, whose memory is reused. If there is a `kernel`, the caller must release it. */
   constructor(options: ValueOptions, spare: TypedColumns | null = null, kernel: ColumnKernel | null = null) {
@@ -124,6 +130,7 @@ export class ValueEncoder {
     keys?.read(record, row)
     const { bytes, valueStart: start, valueEnd: end } = record
     if (start < 0 || this.#options.format === 'bytes') return false
+    this.#trialBytes += end - start
     if (this.#values instanceof AutoReader) this.#values.assume(assumed)
     const reason = this.#values === null ? this.#readDocument(bytes, start, start, end, row) : this.#values.read(record, row)
     if (this.#wasCleared) keys?.read(record, row)
@@ -147,9 +154,19 @@ export class ValueEncoder {
     if (!this.#comesBack(bytes, valueStart, valueEnd, row)) this.columns.kernel!.noteFault('the reader and the reference differ')
   }
 
-  /** Whether the file must be encoded again whatever its further records are. Use it only now and then, since it looks at all columns. */
+  /** Whether the file must be encoded again whatever its further records are, so that it needs no further ones. */
   get isInVain(): boolean {
-    return this.columns.kernel?.hasFault === true || this.#schema.isCrowded
+    if (this.#trialBytes >= trialBytes) {
+      this.#trialBytes = 0
+      this.#isCrowded ||= this.#schema.isCrowded
+    }
+    return this.#isCrowded || this.columns.kernel?.hasFault === true
+  }
+
+  /** As `isInVain`, after the last record. */
+  get isDiscarded(): boolean {
+    this.#trialBytes = trialBytes
+    return this.isInVain
   }
 
   /** The values so far that are in no column. */
@@ -174,7 +191,7 @@ export class ValueEncoder {
       maps: this.#schema.maps,
       missed: this.#schema.missed.list(),
       needsReference: hasFault || this.#options.needsReference === true,
-      isFinal: !hasFault && !isLate && winners.length === 0 && !this.#schema.needsOtherTypes,
+      isFinal: !hasFault && !this.#isCrowded && !isLate && winners.length === 0 && !this.#schema.needsOtherTypes,
       valuesAsBytes: Object.values(this.#asBytes).reduce((sum, count) => sum + count, 0),
       asBytes: this.#asBytes,
       wanted: wantedOf([...(this.#values?.unknown ?? []), ...(this.#keys?.unknown ?? [])]),

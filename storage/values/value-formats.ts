@@ -40,13 +40,14 @@ export function hasSchemas(format: RecordFormats['format']): boolean {
   return format === 'schema' || format === 'auto'
 }
 
-const nameLengthMax = 15
-
 /** A template begins with the name of its format and a space. One without a name is JSON. */
 export function formatOf(template: Uint8Array): ValueFormat {
-  const start = String.fromCharCode(...template.subarray(0, nameLengthMax + 1))
-  const name = start.slice(0, Math.max(0, start.indexOf(' ')))
-  return Object.hasOwn(valueFormats, name) ? valueFormats[name as keyof typeof valueFormats] : valueFormats.json
+  for (const name in valueFormats) {
+    let same = 0
+    while (same < name.length && template[same] === name.charCodeAt(same)) same++
+    if (same === name.length && template[same] === 0x20) return valueFormats[name as keyof typeof valueFormats]
+  }
+  return valueFormats.json
 }
 
 export function isJsonTemplate(template: Uint8Array): boolean {

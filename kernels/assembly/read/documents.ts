@@ -27,7 +27,7 @@ let tokensEnd: usize = 0
 let isUnprintable = false
 let hasCalledHost = false
 
-/** Returns the end of the trace, plus 1 if no form can print the document. Writes two zero bytes at `end`. */
+/** Returns the end of the trace, plus 1 if no form can print the document. Meanwhile, the two bytes at `end` are zeros. */
 export function readDocument(ofReader: Plan, start: usize, end: usize, atRow: i32, trace: usize, traceEnd: usize): usize {
   plan = ofReader
   row = atRow
@@ -35,12 +35,15 @@ export function readDocument(ofReader: Plan, start: usize, end: usize, atRow: i3
   nextToken = trace
   tokensEnd = traceEnd - TRACE_SLACK
   isUnprintable = hasCalledHost = false
+  const after = load<u16>(end)
   store<u16>(end, 0)
   forgetMaps()
   const hasByteOrderMark = (load<u32>(start) & 0xffffff) == 0xbfbbef
   const at = skipSpace(hasByteOrderMark ? start + 3 : start)
   const to = byteAt(at) == BRACE_OPEN ? container(plan.root, newToken(0, 0, at), 0) : 0
-  return to != 0 && skipSpace(to) == end ? nextToken + usize(isUnprintable) : 0
+  const isWhole = to != 0 && skipSpace(to) == end
+  store<u16>(end, after)
+  return isWhole ? nextToken + usize(isUnprintable) : 0
 }
 
 function newToken(lead: u32, key: u32, start: usize): Token {
@@ -168,12 +171,16 @@ function emptyId(start: usize, end: usize): u32 {
 
 /** Returns where the next item begins, or 0 if no comma follows the value that ends at `last`. */
 function afterComma(last: usize): usize {
+  if ((load<u16>(last) as u32) == (COMMA | (QUOTE << 8))) return last + 1
   const at = skipSpace(last)
   return byteAt(at) == COMMA ? skipSpace(at + 1) : 0
 }
 
 function keyAt(object: Slot, expected: Key | null, at: usize): Key | null {
-  if (expected && isSame(expected.text, at, expected.length) && byteAt(at + expected.length) > 0x20) return expected
+  if (expected) {
+    const length = expected.length
+    if (isSame(expected.text, at, length)) if (byteAt(at + length) > 0x20) return expected
+  }
   const end = skipKey(at)
   return changetype<Key | null>(end == 0 ? 0 : plan.texts.find(changetype<usize>(object), at, end - at))
 }
@@ -188,7 +195,9 @@ function members(slot: Slot, start: usize, first: usize, repetition: u32): usize
   for (let at = first; at != 0; at = afterComma(last), width++) {
     const key = keyAt(slot, load<Key | null>(link), at)
     const lead = textId(last, at)
-    if (!key || lead == 0 || nextToken > tokensEnd) return 0
+    if (!key) return 0
+    if (lead == 0) return 0
+    if (nextToken > tokensEnd) return 0
     store<Key>(link, key)
     link = changetype<usize>(key) + offsetof<Key>('next')
     const member = key.member

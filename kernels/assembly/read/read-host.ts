@@ -11,3 +11,6 @@ export declare function readWithoutColumn(member: i32, token: usize, end: usize)
 
 /** Reports an object with more members than any before. */
 export declare function noteWidth(slot: i32, width: i32): void
+
+/** See `zoneCode` in `zones.ts`. */
+export declare function findZone(text: usize, length: usize): u32

@@ -5,9 +5,11 @@
 import { COLON, MINUS, POINT, QUOTE, ZERO, byteAt } from '../bytes'
 import { DAY_SECONDS, SECONDS_MAX, SECONDS_MIN, daysBefore } from '../calendar'
 import { digitsRead, powerOfTen, readDigits } from '../digits'
+import { skipString } from '../syntax'
 import { readWhole, wholeRead } from './numbers'
 import { FEWEST_PLACES, FEWEST_SIXES, FEWEST_THREES, LAYOUT_SHIFT, MAY_OMIT_SECONDS, QUOTED } from './proofs'
 import { Mark, Token } from './trace'
+import { zoneCode } from './zones'
 
 /** The result: days for a date, and microseconds for a time, whose further nanoseconds are in the token. */
 export let timeRead: i64 = 0
@@ -46,13 +48,8 @@ export function readDate(token: Token): usize {
   return token.complete(Mark.Scalar, QUOTED, start + 12)
 }
 
-/** The forms of a zone, in the order of `layoutBits` in `storage/values/kernel/spellings.ts`. */
-enum Zone {
-  None,
-  Letter,
-  WithColon,
-  WithoutColon,
-}
+/** The lowest bits of a zone's code are its offset in minutes, plus a day. */
+const OFFSET_BITS: u32 = 12
 
 export function readTime(token: Token, mayBeLocal: bool): usize {
   const start = token.start + 1
@@ -68,20 +65,15 @@ export function readTime(token: Token, mayBeLocal: bool): usize {
   if (zoneAt == point + 1 || places > 9) return 0
   const nanos = places == 0 ? 0 : u32(digitsRead * powerOfTen(9 - places))
 
-  const sign = byteAt(zoneAt)
-  const zone = sign == QUOTE ? Zone.None : sign == 0x5a ? Zone.Letter : byteAt(zoneAt + 3) == COLON ? Zone.WithColon : Zone.WithoutColon
-  const end = zoneAt + (zone == Zone.WithColon ? 6 : zone == Zone.WithoutColon ? 5 : usize(zone))
-  let minutes: u32 = 0
-  if (zone > Zone.Letter) {
-    if ((sign != MINUS && sign != 0x2b) || pairAt(zoneAt + 1) > 23 || pairAt(end - 2) > 59) return 0
-    minutes = pairAt(zoneAt + 1) * 60 + pairAt(end - 2)
-  }
-  const seconds = i64(days) * DAY_SECONDS + (hour * 3600 + minute * 60 + second) + (sign == MINUS ? 60 : -60) * i64(minutes)
-  if (byteAt(end) != QUOTE || (zone == Zone.None && !mayBeLocal) || seconds < SECONDS_MIN || seconds > SECONDS_MAX) return 0
+  const end = skipString(zoneAt - 1)
+  const zone = end == 0 || (end == zoneAt + 1 && !mayBeLocal) ? 0 : zoneCode(zoneAt, end - 1 - zoneAt)
+  const offset = i64(zone & ((1 << OFFSET_BITS) - 1)) * 60 - DAY_SECONDS
+  const seconds = i64(days) * DAY_SECONDS + (hour * 3600 + minute * 60 + second) - offset
+  if (zone == 0 || seconds < SECONDS_MIN || seconds > SECONDS_MAX) return 0
   timeRead = seconds * 1000000 + nanos / 1000
   token.nanos = nanos % 1000
-  const layout = u32(separator == 0x20) | (zone << 1) | (u32(sign == MINUS) << 3) | (minutes << 4)
-  return token.complete(Mark.Scalar, placesProof(places, nanos, second) | (layout << LAYOUT_SHIFT), end + 1)
+  const layout = u32(separator == 0x20) | ((zone >> OFFSET_BITS) << 1)
+  return token.complete(Mark.Scalar, placesProof(places, nanos, second) | (layout << LAYOUT_SHIFT), end)
 }
 
 function placesProof(places: i32, nanos: u32, second: u32): u32 {

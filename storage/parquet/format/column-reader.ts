@@ -56,11 +56,16 @@ export function readColumn(
   })
 }
 
-/** Schema elements of a column, depth first; none if the file has no such column. */
-export function elementsOf(footer: ParquetFooter, column: string): readonly ThriftStruct[] {
-  const schema = structList(footer.metadata, fileMetaDataSchema)
-  const place = topLevelColumns(schema).find(({ name }) => name === column)
-  return place === undefined ? [] : schema.slice(place.from, place.to)
+const elementsByFile = new WeakMap<ThriftStruct, ReadonlyMap<string, readonly ThriftStruct[]>>()
+
+/** Schema elements of a column, depth first; none if the file has no such column. Of two columns with one name, the first counts. */
+export function elementsOf({ metadata }: ParquetFooter, column: string): readonly ThriftStruct[] {
+  if (!elementsByFile.has(metadata)) {
+    const schema = structList(metadata, fileMetaDataSchema)
+    const columns = topLevelColumns(schema).toReversed()
+    elementsByFile.set(metadata, new Map(columns.map(({ name, from, to }) => [name, schema.slice(from, to)])))
+  }
+  return elementsByFile.get(metadata)!.get(column) ?? []
 }
 
 /** Turns whatever damaged pages of a column cause into a ParquetFormatError. */

@@ -114,11 +114,13 @@ export const listOf = (elementType: number, items: ThriftValue[]): ThriftField =
 /** A copy of `struct` with some fields replaced (or, given null, left out), in ascending order of ids as Thrift expects. */
 export function patched(struct: ThriftStruct, changes: Readonly<Record<number, ThriftField | null>>): ThriftStruct {
   const fields = new Map(struct)
+  let hasNewIds = false
   for (const [id, field] of Object.entries(changes)) {
+    hasNewIds ||= !struct.has(Number(id))
     if (field === null) fields.delete(Number(id))
     else fields.set(Number(id), field)
   }
-  return new Map([...fields].sort((a, b) => a[0] - b[0]))
+  return hasNewIds ? new Map([...fields].sort((a, b) => a[0] - b[0])) : fields
 }
 
 class Reader {

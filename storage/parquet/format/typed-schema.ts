@@ -100,9 +100,15 @@ function isTypedColumn(column: string): boolean {
   return !topicColumns.has(column as TopicColumn) && column !== 'partition' && column !== templateColumn
 }
 
+const chunksByColumn = new WeakMap<RowGroup['chunks'], ReadonlyMap<string, readonly ColumnChunk[]>>()
+
 export function chunkOf({ chunks }: RowGroup, { path, index }: TypedLeaf): ColumnChunk | undefined {
-  const chunk = chunks[chunks.findIndex(({ column }) => column === path[0]) + index]
-  return chunk?.column === path[0] ? chunk : undefined
+  if (!chunksByColumn.has(chunks))
+    chunksByColumn.set(
+      chunks,
+      Map.groupBy(chunks, ({ column }) => column),
+    )
+  return chunksByColumn.get(chunks)!.get(path[0]!)?.[index]
 }
 
 /** Returns the number of values in the chunk, or -1 if its metadata lacks it. */

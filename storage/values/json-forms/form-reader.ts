@@ -50,6 +50,7 @@ export class FormReader {
       if (isUnread(reason) && end > start) this.#schema.missed.counter('*', 'message').values++
       return reason
     }
+    if (this.#schema.losesStructs) return 'columns'
     const { trace } = this.#filler
     const message = this.#message
     message.start = start
@@ -64,7 +65,7 @@ export class FormReader {
   fill(bytes: Uint8Array, start: number, end: number, row: number): AsBytesReason | null {
     if (bytes !== this.#bytes) this.#message.bytes = Buffer.from((this.#bytes = bytes).buffer, bytes.byteOffset, bytes.length)
     this.#slots.countRecord()
-    const copy = this.#kernel.fill(this.#message.bytes, start, end, row)
+    const copy = this.#kernel.fill(bytes, start, end, row)
     this.#shift = copy === 0 ? 0 : start - copy
     const failure = copy === 0 ? this.#parse(start, end, row) : null
     if (failure !== null) {

@@ -153,6 +153,7 @@ function prints(form: KnownForm, message: Message, trace: Trace): boolean {
 }
 
 function hasSurroundings({ head, tail }: KnownForm, { bytes, start, from, to, end }: Message): boolean {
+  if (start === from && to === end) return head === nothing && tail === nothing
   return isAt(head, bytes, start, from) && isAt(tail, bytes, to, end)
 }
 

@@ -3,13 +3,11 @@
  * unusual scalars and values without a column to that class. It declines a document with a key that it does not know, or a value that does
  * not fit its column.
  */
-import { RangeCopier } from '../../../protocol/records/copy.ts'
 import type { Address } from '../../kernels/interface.ts'
 import type { SlotFiller } from '../json-forms/slot-filler.ts'
 import type { Slots } from '../json-forms/slots.ts'
-import { CachedView } from '../short-ranges.ts'
 import type { TypedColumns } from '../typed-columns.ts'
-import { DOCUMENT, DOCUMENT_BYTES_MAX, TRACE } from './column-kernel.ts'
+import { DOCUMENT_BYTES_MAX, TRACE } from './column-kernel.ts'
 import type { ColumnKernel, DocumentHost } from './column-kernel.ts'
 import { ReadPlan } from './read-plan.ts'
 
@@ -17,14 +15,12 @@ import { ReadPlan } from './read-plan.ts'
  * A plan costs about as much as the reference needs for this many bytes for each of its texts. It is made once the reference has read
  * so much, which bounds the time for plans in small files, and in those whose documents keep adding fields.
  */
-const BYTES_PER_TEXT = 32
+const BYTES_PER_TEXT = 64
 
 export class KernelFiller implements DocumentHost {
   readonly #slots: Slots
   readonly #filler: SlotFiller
   readonly #columns: ColumnKernel | null
-  readonly #copier = new RangeCopier()
-  readonly #view = new CachedView()
   #plan: ReadPlan | null = null
   /** The bytes that the reference has read since the plan was made. */
   #declinedBytes = 0
@@ -39,10 +35,11 @@ export class KernelFiller implements DocumentHost {
    * Reads the document `bytes[start, end)` into a row, and leaves the results in the `SlotFiller`. Returns the position of the document in
    * the bytes of the trace, or 0 if the kernel has declined it and left the row empty.
    */
-  fill(bytes: Buffer, start: number, end: number, row: number): Address {
+  fill(bytes: Uint8Array, start: number, end: number, row: number): Address {
     const columns = this.#columns
     if (columns === null || end - start > DOCUMENT_BYTES_MAX) return 0
-    if (this.#hasPlan(columns) && this.#read(columns, bytes, start, end, row)) return DOCUMENT
+    const copy = this.#hasPlan(columns) ? columns.copy(bytes, start, end) : 0
+    if (copy !== 0 && this.#read(columns, copy, copy + end - start, row)) return copy
     this.#declinedBytes += end - start
     return 0
   }
@@ -63,18 +60,15 @@ export class KernelFiller implements DocumentHost {
     return columns.isUsable
   }
 
-  #read(columns: ColumnKernel, bytes: Buffer, start: number, end: number, row: number): boolean {
+  #read(columns: ColumnKernel, start: Address, end: Address, row: number): boolean {
     const { bytes: memory, words } = columns.kernel
     const filler = this.#filler
     const { trace } = filler
-    const stop = DOCUMENT + end - start
-    this.#copier.copy(memory, this.#view.of(memory), DOCUMENT, bytes, start, end - start)
-    filler.begin(memory, stop, row)
-    trace.words = words
-    trace.bytes = memory
+    filler.begin(memory, end, row)
+    if (trace.words !== words) [trace.words, trace.bytes] = [words, memory]
     let result = 0
     try {
-      result = columns.read(this, this.#plan!.address, stop, row)
+      result = columns.read(this, this.#plan!.address, start, end, row)
     } catch (error) {
       columns.noteTrap(error)
     }

@@ -72,15 +72,20 @@ const host: PrintHost = {
   },
 }
 
-const byRows = new WeakMap<TypedRows, KernelPrinter>()
+const shared = new WeakMap<TypedRows['leaves'], { readonly rows: TypedRows; readonly printer: KernelPrinter | null }>()
 
-/** Returns null if the kernel has nothing to print for these rows. */
+/** Returns null if the kernel has nothing to print, or the rows can change. All spans of the same decoded rows share a printer. */
 export function kernelPrinterOf(rows: TypedRows): KernelPrinter | null {
-  if (!kernels.areUsed || !rows.templates.some(isJsonTemplate)) return null
-  if (!byRows.has(rows)) byRows.set(rows, new KernelPrinter(rows))
-  return byRows.get(rows)!
+  const { leaves, templates, templateOf, generation } = rows
+  if (!kernels.areUsed || generation !== undefined) return null
+  const known = shared.get(leaves)
+  if (known?.rows.templates === templates && known.rows.templateOf === templateOf) return known.printer
+  const printer = templates.some(isJsonTemplate) ? new KernelPrinter({ ...rows, from: 0 }) : null
+  shared.set(leaves, { rows, printer })
+  return printer
 }
 
+/** Its row numbers are those of the leaves. */
 export class KernelPrinter {
   readonly #rows: TypedRows
   readonly #number = ++printers
@@ -129,16 +134,15 @@ export class KernelPrinter {
 
   #printRows(from: number, to: number, bytesEnough: number, ends: Int32Array, firstEnd: number): number {
     const { exports, words } = thread!.kernel
-    const { templateOf: ids, from: first } = this.#rows
+    const ids = this.#rows.templateOf
     const { names, templateOf, programOf } = this.#loaded!
-    const end = Math.min(to, ids.length - first)
+    const end = Math.min(to, ids.length)
     let row = from
     caller = { names, writer: this.#writer }
     for (let used = this.#writer.used; row < end && used < bytesEnough; used = ends[firstEnd + row - from - 1]!) {
-      if (!this.#hasProgram(ids[first + row]!)) break
+      if (!this.#hasProgram(ids[row]!)) break
       const [start, enough] = [OUTPUT + used, OUTPUT + bytesEnough]
-      const count =
-        exports.printRows(first + row, first + end, templateOf, programOf * 4, OUTPUT, start, enough, OUTPUT_LIMIT, ENDS) - first - row
+      const count = exports.printRows(row, end, templateOf, programOf * 4, OUTPUT, start, enough, OUTPUT_LIMIT, ENDS) - row
       if (count === 0) break
       for (let i = 0; i < count; i++) ends[firstEnd + row - from + i] = words[ENDS / 4 + i]!
       row += count

@@ -97,8 +97,18 @@ function doubleSpelling(name: string): KernelSpelling {
 }
 
 /** The separator and the zone of a time as the reader reports them, or null if it does not read such a time. */
-function layoutBits({ separator, zone, offset }: TimeLayout): number | null {
-  const form = [/^$/, /^Z$/, /^[+-]\d\d:\d\d$/, /^[+-]\d{4}$/].findIndex(pattern => pattern.test(zone))
-  if (form < 0 || separator === 't') return null
-  return Number(separator === ' ') | (form << 1) | (Number(zone.startsWith('-')) << 3) | ((Math.abs(offset) / 60) << 4)
+function layoutBits({ separator, zone }: TimeLayout): number | null {
+  const id = zoneCode(zone) >> offsetBits
+  return id === 0 || separator === 't' ? null : Number(separator === ' ') | (id << 1)
+}
+
+const offsetBits = 12
+const zonesMax = 2000
+const zoneCodes = new Map<string, number>()
+
+/** Returns a number for the text after the seconds of a time, with its offset as `kernels/assembly/read/times.ts` says. 0 if it gets none. */
+export function zoneCode(zone: string): number {
+  const layout = zoneCodes.has(zone) || zoneCodes.size >= zonesMax ? null : timeLayoutOf(`T0${zone}`)
+  if (layout !== null) zoneCodes.set(zone, ((zoneCodes.size + 1) << offsetBits) | (layout.offset / 60 + 24 * 60))
+  return zoneCodes.get(zone) ?? 0
 }

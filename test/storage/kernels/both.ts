@@ -78,7 +78,11 @@ export async function assertSameFiles(documents, options) {
 
 /** Returns the values of typed rows as the reference prints them, after a check that the kernel prints the same or declines. */
 export function printedByBoth(rows, count) {
-  const [printer, reference, ends] = [kernelPrinterOf({ ...rows }), new ValueWriter(), new Int32Array(1)]
+  const [printer, reference, ends] = [
+    kernelPrinterOf({ ...rows, templateOf: rows.templateOf.slice(), generation: undefined }),
+    new ValueWriter(),
+    new Int32Array(1),
+  ]
   return Array.from({ length: count }, (_, row) => {
     reference.used = 0
     const text = reference.print(rows, row) ? Buffer.from(reference.bytes.subarray(0, reference.used)) : null
