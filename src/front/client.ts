@@ -55,10 +55,6 @@ export class Client {
   isInTransaction = false
   /** Whether the last Metadata response has named other brokers, or the client was made to ask for them since. */
   knowsOthers = false
-  /** Whether the next request should make the client ask for them. */
-  needsOthers = false
-  /** As `KafkajsDetector.isIdempotent`, when the client last asked about the cluster. */
-  isIdempotent: boolean | null = null
   /** Whether a kafkajs consumer sends the requests for its group on this connection. */
   isMember = false
   /** Whether the client has sent a Produce request with acks=0, whose loss it would not notice. */

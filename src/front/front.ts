@@ -26,7 +26,7 @@ import { takesForwardedRequests } from './leader-lookup.ts'
 import { Leading } from './workarounds/leading.ts'
 import { Members } from './workarounds/members.ts'
 import type { Forwarder } from './workarounds/members.ts'
-import { noteForwarded, reminderOfOthers } from './one-node.ts'
+import { noteForwarded } from './one-node.ts'
 import { ownSoftware } from './own-software.ts'
 import { ParcelSender } from './parcels/sender.ts'
 import { Parting } from './parting.ts'
@@ -155,7 +155,6 @@ export class Front {
         if (configView !== undefined) return configView(request as never, call)
         const client = this.#clientOf(context)
         client.isProducer = this.#kafkajs.isProducer(context)
-        client.isIdempotent = this.#kafkajs.isIdempotent(context)
         const response = client.during(view!(request as never, call, client))
         client.backOff?.saw(name, response)
         return response
@@ -168,14 +167,14 @@ export class Front {
     const { name } = handler.api
     if (!routedApis.includes(name)) return null
     const forwarder = this.#members.around(name, toLeaders[name] ?? toCoordinator(handler))
-    const isFronted = (request: unknown, context: RequestContext): boolean =>
-      this.#isForwarding && (context.endpoint.oneAddress !== undefined || isOwn(context) || this.#kafkajs.sends(name, request, context))
+    const isFronted = (context: RequestContext): boolean =>
+      this.#isForwarding && (context.endpoint.oneAddress !== undefined || isOwn(context) || this.#kafkajs.sends(name, context))
     // kafkajs never retries these requests. They need the front even at a single broker, whose coordinator refuses them while it loads.
     const mustSucceed = (context: RequestContext): boolean =>
       quirks.skipsCoordinatorRetries(context) && isNeverRepeatedByKafkajs(handler, context.apiVersion)
     return {
       takes: (request, context) =>
-        ((name in toLeaders && this.#standsInFor(name, request, context)) || isFronted(request, context) || mustSucceed(context)) &&
+        ((name in toLeaders && this.#standsInFor(name, request, context)) || isFronted(context) || mustSucceed(context)) &&
         isDirect(context) &&
         (name in toLeaders || needsCoordinator(coordinatedApis[name], request)),
       forward: (request, context) => {
@@ -185,8 +184,7 @@ export class Front {
         // A stopping front sends its clients to other brokers. The HTTP API has no other broker to go to, so its requests are still
         // forwarded, unless the front has already closed its side of the connection.
         const farewell = isOwn(context) && !client.isSentAway ? undefined : this.parting.answer(request, call, client)
-        if (farewell !== undefined) return farewell
-        return reminderOfOthers(request, call, client) ?? client.during(forwarder(request as never, call, client))
+        return farewell === undefined ? client.during(forwarder(request as never, call, client)) : farewell
       },
     }
   }

@@ -10,7 +10,6 @@
  * id and has sent no such request since.
  */
 import { hash } from 'node:crypto'
-import { KafkaError } from '../../protocol/errors.ts'
 import { peersOf } from '../../storage/cluster/context.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import type { Incarnation } from '../../storage/types.ts'
@@ -61,8 +60,7 @@ type Bias = 'first' | 'last' | 'first of equals' | 'last of equals' | null
 /**
  * Returns the node for a FindCoordinator response. That is a node that the client knows, unless it must ask for metadata, which an unknown
  * node makes it do. That holds for a group member that must leave this broker, and once for a transactional producer that may know no other
- * broker: it could not commit after a crash of this one (ADR 168). This takes a retry of the client, which may have none. An idempotent
- * producer always has retries of its own, so it gets `reminderOfOthers` instead.
+ * broker: it could not commit after a crash of this one (ADR 168).
  */
 export function coordinatorFor(call: Call, client: Client): BrokerNode {
   if (client.role === null) noteUse('beside', call, client)
@@ -71,24 +69,8 @@ export function coordinatorFor(call: Call, client: Client): BrokerNode {
   if (first === undefined || client.role !== 'one') return oneNode(first, call)
   if (first.incarnation !== call.broker.engine.incarnation) return client.isMember ? first.node : oneNode(first, call)
   if (!client.isTransactional || !client.isProducer || client.knowsOthers || !others.some(hasOwnId)) return oneNode(first, call)
-  if (client.isIdempotent !== false) {
-    client.needsOthers = true
-    return oneNode(first, call)
-  }
   client.knowsOthers = true
   return first.node
-}
-
-/**
- * To be called for each request that the front forwards. Returns a refusal after which kafkajs asks for metadata and repeats its `send`, if
- * `coordinatorFor` has just found that necessary.
- */
-export function reminderOfOthers(request: unknown, { handler, broker, context }: Call, client: Client): unknown {
-  const isDue = client.needsOthers && !client.knowsOthers && handler.api.name === 'AddPartitionsToTxn'
-  client.needsOthers = false
-  if (!isDue) return undefined
-  client.knowsOthers = true
-  return handler.onError!(request, KafkaError.CONCURRENT_TRANSACTIONS, context, broker)
 }
 
 /**

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect as connectTo, createServer } from 'node:net'
 import { test } from 'node:test'
-import { Kafka } from 'kafkajs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { eventually } from '../support/broker.ts'
 import { hostOf } from '../support/loopback.ts'
@@ -74,26 +74,43 @@ test('transactions go on when a single broker gets a second one', async t => {
   assert.equal((await valuesOf(topic)).filter(value => value === 'x').length, 3 * ids.length)
 })
 
-test('transactions commit in a healthy cluster if only the client or only the producer has retries', async t => {
-  const { cluster, topics, connect, valuesOf } = await scene(t, false)
-  const [topic, sent] = [topics[0]!, [] as string[]]
-  for (let n = 0; n < 19; n++) {
-    const idempotent = n < 12
-    const [ofClient, ofProducer] = (n > 0 && idempotent ? [0, 5] : [5, idempotent ? 5 : 0]).map(retries => ({ retries }))
-    const brokers = [cluster.brokers[n % 3]!.address]
-    const kafka = new Kafka({ brokers, clientId: `app-${n}`, logLevel: 0, connectionTimeout: 10_000, retry: ofClient })
-    const producer = await connect(kafka.producer({ transactionalId: `app-${n}`, idempotent, retry: ofProducer, createPartitioner }))
-    const transaction = await producer.transaction()
-    await transaction.send({ topic: topic.name, messages: [{ value: `${n}` }] })
-    await transaction.commit()
-    sent.push(`${n}`)
-  }
-  // The others are the markers of the commits.
-  assert.deepEqual(
-    (await valuesOf(topic)).filter(value => /^\d+$/.test(value)),
-    sent,
-  )
-})
+for (const [what, ofClient, ofProducer, todo] of [
+  ['an idempotent producer', 5, 5, false],
+  ['a producer without retries', 5, 0, false],
+  ['a client without retries', 0, 5, 'only a retry of the client tells a producer of the other brokers (ADR 168)'],
+] as const) {
+  // Later sends would overtake one that kafkajs repeats.
+  test(`a healthy cluster refuses no send in the transactions of ${what}`, { todo }, async t => {
+    const { cluster, topics, kafka, connect, valuesOf } = await scene(t, false)
+    const [topic, sent] = [topics[0]!, [] as string[]]
+    // The first transaction of a cluster waits for the topic of the coordinators.
+    await (await connect(kafka('first').producer({ transactionalId: 'first', createPartitioner }))).transaction()
+    const run = async (n: number): Promise<void> => {
+      const client = kafka(`app-${n}`, { brokers: [cluster.brokers[n % 3]!.address], retry: { retries: ofClient } })
+      const options = { transactionalId: `app-${n}`, idempotent: ofProducer > 0, retry: { retries: ofProducer }, createPartitioner }
+      const producer = await connect(client.producer(options))
+      let tries = 0
+      producer.on(producer.events.REQUEST, ({ payload }) => (tries += payload.apiName === 'AddPartitionsToTxn' ? 1 : 0))
+      for (let round = 1; round <= 4; round++) {
+        if (round === 3) {
+          // kafkajs mistakes the end of an old socket for that of a new one, and has no event for it.
+          await producer.disconnect()
+          await sleep(400)
+          await producer.connect()
+        }
+        const transaction = await producer.transaction()
+        await transaction.send({ topic: topic.name, messages: [{ value: `${n}` }] })
+        await transaction.commit()
+        sent.push(`${n}`)
+        if (round === 1) assert.equal(tries, 1)
+      }
+    }
+    const results = await Promise.allSettled(Array.from({ length: 9 }, (_, n) => run(n)))
+    for (const result of results) if (result.status === 'rejected') throw result.reason
+    // The others are the markers of the commits.
+    assert.deepEqual((await valuesOf(topic)).filter(value => /^\d+$/.test(value)).sort(), sent.sort())
+  })
+}
 
 test('overlapping calls of transactions go on when brokers join, and the first connection is no longer that of the one node', async t => {
   const { cluster, topics, kafka, connect, valuesOf } = await scene(t, false, 2)

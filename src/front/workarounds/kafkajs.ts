@@ -3,7 +3,6 @@
  * by the versions of its requests. A few other old clients look the same. If they are shown one node, all their requests must be forwarded,
  * so the front forwards more versions than kafkajs itself uses.
  */
-import type { InitProducerIdRequest } from '../../../protocol/messages/22-init-producer-id.ts'
 import { quirks } from '../../server/client-quirks.ts'
 import type { ClientConnection, RequestContext } from '../../server/handler.ts'
 
@@ -36,7 +35,6 @@ export class KafkajsDetector {
   /** Connections that have asked about the cluster in a version that kafkajs does not use. */
   readonly #others = new WeakSet<ClientConnection>()
   readonly #producers = new WeakSet<ClientConnection>()
-  readonly #areIdempotent = new WeakMap<ClientConnection, boolean>()
 
   /** To be called for each request about the cluster. Returns whether its client gets the view of one node. */
   asks(api: string, context: RequestContext): boolean {
@@ -47,23 +45,15 @@ export class KafkajsDetector {
   }
 
   /** To be called for each request that has a leader or a coordinator. Returns whether it may come from a client that has this view. */
-  sends(api: string, request: unknown, context: RequestContext): boolean {
+  sends(api: string, context: RequestContext): boolean {
     if (context.apiVersion > (FORWARDED_UP_TO[api] ?? -1) || !this.#isPossible(context)) return false
     if (api === 'Produce' || api === 'InitProducerId') this.#producers.add(context.connection!)
-    // An idempotent producer asks for an id without a transaction when it connects.
-    if (api === 'InitProducerId' && !this.#areIdempotent.has(context.connection!))
-      this.#areIdempotent.set(context.connection!, (request as InitProducerIdRequest).transactionalId === null)
     return true
   }
 
   /** Whether the connection belongs to a producer. Each producer, consumer and admin client of kafkajs has connections of its own. */
   isProducer({ connection }: RequestContext): boolean {
     return connection !== null && this.#producers.has(connection)
-  }
-
-  /** Null unless the client has asked for a producer id on this connection. */
-  isIdempotent({ connection }: RequestContext): boolean | null {
-    return (connection && this.#areIdempotent.get(connection)) ?? null
   }
 
   #isPossible(context: RequestContext): boolean {
