@@ -92,7 +92,7 @@ class Applying implements Duty {
         this.#work = { term, copy, reconciler: new loaded.Reconciler(copy.declarations, await this.#admin.parts()!), passes: 0 }
       }
       const { reconciler } = this.#work
-      reconciler.noteMissing()
+      reconciler.reopenMissing()
       if (reconciler.isDone) return { restMs: LOOK_MS }
       await leaders.refresh('declarations')
       const waitsFor = await awaitedBrokers(copy, this.#admin)

@@ -229,17 +229,15 @@ test('the use of a declared name creates nothing but the declared topic, and eac
   await send(apiAt(urlOf(broker)), 'a.b', [{ id: 1 }])
   await eventually('the derived topic', () => topics.byName('paid')?.derivation)
 
-  // A purged topic leaves its name to a restore. The entry of the derived one fails, which shows that the coordinator has looked.
+  // A soft deletion leaves the name free. A topic that takes it gets the declaration.
   await topics.delete(topics.byName('a.b')!.id, { keepMs: 3_600_000 })
-  await reports(broker, /a.b was deleted. Undelete or restore it/)
-  await output({ BAYOU_URL: urlOf(broker) }, 'topics purge a.b --yes')
-  await topics.delete(topics.byName('paid')!.id)
-  await reports(broker, /declared-derived failing/)
-  assert.equal(topics.byName('a.b'), null)
-  assert.deepEqual([await use(broker, 'a.b'), topics.byName('a.b')?.partitions], [KafkaError.NONE, 2])
-  await send(apiAt(urlOf(broker)), 'a.b', [{ id: 1 }])
-  await reports(broker, /^$/)
-  assert.ok(topics.byName('paid')?.derivation)
+  await reports(broker, /a.b is deleted/)
+  await topics.create({ name: 'a.b', partitions: 1, replicationFactor: -1, configs: new Map() }, {})
+  await eventually('the declaration', () => topics.byName('a.b')!.configs['retention.ms'] === '-1' && troubles(broker) === '')
+
+  await topics.delete(topics.byName('a.b')!.id)
+  await follow(/a.b is deleted.* or "bayou (.*)"/)
+  await eventually('the new topic', () => topics.byName('a.b')?.partitions === 2)
 })
 
 test('a derived topic from before the ACLs gets the super user as its owner, and names no source to its readers', async t => {

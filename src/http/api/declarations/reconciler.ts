@@ -19,7 +19,6 @@ export class Reconciler {
   /** The entries that are not yet in force. Later passes leave the others alone. */
   #open: readonly Entry[]
   #failures = new Map<Entry, DutyStatus>()
-  #missing = new Map<Entry, DutyStatus>()
 
   constructor(declarations: Declarations, parts: AdminParts) {
     this.#parts = parts
@@ -32,25 +31,15 @@ export class Reconciler {
   }
 
   get failures(): DutyStatus[] {
-    return [...this.#failures.values(), ...this.#missing.values()]
+    return [...this.#failures.values()]
   }
 
-  /**
-   * Looks for topics that were deleted since their entries were applied. The entry of a derived one is opened, because nothing else would
-   * create it again. An ordinary one is only reported, so that its name stays free for a restore.
-   */
-  noteMissing(): void {
-    const { topics, log, env } = this.#parts.broker
+  /** Opens the entries of topics that were deleted since they were applied. Nothing else would create a derived one again. */
+  reopenMissing(): void {
     const open = new Set(this.#open)
-    const isMissing = (entry: Entry, kind: Entry['kind']): boolean => entry.kind === kind && topics.byName(entry.name) === null
-    this.#open = this.#entries.filter(entry => open.has(entry) || isMissing(entry, 'derived'))
-    const statusOf = ({ name: subject }: Entry): DutyStatus => {
-      const reason = `${subject} was deleted. Undelete or restore it, create it with "bayou apply", or remove its declaration.`
-      log.error({ topic: subject, reason }, 'a topic differs from its declaration')
-      return { kind: 'declared-topic', subject, state: 'failing', reason, since: env.clock.now(), failures: 1 }
-    }
-    const missing = this.#entries.filter(entry => !open.has(entry) && isMissing(entry, 'topic'))
-    this.#missing = new Map(missing.map(entry => [entry, this.#missing.get(entry) ?? statusOf(entry)]))
+    const isMissing = ({ kind, name }: Entry): boolean =>
+      (kind === 'topic' || kind === 'derived') && this.#parts.broker.topics.byName(name) === null
+    this.#open = this.#entries.filter(entry => open.has(entry) || isMissing(entry))
   }
 
   /** Tries the open entries. A conflict with the cluster holds up only its own entry, and an invalid entry holds up all. */
