@@ -17,10 +17,26 @@ const withoutAcls: Finding = {
   advice: 'Set authorizer.class.name, or authorization.enabled in the Helm chart.',
 }
 
-export async function checkTableCredentials(vendor: Pick<CredentialVendor, 'isEnabled' | 'verify'>, config: Config): Promise<Finding[]> {
+type Vendor = Pick<CredentialVendor, 'isEnabled' | 'verify' | 'readsObjects'>
+
+export async function checkTableCredentials(vendor: Vendor, config: Config): Promise<Finding[]> {
   if (!vendor.isEnabled) return []
   const trial = await vendor.verify().then(lifetimeMs => findingOfLifetime(lifetimeMs, config), findingOfFailure)
-  return config['authorizer.class.name'] === '' ? [trial, withoutAcls] : [trial]
+  const reads = trial.severity === 'error' ? [] : await checkReads(vendor)
+  return [trial, ...reads, ...(config['authorizer.class.name'] === '' ? [withoutAcls] : [])]
+}
+
+/** Only informs, because a role that is limited to some tables cannot read the trial's object either. */
+async function checkReads(vendor: Vendor): Promise<Finding[]> {
+  const finding = { id: 'credentials.read', severity: 'info', subject } as const
+  try {
+    if (await vendor.readsObjects()) return []
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error
+    return [{ ...finding, message: sentence(`It was not tested whether credentials can read files: ${error.message}`), advice: null }]
+  }
+  const advice = 'Unless their role is limited to some tables on purpose, give it s3:GetObject, and kms:Decrypt for a key of KMS.'
+  return [{ ...finding, message: 'Credentials can list a trial folder below topics/, but cannot read its files.', advice }]
 }
 
 function findingOfLifetime(lifetimeMs: number, config: Config): Finding {

@@ -6,6 +6,8 @@ import type { ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { after, test } from 'node:test'
+import { defaultConfig } from '../../src/config/settings.ts'
+import { checkTableCredentials } from '../../src/doctor/table-credentials.ts'
 import { inspect } from 'node:util'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
@@ -40,21 +42,27 @@ test('the trial fails if a session can list everything, or nothing', async () =>
     [404, /status 404/],
   ] as const) {
     const { service } = await serviceWith(response => response.end(sessionWith('secret')), { statusOf: () => listStatus })
-    await assert.rejects(service.verify(new MemoryStore()), message)
+    await assert.rejects(service.verify(), message)
   }
 })
 
-test('the trial reads an object and deletes it, unless the store refuses writes', async () => {
+test('the trial needs no read and no write, and the doctor tells of those that fail', async () => {
   let readStatus = 200
   const statusOf = (url: string): number => (!url.includes('list-type') ? readStatus : url.includes('trial') ? 200 : 403)
   const { service } = await serviceWith(response => response.end(sessionWith('secret')), { statusOf })
   const store = new MemoryStore()
-  assert.ok((await service.verify(store)) > 0)
+  const vendor = { isEnabled: true, verify: () => service.verify(), readsObjects: () => service.readsObjects(store) }
+  const told = async (): Promise<string> => {
+    assert.ok((await service.verify()) > 0)
+    const findings = await checkTableCredentials(vendor, defaultConfig())
+    return findings.flatMap(({ id, severity, message }) => (id === 'credentials.read' ? `${severity}: ${message}` : [])).join()
+  }
+  assert.equal(await told(), '')
   readStatus = 403
-  await assert.rejects(service.verify(store), { kind: 'denied', message: /can list it, but not read its files/ })
+  assert.match(await told(), /^info: .*cannot read its files/)
   assert.deepEqual(await store.list(''), [])
-  store.put = () => Promise.reject(new StoreError('full', 'no space'))
-  assert.ok((await service.verify(store)) > 0)
+  store.put = () => Promise.reject(new StoreError('throttled', 'status 503'))
+  assert.match(await told(), /^info: It was not tested.*503/)
 })
 
 test('only Ceph gets a policy without the statements for MinIO', async () => {

@@ -10,6 +10,7 @@ import { obstacleTo } from '../../../storage/journal/obstacles.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import type { FolderSession, TokenService } from '../../../storage/objects/s3/token-service.ts'
+import { withTimeout } from '../../../storage/tasks/timeout.ts'
 import type { Config } from '../../config/settings.ts'
 import { endpointForReaders, storeOptions } from '../../config/store-settings.ts'
 import { RateLimiter } from '../../logging/logging.ts'
@@ -40,6 +41,8 @@ interface AuditedSession extends FolderSession {
 
 /** Further addresses get a line for each request. */
 const AUDITED_ADDRESSES_MAX = 100
+/** The doctor waits this long for a store that is slow to write. */
+const READ_TRIAL_MS = 3000
 
 export class CredentialVendor {
   readonly isEnabled: boolean
@@ -102,6 +105,14 @@ export class CredentialVendor {
     return (this.#trial ??= this.#runTrial().finally(() => (this.#trial = null)))
   }
 
+  /** Runs `TokenService.readsObjects`. Credentials do not depend on it: a role may read only some tables. Throws StoreError. */
+  async readsObjects(): Promise<boolean> {
+    const { env, engine } = this.#parts
+    const reads = await withTimeout(env.clock, READ_TRIAL_MS, (await this.#openService()).readsObjects(engine.store))
+    if (reads === undefined) throw new StoreError('timeout', `the store has not answered within ${READ_TRIAL_MS} ms`)
+    return reads
+  }
+
   /** Consumers wait only until the rows have left the newest version of the table. Credentials read the earlier ones too. */
   async #hasRestoredRows({ id }: TopicRecord): Promise<boolean> {
     const { journal, engine } = this.#parts
@@ -116,7 +127,7 @@ export class CredentialVendor {
   async #runTrial(): Promise<number> {
     this.#hasPassedTrial = false
     const service = await this.#openService()
-    const lifetimeMs = await service.verify(this.#parts.engine.store).catch((error: unknown) => {
+    const lifetimeMs = await service.verify().catch((error: unknown) => {
       // The cached sessions may reach too far as well.
       if (error instanceof StoreError && error.kind === 'unsupported') this.#sessions.clear()
       throw error

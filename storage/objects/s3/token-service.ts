@@ -12,7 +12,6 @@ import { isCephRequestId } from '../bucket/server-signs.ts'
 import type { Authorities } from '../http/authorities.ts'
 import { StoreError } from '../object-store.ts'
 import type { ObjectStore } from '../object-store.ts'
-import { isRefusal } from '../watched-store.ts'
 import { awsRequestHandler, defaultChain, trustedAuthorities } from './credentials.ts'
 import type { S3Credentials } from './credentials.ts'
 import { findEndpoint, isAwsServer, serviceUrlOf } from './endpoint.ts'
@@ -105,10 +104,10 @@ export class TokenService {
   }
 
   /**
-   * Tests that a session can list and read its own folder, but not list the one above it, and returns its lifetime in milliseconds. A server
-   * that ignores session policies would give each reader all rights of the broker. `store` is the broker's own way to the same store.
+   * Tests that a session can list its own folder, but not the one above it, and returns its lifetime in milliseconds. A server that ignores
+   * session policies would give each reader all rights of the broker.
    */
-  async verify(store: Pick<ObjectStore, 'put' | 'delete'>): Promise<number> {
+  async verify(): Promise<number> {
     const session = await this.issue(TRIAL_FOLDER, 'trial')
     const lifetimeMs = session.expiresAt - this.#env.clock.now()
     const [own, others] = await Promise.all([this.#mayList(session, TRIAL_FOLDER), this.#mayList(session, topicsFolder)])
@@ -118,25 +117,16 @@ export class TokenService {
         'credentials for one table can list the others: the server ignores session policies, or the policy of the bucket allows it',
       )
     if (!own) throw new StoreError('denied', 'credentials for a table cannot list it: their role needs s3:ListBucket and s3:GetObject')
-    if (await this.#deniesReads(session, store))
-      throw new StoreError(
-        'denied',
-        'credentials for a table can list it, but not read its files: their role needs s3:GetObject, and kms:Decrypt for a key of KMS',
-      )
     return lifetimeMs
   }
 
-  async #deniesReads(session: FolderSession, store: Pick<ObjectStore, 'put' | 'delete'>): Promise<boolean> {
+  /** Whether a session can read a new object of its own folder. `store` is the broker's own way to the same store. */
+  async readsObjects(store: Pick<ObjectStore, 'put' | 'delete'>): Promise<boolean> {
+    const session = await this.issue(TRIAL_FOLDER, 'trial')
     const key = `${TRIAL_FOLDER}/${this.#env.uuid()}`
+    await store.put(key, [Uint8Array.of(0)])
     try {
-      await store.put(key, [Uint8Array.of(0)])
-    } catch (error) {
-      // The tables of a store that refuses writes can still be read.
-      if (isRefusal(error)) return false
-      throw error
-    }
-    try {
-      return !(await this.#mayRead(session, key))
+      return await this.#mayRead(session, key)
     } finally {
       await store.delete([key])
     }
