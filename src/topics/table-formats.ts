@@ -32,7 +32,8 @@ export function formatsOfTable(table: SnapshotView, configs: Configs, config: Co
   // Another config has changed since the last backfill.
   if (hash !== undefined) return { ...(hasValues && { [VALUE]: 'auto' }), ...(hasKeys && { [KEY]: 'auto' }) }
   // The columns of `json` and `schema` outlast these formats, so only the newest rows tell whether they were still in force.
-  if (!endsTyped(table)) return {}
+  // The newest file can have older ones too, after a merge.
+  if (table.wasLastFlushUntyped || !endsTyped(table)) return {}
   return { [VALUE]: owners.includes(schemaOwner) ? 'schema' : 'json', ...(hasKeys && { [KEY]: 'schema' }) }
 }
 
@@ -52,18 +53,15 @@ function formatsWithHash(hash: string, configs: Configs, config: Config): Config
   return undefined
 }
 
-/**
- * Whether all messages of Bayou's newest file are in columns. Some would prove nothing, since a merge joins typed rows with later ones. A
- * message can have both typed values and its bytes, and a tombstone has neither.
- */
+/** False only if Bayou's newest file shows that it has no typed values. A message can have both those and its bytes. */
 function endsTyped(table: SnapshotView): boolean {
   let newest: TableFile | undefined
   for (const file of table.allFiles())
     if (isOwnDataFile(file.key) && (newest === undefined || newestRecordMs(file) > newestRecordMs(newest))) newest = file
-  if (newest?.columnStats === undefined) return false
+  if (newest === undefined) return true
   const { columnStats, records } = newest
   const nullsOf = (path: ColumnPath): number | undefined => unpackStats(columnStats)(path, 'binary').nulls
-  const names = new Set(valueFieldsOf(table.metadata).flatMap(field => (ownerOf(field) === keyOwner ? [] : field.name)))
-  const isFull = (path: ColumnPath): boolean => names.has(path[0]!) && nullsOf(path) === 0
-  return nullsOf(['value']) === records || statedPaths(columnStats).some(isFull)
+  const names = new Set(valueFieldsOf(table.metadata).map(({ name }) => name))
+  const hasValues = (path: ColumnPath): boolean => names.has(path[0]!) && (nullsOf(path) ?? records) !== records
+  return columnStats !== undefined && (nullsOf(['value']) === records || statedPaths(columnStats).some(hasValues))
 }

@@ -32,7 +32,7 @@ import { parseStats } from './stats.ts'
 import type { OffsetRange, ReadStats } from './stats.ts'
 import { currentTag } from './table-file.ts'
 import type { TableFile } from './table-file.ts'
-import { asUntyped, hasValuesAsBytes, marksOfAdd, stalenessOf } from './typing.ts'
+import { asUntyped, hasValuesAsBytes, isTyped, marksOfAdd, stalenessOf } from './typing.ts'
 
 export type { TableFile }
 
@@ -112,6 +112,8 @@ export interface SnapshotView {
   readonly foreign: ForeignFiles
   /** False if no file has ever been `isMisstated`, which spares each maintenance pass a look at all files. */
   readonly mayHaveMisstated: boolean
+  /** Whether the last flush wrote no typed columns, even if its files were merged since. False if the checkpoint is newer than it. */
+  readonly wasLastFlushUntyped: boolean
   readonly removed: RemovedBytes
   /** Whether readers would miss rows, or get rows at offsets that are not theirs, until the table is repaired. */
   readonly misleadsReaders: boolean
@@ -199,6 +201,7 @@ export class Snapshot implements SnapshotView {
   /** Set during a load only, because it may refer to another snapshot. */
   columnStatsOf: ColumnStatsOf | undefined
   mayHaveMisstated = false
+  wasLastFlushUntyped = false
 
   get version(): number {
     return this.#version
@@ -256,6 +259,8 @@ export class Snapshot implements SnapshotView {
       for (const mark of parseMarks(this.liveFile(remove)?.marks)) if (isLackMark(mark)) this.foreign.inheritedLacks.add(mark)
     })
     yield* this.absorbInSteps(hasStaleRows ? { ...commit, adds: commit.adds.map(asUntyped) } : commit, version, originOf(commit, version))
+    if (isOwnCommit(commit) && commit.commitInfo?.operation === 'STREAMING UPDATE' && commit.adds.length > 0)
+      this.wasLastFlushUntyped = !commit.adds.some(({ path }) => isTyped(this.file(path) ?? {}))
     this.#version = version
     if (!(yield* changesRows(commit))) return
     this.rowsChangedAt = version

@@ -98,15 +98,39 @@ for (const how of ['restart', 'forget'] as const) {
   })
 }
 
-for (const [values, format] of [
-  [['{"amount":1.50}'], 'json'],
-  [['{"amount":1}', '{"other":1}', null], 'json'],
-  // A merge of rows from before and after the end of the format looks the same.
-  [['{"amount":1}', 'no JSON'], 'bytes'],
-] as const) {
-  test(`a table of an earlier release has the format ${format} after ${values.map(String).join(' and ')}`, async t => {
+for (const values of [['{"amount":1.50}'], ['{"amount":1}', 'no JSON'], ['{"amount":1.50}', '{"other":1}', null]]) {
+  test(`a table of an earlier release keeps the format json after ${values.map(String).join(' and ')}`, async t => {
     const { write, forget, shows } = await scene(t, { '--table-value-format': 'json' })
+    await write()
     await write(0, values)
+    const broker = await forget()
+    await write()
+    await shows(broker, 'json,bytes,200')
+  })
+}
+
+for (const format of ['json', 'bytes']) {
+  test(`a table of an earlier release whose last flush had the format ${format} keeps it after a merge with a malformed message`, async t => {
+    const { first, topic, write, forget, shows } = await scene(t, { '--table-flush-interval-ms': '10' }, 1, {
+      'bayou.value.format': 'json',
+    })
+    await write(0, ['{"amount":1}', 'no JSON'])
+    const change = () => first.services.topics.alterConfigs('t', () => ({}), {})
+    if (format === 'bytes') await change()
+    const { table } = first.engine.shardOf(topic().id, 0)!
+    // `write` would take a second for each flush.
+    const producer = new Kafka({ brokers: [first.address], logLevel: logLevel.NOTHING }).producer({
+      createPartitioner: Partitioners.DefaultPartitioner,
+    })
+    await producer.connect()
+    for (let files = 2; files <= 32; files++) {
+      const { version } = table.snapshot
+      await producer.send({ topic: 't', messages: [{ value: files < 32 ? '{"amount":1}' : 'no JSON' }] })
+      await eventually('the flush', () => table.snapshot.version > version)
+    }
+    await producer.disconnect()
+    await eventually('the merge', () => table.snapshot.fileCount === 1, 60_000)
+    await change()
     const broker = await forget()
     await write()
     await shows(broker, `${format},bytes,200`)
