@@ -26,6 +26,7 @@ export function logConfigOfTopic(topic: TopicRecord, config: Config): TopicLogCo
 export function logConfigOf(own: Readonly<Record<string, string>>, config: Config): TopicLogConfig {
   const value = (name: string): string => effectiveTopicConfig(topicConfigDefinition(name)!, own, config).trim()
   const compression = value('compression.type')
+  const flushIntervalMs = Number(value('bayou.table.flush.interval.ms'))
   return {
     maxMessageBytes: Number(value('max.message.bytes')),
     maxDecompressedMessageBytes: Number(value('max.decompressed.message.bytes')),
@@ -35,8 +36,8 @@ export function logConfigOf(own: Readonly<Record<string, string>>, config: Confi
     compression: compression === 'uncompressed' ? 'none' : (compression as TopicLogConfig['compression']),
     ...compressionLevelOf(compression, value),
     ...retentionRuleOf(value),
-    flushIntervalMs: Number(value('bayou.table.flush.interval.ms')),
-    ...(own['bayou.table.flush.interval.ms'] !== undefined && { hasOwnFlushInterval: true }),
+    flushIntervalMs,
+    ...(flushIntervalMs > config['table.flush.interval.ms'] && { hasLongFlushInterval: true }),
     flushBytes: Number(value('bayou.table.flush.bytes')),
     pollIntervalMs: Number(value('bayou.table.poll.interval.ms')),
     ...(own['bayou.table.poll.interval.ms'] !== undefined && { hasOwnPollInterval: true }),

@@ -235,7 +235,7 @@ export class FlushSchedule {
   }
 
   get #hasManyRows(): boolean {
-    return this.#rowsSinceStart >= (this.#deps.options.worthwhileRows ?? Infinity) && this.#shard.config.hasOwnFlushInterval !== true
+    return this.#rowsSinceStart >= (this.#deps.options.worthwhileRows ?? Infinity) && this.#shard.config.hasLongFlushInterval !== true
   }
 
   #untilNextMs(): number {

@@ -25,8 +25,8 @@ export interface TopicLogConfig extends RetentionRule {
   /** Level of gzip or zstd; the default of the library if absent. */
   readonly compressionLevel?: number
   readonly flushIntervalMs: number
-  /** Whether the flush interval is set on the topic itself. */
-  readonly hasOwnFlushInterval?: boolean
+  /** Whether the topic has a longer flush interval than the broker's default. */
+  readonly hasLongFlushInterval?: boolean
   readonly flushBytes: number
   /** Longest time between two polls for appended rows, milliseconds; -1: no polls. If absent, such rows never become records. */
   readonly pollIntervalMs?: number

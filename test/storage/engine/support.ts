@@ -69,7 +69,7 @@ export class TestBroker {
       readonly gate?: Gate
       readonly options?: Partial<EngineOptions>
       readonly flushIntervalMs?: number
-      readonly hasOwnFlushInterval?: boolean
+      readonly hasLongFlushInterval?: boolean
       readonly flushBytes?: number
       readonly maxMessageBytes?: number
       readonly pollIntervalMs?: number
@@ -106,7 +106,7 @@ export class TestBroker {
       configOf: () => ({
         ...config,
         flushIntervalMs: settings.flushIntervalMs ?? 100,
-        hasOwnFlushInterval: settings.hasOwnFlushInterval ?? false,
+        hasLongFlushInterval: settings.hasLongFlushInterval ?? false,
         flushBytes: settings.flushBytes ?? config.flushBytes,
         maxMessageBytes: settings.maxMessageBytes ?? config.maxMessageBytes,
         ...(settings.pollIntervalMs !== undefined && { pollIntervalMs: settings.pollIntervalMs }),

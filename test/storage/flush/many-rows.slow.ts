@@ -44,11 +44,11 @@ test('a topic that has no worthwhile rows in its interval keeps its pace', async
   assert.deepEqual(withRows.commits, without.commits)
 })
 
-test('a topic with its own interval keeps its pace, however many rows it gets', async () => {
+test('a topic with a long interval of its own keeps its pace, however many rows it gets, and one with a short one does not', async () => {
   const { config } = loadConfig({ flags: {}, environment: {} })
-  const [usual, own] = [{}, { 'bayou.table.flush.interval.ms': '60000' }].map(configs => logConfigOf(configs, config).hasOwnFlushInterval)
-  assert.equal(usual, undefined)
-  const [without, withRows] = [await scene(MINUTE), await scene(MINUTE, { worthwhileRows: 50, hasOwnFlushInterval: own })]
+  const isLong = (ms?: string) => logConfigOf(ms ? { 'bayou.table.flush.interval.ms': ms } : {}, config).hasLongFlushInterval === true
+  assert.deepEqual([undefined, '15000', '60000', '60001', '600000'].map(isLong), [false, false, false, true, true])
+  const [without, withRows] = [await scene(MINUTE), await scene(MINUTE, { worthwhileRows: 50, hasLongFlushInterval: true })]
   for (const one of [without, withRows]) await steady(one, [one.topic], 80, 1000, 3 * MINUTE)
   assert.deepEqual(withRows.commits, without.commits)
 })

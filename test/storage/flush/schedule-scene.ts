@@ -17,7 +17,7 @@ export interface Scene {
 
 export async function scene(
   flushIntervalMs: number,
-  { flushBytes = 1e9, partitions = 1, worthwhileRows = Infinity, hasOwnFlushInterval = false } = {},
+  { flushBytes = 1e9, partitions = 1, worthwhileRows = Infinity, hasLongFlushInterval = false } = {},
 ): Promise<Scene> {
   const env = new SimEnv(1)
   const commits: number[] = []
@@ -26,7 +26,7 @@ export async function scene(
   const broker = await env.run(
     TestBroker.start(env, new MemoryStore({ clock: env.clock }), {
       flushIntervalMs,
-      hasOwnFlushInterval,
+      hasLongFlushInterval,
       flushBytes,
       options: { cacheBytes: 1e8, flush, lane },
       gate: (operation, key) => {
