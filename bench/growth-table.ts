@@ -1,4 +1,4 @@
-/** The table of bench/README.md that shows what ten times as many topics, partitions, connections, groups or files cost. */
+/** The table of a report that shows what ten times as many topics, partitions, connections, groups or files cost. */
 import { growths } from './cases/growth.ts'
 import type { Report } from './results.ts'
 import { round } from './stats.ts'

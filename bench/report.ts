@@ -28,7 +28,7 @@ const plotFolder = 'performance'
 export async function writeReport(files: readonly string[], folder = resultsFolder): Promise<void> {
   const report = await readReports(files)
   const parts = ['# Report', head(report), renderTargets(report), renderKeyFigures(report)]
-  parts.push(await writePlots(report, folder), renderTables(report))
+  parts.push(await writePlots(report, folder), renderGrowth(report) ?? '', renderTables(report))
   await writeFile(join(folder, 'report.md'), `${parts.join('\n\n')}\n`)
 }
 
@@ -51,7 +51,7 @@ export async function writeKeyFigures(files: readonly string[], root = checkout)
     ...Object.fromEntries(tables.map(([name, table]) => [name, isWhole ? table : withHead(table)])),
     bills: renderPublishedBills(report),
   })
-  await writeParts(join(root, 'bench', 'README.md'), { details: withHead(renderPublishedDetails(report)), growth: renderGrowth(report) })
+  await writeParts(join(root, 'bench', 'README.md'), { details: withHead(renderPublishedDetails(report)) })
 }
 
 async function writeParts(document: string, parts: Readonly<Record<string, string | null>>): Promise<void> {

@@ -30,7 +30,7 @@ export interface Sizing {
   readonly limits: readonly Limit[]
 }
 
-/** From bench/README.md, "Where the CPU time goes", on MinIO. JSON is the slowest of its data sets. */
+/** Measured on MinIO; see bench/README.md, "The sizing model". */
 export const cpuSecondsPerGB = { mainIn: 2.1, mainOut: 1.3, othersOut: 0.1, flush: { bytes: 2.1, json: 1000 / 63.3 } } as const
 /** The broker that was measured: a main thread and one Parquet thread, in the container of docs/PRODUCTION.md. */
 export const brokerSize = { cores: 2, memoryBytes: 1024 ** 3 } as const

@@ -109,7 +109,7 @@ describe('report of the bench', () => {
     const part = (name: string): string => `<!-- ${name}: generated -->\nold ${name}\n<!-- ${name}: end -->\n`
     await Promise.all([mkdir(docs), mkdir(join(root, 'bench'))])
     await writeFile(page, `# Title\n${part('key figures')}middle\n${part('costs')}last words\n`)
-    await writeFile(details, part('details') + part('growth'))
+    await writeFile(details, `${part('details')}last words\n`)
     return { root, docs, json, page, details }
   }
 
@@ -123,7 +123,7 @@ describe('report of the bench', () => {
     const text = await readFile(page, 'utf8')
     assert.match(text, /^# Title\n[^]*middle\n[^]*last words\n$/)
     assert.doesNotMatch(text, /old key figures/)
-    assert.match(await readFile(details, 'utf8'), /^\| one record after the other \| 1.5 \|[^]*old growth/m)
+    assert.match(await readFile(details, 'utf8'), /^\| one record after the other \| 1.5 \|[^]*last words/m)
     const files = await readdir(join(docs, 'performance'))
     assert.deepEqual(files.toSorted(), ['bursts.svg', 'latency.svg'])
     for (const file of files) {
