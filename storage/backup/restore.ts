@@ -173,7 +173,8 @@ export async function restoreTopic(
   const level = Math.max(old.level, later.repetitions.size > 0 ? erasuresLevel : 0)
   const refusalOf = (state: JournalState): string | null => {
     const taken = state.topicNamesByCollisionKey.get(collisionKey(name))
-    if (taken !== undefined) return `the topic ${taken} exists`
+    // A declared topic that is purged is created again at once.
+    if (taken !== undefined) return `the topic ${taken} exists; choose another name with --as, or delete that topic without --purge`
     const [behind] = state.level < level ? brokersBelow(state, level) : []
     return behind === undefined ? null : `broker ${behind} runs a release that is older than the backup or its erasures`
   }

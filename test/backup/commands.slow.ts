@@ -123,7 +123,7 @@ test('a restored cluster has everything, and one topic returns under a new name'
   assert.equal((await recordsOf(await serve(t, 'a2', settings), 'orders')).length, 20_015)
   await fails(backup('create @ta --store @a2'), 1, /backups of another cluster/)
 
-  await fails(backup('restore @ta --store @a --topic orders'), 1, /the topic orders exists/)
+  await fails(backup('restore @ta --store @a --topic orders'), 1, /the topic orders exists; .* without --purge/)
   await fails(backup('restore @ta --store @a --topic none --as x'), 1, /has no topic none/)
   await fails(backup('restore @ta --store @a --topic orders --as a/b'), 1, /invalid/)
   await json(`restore @ta --store @a --topic orders --as earlier --id ${first.id}`)
