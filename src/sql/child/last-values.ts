@@ -11,11 +11,18 @@ const BRACE_CLOSE = 0x7d
 const COLON = 0x3a
 const QUOTE = 0x22
 const BACKSLASH = 0x5c
+const LETTER_U = 0x75
+const HASH_PRIME = 0x01000193
 /** With more names in the open objects, comparing each with those before it would take too long. */
 const NAMES_MAX = 512
 const number = foundNumber()
 /** The hashes of the names in the objects that are open, and where those of each object begin. */
 const [hashes, firsts] = [new Int32Array(NAMES_MAX), new Int32Array(NAMES_MAX)]
+/** The characters that short escapes stand for, by the letter after the backslash. */
+const unescaped = Uint8Array.from(
+  { length: 256 },
+  (_, letter) => '\b\f\n\r\t'.charCodeAt('bfnrt'.indexOf(String.fromCharCode(letter))) || letter,
+)
 
 /** Defines the SQL functions `lastValues` and `repeatedNames`. */
 export function defineLastValues(connection: DuckDBConnection): void {
@@ -69,7 +76,8 @@ function printedOnce(bytes: Uint8Array, start: number, end: number, names: Set<s
   return hasRepeats ? Buffer.from(printed, 'latin1') : null
 }
 
-function mayRepeat(bytes: Uint8Array, start: number, end: number): boolean {
+/** The quick test before the costly one. It is true for all JSON that repeats a field, and for little else. */
+export function mayRepeat(bytes: Uint8Array, start: number, end: number): boolean {
   let count = 0
   let depth = 0
   /** Where the last string begins and ends. */
@@ -82,11 +90,7 @@ function mayRepeat(bytes: Uint8Array, start: number, end: number): boolean {
       while (at < end && bytes[at] !== QUOTE) at += bytes[at] === BACKSLASH ? 2 : 1
       close = at
     } else if (byte === COLON) {
-      let hash = 0
-      for (let index = open; index < close; index++) {
-        if (bytes[index] === BACKSLASH) return true
-        hash = (Math.imul(hash, 31) + bytes[index]!) | 0
-      }
+      const hash = hashOf(bytes, open, close)
       for (let index = firsts[depth]!; index < count; index++) if (hashes[index] === hash) return true
       if (count === NAMES_MAX) return true
       hashes[count++] = hash
@@ -96,4 +100,26 @@ function mayRepeat(bytes: Uint8Array, start: number, end: number): boolean {
     } else if (byte === BRACE_CLOSE && depth > 0) count = firsts[depth--]!
   }
   return false
+}
+
+/** Hashes the UTF-16 units of a name, so that all ways to escape it have one hash. */
+function hashOf(bytes: Uint8Array, start: number, end: number): number {
+  let hash = 0
+  for (let at = start; at < end;) {
+    let unit = bytes[at++]!
+    if (unit === BACKSLASH && bytes[at] !== LETTER_U) unit = unescaped[bytes[at++]!]!
+    else if (unit === BACKSLASH) {
+      unit = 0
+      for (const last = ++at + 4; at < last; at++) unit = (unit << 4) | ((bytes[at]! & 0xf) + 9 * (bytes[at]! >> 6))
+    } else if (unit >= 0xc0) {
+      unit &= unit >= 0xf0 ? 0x07 : unit >= 0xe0 ? 0x0f : 0x1f
+      while (at < end && bytes[at]! >> 6 === 2) unit = (unit << 6) | (bytes[at++]! & 0x3f)
+      if (unit > 0xffff) {
+        hash = Math.imul(hash ^ (0xd7c0 + (unit >> 10)), HASH_PRIME)
+        unit = 0xdc00 | (unit & 0x3ff)
+      }
+    }
+    hash = Math.imul(hash ^ unit, HASH_PRIME)
+  }
+  return hash
 }
