@@ -28,6 +28,8 @@ export interface Query {
   readonly limit: number
   /** For the broker's own statements: views that add to or replace the usual ones, by the first part of a table name. */
   readonly schemas?: ReadonlyMap<string, View>
+  /** Reads the columns as other Delta readers do, also where a release before 0.8.0 wrote the first value of a repeated field. */
+  readonly keepsFirstValues?: boolean
 }
 
 /** The topics, as one user may read them. */
@@ -99,7 +101,11 @@ export async function runQuery(job: Job, query: Query, topics: Topics): Promise<
   }
 }
 
-async function answer(job: Job, { sql, sinceMs, limit }: Query, { inspection, names, sources, topics }: Opened): Promise<Answer> {
+async function answer(
+  job: Job,
+  { sql, sinceMs, limit, keepsFirstValues = false }: Query,
+  { inspection, names, sources, topics }: Opened,
+): Promise<Answer> {
   for (const source of sources.values()) source.rows = await job.mount(source.table)
   const warnings: string[] = []
   const definitions: string[] = []
@@ -131,7 +137,10 @@ async function answer(job: Job, { sql, sinceMs, limit }: Query, { inspection, na
   if (definitions.length > 0) await job.execute(definitions.join(';\n'))
 
   const select = () => job.selectJson(withRenames(sql, renames), limit)
-  const { columns, rows, rowCount, cutAt } = await withMessageFields({ job, sql, views, inspection, services: topics, warnings }, select)
+  const { columns, rows, rowCount, cutAt } = await withMessageFields(
+    { job, sql, views, inspection, services: topics, warnings, keepsFirstValues },
+    select,
+  )
   if (cutAt === 'bytes') warnings.push(`The result ends after ${rowCount} rows, because it may have at most 16 MiB.`)
   if (inspection.readsBytesAsText && views.some(({ hasRecords }) => hasRecords))
     warnings.push('The key and the value of a record are bytes: JSON functions need decode(value).')

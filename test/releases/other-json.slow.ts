@@ -62,13 +62,10 @@ test('its tables and derived topics, through an upgrade and a rollback', onlyFor
         assert.deepEqual([rows, warnings], [[[isOld ? 0 : 11]], []], format)
         if (isOld) continue
         assert.deepEqual(await answerTo(`SELECT count(*), count("user") FROM "${format}" WHERE "offset" <> 3`), [[[21, 20]], []])
-        for (const [where, count] of [
-          [`"user" = 'u1'`, 11],
-          [`"user" = 'anonymous'`, 0],
-        ] as const) {
-          const preview = await api.call('POST /topics/:topic/erasures/preview', { topic: format, where })
-          assert.deepEqual([preview.records, preview.warnings], [count, []], where)
-        }
+        const preview = (where: string) => api.call('POST /topics/:topic/erasures/preview', { topic: format, where })
+        const [last, first] = [await preview(`"user" = 'u1'`), await preview(`"user" = 'anonymous'`)]
+        assert.deepEqual([last.records, last.warnings, first.records, first.notReached], [11, [], 10, last.notReached], format)
+        assert.match(first.warnings.join(), /^The condition matches 10 rows only by the first value/)
       }
       if (!isOld) assert.deepEqual(await answerTo('SELECT sum(req.ids[1]) FROM auto'), [[[90]], []])
     } finally {

@@ -27,6 +27,7 @@ import { asBytesWarnings } from './values-as-bytes.ts'
 export interface FieldParts {
   readonly job: Job
   readonly sql: string
+  readonly keepsFirstValues: boolean
   readonly views: readonly TopicView[]
   readonly inspection: Inspection
   readonly services: FieldServices
@@ -45,7 +46,8 @@ export async function withMessageFields<T>(parts: FieldParts, select: () => Prom
   const { job, inspection, services, warnings } = parts
   const views: TopicView[] = []
   for (const view of parts.views) {
-    const mended = !hasFirstValues(view) || namedIn(view).length === 0 ? { view, warnings: [] } : await withLastValues(job, view, services)
+    const isKept = parts.keepsFirstValues || !hasFirstValues(view) || namedIn(view).length === 0
+    const mended = isKept ? { view, warnings: [] } : await withLastValues(job, view, services)
     views.push(mended.view)
     warnings.push(...mended.warnings)
   }

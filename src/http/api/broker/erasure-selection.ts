@@ -1,5 +1,6 @@
 /** Turns the condition of an erasure into the positions of its records. */
 import { factsOf } from '../../../../storage/current/table-format.ts'
+import { hasRepeatedFields } from '../../../../storage/delta/column-flaws.ts'
 import { isLasting } from '../../../../storage/delta/locate-files.ts'
 import { isAppendOnly, suspension } from '../../../../storage/delta/schema.ts'
 import type { TableState } from '../../../../storage/delta/table-state.ts'
@@ -9,7 +10,7 @@ import type { Selected } from '../../../../storage/erasure/fingerprints.ts'
 import { ErasureRefusedError } from '../../../../storage/erasure/failures.ts'
 import { RUNS_MAX, findKeys, flushAll, tooManyError, unplacedError } from '../../../../storage/erasure/selection.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
-import { positionsOf } from '../../../../storage/parquet/positions.ts'
+import { countOf, positionsOf } from '../../../../storage/parquet/positions.ts'
 import type { Run } from '../../../../storage/parquet/positions.ts'
 import { storedOf } from '../../../sql/changes/apply.ts'
 import type { Stored } from '../../../sql/changes/apply.ts'
@@ -71,7 +72,11 @@ export async function selectRecords(
   const current = await currentTableOf(topic, context)
   const { runs, warnings } =
     where === undefined ? await withKeys(state, current, keys!, context) : await withCondition(topic, state, current, where, context)
-  const matched = positionsOf(runs)
+  // Other Delta readers see the first value of a repeated field in the files of releases before 0.8.0, so that value counts too.
+  const hasFirstValues = where !== undefined && hasRepeatedFields(state) && !hasOnlyBytes(fieldsOf(state.metadata))
+  const byFirst = hasFirstValues ? (await matching(`topics.${identifier(topic.name)}`, where, context, true)).runs : []
+  const matched = positionsOf(runs.concat(byFirst))
+  const onlyByFirst = hasFirstValues ? countOf(matched) - countOf(positionsOf(runs)) : 0
   // An erasure by key takes all rows of its keys.
   const { positions, spared } =
     where === undefined
@@ -86,6 +91,10 @@ export async function selectRecords(
       'Large values that a later change has left out, and that its row in the current-state table has taken over, unless the condition matches that row too.',
   ].filter(gap => gap !== false)
   const told = [...new Set(warnings), ...sparedGaps(spared)]
+  if (onlyByFirst > 0)
+    told.push(
+      `The condition matches ${rowsText(onlyByFirst)} only by ${firstValueWords}, which an older release wrote into the column. The erasure includes them, although consumers take the last value.`,
+    )
   const selected = { state, keys, positions }
   const omitted = omitsFingerprints(topic.id, selected) ? [`Not reached: ${OMITTED_GAP}`] : []
   const sideEffects = current?.stored.facts.isDatabase === true && current.stored.notes !== null ? [FORGOTTEN_DELETES] : []
@@ -168,7 +177,7 @@ async function inOutlivedRows(topic: TopicRecord, lacked: readonly string[], whe
   return { runs, warnings: [...warnings, `${lack}.`] }
 }
 
-async function matching(table: string, where: string, context: BrokerContext): Promise<Found> {
+async function matching(table: string, where: string, context: BrokerContext, keepsFirstValues = false): Promise<Found> {
   // The line feed ends an SQL comment in the condition. The query that evaluates it uses no aliases: DuckDB would confuse them with message
   // fields of the same name.
   const condition = `(\n${where}\n)`
@@ -178,11 +187,13 @@ async function matching(table: string, where: string, context: BrokerContext): P
   const runs = `SELECT p, min(o) AS a, max(o) AS b FROM (SELECT p, o, o - row_number() OVER (PARTITION BY p ORDER BY o) AS run FROM (${rows}) AS t(p, o))`
   const sql = `SELECT list([p, a, b]) AS runs FROM (${runs} GROUP BY p, run LIMIT ${RUNS_MAX + 1})`
   // `where` must also parse without parentheses around it, as in the last argument. That proves that it is a single condition.
-  const answer = await answerQuery({ sql, limit: 1, sinceMs: null, schemas }, context, `SELECT 1 WHERE\n${where}\n`).catch(
-    (error: unknown) => {
-      throw error instanceof ApiError && error.code === 'SQL_RESULT_LIMIT' ? tooManyError() : error
-    },
-  )
+  const answer = await answerQuery(
+    { sql, limit: 1, sinceMs: null, schemas, keepsFirstValues },
+    context,
+    `SELECT 1 WHERE\n${where}\n`,
+  ).catch((error: unknown) => {
+    throw error instanceof ApiError && error.code === 'SQL_RESULT_LIMIT' ? tooManyError() : error
+  })
   const [[found]] = JSON.parse(`[${answer.rows.join()}]`) as [[(number | null)[][] | null]]
   if (found !== null && found.length > RUNS_MAX) throw tooManyError()
   const selected = (found ?? []).map(([partition, first, last]): Run => {
