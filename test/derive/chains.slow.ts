@@ -68,6 +68,16 @@ test('chains of derived topics', async t => {
     }
   })
 
+  await t.test('a time of day is a text for a query that takes it as one', async () => {
+    await create(api, 'shifts', [{ begins: '09:00:00' }, { id: 2 }])
+    await derived('times', 'SELECT begins::TIME AS begins FROM shifts')
+    assert.deepEqual(await derived('labels', "SELECT coalesce(begins, 'unknown') AS label, begins.substr(1, 2) AS hour FROM times"), [
+      { label: '09:00:00', hour: '09' },
+      { label: 'unknown', hour: null },
+    ])
+    assert.deepEqual(await derived('late', "SELECT begins FROM times WHERE begins > '8:30'"), [{ begins: '09:00:00' }])
+  })
+
   await t.test('a local timestamp of Avro has no zone', async () => {
     const timeOf = (logicalType: string) => ({ type: 'long', logicalType })
     const stop = JSON.parse(record('Stop', { name: 'at', type: ['null', timeOf('local-timestamp-micros')] }))

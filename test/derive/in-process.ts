@@ -46,8 +46,17 @@ const batchOf = (values: readonly unknown[]) =>
     records: values.map(one => (typeof one === 'object' && one !== null && 'key' in one && 'value' in one ? one : message(one))),
   })
 
-/** `samples`: by source, the messages that give its fields their types. `read` takes the plan from the journal. */
-export async function compiled(job: Job, sql: string, samples: Record<string, readonly unknown[]>, read = planOf) {
+/**
+ * `samples`: by source, the messages that give its fields their types. `read` takes the plan from the journal. `older` are messages that
+ * only the tables have seen.
+ */
+export async function compiled(
+  job: Job,
+  sql: string,
+  samples: Record<string, readonly unknown[]>,
+  read = planOf,
+  older: readonly unknown[] = [],
+) {
   const config = valuesConfigOf({}, defaultConfig())
   const names = [...new Set((await job.inspect(sql)).references.map(({ path }) => path.join('.')))]
   const sources = []
@@ -55,7 +64,7 @@ export async function compiled(job: Job, sql: string, samples: Record<string, re
     valueFieldsOf(await typing.columnsOf({ topic: 't', config: { ...config, ...more }, table: null }, [batch]))
   for (const topic of names) {
     const batch = batchOf(samples[topic]!)
-    const fields = await columnsOf(batch)
+    const fields = await columnsOf(batchOf([...older, ...samples[topic]!]))
     const found = await withNamedFields(job, sql, fields, batch, named => columnsOf(named, { columnsMax: SCHEMA_COLUMNS_MAX }))
     sources.push({ paths: [[topic]], fields, ...found })
   }

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import avsc from 'avsc'
-import { withLastValues } from '../../src/sql/child/last-values.ts'
+import { mayRepeat, withLastValues } from '../../src/sql/child/last-values.ts'
 import { jobInProcess } from '../sql/in-process.ts'
 import { diceOf } from './forms/orders.ts'
 import type { Dice } from './forms/orders.ts'
@@ -88,6 +88,16 @@ test('the fields that a query names', async t => {
       assert.deepEqual([JSON.parse(once.toString()), withLastValues(once, 0, once.length)], [JSON.parse(text.toString()), null])
       assert.equal(withLastValues(text, 0, dice.pick([...text.keys()])), null)
     }
+  })
+
+  await t.test('an escaped name takes the costly search for repeats only if its object has it twice', () => {
+    const names = ['größe', 'größer', 'имя', 'имю', '名前', '😀', '😁', 'a/b', 'a\n', 'an', '"', '\\']
+    const escaped = (name: string) => `"${name.replaceAll(/[^]/g, unit => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)}"`
+    for (const one of names)
+      for (const other of names) {
+        const text = Buffer.from(`{${JSON.stringify(one).replace('/', '\\/')}:1,${escaped(other)}:2}`)
+        assert.equal(mayRepeat(text, 0, text.length), one === other, text.toString())
+      }
   })
 
   await t.test('a name means the same field, whether that came before or after the query', async () => {
@@ -197,6 +207,58 @@ test('the fields that a query names', async t => {
       'eve',
     ])
     assert.deepEqual(await run("SELECT 1 AS x FROM t WHERE author = 'Bob'", records), ['{"x":1}'])
+  })
+
+  await t.test('a text column stays a text, unless the query takes its members or elements', async () => {
+    const [text, object] = [
+      { m: 'hello', l: ['x'] },
+      { m: { a: 1 }, l: [{ a: 1 }] },
+    ]
+    for (const [sample, older] of [
+      [[text, object], []],
+      [[object], [text]],
+    ]) {
+      const rows = async (items: string, rest = '') => {
+        const step = await compiled(job, `SELECT ${items} FROM t ${rest}`, { t: sample }, undefined, older)
+        const { values, failed } = await step.run([text, object, { m: '{"a":7}' }])
+        return [...values, ...failed]
+      }
+      assert.deepEqual(await rows("coalesce(m, '-') AS value"), ['hello', '{"a":1}', '{"a":7}'])
+      assert.deepEqual(await rows("CASE WHEN json_valid(m) THEN m ->> 'a' ELSE m END AS value"), ['hello', '1', '7'])
+      assert.deepEqual(await rows("m ->> 'a' AS a"), ['{"a":null}', '{"a":"1"}', '{"a":"7"}'])
+      assert.deepEqual(await rows("coalesce(e, '-') AS value", ', unnest(l) u(e)'), ['x', '{"a":1}'])
+      assert.deepEqual(await rows('e.a + 1 AS a', ', unnest(l) u(e)'), ['{"a":2}', '0 type l'])
+    }
+  })
+
+  await t.test('a list that has only been empty never turns its later elements into texts unasked', async () => {
+    const [sample, later] = [[{ id: 1, l: [] }], [{ l: [1, { a: 2 }] }]]
+    assert.deepEqual(await run('SELECT l::JSON AS a, l::VARCHAR AS b FROM t', sample, later), ['{"a":[1,{"a":2}],"b":"[1,{\\"a\\":2}]"}'])
+    assert.deepEqual(await run('SELECT l, len(l) AS n FROM t WHERE l IS NOT NULL', sample, later), ['{"l":[1,{"a":2}],"n":2}'])
+    await assert.rejects(run('SELECT to_json(l) AS a FROM t', sample), { name: 'SqlError' })
+  })
+
+  await t.test('an alias wins over a field beyond the column limit, which the query gets if it needs it', async () => {
+    const records = [{ p: 2, ...wide(210, () => 1), total: 0 }]
+    assert.deepEqual(await run('SELECT p * 2 AS total FROM t WHERE total > 1', records), ['{"total":4}'])
+    assert.deepEqual(await run('SELECT total + 1 AS total FROM t', records), ['{"total":1}'])
+  })
+
+  await t.test('a cast declares a field for subqueries and unions too', async () => {
+    const rows = (sql: string) => run(sql, [{ id: 1 }], [{ amount: 5 }])
+    assert.deepEqual(await rows('SELECT s.amount::INT AS n FROM (SELECT id, amount FROM t) s'), ['{"n":5}'])
+    assert.deepEqual(await rows('SELECT t.amount::VARCHAR AS value FROM t UNION ALL SELECT amount FROM t'), ['5', '5'])
+  })
+
+  await t.test('a list of objects is counted whatever its elements are, and an object is cast as SQL prints it', async () => {
+    assert.deepEqual(await run('SELECT len(l) AS n FROM t', [{ l: [{ a: 1 }] }], [{ l: [{ a: 1 }, [1], 'x'] }]), ['{"n":3}'])
+    assert.deepEqual(await run('SELECT o::VARCHAR AS value FROM t', [{ o: { a: 1 } }]), ["{'a': 1}"])
+  })
+
+  await t.test('a star keeps to the column limit if the fields are too many for a plan', async () => {
+    const record = Object.fromEntries(Array.from({ length: 900 }, (_, at) => [`sensor_reading_${at}_mv`, at]))
+    const { plan } = await compiled(job, 'SELECT *, 1 AS one FROM t', { t: [record] })
+    assert.equal(plan.columns.length, 201)
   })
 
   await t.test('a star copies wide objects and maps, and members that were empty while they stay so', async () => {

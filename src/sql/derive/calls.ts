@@ -18,6 +18,8 @@ export interface Seen {
 export interface Survey {
   /** The fields that the query names, and that have had no value. */
   readonly blanks: readonly { readonly path: readonly string[]; readonly isList: boolean }[]
+  /** The fields that the query names, and that have objects or lists, but also scalars or a text column. */
+  readonly mixed: readonly (readonly string[])[]
   /** The objects that the query takes whole, and whose members are too many for a struct. */
   readonly maps: readonly (readonly string[])[]
   /** Whether a star stands for the members of an object that has too many to give each a type. */
@@ -31,6 +33,8 @@ export interface QuerySource extends Partial<Survey> {
   readonly paths: readonly (readonly string[])[]
   /** All typed columns of the source. */
   readonly fields: readonly ValueField[]
+  /** The names of the top-level columns in `fields` that whole messages do not get, for example because of the column limit. */
+  readonly added?: readonly string[]
   /** The SQL types of fields that no column can have, by the producer's names. */
   readonly types?: readonly (readonly [path: readonly string[], type: string])[]
 }
@@ -164,7 +168,7 @@ export interface DeriveCalls {
   /** Returns when the process can take a step. */
   prepare(input: null): null
   /** Reads a batch of messages from `file`, and writes there what the query names of them. Returns null if none is plain JSON. */
-  survey(input: { readonly sql: string; readonly file: string }): Survey | null
+  survey(input: { readonly sql: string; readonly file: string; readonly fields: readonly ValueField[] }): Survey | null
   /** The query must have passed `inspect`. Throws SqlError with the reason if it cannot be run record by record. */
   compile(input: {
     readonly sql: string

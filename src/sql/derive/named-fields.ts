@@ -19,10 +19,12 @@ export async function withNamedFields(
   fields: readonly ValueField[],
   sample: Uint8Array,
   columnsOf: (batch: Uint8Array) => Promise<readonly ValueField[]>,
-): Promise<(Survey & Pick<QuerySource, 'fields'>) | null> {
+): Promise<(Survey & Pick<QuerySource, 'fields' | 'added'>) | null> {
   await writeFile(join(job.folder, FILE), sample)
-  const survey = await job.derive('survey', { sql, file: FILE })
-  return survey && { ...survey, fields: joined(fields, await columnsOf(await readFile(join(job.folder, FILE)))) }
+  const survey = await job.derive('survey', { sql, file: FILE, fields })
+  if (survey === null) return null
+  const all = joined(fields, await columnsOf(await readFile(join(job.folder, FILE))))
+  return { ...survey, fields: all, added: all.slice(fields.length).map(({ name }) => name) }
 }
 
 /** A field keeps its column, unless that is a scalar and the query needs an object or a list. */

@@ -32,7 +32,7 @@ export interface UsedField extends ValueField {
 /** A field whose text the statement reads (ADR 145). */
 export interface FieldText {
   readonly path: readonly string[]
-  /** For a list, the text may be its elements joined by `elementSeparator`, or, in plans of 0.6.0 and 0.7.0, their number. Any other value then fails its record. */
+  /** For a list, the text may be its elements joined by `elementSeparator`, or their number. Any other value then fails its record. */
   readonly form: 'json' | 'elements' | 'count'
 }
 

@@ -130,7 +130,7 @@ export const expressions: Meanings = {
   "[upper(one) FOR one IN tags IF one <> '']": of('tags', tags => tags.filter(Boolean).map(tag => tag.toUpperCase())),
   "map_from_entries([row('state', status)])": ({ status }) => ({ state: status }),
   "props['page']": ({ props }) => props?.page,
-  "props::VARCHAR LIKE '%opt_out%'": of('props', props => 'opt_out' in props),
+  "(props ->> '$') LIKE '%opt_out%'": of('props', props => 'opt_out' in props),
   'tags[1]': ({ tags }) => tags?.[0],
   'tags[2:3]': of('tags', tags => tags.slice(1, 3)),
   'items[-1].sku': ({ items }) => items?.at(-1)?.sku,

@@ -69,8 +69,8 @@ export function inJob<T>({ parts, signal, caller }: BrokerContext, work: (job: J
   return parts.sql.run(work, signal, caller.holder)
 }
 
-/** Throws ApiError, SqlError, and the errors of the store and of tables. */
-export async function define(job: Job, sql: string, context: BrokerContext): Promise<Definition> {
+/** Without `surveys`, the query sees only the columns of whole messages. Throws ApiError, SqlError, and the errors of the store and of tables. */
+export async function define(job: Job, sql: string, context: BrokerContext, surveys = true): Promise<Definition> {
   const paths = new Map<TopicRecord['id'], { topic: TopicRecord; paths: (readonly string[])[] }>()
   for (const { path } of (await job.inspect(sql)).references) {
     const topic = await sourceAt(path, context)
@@ -79,7 +79,7 @@ export async function define(job: Job, sql: string, context: BrokerContext): Pro
   }
   const named = [...paths.values()]
   const typed: TypedSource[] = []
-  for (const { topic } of named) typed.push(await typedSource(job, sql, topic, context))
+  for (const { topic } of named) typed.push(await typedSource(job, surveys ? sql : null, topic, context))
   const types = await Promise.all(named.map(({ topic }, at) => sourceTypesOf(topic, typed[at]!.schemaIds, context.parts.broker)))
   const { findings, ...compiled } = await job.derive('compile', {
     sql,
@@ -89,6 +89,7 @@ export async function define(job: Job, sql: string, context: BrokerContext): Pro
   const sources = compiled.sources.map((shape, at) => ({ ...shape, configs: typed[at]!.configs, schemaIds: typed[at]!.schemaIds }))
   const needed: Plan = { v: planFormat, ...compiled, sources }
   const left = PLAN_LENGTH_MAX - planText(needed).length
+  if (left < 0 && surveys) return await define(job, sql, context, false)
   if (left < 0) throw new SqlError('invalid', 'the query names too many fields', 'Name fewer.')
   const plan = outlines.every(one => one !== null) && JSON.stringify({ outlines }).length <= left ? { ...needed, outlines } : needed
   const warnings = named.flatMap(({ topic }, at) =>
@@ -155,7 +156,7 @@ async function sourceAt(path: readonly string[], context: BrokerContext): Promis
  * Determines the fields of a source: the columns of its table if its format is `auto`, plus those that its newest records and its
  * registered schema would add, and those that the query names in its newest records. For a derived topic without records, examples of its rows stand in for them.
  */
-async function typedSource(job: Job, sql: string, topic: TopicRecord, context: BrokerContext): Promise<TypedSource> {
+async function typedSource(job: Job, sql: string | null, topic: TopicRecord, context: BrokerContext): Promise<TypedSource> {
   const { broker, tables } = context.parts
   const { typing, layouts } = broker.engine
   const configs = Object.fromEntries(Object.entries(topic.configs).filter(([name]) => READING_CONFIGS.includes(name)))
@@ -194,10 +195,10 @@ async function typedSource(job: Job, sql: string, topic: TopicRecord, context: B
   const fields = valueFieldsOf(metadata)
   const held = sample.batch === null ? 0 : await heldBy(topic, context)
   // Typing whole messages takes long, but only what the query names is typed of the larger sample.
-  const isCut = sample.records < Math.min(held, SAMPLE_RECORDS) && sample.formats.includes('JSON')
+  const isCut = sql !== null && sample.records < Math.min(held, SAMPLE_RECORDS) && sample.formats.includes('JSON')
   const larger = isCut ? await sampleOf(topic.name, { ...options, bytesMax: SAMPLE_BYTES }, broker.schemas, context) : sample
   const columnsOf = async (named: Uint8Array): Promise<readonly ValueField[]> => valueFieldsOf(await typing.columnsOf(unlimited, [named]))
-  const found = await withNamedFields(job, sql, fields, larger.batch ?? batch, columnsOf)
+  const found = sql === null ? null : await withNamedFields(job, sql, fields, larger.batch ?? batch, columnsOf)
   const isAll = held <= larger.records
   return {
     configs,

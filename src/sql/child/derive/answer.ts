@@ -4,7 +4,7 @@ import type { DeriveCall } from '../../derive/calls.ts'
 
 export async function answerDerive(connection: DuckDBConnection, { name, input }: DeriveCall): Promise<unknown> {
   if (name === 'compile') return await (await import('./compile.ts')).compile(connection, input.sql, input.sources)
-  if (name === 'survey') return await (await import('./survey.ts')).survey(connection, input.sql, input.file)
+  if (name === 'survey') return await (await import('./survey.ts')).survey(connection, input.sql, input.file, input.fields)
   const { evaluate } = await import('./evaluate.ts')
   return name === 'prepare' ? null : await evaluate(connection, input)
 }

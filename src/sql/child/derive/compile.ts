@@ -14,6 +14,7 @@ import { Declarations } from './declarations.ts'
 import { filtersOf } from './filters.ts'
 import { functionsOf, readsTodaysOffset } from './functions.ts'
 import { leavesIn } from './leaves.ts'
+import { mentionsIn } from './mentions.ts'
 import { outlineOf } from './outlines.ts'
 import { partsOf } from './outputs.ts'
 import type { Output } from './outputs.ts'
@@ -23,7 +24,7 @@ import { relationWith } from './readings.ts'
 import { impliedParts } from './record-names.ts'
 import { columnsOf, over } from './relations.ts'
 import { Rewriter, fillsAfter } from './rewrite.ts'
-import { withSourceTypes } from './source-types.ts'
+import { typesOfTexts, withSourceTypes } from './source-types.ts'
 import { isFurther } from './typed-fields.ts'
 import { aliasOf, namesIn, nodesOf, parsed, printed, refusal, selectOf } from './tree.ts'
 import type { Node } from './tree.ts'
@@ -33,7 +34,25 @@ type Result = ReturnType<DeriveCalls['compile']>
 
 const DECLARED_MAX = 200
 
+/** A text column gets the SQL type that its source knows if the query only passes it on or compares it as a time, or does not bind with a text. */
 export async function compile(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
+  const ofTexts = given.map(source => typesOfTexts(source.fields, source))
+  const asTexts = given.map((source, at) => ({ ...source, types: (source.types ?? []).filter(type => !ofTexts[at]!.includes(type)) }))
+  const withTypes = (): Promise<Result> => compileOver(connection, sql, given)
+  if (ofTexts.every(types => types.length === 0)) return await withTypes()
+  const plain = await compileOver(connection, sql, asTexts).catch(undefinedIfInvalid)
+  if (plain === undefined) return await withTypes()
+  const { comparedAsTimes } = mentionsIn(await parsed(connection, sql))
+  const used = plain.sources.flatMap(({ fields }, at) => typesOfTexts(fields, given[at]!))
+  const usesText = used.some(([path]) => !comparedAsTimes.has(folded(path.at(-1)!)))
+  return usesText ? plain : ((await withTypes().catch(undefinedIfInvalid)) ?? plain)
+}
+
+function undefinedIfInvalid(error: unknown): undefined {
+  if (!(error instanceof SqlError)) throw error
+}
+
+async function compileOver(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
   const [query, functions] = [await parsed(connection, sql), await functionsOf(connection)]
   const declarations = new Declarations(query, given)
   const rewriterOf = (access: Access): Rewriter => new Rewriter(structuredClone(query), declarations.sources, functions, access)

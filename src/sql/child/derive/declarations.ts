@@ -8,8 +8,8 @@ import type { QuerySource } from '../../derive/calls.ts'
 import { folded } from '../../sql-text.ts'
 import type { Unknown } from './passed-fields.ts'
 import { itemOf, withItem } from './typed-fields.ts'
-import { isLambda, unnestColumnsOf, unnestedBy } from './text-syntax.ts'
-import { aliasOf, nodesOf, tablesIn } from './tree.ts'
+import { isLambda, isLength, unnestColumnsOf, unnestedBy } from './text-syntax.ts'
+import { aliasOf, argumentsOf, nodesOf, tablesIn } from './tree.ts'
 import type { Node } from './tree.ts'
 
 const UNKNOWN_NAME =
@@ -21,36 +21,73 @@ export class Declarations {
   /** The paths of these fields, with whether a record has named them. */
   readonly declared = new Map<string, { readonly isSeen: boolean }>()
   readonly #query: Node
+  /** By source: the fields that whole messages get no column for, and that have the name of an alias. The alias wins if the query binds. */
+  readonly #withheld: ValueField[][]
 
   constructor(query: Node, sources: readonly QuerySource[]) {
     this.#query = query
-    this.sources = [...sources]
-    // DuckDB ignores a RENAME of a name that it does not find.
     const given = new Set(nodesOf(query).flatMap(({ alias, column_name_alias: names = [] }) => [alias ?? '', ...names].map(folded)))
+    this.#withheld = sources.map(({ fields, added = [] }) => fields.filter(({ name }) => given.has(folded(name)) && added.includes(name)))
+    this.sources = sources.map((source, at) => ({ ...source, fields: source.fields.filter(field => !this.#withheld[at]!.includes(field)) }))
+    // DuckDB ignores a RENAME of a name that it does not find.
     for (const { key } of [...nodesOf(query)].flatMap(({ rename_list: list = [] }) => list))
       if (!given.has(folded(key.column))) this.#respell(key.column)
   }
 
   /** Declares the field that an error of the binder names, or changes its spelling in the query. Returns false if it can do neither. */
   mend(message: string, unknown: readonly Unknown[]): boolean {
+    const [, quoted, name = quoted] = UNKNOWN_NAME.exec(message) ?? []
+    const isMeant = (field: ValueField): boolean => name !== undefined && isNamed(name, field.name, 1)
+    return this.#restore(isMeant) || this.#mendName(message, name, unknown) || this.#restore(() => true)
+  }
+
+  #restore(isWanted: (field: ValueField) => boolean): boolean {
+    const wanted = this.#withheld.map(fields => fields.filter(isWanted))
+    for (const [at, source] of this.sources.entries()) {
+      this.sources[at] = { ...source, fields: [...source.fields, ...wanted[at]!] }
+      this.#withheld[at] = this.#withheld[at]!.filter(field => !isWanted(field))
+    }
+    return wanted.some(fields => fields.length > 0)
+  }
+
+  #mendName(message: string, name: string | undefined, unknown: readonly Unknown[]): boolean {
     const [, ambiguous] = /Ambiguous reference to column name "([^"]+)"/.exec(message) ?? []
     if (ambiguous !== undefined) return this.#meanElement(folded(ambiguous))
-    const [, quoted, name = quoted] = UNKNOWN_NAME.exec(message) ?? []
     if (name === undefined) return false
     if (columnName(name, false) !== name) return this.#respell(name)
-    const cast = new Set(
-      nodesOf(this.#query).flatMap(node => (node.class === 'CAST' ? [(node['child'] as Node).column_names?.join('.')] : [])),
-    )
+    const casts = [...nodesOf(this.#query)].flatMap(node => (node.class === 'CAST' ? [(node['child'] as Node).column_names ?? []] : []))
     const before = JSON.stringify(this.sources.map(({ fields }) => fields))
     for (const { source, known, rest, written } of unknown.filter(one => folded(one.rest[0]!) === folded(name))) {
       const [path, { fields, blanks = [] }] = [[...known, ...rest], this.sources[source]!]
       const blank = blanks.find(one => one.path.length === path.length && one.path.every((field, at) => isNamed(field, path[at]!, at)))
       const isValid = path.every((one, at) => columnName(one, at === 0) === one)
-      if (!isValid || (blank === undefined && !cast.has(written.join('.')))) continue
-      this.sources[source] = { ...this.sources[source]!, fields: withField(fields, path, blank?.path, blank?.isList === true) }
+      // The cast of a top-level field may be outside its subquery, or in another part of a union.
+      const isCast = casts.some(
+        one => folded(path.length === 1 ? (one.at(-1) ?? '') : one.join('.')) === folded(path.length === 1 ? name : written.join('.')),
+      )
+      const isList = blank?.isList === true && !isCast
+      if (!isValid || (blank === undefined && !isCast) || (isList && !this.#ignoresElementType(path.at(-1)!))) continue
+      this.sources[source] = { ...this.sources[source]!, fields: withField(fields, path, blank?.path, isList) }
       this.declared.set(path.join('.'), { isSeen: blank !== undefined })
     }
     return before !== JSON.stringify(this.sources.map(({ fields }) => fields))
+  }
+
+  /** Whether the query only selects, unnests or counts a list, or tests it for NULL. Other expressions would turn its elements into texts. */
+  #ignoresElementType(name: string): boolean {
+    const nodes = [...nodesOf(this.#query)]
+    const operandsOf = (node: Node): Node[] =>
+      isLength(node) || unnestedBy(node) !== undefined
+        ? argumentsOf(node)
+        : /^OPERATOR_IS_(NOT_)?NULL$/.test(node.type ?? '')
+          ? node.children!
+          : []
+    const harmless = new Set([
+      ...nodes.flatMap(operandsOf),
+      ...nodes.flatMap(({ select_list: items = [] }) => items.filter(item => item.alias === undefined)),
+      ...(this.#query.select_list ?? []),
+    ])
+    return nodes.every(node => harmless.has(node) || folded(node.column_names?.at(-1) ?? '') !== folded(name))
   }
 
   /** A name that the query gives to the elements of a list means these, also if the messages have such a field. */

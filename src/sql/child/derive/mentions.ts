@@ -1,7 +1,7 @@
 /** What a query does with each name, as far as its syntax tells before any field is known. */
 import { columnName } from '../../../../storage/values/value-fields.ts'
 import { folded } from '../../sql-text.ts'
-import { textOperandsIn, unnestedBy } from './text-syntax.ts'
+import { isLength, parametersIn, unnestedBy } from './text-syntax.ts'
 import { argumentsOf, changedBy, namesIn, nodesOf } from './tree.ts'
 import type { Node } from './tree.ts'
 
@@ -12,10 +12,14 @@ export interface Mentions {
   readonly whole: ReadonlySet<string>
   /** Those of which the query takes members or elements. */
   readonly entered: ReadonlySet<string>
-  /** Those that a JSON function reads. */
-  readonly parsed: ReadonlySet<string>
-  /** Those that the query does nothing with but cast. */
+  /** Those that are taken as members of an alias or of an expression, so that the syntax does not tell of which field. */
+  readonly taken: ReadonlySet<string>
+  /** Those that the query does nothing with but cast, count with `len`, or put into an object. */
   readonly cast: ReadonlySet<string>
+  readonly counted: ReadonlySet<string>
+  readonly packed: ReadonlySet<string>
+  /** Those that the query only selects, or compares with a text such as `'9:00'` or `'2 hours'`. */
+  readonly comparedAsTimes: ReadonlySet<string>
   /** Those that a star follows. */
   readonly starred: ReadonlySet<string>
   readonly hasStar: boolean
@@ -33,17 +37,40 @@ export function mentionsIn(query: Node): Mentions {
     node && (node.column_names?.at(-1) ?? (partsOf(node)[1]?.['literal'] as { text?: string } | undefined)?.text)
   const listOf = (node: Node): Node | undefined => (/^(list|array)_/i.test(node.function_name ?? '') ? argumentsOf(node)[0] : undefined)
   const [paths, starred] = [namesIn(nodes), nodes.map(node => node.relation_name)]
-  const operands = new Set(nodes.flatMap(node => (node.class === 'CAST' ? [node['child'] as Node] : [])))
-  const [cast, others] = [true, false].map(is => setOf(nodes.filter(node => operands.has(node) === is).map(lastOf)))
+  const onlyAs = (operandsOf: (node: Node) => Node[]): Set<string> => {
+    const operands = new Set(nodes.flatMap(operandsOf))
+    const [some, others] = [true, false].map(is => setOf(nodes.filter(node => operands.has(node) === is).map(lastOf)))
+    return new Set(some!.values().filter(name => !others!.has(name)))
+  }
+  const given = nodes.flatMap(({ select_list: items = [], column_name_alias: names = [] }) => [
+    ...names,
+    ...items.map(({ alias }) => alias),
+  ])
+  const aliases = setOf([...given, ...parametersIn(nodes)])
+  const isIndirect = (base: Node | undefined): boolean =>
+    base !== undefined && (base.column_names === undefined || aliases.has(folded(base.column_names.at(-1)!)))
   // The element of a list has another name in the query.
   const lists = nodes.map(node => unnestedBy(node)?.at(-1) ?? lastOf(listOf(node)))
   return {
     names: setOf([...paths.flat(), ...starred, ...nodes.map(lastOf), ...nodes.flatMap(changedBy)]),
     whole: setOf([...nodes.map(lastOf), ...starred]),
     entered: setOf([...paths.flatMap(path => path.slice(0, -1)), ...starred, ...lists, ...nodes.map(node => lastOf(partsOf(node)[0]))]),
-    parsed: setOf(textOperandsIn(query, () => true).flatMap(({ names, reads }) => (reads === 'json' ? names.at(-1) : []))),
-    cast: new Set(cast!.values().filter(name => !others!.has(name))),
+    taken: setOf([
+      ...paths.flatMap(path => path.filter((_, at) => at > 0 && aliases.has(folded(path[at - 1]!)))),
+      ...nodes.filter(node => isIndirect(partsOf(node)[0])).map(lastOf),
+    ]),
+    cast: onlyAs(node => (node.class === 'CAST' ? [node['child'] as Node] : [])),
+    counted: onlyAs(node => (isLength(node) ? argumentsOf(node) : [])),
+    packed: onlyAs(node => (folded(node.function_name ?? '') === 'struct_pack' ? argumentsOf(node) : [])),
+    comparedAsTimes: onlyAs(node => (node === query ? (node.select_list ?? []) : timesComparedBy(node))),
     starred: setOf(starred),
     hasStar: nodes.some(node => node.class === 'STAR'),
   }
+}
+
+function timesComparedBy(node: Node): Node[] {
+  if (node.class !== 'COMPARISON' && node.class !== 'BETWEEN') return []
+  const operands = ['left', 'right', 'input', 'lower', 'upper'].flatMap(part => (node[part] as Node | undefined) ?? [])
+  const isTime = ({ literal }: Node): boolean => /^-?\d+(:\d| [a-z])/i.test((literal as { text?: string } | undefined)?.text ?? '')
+  return operands.filter(isTime).length === operands.length - 1 ? operands : []
 }

@@ -18,6 +18,7 @@ import {
   elementsAt,
   isLambda,
   jsonAt,
+  jsonIn,
   textOperandsIn,
   mayBeOfType,
   parametersIn,
@@ -29,7 +30,7 @@ import {
 } from './text-syntax.ts'
 import { unnestBeside, unnestColumnsOf, unnestedBy, unquoted } from './text-syntax.ts'
 import type { TextOperand } from './text-syntax.ts'
-import { aliasOf, argumentsOf, call, changedIn, column as columnNode, namesIn, nodesOf, tablesIn, text } from './tree.ts'
+import { aliasOf, argumentsOf, call, cast, changedIn, column as columnNode, namesIn, nodesOf, tablesIn, text } from './tree.ts'
 import type { Node } from './tree.ts'
 
 /** A relation whose rows come from sources. */
@@ -336,7 +337,7 @@ export class PassedFields {
 
   /**
    * Makes the items and the other `clauses` of a select read the producer's text of a field that is no text, wherever they take it for one: in
-   * JSON and text functions, in a comparison with a text such as `'n/a'`, and in the cast of an object.
+   * JSON and text functions, in a comparison with a text such as `'n/a'`, and in the cast of an object that is a text in other messages.
    */
   #redirect(select: Node, clauses: object, scope: Scope): void {
     const jsonOf = (column: Passed): Node | undefined => {
@@ -347,15 +348,21 @@ export class PassedFields {
       const index = this.#textOf(column, 'json')
       return index === undefined ? undefined : textAt(index)
     }
-    const textOf = ({ node, reads, others = [] }: TextOperand, column: Passed): Node | undefined => {
+    const textOf = ({ node, names, reads, others = [] }: TextOperand, column: Passed): Node | undefined => {
       const { origins } = column
+      if (reads === 'counted') {
+        // Counting typed objects would fail a record for the type of any element.
+        const index = this.#parts.access !== 'types' && origins.every(isListOfObjects) ? this.#textOf(column, 'count') : undefined
+        return index === undefined ? undefined : cast(textAt(index), 'BIGINT')
+      }
+      const isMixed = origins.some(({ source, path }) => this.#parts.uses[source]!.isMixed(path))
       const typed = origins.filter(({ source, path }) => path.length > 0 && !this.#parts.uses[source]!.isText(path))
-      if (typed.length === 0) return undefined
+      if (typed.length === 0) return reads === 'json' && isMixed ? jsonIn(columnNode(...names)) : undefined
       if (reads === 'json') return jsonOf(column)
       if (reads === 'cast' || reads === 'joined') {
         // As in SQL over the table, a time is printed in UTC, so the warning is for producers that have written a text.
         this.#convert(typed.filter(({ source, path }) => path.at(-1)!.type === 'timestamp' && this.#parts.uses[source]!.hasTextAt(path)))
-        const json = reads === 'cast' && origins.every(origin => kindOf(origin) === 'struct') ? jsonOf(column) : undefined
+        const json = isMixed && origins.every(origin => kindOf(origin) === 'struct') ? jsonOf(column) : undefined
         return json && unquoted(json)
       }
       if (reads === 'compared' && typed.every(({ path }) => others.every(other => mayBeOfType(other, path.at(-1)!.type)))) return undefined
@@ -437,6 +444,10 @@ function memberAt(column: Passed | undefined, names: readonly string[]): Passed 
 function boundIn(lambda: Node): Node[] {
   const parameters = parametersIn([lambda])
   return [...nodesOf(lambda)].filter(({ column_names: path }) => path?.length === 1 && parameters.has(folded(path[0]!)))
+}
+
+function isListOfObjects(origin: Origin): boolean {
+  return kindOf(origin) === 'list' && kindOf(elementOf(origin, true)) === 'struct'
 }
 
 function isInElement({ listDepth }: Origin): boolean {

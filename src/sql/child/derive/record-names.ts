@@ -31,7 +31,11 @@ export function resolveRecordNames(query: Node, uses: readonly SourceUse[]): str
     ...stars.flatMap(({ rename_list: list = [] }) => list.map(({ value }) => value)),
   ]
   const bare: [names: string[], hint: (name: string) => string][] = [
-    [stars.flatMap(changedBy).filter(isOwnName), name => `For the field, write value_${name}. A star has no part of the record.`],
+    [
+      stars.flatMap(changedBy).filter(isOwnName),
+      name =>
+        `For the field, write value_${name}. A star stands only for the fields of the message, and not for the ${name} of the Kafka record.`,
+    ],
     [
       read.map(folded).filter(isOwnName),
       name => `For the field, write value_${name}. For that of the record, write ${recordAlias}.${name} and FROM topic AS ${recordAlias}.`,

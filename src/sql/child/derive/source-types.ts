@@ -5,7 +5,7 @@ import type { QuerySource } from '../../derive/calls.ts'
 import { sourceName } from '../../derive/plan.ts'
 import type { SourceShape } from '../../derive/plan.ts'
 import { identifier, literal } from '../../sql-text.ts'
-import { isFurther, itemOf, writtenName } from './typed-fields.ts'
+import { isFurther, itemOf, textColumnsIn, writtenName } from './typed-fields.ts'
 
 type Types = NonNullable<QuerySource['types']>
 
@@ -19,6 +19,12 @@ export function withSourceTypes(shapes: readonly SourceShape[], sources: readonl
     return casts.length === 0 ? [] : `${sourceName(at)} AS NOT MATERIALIZED (SELECT * REPLACE (${casts.join(', ')}) FROM ${sourceName(at)})`
   })
   return select => (relations.length === 0 ? select : `SELECT * FROM (WITH ${relations.join(', ')} SELECT * FROM (${select}))`)
+}
+
+/** Returns those of a source's types that belong to text columns among `fields`. */
+export function typesOfTexts(fields: readonly ValueField[], { types = [] }: QuerySource): Types {
+  const texts = new Set(textColumnsIn(fields).map(({ path }) => path.join('\0')))
+  return types.filter(([path]) => texts.has(path.join('\0')))
 }
 
 function castsOf(fields: readonly ValueField[], types: Types, depth: number, valueOf: (name: string) => string): [string, string][] {

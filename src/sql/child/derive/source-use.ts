@@ -35,17 +35,19 @@ export class SourceUse {
   readonly #seen: Seen
   readonly #isJson: boolean
   readonly #types: NonNullable<QuerySource['types']>
+  readonly #mixed: NonNullable<QuerySource['mixed']>
   readonly #masked: ReadonlySet<string>
   readonly #spelled: ReadonlySet<string>
 
   /**
    * `masked`: the names that any part of the query leaves out, replaces or renames. `spelled`: all names in the query. Both are lower case.
    */
-  constructor({ fields, seen, types = [] }: QuerySource, masked: ReadonlySet<string>, spelled: ReadonlySet<string>) {
+  constructor({ fields, seen, types = [], mixed = [] }: QuerySource, masked: ReadonlySet<string>, spelled: ReadonlySet<string>) {
     this.all = fields
     this.#seen = seen ?? {}
     this.#isJson = seen !== undefined
     this.#types = types
+    this.#mixed = mixed
     this.#masked = masked
     this.#spelled = spelled
     this.#fields = fields.filter(field => this.#isShown(field)).map(field => this.#pruned(field))
@@ -152,9 +154,13 @@ export class SourceUse {
     return this.#isJson && !this.#hasTypeAt(path)
   }
 
+  /** Whether the field at a path is one of `Survey.mixed`. */
+  isMixed(path: readonly ValueField[]): boolean {
+    return this.#mixed.some(written => isPathOf(path, written))
+  }
+
   #hasTypeAt(path: readonly ValueField[]): boolean {
-    const written = path.map((field, depth) => writtenName(field, depth === 0)).join('\0')
-    return this.#types.some(([typed]) => typed.join('\0') === written)
+    return this.#types.some(([written]) => isPathOf(path, written))
   }
 
   get shape(): SourceShape {
@@ -179,6 +185,10 @@ export class SourceUse {
       type: field.type.filter(inner => this.#isShown(inner) && !this.#isMasked(inner, false)).map(inner => this.#pruned(inner)),
     }
   }
+}
+
+function isPathOf(path: readonly ValueField[], written: Path): boolean {
+  return path.length === written.length && path.every((field, depth) => writtenName(field, depth === 0) === written[depth])
 }
 
 /** Returns the nested members of a field whose columns have these types. */

@@ -9,11 +9,14 @@ import { RecordCursor } from '../../../../protocol/records/record.ts'
 import { jsonOrUndefined } from '../../../../storage/json/json-or-undefined.ts'
 import { idEnd } from '../../../../storage/values/schema/schema-ids.ts'
 import { columnName } from '../../../../storage/values/value-fields.ts'
+import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import type { Seen, Survey } from '../../derive/calls.ts'
 import { folded } from '../../sql-text.ts'
 import { mentionsIn } from './mentions.ts'
 import type { Mentions } from './mentions.ts'
 import { parsed } from './tree.ts'
+import { textColumnsIn } from './typed-fields.ts'
+import type { TextColumn } from './typed-fields.ts'
 
 type JsonObject = Record<string, unknown>
 
@@ -26,9 +29,10 @@ class Place {
   hasObjects = false
   hasLists = false
   hasElements = false
-  /** Whether a value is a scalar itself, not in a list, and whether such a text looks like JSON. */
+  /** Whether a value is a scalar itself, not in a list. */
   isScalar = false
-  isEncoded = false
+  /** Set if its column is a text or a list of texts. Records before the sample may then have had any value. */
+  column: TextColumn | undefined
   /** Whether it has more members than are listed. */
   isCut = false
 
@@ -39,6 +43,15 @@ class Place {
   /** An object with ids as keys has many, and few of them at a time. */
   get isMap(): boolean {
     return this.isCut || this.members.size >= Math.max(MAP_KEYS_MIN, 2 * this.widest)
+  }
+
+  get isText(): boolean {
+    return this.isScalar || this.column?.isList === false
+  }
+
+  /** Whether it has objects, and scalars too, in lists or not. */
+  get hasMixedObjects(): boolean {
+    return this.hasObjects && (this.hasScalars || this.column !== undefined)
   }
 
   get size(): number {
@@ -60,10 +73,21 @@ const DEPTH_MAX = 100
 const TYPED_MAX = 1000
 /** The most members that the plan lists for its stars. */
 const LISTED_MAX = 4000
+/** A star gets fields beyond the column limit only if all fit into a plan. Each counts with its name, and `FIELD_LENGTH` more. */
+const [STAR_LENGTH_MAX, FIELD_LENGTH] = [24_000, 20]
 const closed: Cut = { isOpen: false, members: new Map() }
+const listOfTexts: Cut = { isOpen: true, members: new Map() }
 
-/** `file` has a batch of the messages. It gets a batch of what is left of them, unless the result is null because none is JSON. */
-export async function survey(connection: DuckDBConnection, sql: string, file: string): Promise<Survey | null> {
+/**
+ * `file` has a batch of the messages. It gets a batch of what is left of them, unless the result is null because none is JSON. `fields` are
+ * the columns of whole messages, also of older ones.
+ */
+export async function survey(
+  connection: DuckDBConnection,
+  sql: string,
+  file: string,
+  fields: readonly ValueField[],
+): Promise<Survey | null> {
   const [mentions, documents, root] = [mentionsIn(await parsed(connection, sql)), documentsIn(readFileSync(file)), new Place()]
   if (documents.length === 0) return null
   const budget = { places: PLACES_MAX, typed: TYPED_MAX }
@@ -86,11 +110,15 @@ export async function survey(connection: DuckDBConnection, sql: string, file: st
     } else if (value !== null) {
       place.hasScalars = true
       place.isScalar ||= !isElement
-      place.isEncoded ||= typeof value === 'string' && /^\s*[{[]/.test(value)
     }
   }
   for (const document of documents) add(root, document, 0)
-  const [blanks, maps]: [Survey['blanks'][number][], (readonly string[])[]] = [[], []]
+  for (const text of textColumnsIn(fields)) {
+    const place = text.path.reduce<Place | undefined>((outer, name) => outer?.members.get(name), root)
+    if (place !== undefined) place.column = text
+  }
+  root.isCut ||= root.members.keys().reduce((sum, name) => sum + name.length + FIELD_LENGTH, 0) > STAR_LENGTH_MAX
+  const [blanks, maps, mixed]: [Survey['blanks'][number][], string[][], string[][]] = [[], [], []]
   let isCut = false
   const cutOf = (place: Place, path: readonly string[], hasAll: boolean): Cut => {
     const members = new Map<string, Cut>()
@@ -103,8 +131,10 @@ export async function survey(connection: DuckDBConnection, sql: string, file: st
       if (isMentioned && member.isBlank) blanks.push({ path: [...path, name], isList: member.hasLists })
       const isOpen = (isMentioned || (hasAll && isWanted)) && opens(member, column, mentions)
       const isMap = isOpen && member.isMap && !member.hasLists && !mentions.entered.has(column)
-      if (isMap) maps.push([...path, name])
-      const cut = isOpen && !isMap ? cutOf(member, [...path, name], hasAll) : closed
+      if (isMap || (!isOpen && member.isText && !member.hasScalars && mentions.packed.has(column))) maps.push([...path, name])
+      if (isMentioned && (member.hasMixedObjects || (member.isText && member.hasLists))) mixed.push([...path, name])
+      const hasTexts = !member.isText && member.hasMixedObjects && !isTaken(member, mentions) && mentions.starred.size === 0
+      const cut = !isOpen || isMap ? closed : hasTexts ? listOfTexts : cutOf(member, [...path, name], hasAll)
       if ((isMentioned || isWanted) && !member.isBlank) members.set(name, cut)
     }
     // An object needs a member with a value to get a struct, to which the query can add those that it declares.
@@ -120,13 +150,19 @@ export async function survey(connection: DuckDBConnection, sql: string, file: st
     value: Buffer.from(JSON.stringify({ ...membersOf(one, cut), '': null })),
   }))
   writeFileSync(file, encodeBatch({ baseOffset: 0, records }))
-  return { blanks, maps, isCut, seen: mentions.hasStar ? seenOf(root) : {} }
+  return { blanks, maps, mixed, isCut, seen: mentions.hasStar ? seenOf(root) : {} }
 }
 
-/** Whether the query needs the objects or lists at a place as such. If there are scalars too, it must go into them. */
-function opens(place: Place, column: string, { entered, parsed: isParsed, cast }: Mentions): boolean {
+/** Whether the query needs the objects or lists at a place as such. A text stays a text, unless the query goes into it. */
+function opens(place: Place, column: string, mentions: Mentions): boolean {
   if (!place.hasElements && place.members.size === 0) return false
-  return entered.has(column) || (place.isScalar ? isParsed.has(column) && !place.isEncoded : !cast.has(column))
+  if (mentions.entered.has(column)) return true
+  if (place.isScalar || mentions.cast.has(column)) return false
+  return !place.isText || isTaken(place, mentions) || (place.hasLists && mentions.counted.has(column))
+}
+
+function isTaken({ members }: Place, { taken }: Mentions): boolean {
+  return members.keys().some(name => taken.has(columnOf(name, 1)))
 }
 
 /** Empty values become null, and so do the scalars at an open place, so that they have no vote on its type. */

@@ -12,25 +12,26 @@ const READS_JSON = /^(->>?|from_json\w*|json_(extract\w*|transform\w*|value|exis
 /** Functions whose first argument must be a text. The second kind also takes a list. */
 const READS_TEXT =
   /^(!?~~[*~]?|\^@|substr(ing)?|left|right|[lr]?trim|[lr]pad|lower|upper|replace|translate|(starts|ends)_with|(pre|suf)fix|instr|strpos|position|strlen|regexp_\w+|split(_part)?|str(ing)?_(split\w*|to_array)|(try_)?strptime|md5\w*|sha(1|256)|encode|url_(en|de)code)$/
-const READS_TEXT_OR_LIST = /^(len|length|contains|reverse)$/
+const READS_TEXT_OR_LIST = /^(contains|reverse)$/
 
 /** A node whose value is read as JSON or as text, and the name of the column behind it. */
 export interface TextOperand {
   readonly node: Node
   readonly names: readonly string[]
-  /** `cast` is a cast to text, and `joined` is a part of a text. `compared` is tested for equality with the constant texts in `others`. */
-  readonly reads: 'json' | 'text' | 'text or list' | 'cast' | 'joined' | 'compared'
+  /** `cast` is a cast to text, and `joined` is a part of a text. `compared` is tested for equality with the constant texts in `others`. With `counted`, the node is a call of `len`. */
+  readonly reads: 'json' | 'text' | 'text or list' | 'counted' | 'cast' | 'joined' | 'compared'
   readonly others?: readonly string[]
 }
 
 const EQUALITIES = /^COMPARE_(EQUAL|NOTEQUAL|(NOT_)?(IN|DISTINCT_FROM))$/
 
-/** Leaves out the parameters of lambdas, and by default subqueries, where a name may mean something other than a column of the FROM. */
-export function textOperandsIn(part: object, isOpen = ({ type }: Node): boolean => type !== 'SUBQUERY'): TextOperand[] {
-  const nodes = [...nodesOf(part, isOpen)]
+/** Leaves out subqueries and the parameters of lambdas, where a name may mean something other than a column of the FROM. */
+export function textOperandsIn(part: object): TextOperand[] {
+  const nodes = [...nodesOf(part, ({ type }) => type !== 'SUBQUERY')]
   const shadowed = parametersIn(nodes)
   return nodes.flatMap(operandsOf).flatMap(operand => {
-    const names = (operand.reads === 'json' ? withoutJsonCast(operand.node) : operand.node).column_names
+    const { node, reads } = operand
+    const names = (reads === 'json' ? withoutJsonCast(node) : reads === 'counted' ? argumentsOf(node)[0] : node)?.column_names
     return names === undefined || shadowed.has(folded(names[0]!)) ? [] : { ...operand, names }
   })
 }
@@ -66,6 +67,7 @@ function operandsOf(reader: Node): Omit<TextOperand, 'names'>[] {
   // In `email.replace(a, b)`, the first argument is in the name.
   if ((reader.qualified_name?.path?.filter(name => name !== 'main').length ?? 1) > 1) return []
   const [name, first] = [folded(reader.function_name), argumentsOf(reader).slice(0, 1)]
+  if (isLength(reader)) return [...as('text or list', first), ...as('counted', [reader])]
   if (name === 'nullif') return comparedIn(argumentsOf(reader))
   if (/^(\|\||concat(_ws)?)$/.test(name)) return as('joined', argumentsOf(reader))
   return READS_JSON.test(name)
@@ -96,6 +98,10 @@ export function isLambda(node: Node): boolean {
   return node.class === 'LAMBDA' && node['syntax_type'] === 'LAMBDA_KEYWORD'
 }
 
+export function isLength(node: Node): boolean {
+  return /^len(gth)?$/i.test(node.function_name ?? '')
+}
+
 function withoutJsonCast(node: Node): Node {
   if (node.class === 'CAST' && castTypeOf(node) === 'JSON') return node['child'] as Node
   return (folded(node.function_name ?? '') === 'to_json' && argumentsOf(node)[0]) || node
@@ -116,6 +122,12 @@ export function textAt(index: number): Node {
 /** The list of the elements' texts. */
 export function elementsAt(index: number): Node {
   return call('string_split', textAt(index), text(elementSeparator))
+}
+
+/** The JSON in a text, or the text as a JSON string if it is no JSON. */
+export function jsonIn(value: Node): Node {
+  const parsed = { ...cast(structuredClone(value), 'JSON'), try_cast: true }
+  return { class: 'OPERATOR', type: 'OPERATOR_COALESCE', children: [parsed, call('to_json', structuredClone(value))] }
 }
 
 /** The text of a JSON string, or any other JSON as it is. */

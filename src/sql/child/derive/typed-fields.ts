@@ -3,6 +3,12 @@ import { listStep } from '../../../../storage/values/repeats.ts'
 import { fieldName, groupKind, ownerOf } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 
+/** A field whose column is a text, or a list of texts. */
+export interface TextColumn {
+  readonly path: readonly string[]
+  readonly isList: boolean
+}
+
 /** Whether this is an extra column beside the main column of its field, for values of another type or for nanoseconds. */
 export function isFurther({ name, field = '' }: ValueField): boolean {
   const [suffix] = /:\w+$| nanos$|^\0.*/.exec(field) ?? []
@@ -25,6 +31,17 @@ export function unspelledIn(fields: readonly ValueField[], parent = ''): Set<str
       return [...(ownerOf(field) === null ? [path] : []), ...(typeof type === 'object' ? unspelledIn(type, `${path}.`) : [])]
     }),
   )
+}
+
+export function textColumnsIn(fields: readonly ValueField[], parent: readonly string[] = []): TextColumn[] {
+  return fields.flatMap(field => {
+    const path = [...parent, writtenName(field, parent.length === 0)]
+    let { type } = field
+    while (typeof type === 'object' && groupKind(type) === 'list') type = itemOf(type).type
+    if (isFurther(field)) return []
+    if (typeof type === 'object') return groupKind(type) === 'struct' ? textColumnsIn(type, path) : []
+    return type === 'string' ? [{ path, isList: field.type !== 'string' }] : []
+  })
 }
 
 /** The elements of a list, or the values of a map. */
