@@ -70,7 +70,7 @@ export function mentionsIn(query: Node): Mentions {
 
 function timesComparedBy(node: Node): Node[] {
   if (node.class !== 'COMPARISON' && node.class !== 'BETWEEN') return []
-  const operands = ['left', 'right', 'input', 'lower', 'upper'].flatMap(part => (node[part] as Node | undefined) ?? [])
+  const operands = ['left', 'right', 'input', 'lower', 'upper'].map(part => node[part] as Node | undefined).filter(one => one !== undefined)
   const isTime = ({ literal }: Node): boolean => /^-?\d+(:\d| [a-z])/i.test((literal as { text?: string } | undefined)?.text ?? '')
   return operands.filter(isTime).length === operands.length - 1 ? operands : []
 }
