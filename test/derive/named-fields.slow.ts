@@ -225,6 +225,7 @@ test('the fields that a query names', async t => {
       }
       assert.deepEqual(await rows("coalesce(m, '-') AS value"), ['hello', '{"a":1}', '{"a":7}'])
       assert.deepEqual(await rows("CASE WHEN json_valid(m) THEN m ->> 'a' ELSE m END AS value"), ['hello', '1', '7'])
+      assert.deepEqual(await rows('m[1] AS value'), ['h', '{', '{'])
       assert.deepEqual(await rows("m ->> 'a' AS a"), ['{"a":null}', '{"a":"1"}', '{"a":"7"}'])
       assert.deepEqual(await rows("coalesce(e, '-') AS value", ', unnest(l) u(e)'), ['x', '{"a":1}'])
       assert.deepEqual(await rows('e.a + 1 AS a', ', unnest(l) u(e)'), ['{"a":2}', '0 type l'])

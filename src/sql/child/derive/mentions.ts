@@ -20,6 +20,8 @@ export interface Mentions {
   readonly packed: ReadonlySet<string>
   /** Those that the query only selects, or compares with a text such as `'9:00'` or `'2 hours'`. */
   readonly comparedAsTimes: ReadonlySet<string>
+  /** Those that have a number as their subscript, which takes a character of a text. */
+  readonly indexed: ReadonlySet<string>
   /** Those that a star follows. */
   readonly starred: ReadonlySet<string>
   readonly hasStar: boolean
@@ -63,9 +65,14 @@ export function mentionsIn(query: Node): Mentions {
     counted: onlyAs(node => (isLength(node) ? argumentsOf(node) : [])),
     packed: onlyAs(node => (folded(node.function_name ?? '') === 'struct_pack' ? argumentsOf(node) : [])),
     comparedAsTimes: onlyAs(node => (node === query ? (node.select_list ?? []) : timesComparedBy(node))),
+    indexed: setOf(nodes.map(partsOf).map(([base, index]) => (isInteger(index) ? lastOf(base) : undefined))),
     starred: setOf(starred),
     hasStar: nodes.some(node => node.class === 'STAR'),
   }
+}
+
+function isInteger(node: Node | undefined): boolean {
+  return (node?.['literal'] as { kind: string } | undefined)?.kind === 'INTEGER'
 }
 
 function timesComparedBy(node: Node): Node[] {

@@ -156,7 +156,7 @@ export async function survey(
 /** Whether the query needs the objects or lists at a place as such. A text stays a text, unless the query goes into it. */
 function opens(place: Place, column: string, mentions: Mentions): boolean {
   if (!place.hasElements && place.members.size === 0) return false
-  if (mentions.entered.has(column)) return true
+  if (mentions.entered.has(column)) return place.hasLists || !place.isText || !mentions.indexed.has(column)
   if (place.isScalar || mentions.cast.has(column)) return false
   return !place.isText || isTaken(place, mentions) || (place.hasLists && mentions.counted.has(column))
 }
