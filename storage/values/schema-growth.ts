@@ -107,11 +107,6 @@ export class ValueSchema {
     )
   }
 
-  /** Whether columns have run out so that `needsOtherTypes` would hold if the file ended here. */
-  get isCrowded(): boolean {
-    return !this.#isFixed && this.#crowdedObjects().length > 0
-  }
-
   /** The `pathName` of each object that is used as a map, and whose keys get no further columns. */
   get maps(): string[] {
     this.#settle()
@@ -342,18 +337,14 @@ export class ValueSchema {
   #settle(): void {
     if (this.#isSettled || this.#isFixed) return
     this.#isSettled = true
-    for (const node of this.#crowdedObjects()) {
+    const maps = growingMaps(this.root, this.leaves.length, this.#columnsMax)
+    for (const node of maps.length > 0 ? maps : largestStructs(this.root)) {
       if (node.isNew) node.wanted = 'string'
       else {
         this.#maps.add(node)
         this.#hasNewMaps = true
       }
     }
-  }
-
-  #crowdedObjects(): FieldNode[] {
-    const maps = growingMaps(this.root, this.leaves.length, this.#columnsMax)
-    return maps.length > 0 ? maps : largestStructs(this.root)
   }
 
   #fieldsOf(parent: FieldNode, newOnly: boolean): ValueField[] {

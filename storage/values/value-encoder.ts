@@ -71,11 +71,6 @@ export interface TypedValues {
 
 /** The reference prints back the first value that the kernel has read, and one more after each so many bytes. */
 const sampleBytes = 4 * 1024 * 1024
-/**
- * After each so many bytes of values, an attempt whose columns have run out ends. That has shown enough to choose the objects that become
- * text, and wide messages can need many attempts.
- */
-const trialBytes = 4 * 1024 * 1024
 
 export class ValueEncoder {
   readonly columns: TypedColumns
@@ -96,8 +91,6 @@ export class ValueEncoder {
   /** Why values that are not empty have no columns at all. */
   readonly #unread = new Set<'malformed' | 'message'>()
   #uncheckedBytes = sampleBytes
-  #trialBytes = 0
-  #isCrowded = false
 
   /** `spare`: the emptied columns of an earlier file, whose memory is reused. If there is a `kernel`, the caller must release it. */
   constructor(options: ValueOptions, spare: TypedColumns | null = null, kernel: ColumnKernel | null = null) {
@@ -130,7 +123,6 @@ export class ValueEncoder {
     keys?.read(record, row)
     const { bytes, valueStart: start, valueEnd: end } = record
     if (start < 0 || this.#options.format === 'bytes') return false
-    this.#trialBytes += end - start
     if (this.#values instanceof AutoReader) this.#values.assume(assumed)
     const reason = this.#values === null ? this.#readDocument(bytes, start, start, end, row) : this.#values.read(record, row)
     if (this.#wasCleared) keys?.read(record, row)
@@ -156,17 +148,12 @@ export class ValueEncoder {
 
   /** Whether the file must be encoded again whatever its further records are, so that it needs no further ones. */
   get isInVain(): boolean {
-    if (this.#trialBytes >= trialBytes) {
-      this.#trialBytes = 0
-      this.#isCrowded ||= this.#schema.isCrowded
-    }
-    return this.#isCrowded || this.columns.kernel?.hasFault === true
+    return this.columns.kernel?.hasFault === true
   }
 
-  /** As `isInVain`, after the last record. */
+  /** Whether the file must be encoded again, so that its pages need not be written. Use it only after the last record. */
   get isDiscarded(): boolean {
-    this.#trialBytes = trialBytes
-    return this.isInVain
+    return this.isInVain || this.#schema.needsOtherTypes
   }
 
   /** The values so far that are in no column. */
@@ -191,7 +178,7 @@ export class ValueEncoder {
       maps: this.#schema.maps,
       missed: this.#schema.missed.list(),
       needsReference: hasFault || this.#options.needsReference === true,
-      isFinal: !hasFault && !this.#isCrowded && !isLate && winners.length === 0 && !this.#schema.needsOtherTypes,
+      isFinal: !hasFault && !isLate && winners.length === 0 && !this.#schema.needsOtherTypes,
       valuesAsBytes: Object.values(this.#asBytes).reduce((sum, count) => sum + count, 0),
       asBytes: this.#asBytes,
       wanted: wantedOf([...(this.#values?.unknown ?? []), ...(this.#keys?.unknown ?? [])]),

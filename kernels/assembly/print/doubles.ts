@@ -6,6 +6,7 @@ import { SHORTEST_END, SHORTEST_MIN, shortestDigits, shortestPlaces } from '../s
 /** Writes the fewest digits that identify the value. With `needsPoint`, a whole number ends with `.0`. */
 export function writeDouble(start: usize, value: f64, needsPoint: bool): usize {
   const size = abs(value)
+  if (size < SHORTEST_MIN && size >= 1e-6 && !needsPoint) return writeSmall(writeSign(start, value), size)
   if (!(size >= SHORTEST_MIN && size < SHORTEST_END) && reinterpret<u64>(value) != 0) return 0
   const at = writeSign(start, value)
   // Most numbers have few places. With at most 15 digits, no other text of that length stands for the same double.
@@ -23,6 +24,15 @@ export function writeDouble(start: usize, value: f64, needsPoint: bool): usize {
   const digits = shortestDigits(reinterpret<u64>(size))
   if (shortestPlaces == 0 && needsPoint) return writeScaled(at, u64(i64(size)), digits * 10, 1)
   return writeScaled(at, u64(i64(size)), digits, shortestPlaces)
+}
+
+/** JavaScript writes no exponent down to 1e-6. Such a number has at most 14 digits in 18 places, which identify it. */
+function writeSmall(at: usize, size: f64): usize {
+  const digits = nearest(size * 1e18)
+  if (digits / 1e18 != size) return 0
+  let end = writeScaled(at, 0, u64(i64(digits)), 18)
+  while (load<u8>(end - 1) == ZERO) end--
+  return end
 }
 
 /** Writes a number with exactly `places` decimal places, at most 15. */

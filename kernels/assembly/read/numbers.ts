@@ -39,7 +39,7 @@ export function readDouble(leaf: Leaf, entry: i32, token: Token): usize {
   const digits = digitsRead
   if (end == point + 1 || wholeDigits + places > 19 || isExponent(end) || digits >= EXACT_END * 100) return 0
   const size = f64(i64(digits)) / f64(powerOfTen(places))
-  if (digits == 0 ? first != token.start : size < SHORTEST_MIN) return 0
+  if (digits == 0 && first != token.start) return 0
   // With few digits both operands are exact, so the quotient is the nearest double.
   const bits = digits < EXACT_END ? reinterpret<u64>(size) : doubleWith(digits, places, size)
   if (bits == 0 && digits != 0) return 0
@@ -61,11 +61,12 @@ function doubleWith(digits: u64, places: i32, near: f64): u64 {
 }
 
 function proofOf(size: f64, places: i32, endsWithZero: bool, isExact: bool): u32 {
-  const isShortest = places == 0 || !endsWithZero
+  // JavaScript writes an exponent below 1e-6, and Python below 1e-4.
+  const isShortest = places == 0 || (!endsWithZero && size >= 1e-6)
   // A spelling with too few places prints the shortest digits instead.
   const fewer: u32 = isShortest ? (1 << min(places, FIXED_PLACES_MAX + 1)) - 1 : 0
   const fixed = fewer | (isExact && places <= FIXED_PLACES_MAX ? 1 << places : 0)
-  const isFloat = places == 1 || (places > 1 && isShortest)
+  const isFloat = places == 1 || (places > 1 && isShortest && size >= 1e-4)
   const isJava = isFloat && (size == 0 || (size >= 1e-3 && size < 1e7))
   return (isShortest ? BARE : 0) | (isFloat ? FLOAT : 0) | (isJava ? JAVA : 0) | (fixed << FIXED_SHIFT)
 }

@@ -25,8 +25,6 @@ export { templateColumn }
 
 /** Target size of a section's decoded columns. Smaller sections need more zstd calls in a flush; larger ones slow consumers down. */
 const sectionBytes = 2 * 1024 * 1024
-/** With many leaves and long messages, pages with few values would take more time and space than these values. */
-const wideSection = { leaves: 100, rowsMin: 1024 }
 
 interface Form {
   readonly physical: number
@@ -62,8 +60,7 @@ function fixedBytesOf(precision: number): number {
 /** The chunks of all leaves for `rows` rows, in the order of `typedElements`. */
 export function typedChunks(columns: TypedColumns, rows: number, codec: PageCodec, page: PageBuffer): WrittenChunk[] {
   const aligned = columns.alignLevels(rows)
-  const sectionsMax = columns.leaves.length < wideSection.leaves ? Infinity : rows / wideSection.rowsMin
-  const sections = columns.hasTemplates ? Math.max(1, Math.round(Math.min(sectionsMax, columns.bytesOf(rows) / sectionBytes))) : 1
+  const sections = columns.hasTemplates ? Math.max(1, Math.round(columns.bytesOf(rows) / sectionBytes)) : 1
   const sectionRows = Math.ceil(rows / sections)
   const templates = columns.hasTemplates ? [templateChunk(columns, rows, sectionRows, codec, page)] : []
   const leaves = depthFirst(columns.leaves.filter(({ path }) => !columns.omitted.has(path[0]!))).map(leaf => {

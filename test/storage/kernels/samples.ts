@@ -3,6 +3,8 @@ import * as fc from 'fast-check'
 
 const digits = fc.integer({ min: 1, max: 19 }).chain(length => fc.bigInt(-(10n ** BigInt(length)), 10n ** BigInt(length)))
 const decimals = fc.tuple(digits, fc.integer({ min: -25, max: 6 })).map(([all, exponent]) => Number(`${all}e${exponent}`))
+/** Around the sizes below which encoders write an exponent. */
+const small = fc.tuple(fc.nat(99_999), fc.integer({ min: -14, max: -6 })).map(([all, exponent]) => Number(`${all}e${exponent}`))
 const powers = fc.oneof(
   fc.integer({ min: -40, max: 75 }).map(exponent => 2 ** exponent),
   fc.integer({ min: -10, max: 23 }).map(exponent => Number(`1e${exponent}`)),
@@ -13,7 +15,12 @@ function neighbour([value, steps]) {
   return new Float64Array(BigInt64Array.of(bits + BigInt(steps)).buffer)[0]
 }
 
-export const doubles = fc.oneof(decimals, fc.tuple(fc.oneof(decimals, powers), fc.integer({ min: -2, max: 2 })).map(neighbour), fc.double())
+export const doubles = fc.oneof(
+  decimals,
+  small,
+  fc.tuple(fc.oneof(decimals, small, powers), fc.integer({ min: -2, max: 2 })).map(neighbour),
+  fc.double(),
+)
 
 const writers = [
   value => String(value),
