@@ -225,6 +225,8 @@ test('the fields that a query names', async t => {
       }
       assert.deepEqual(await rows("coalesce(m, '-') AS value"), ['hello', '{"a":1}', '{"a":7}'])
       assert.deepEqual(await rows("CASE WHEN json_valid(m) THEN m ->> 'a' ELSE m END AS value"), ['hello', '1', '7'])
+      assert.deepEqual(await rows('m AS value', 'WHERE try(json_type(m)) IS NULL'), ['hello'])
+      assert.deepEqual(await rows('m AS value', "WHERE (TRY_CAST(m AS JSON) ->> '$') IS NULL"), ['hello'])
       assert.deepEqual(await rows('m[1] AS value'), ['h', '{', '{'])
       assert.deepEqual(await rows("m ->> 'a' AS a"), ['{"a":null}', '{"a":"1"}', '{"a":"7"}'])
       assert.deepEqual(await rows("coalesce(e, '-') AS value", ', unnest(l) u(e)'), ['x', '{"a":1}'])
@@ -253,6 +255,9 @@ test('the fields that a query names', async t => {
 
   await t.test('a list of objects is counted whatever its elements are, and an object is cast as SQL prints it', async () => {
     assert.deepEqual(await run('SELECT len(l) AS n FROM t', [{ l: [{ a: 1 }] }], [{ l: [{ a: 1 }, [1], 'x'] }]), ['{"n":3}'])
+    const counted = await compiled(job, 'SELECT id FROM t WHERE len(l) > 0', { t: [{ id: 1, l: [{ a: 1 }] }] })
+    const { values, failed } = await counted.run([[{ a: 1 }], [], { a: 1 }, 'abc'].map((l, id) => ({ id, l })))
+    assert.deepEqual([values, failed], [['{"id":0}'], ['2 type l', '3 type l']])
     assert.deepEqual(await run('SELECT o::VARCHAR AS value FROM t', [{ o: { a: 1 } }]), ["{'a': 1}"])
   })
 

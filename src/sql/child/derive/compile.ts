@@ -194,7 +194,7 @@ async function compileTree(
   const shapes: SourceShape[] = []
   for (const [at, { named, ...shape }] of typed.entries()) {
     const [fields, filters]: [SourceShape['fields'], NonNullable<SourceShape['filters']>[number][]] = [members.narrowed(typed[at]!), []]
-    for (const { select, paths } of filtersOf(tree, at)) {
+    for (const { select, paths } of filtersOf(tree, at, shape)) {
       const rejects = await sqlOf(select)
       if (await binds(rejects)) filters.push({ rejects, paths })
     }

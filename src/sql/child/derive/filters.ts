@@ -8,19 +8,26 @@ import type { SourceShape } from '../../derive/plan.ts'
 import { startsWith } from '../../fields/columns.ts'
 import type { Column } from '../../fields/columns.ts'
 import { folded } from '../../sql-text.ts'
+import { textAt } from './text-syntax.ts'
 import { aliasOf, cast, column, conjunctsOf, integer, namesIn, nodesOf, selectOf, tablesIn } from './tree.ts'
 import type { Node } from './tree.ts'
 
 /** Returns a SELECT of the rejected records for each condition on a source that a rewritten query reads once. It may fail to bind. */
-export function filtersOf(query: Node, source: number): { readonly select: Node; readonly paths: string[][] }[] {
+export function filtersOf(
+  query: Node,
+  source: number,
+  { texts = [] }: SourceShape,
+): { readonly select: Node; readonly paths: string[][] }[] {
   const isSource = (table: Node): boolean => table.type === 'BASE_TABLE' && table.qualified_name?.path?.[0] === sourceName(source)
   const [select, other] = nodesOf(query).filter(({ from_table: from }) => from !== undefined && tablesIn(from).some(isSource))
   if (select === undefined || other !== undefined) return []
   const tables = tablesIn(select.from_table!)
   const [table, joined] = [tables.find(isSource)!, tables.filter(one => !isSource(one)).map(one => folded(aliasOf(one)))]
+  // A value that is no list counts as empty, which is no reason to reject its record.
+  const counts = texts.flatMap((text, index) => (text?.form === 'count' ? JSON.stringify(textAt(index)) : []))
   return conjunctsOf(select['where_clause'] as Node | undefined).flatMap(condition => {
     const names = namesIn([...nodesOf(condition)]).map(path => path.map(folded))
-    if (names.some(([first]) => joined.includes(first!))) return []
+    if (names.some(([first]) => joined.includes(first!)) || counts.some(count => JSON.stringify(condition).includes(count))) return []
     const isRejected = {
       class: 'CASE',
       type: 'CASE_EXPR',

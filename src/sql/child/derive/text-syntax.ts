@@ -6,8 +6,9 @@ import { folded } from '../../sql-text.ts'
 import { aliasOf, argumentsOf, call, cast, castTypeOf, column, integer, nodesOf, selectOf, text } from './tree.ts'
 import type { Node } from './tree.ts'
 
-/** Functions whose first argument is a JSON document. */
-const READS_JSON = /^(->>?|from_json\w*|json_(extract\w*|transform\w*|value|exists|contains|keys|type|structure|array_length|each|tree))$/
+/** Functions whose first argument is a JSON document. The second kind takes a path of it. */
+const READS_JSON = /^(from_json\w*|json_(transform\w*|value|exists|contains|keys|type|structure|array_length|each|tree))$/
+const EXTRACTS = /^(->>?|json_extract\w*)$/
 
 /** Functions whose first argument must be a text. The second kind also takes a list. */
 const READS_TEXT =
@@ -21,6 +22,8 @@ export interface TextOperand {
   /** `cast` is a cast to text, and `joined` is a part of a text. `compared` is tested for equality with the constant texts in `others`. With `counted`, the node is a call of `len`. */
   readonly reads: 'json' | 'text' | 'text or list' | 'counted' | 'cast' | 'joined' | 'compared'
   readonly others?: readonly string[]
+  /** With `json`: set if the reader only takes a path of the bare column, which a text that is no JSON does not have. */
+  readonly isExtracted?: boolean
 }
 
 const EQUALITIES = /^COMPARE_(EQUAL|NOTEQUAL|(NOT_)?(IN|DISTINCT_FROM))$/
@@ -59,7 +62,8 @@ export function parametersIn(nodes: readonly Node[]): Set<string> {
 
 function operandsOf(reader: Node): Omit<TextOperand, 'names'>[] {
   const as = (reads: TextOperand['reads'], nodes: readonly unknown[]) => nodes.map(node => ({ node: node as Node, reads }))
-  if (reader.class === 'LAMBDA') return isLambda(reader) ? [] : as('json', [reader['lhs']])
+  const extracted = (node: Node) => [{ node, reads: 'json' as const, isExtracted: node.column_names !== undefined }]
+  if (reader.class === 'LAMBDA') return isLambda(reader) ? [] : extracted(reader['lhs'] as Node)
   if (reader.class === 'CAST') return castTypeOf(reader) === 'VARCHAR' ? as('cast', [reader['child']]) : []
   if (reader.type === 'ARRAY_SLICE') return as('text or list', reader.children!.slice(0, 1))
   if (EQUALITIES.test(reader.type!)) return comparedIn(reader.children ?? [reader.left!, reader.right!])
@@ -68,6 +72,7 @@ function operandsOf(reader: Node): Omit<TextOperand, 'names'>[] {
   if ((reader.qualified_name?.path?.filter(name => name !== 'main').length ?? 1) > 1) return []
   const [name, first] = [folded(reader.function_name), argumentsOf(reader).slice(0, 1)]
   if (isLength(reader)) return [...as('text or list', first), ...as('counted', [reader])]
+  if (EXTRACTS.test(name)) return first.flatMap(extracted)
   if (name === 'nullif') return comparedIn(argumentsOf(reader))
   if (/^(\|\||concat(_ws)?)$/.test(name)) return as('joined', argumentsOf(reader))
   return READS_JSON.test(name)
