@@ -32,10 +32,14 @@ const EQUALITIES = /^COMPARE_(EQUAL|NOTEQUAL|(NOT_)?(IN|DISTINCT_FROM))$/
 export function textOperandsIn(part: object): TextOperand[] {
   const nodes = [...nodesOf(part, ({ type }) => type !== 'SUBQUERY')]
   const shadowed = parametersIn(nodes)
+  // Within `try`, a query tests whether a text is JSON.
+  const tried = new Set(nodes.flatMap(node => (node.type === 'OPERATOR_TRY' ? [...nodesOf(node)] : [])))
   return nodes.flatMap(operandsOf).flatMap(operand => {
     const { node, reads } = operand
     const names = (reads === 'json' ? withoutJsonCast(node) : reads === 'counted' ? argumentsOf(node)[0] : node)?.column_names
-    return names === undefined || shadowed.has(folded(names[0]!)) ? [] : { ...operand, names }
+    return names === undefined || shadowed.has(folded(names[0]!))
+      ? []
+      : { ...operand, names, ...(tried.has(node) && { isExtracted: false }) }
   })
 }
 
