@@ -420,9 +420,11 @@ function stageOf(place: string): number {
   return (layer === 'src' ? srcStages : storageStages).findIndex(stage => stage.includes(name))
 }
 
-/** Each circle of imports once, as `a.ts > b.ts > a.ts`; imports of types count. */
+/** Each circle of imports once, as `a.ts > b.ts > a.ts`; imports of types count. The program of a thread is started, not imported. */
 function importCircles(files: readonly SourceFile[]): readonly string[] {
-  const importsOf = new Map(files.map(file => [file.path, file.imports.flatMap(({ file: target }) => (target === null ? [] : [target]))]))
+  const importsOf = new Map(
+    files.map(({ path, imports }) => [path, imports.flatMap(({ file }) => (file === null || file.endsWith('-worker.ts') ? [] : file))]),
+  )
   const circles: string[] = []
   const done = new Set<string>()
   const visit = (path: string, trail: readonly string[]): void => {
