@@ -14,6 +14,16 @@ export const postponed: readonly string[] = [
   'test/monitoring/week.slow.ts',
   'test/clients/old-clients.slow.ts',
   'test/hostile/large-fields.slow.ts',
+  'test/helm/first-install.slow.ts',
+  'test/budgets/budgets.slow.ts',
+  'test/monitoring/alerts.slow.ts',
+  'test/backup/checker.slow.ts',
+  'test/storage/parquet/optimized-files.slow.ts',
+  'test/publishing/clients.slow.ts',
+  'test/auto/histories.slow.ts',
+  'test/http/grid.slow.ts',
+  'test/schemas/referees.slow.ts',
+  'test/doctor/every-object.slow.ts',
 ]
 
 const aloneFiles: readonly string[] = [
