@@ -228,6 +228,7 @@ test('the fields that a query names', async t => {
       assert.deepEqual(await rows('m AS value', 'WHERE try(json_type(m)) IS NULL'), ['hello'])
       assert.deepEqual(await rows('m AS value', "WHERE (TRY_CAST(m AS JSON) ->> '$') IS NULL"), ['hello'])
       assert.deepEqual(await rows('m AS value', "WHERE try(m -> '$') IS NULL"), ['hello'])
+      assert.deepEqual(await rows('json_type(m) AS value'), ['VARCHAR', 'OBJECT', 'OBJECT'])
       assert.deepEqual(await rows('m[1] AS value'), ['h', '{', '{'])
       assert.deepEqual(await rows("m ->> 'a' AS a"), ['{"a":null}', '{"a":"1"}', '{"a":"7"}'])
       assert.deepEqual(await rows("coalesce(e, '-') AS value", ', unnest(l) u(e)'), ['x', '{"a":1}'])

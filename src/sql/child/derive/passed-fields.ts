@@ -348,7 +348,7 @@ export class PassedFields {
       const index = this.#textOf(column, 'json')
       return index === undefined ? undefined : textAt(index)
     }
-    const textOf = ({ node, names, reads, others = [], isExtracted = false }: TextOperand, column: Passed): Node | undefined => {
+    const textOf = ({ node, names, reads, others = [], isBare }: TextOperand, column: Passed): Node | undefined => {
       const { origins } = column
       if (reads === 'counted') {
         // Counting typed objects would fail a record for the type of any element.
@@ -357,7 +357,7 @@ export class PassedFields {
       }
       const isMixed = origins.some(({ source, path }) => this.#parts.uses[source]!.isMixed(path))
       const typed = origins.filter(({ source, path }) => path.length > 0 && !this.#parts.uses[source]!.isText(path))
-      if (typed.length === 0) return isExtracted && isMixed ? jsonIn(columnNode(...names)) : undefined
+      if (typed.length === 0) return reads === 'json' && isBare && isMixed ? jsonIn(columnNode(...names)) : undefined
       if (reads === 'json') return jsonOf(column)
       if (reads === 'cast' || reads === 'joined') {
         // As in SQL over the table, a time is printed in UTC, so the warning is for producers that have written a text.

@@ -6,9 +6,8 @@ import { folded } from '../../sql-text.ts'
 import { aliasOf, argumentsOf, call, cast, castTypeOf, column, integer, nodesOf, selectOf, text } from './tree.ts'
 import type { Node } from './tree.ts'
 
-/** Functions whose first argument is a JSON document. The second kind takes a path of it. */
-const READS_JSON = /^(from_json\w*|json_(transform\w*|value|exists|contains|keys|type|structure|array_length|each|tree))$/
-const EXTRACTS = /^(->>?|json_extract\w*)$/
+/** Functions whose first argument is a JSON document. */
+const READS_JSON = /^(->>?|from_json\w*|json_(extract\w*|transform\w*|value|exists|contains|keys|type|structure|array_length|each|tree))$/
 
 /** Functions whose first argument must be a text. The second kind also takes a list. */
 const READS_TEXT =
@@ -22,8 +21,8 @@ export interface TextOperand {
   /** `cast` is a cast to text, and `joined` is a part of a text. `compared` is tested for equality with the constant texts in `others`. With `counted`, the node is a call of `len`. */
   readonly reads: 'json' | 'text' | 'text or list' | 'counted' | 'cast' | 'joined' | 'compared'
   readonly others?: readonly string[]
-  /** With `json`: set if the reader only takes a path of the bare column, which a text that is no JSON does not have. */
-  readonly isExtracted?: boolean
+  /** Whether the node is a bare column outside of `try`. A cast or `try` says for itself what a text is that is no JSON. */
+  readonly isBare: boolean
 }
 
 const EQUALITIES = /^COMPARE_(EQUAL|NOTEQUAL|(NOT_)?(IN|DISTINCT_FROM))$/
@@ -32,14 +31,13 @@ const EQUALITIES = /^COMPARE_(EQUAL|NOTEQUAL|(NOT_)?(IN|DISTINCT_FROM))$/
 export function textOperandsIn(part: object): TextOperand[] {
   const nodes = [...nodesOf(part, ({ type }) => type !== 'SUBQUERY')]
   const shadowed = parametersIn(nodes)
-  // Within `try`, a query tests whether a text is JSON.
   const tried = new Set(nodes.flatMap(node => (node.type === 'OPERATOR_TRY' ? [...nodesOf(node)] : [])))
   return nodes.flatMap(operandsOf).flatMap(operand => {
     const { node, reads } = operand
     const names = (reads === 'json' ? withoutJsonCast(node) : reads === 'counted' ? argumentsOf(node)[0] : node)?.column_names
     return names === undefined || shadowed.has(folded(names[0]!))
       ? []
-      : { ...operand, names, ...(tried.has(node) && { isExtracted: false }) }
+      : { ...operand, names, isBare: node.column_names !== undefined && !tried.has(node) }
   })
 }
 
@@ -64,10 +62,9 @@ export function parametersIn(nodes: readonly Node[]): Set<string> {
   return new Set(parameters.flatMap(({ column_names: names = [] }) => names.map(folded)))
 }
 
-function operandsOf(reader: Node): Omit<TextOperand, 'names'>[] {
+function operandsOf(reader: Node): Omit<TextOperand, 'names' | 'isBare'>[] {
   const as = (reads: TextOperand['reads'], nodes: readonly unknown[]) => nodes.map(node => ({ node: node as Node, reads }))
-  const extracted = (node: Node) => [{ node, reads: 'json' as const, isExtracted: node.column_names !== undefined }]
-  if (reader.class === 'LAMBDA') return isLambda(reader) ? [] : extracted(reader['lhs'] as Node)
+  if (reader.class === 'LAMBDA') return isLambda(reader) ? [] : as('json', [reader['lhs']])
   if (reader.class === 'CAST') return castTypeOf(reader) === 'VARCHAR' ? as('cast', [reader['child']]) : []
   if (reader.type === 'ARRAY_SLICE') return as('text or list', reader.children!.slice(0, 1))
   if (EQUALITIES.test(reader.type!)) return comparedIn(reader.children ?? [reader.left!, reader.right!])
@@ -76,7 +73,6 @@ function operandsOf(reader: Node): Omit<TextOperand, 'names'>[] {
   if ((reader.qualified_name?.path?.filter(name => name !== 'main').length ?? 1) > 1) return []
   const [name, first] = [folded(reader.function_name), argumentsOf(reader).slice(0, 1)]
   if (isLength(reader)) return [...as('text or list', first), ...as('counted', [reader])]
-  if (EXTRACTS.test(name)) return first.flatMap(extracted)
   if (name === 'nullif') return comparedIn(argumentsOf(reader))
   if (/^(\|\||concat(_ws)?)$/.test(name)) return as('joined', argumentsOf(reader))
   return READS_JSON.test(name)
@@ -88,7 +84,7 @@ function operandsOf(reader: Node): Omit<TextOperand, 'names'>[] {
         : []
 }
 
-function comparedIn(nodes: readonly Node[]): Omit<TextOperand, 'names'>[] {
+function comparedIn(nodes: readonly Node[]): Omit<TextOperand, 'names' | 'isBare'>[] {
   const literals = nodes.map(node => node['literal'] as { kind: string; text?: string } | undefined)
   const [node, other] = nodes.filter((_, at) => literals[at]?.kind !== 'STRING')
   const others = literals.flatMap(literal => (literal?.kind === 'STRING' ? (literal.text ?? '') : []))
