@@ -250,7 +250,13 @@ describe('erasure', { concurrency: true }, () => {
       if (code !== 0) assert.match(error + out, /not served until its erased records have left/)
       return code === 0 && JSON.parse(out).rows
     }
-    const early = await Promise.all([restored.records('orders'), eventually('an answer', firstAnswer, 300_000)])
+    // So does a consumer, which asks again like any client.
+    const firstRecords = async () => {
+      const { code, out, error } = await bayou(restored.env, 'consume orders --from earliest --until-end --json')
+      if (code !== 0) assert.match(error + out, /^[^\n]*its leader returns no records[^\n]*\s*$/)
+      return code === 0 && out.split('\n').sort()
+    }
+    const early = await Promise.all([eventually('the records', firstRecords, 300_000), eventually('an answer', firstAnswer, 300_000)])
     assert.deepEqual(early, [others, [['bob'], ['carol']]])
     // They get the offsets that were erased after the backup.
     await restored.produce('orders', ...Array.from({ length: 20 }, (_, n) => `new-${n}`))
