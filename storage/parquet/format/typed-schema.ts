@@ -74,18 +74,26 @@ export function typedSchemaOf(footer: ParquetFooter): TypedSchema {
   const known = schemas.get(footer)
   if (known !== undefined) return known
   const trees = footer.columns.filter(isTypedColumn).map(column => ({ column, tree: new ColumnTree(elementsOf(footer, column), false) }))
-  const isLong = (leaf: TypedLeaf): boolean =>
-    repetitionOf(leaf.path) > 0 && footer.rowGroups.some(group => entriesOf(chunkOf(group, leaf)) > entriesMax)
+  const leaves = trees.flatMap(({ tree }) => tree.leaves)
   let unsupported: string[] | undefined
   const schema = {
-    leaves: trees.flatMap(({ tree }) => tree.leaves),
+    leaves,
     // This parses the metadata of all row groups, of which a consumer's read needs only a few.
     get unsupported() {
-      return (unsupported ??= trees.filter(({ tree }) => !tree.isWhole || tree.leaves.some(isLong)).map(({ column }) => column))
+      if (unsupported !== undefined) return unsupported
+      const long = columnsWithLongLists(footer, leaves)
+      return (unsupported = trees.filter(({ column, tree }) => !tree.isWhole || long.has(column)).map(({ column }) => column))
     },
   }
   schemas.set(footer, schema)
   return schema
+}
+
+/** Goes row group by row group, because an outlined footer keeps only the last one parsed. */
+function columnsWithLongLists({ rowGroups }: ParquetFooter, leaves: readonly TypedLeaf[]): Set<string> {
+  const repeated = leaves.filter(({ path }) => repetitionOf(path) > 0)
+  const long = rowGroups.flatMap(group => repeated.filter(leaf => entriesOf(chunkOf(group, leaf)) > entriesMax))
+  return new Set(long.map(({ path }) => path[0]!))
 }
 
 /**

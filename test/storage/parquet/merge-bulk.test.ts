@@ -8,6 +8,7 @@ import { joinBody } from '../../../storage/objects/keys.ts'
 import { rangeReaderOf, readFooter } from '../../../storage/parquet/byte-source.ts'
 import { ParquetFormatError } from '../../../storage/parquet/errors.ts'
 import { footerLength, footerOf, outlineFooter, parsedGroup, partitionRange } from '../../../storage/parquet/format/footer.ts'
+import { typedSchemaOf } from '../../../storage/parquet/format/typed-schema.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { ParquetWorkers } from '../../../storage/parquet/threads/parquet-workers.ts'
 import { seededRandom } from '../../simulation/sim-env.ts'
@@ -109,4 +110,23 @@ test('an outlined footer says what a parsed one does, and damage to it is a form
       assert.ok(error instanceof ParquetFormatError, String(error))
     }
   }
+})
+
+test('the search for unsupported columns parses each row group of an outlined footer once, however many lists it has', async () => {
+  const value = Buffer.from(JSON.stringify(Object.fromEntries(range(20).map(n => [`list${n}`, [n]]))))
+  const batches = range(5).map(baseOffset => encodeBatch({ baseOffset, records: [{ timestamp: 1, key: null, value }] }))
+  const request = { batches, compression: 'zstd', rowGroupRows: 1 }
+  const values = { format: 'auto', table: [], added: [], columnsMax: 100 }
+  const { added } = (await inline.encode({ ...request, values })).values
+  const { parquet } = await inline.encode({ ...request, values: { ...values, added } })
+  const footer = await readFooter(rangeReaderOf(joinBody(parquet)), outlineFooter)
+  const parsed = new Set()
+  const rowGroups = footer.rowGroups.map(group => ({
+    get chunks() {
+      parsed.add(group.chunks)
+      return group.chunks
+    },
+  }))
+  const { leaves, unsupported } = typedSchemaOf({ ...footer, rowGroups })
+  assert.deepEqual([leaves.filter(({ path }) => path.length > 1).length, unsupported, parsed.size], [20, [], 5])
 })
