@@ -30,7 +30,7 @@ import type { PageBuffer } from './page-buffer.ts'
 import type { PageCompression } from './page-codec.ts'
 import { release } from '../release.ts'
 import type { Range, RowColumns } from '../row-columns.ts'
-import { i32Field, i64Field, listOf, thriftType } from './thrift-compact.ts'
+import { i32Field, i64Field, listOf, thriftType, writeThriftStruct } from './thrift-compact.ts'
 import type { ThriftStruct } from './thrift-compact.ts'
 import { typedChunks } from './typed-chunks.ts'
 import { typedElements } from './typed-schema.ts'
@@ -125,15 +125,16 @@ export function writeTopicFile(
   const sortedBy = hasPartitions ? [0, 1] : [0]
   const parts: Uint8Array[] = [magic]
   let at = magic.length
-  const structs = groups.map((group, ordinal): ThriftStruct => {
+  // Each row group becomes bytes at once, since the structs of a large file with many columns would take hundreds of megabytes.
+  const structs = groups.map((group, ordinal): Uint8Array => {
     const start = at
     parts.push(...group.pages)
     const chunks = group.chunks.map(chunk => {
-      const struct = chunkStruct(chunk, at, compression)
+      const placed = chunkStruct(chunk, at, compression)
       at += chunk.bytes
-      return struct
+      return placed
     })
-    return structOf({
+    const struct = structOf({
       1: listOf(thriftType.struct, chunks),
       2: i64Field(group.chunks.reduce((sum, chunk) => sum + chunk.uncompressedBytes, 0)),
       3: i64Field(group.rows),
@@ -142,6 +143,7 @@ export function writeTopicFile(
       6: i64Field(at - start),
       7: { type: thriftType.i16, value: ordinal },
     })
+    return writeThriftStruct(struct)
   })
   const metadata = structOf({
     1: i32Field(1),

@@ -72,6 +72,7 @@ export function readThriftStructs(bytes: Uint8Array): ThriftStruct[] {
   return structs
 }
 
+/** A struct inside `struct` may be given as its bytes. */
 export function writeThriftStruct(struct: ThriftStruct): Uint8Array {
   const writer = new Writer()
   writer.struct(struct)
@@ -299,7 +300,7 @@ class Writer {
       this.#raw(raw)
     } else if (typeof value === 'number' || typeof value === 'bigint') this.#integer(value)
     else if (value instanceof Uint8Array) {
-      this.#varint(value.length)
+      if (type !== thriftType.struct) this.#varint(value.length)
       this.#raw(value)
     } else if (value instanceof Map) this.struct(value)
     else if ('items' in value) {

@@ -8,6 +8,7 @@ import { joinBody } from '../../../storage/objects/keys.ts'
 import { rangeReaderOf, readFooter } from '../../../storage/parquet/byte-source.ts'
 import { ParquetFormatError } from '../../../storage/parquet/errors.ts'
 import { footerLength, footerOf, outlineFooter, parsedGroup, partitionRange } from '../../../storage/parquet/format/footer.ts'
+import { readThriftOutline, writeThriftStruct } from '../../../storage/parquet/format/thrift-compact.ts'
 import { typedSchemaOf } from '../../../storage/parquet/format/typed-schema.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { ParquetWorkers } from '../../../storage/parquet/threads/parquet-workers.ts'
@@ -110,6 +111,12 @@ test('an outlined footer says what a parsed one does, and damage to it is a form
       assert.ok(error instanceof ParquetFormatError, String(error))
     }
   }
+})
+
+test('structs that are given as their bytes are written as they are', async () => {
+  const [file] = await flushes({ isTyped: true, rowGroupBytes: 10_000 })
+  const bytes = new Uint8Array(file.subarray(-8 - footerLength(file), -8))
+  assert.deepEqual(writeThriftStruct(readThriftOutline(bytes)), bytes)
 })
 
 test('the search for unsupported columns parses each row group of an outlined footer once, however many lists it has', async () => {
