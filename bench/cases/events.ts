@@ -13,6 +13,8 @@ import { MB, Meter, atRest, flushed, load } from './parts.ts'
 
 const common = { theme: 'JSON topics', subjects: andOther(withKafka), stores: ['minio'] } as const
 const typed = ['--table-value-format', 'auto']
+/** After a new start with these flags, no record is in the write-ahead log. */
+export const replayArgs = [...typed, '--lane-retention-bytes', '0']
 const costColumns = [cpuPerGb, mainPerGb, storePerGb, clientPerGb] as const
 
 export const eventCases: readonly Case[] = [
@@ -64,20 +66,9 @@ export const eventCases: readonly Case[] = [
     columns: [bandwidth, ...costColumns],
     async run(context) {
       const events = await eventsOf(context)
-      const args = [...typed, '--lane-retention-bytes', '0']
-      let target = await context.start({ args })
+      const target = await context.start({ args: replayArgs })
       for (const topic of ['warm-up', 'events']) await fillTable(context, target, topic, events.file)
-      if (target.subject === 'bayou') {
-        await atRest(target)
-        await target.stop()
-        target = await context.start({ args, url: target.store })
-      }
-      await kcatConsume(target.address, topicOf(target, 'warm-up'), events.records)
-      const meter = await Meter.start(target)
-      const seconds = await kcatConsume(target.address, topicOf(target, 'events'), events.records)
-      const cost = await meter.stop(events.megabytes)
-      await target.stop()
-      return { megabytesPerSecond: events.megabytes / seconds, ...cost }
+      return await replay(context, target, 'events', events)
     },
   },
 ]
@@ -103,6 +94,22 @@ export async function fillTable(context: CaseContext, target: Target, topic: str
   await kcatProduce(target.address, topicOf(target, topic), file, codec)
   await flushed(target)
   return (performance.now() - startedAt) / 1000
+}
+
+/** Measures a read of `topic` after one of the topic `warm-up`, and stops the broker. Bayou is started again first. */
+export async function replay(context: CaseContext, filled: Target, topic: string, { records, megabytes }: Events): Promise<Numbers> {
+  let target = filled
+  if (target.subject === 'bayou') {
+    await atRest(target)
+    await target.stop()
+    target = await context.start({ args: replayArgs, url: target.store })
+  }
+  await kcatConsume(target.address, topicOf(target, 'warm-up'), records)
+  const meter = await Meter.start(target)
+  const seconds = await kcatConsume(target.address, topicOf(target, topic), records)
+  const cost = await meter.stop(megabytes)
+  await target.stop()
+  return { megabytesPerSecond: megabytes / seconds, ...cost }
 }
 
 async function fillWithSink(context: CaseContext, target: Target, { file, records }: Events): Promise<number> {

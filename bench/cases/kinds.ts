@@ -6,15 +6,12 @@ import { joinBody } from '../../storage/objects/keys.ts'
 import { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
 import { kindFile, kindTitles, kinds } from '../json-kinds.ts'
 import type { Kind } from '../json-kinds.ts'
-import { kcatConsume } from '../peers/kcat.ts'
 import type { Numbers } from '../stats.ts'
-import { topicOf } from '../target.ts'
 import type { Case } from './case.ts'
 import { andOther, bandwidth, cpuPerGb, withKafka } from './case.ts'
-import { fillTable } from './events.ts'
+import { fillTable, replay, replayArgs } from './events.ts'
 import { MB, Meter, atRest } from './parts.ts'
 
-const args = ['--table-value-format', 'auto', '--lane-retention-bytes', '0']
 /** The records of each file that is merged. */
 const FLUSH_BYTES = 8 * MB
 
@@ -39,27 +36,18 @@ function kindCase(kind: Kind): Case {
       const megabytes = context.quick ? 20 : 100
       const file = await kindFile(kind, megabytes)
       const lines = (await readFile(file, 'utf8')).trimEnd().split('\n')
-      let target = await context.start({ args })
+      const target = await context.start({ args: replayArgs })
       await fillTable(context, target, 'warm-up', file)
       if (target.subject === 'bayou') await atRest(target)
       const writing = await Meter.start(target)
       const seconds = await fillTable(context, target, 'messages', file)
       const cost = await writing.stop(megabytes)
-      if (target.subject === 'bayou') {
-        await atRest(target)
-        await target.stop()
-        target = await context.start({ args, url: target.store })
-      }
-      await kcatConsume(target.address, topicOf(target, 'warm-up'), lines.length)
-      const reading = await Meter.start(target)
-      const replaySeconds = await kcatConsume(target.address, topicOf(target, 'messages'), lines.length)
-      const { cpuSecondsPerGb: replaySecondsPerGb } = await reading.stop(megabytes)
-      await target.stop()
+      const { megabytesPerSecond, cpuSecondsPerGb } = await replay(context, target, 'messages', { file, records: lines.length, megabytes })
       return {
         ...cost,
         megabytesPerSecond: megabytes / seconds,
-        replayMegabytesPerSecond: megabytes / replaySeconds,
-        ...(replaySecondsPerGb !== undefined && { replaySecondsPerGb }),
+        replayMegabytesPerSecond: megabytesPerSecond!,
+        ...(cpuSecondsPerGb !== undefined && { replaySecondsPerGb: cpuSecondsPerGb }),
         ...(target.subject === 'bayou' && (await mergeOf(lines, megabytes))),
       }
     },
