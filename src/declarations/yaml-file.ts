@@ -25,7 +25,8 @@ const QUOTE_STARS = 'put a value that begins with * in quotes'
 
 /** A node with its aliases and merges resolved. The aliases of an anchor share one. */
 interface Expansion {
-  readonly value: unknown
+  /** Builds the plain value at its first call, so that a refused file builds none. */
+  readonly plain: () => unknown
   readonly length: number
   readonly levels: number
   readonly items?: readonly Expansion[]
@@ -131,7 +132,7 @@ function expanded(document: Document): unknown {
   const membersOf = ({ items }: YAMLMap): Map<string, Expansion> => {
     const [own, merged] = [new Map<string, Expansion>(), new Map<string, Expansion>()]
     for (const pair of items) {
-      const [key, member] = [expansionOf(pair.key).value ?? '', expansionOf(pair.value)]
+      const [key, member] = [expansionOf(pair.key).plain() ?? '', expansionOf(pair.value)]
       // The yaml package parses the merge key << as a symbol.
       if (typeof key === 'symbol') {
         for (const { members } of member.items ?? [member]) {
@@ -143,7 +144,8 @@ function expanded(document: Document): unknown {
       else if (own.has(key)) throw new InvalidNode(pair.key, 'the keys of a map must be unique')
       else own.set(key, member)
     }
-    return new Map([...merged, ...own])
+    for (const [name, one] of own) merged.set(name, one)
+    return merged
   }
 
   const expansionOf = (node: unknown): Expansion => {
@@ -159,25 +161,30 @@ function expanded(document: Document): unknown {
     if (isNode(node) && node.anchor !== undefined) anchored.set(node, one)
     return one
   }
-  return expansionOf(document.contents).value
+  return expansionOf(document.contents).plain()
 }
 
 function ofScalar(value: unknown): Expansion {
-  return { value, length: VALUE_LENGTH + (typeof value === 'string' ? value.length : 0), levels: 0 }
+  return { plain: () => value, length: VALUE_LENGTH + (typeof value === 'string' ? value.length : 0), levels: 0 }
 }
 
 function ofItems(items: readonly Expansion[]): Expansion {
-  return { value: items.map(({ value }) => value), items, ...sizeOf(items) }
+  let value: unknown
+  return { plain: () => (value ??= items.map(item => item.plain())), items, ...sizeOf(items, 0) }
 }
 
 function ofMembers(members: ReadonlyMap<string, Expansion>): Expansion {
-  const value = Object.fromEntries(Array.from(members, ([name, member]) => [name, member.value]))
-  return { value, members, ...sizeOf([...members.keys().map(ofScalar), ...members.values()]) }
+  let value: unknown
+  const plain = (): unknown => (value ??= Object.fromEntries(Array.from(members, ([name, member]) => [name, member.plain()])))
+  const namesLength = members.keys().reduce((sum, name) => sum + VALUE_LENGTH + name.length, 0)
+  return { plain, members, ...sizeOf(members.values(), namesLength) }
 }
 
-function sizeOf(parts: readonly Expansion[]): Pick<Expansion, 'length' | 'levels'> {
-  return {
-    length: parts.reduce((sum, { length }) => sum + length, VALUE_LENGTH),
-    levels: parts.reduce((most, { levels }) => Math.max(most, levels + 1), 0),
+function sizeOf(parts: Iterable<Expansion>, namesLength: number): Pick<Expansion, 'length' | 'levels'> {
+  const size = { length: VALUE_LENGTH + namesLength, levels: 0 }
+  for (const { length, levels } of parts) {
+    size.length += length
+    size.levels = Math.max(size.levels, levels + 1)
   }
+  return size
 }

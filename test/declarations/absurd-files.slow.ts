@@ -19,12 +19,13 @@ test('a file is refused at about the cost of the largest valid one', () => {
   const valid = parsed(stringify({ topics }))
   assert.equal(valid.read.topics.length, topics.length)
   for (const [what, text] of Object.entries({
+    // The costliest file follows the valid one, since the speed of a machine changes within seconds.
+    chain: `a0: &a0 { k0: 1 }\n${lines(30_000, i => `a${i + 1}: &a${i + 1} { <<: *a${i}, k${i + 1}: 1 }`)}`,
     keys: lines(30_000, i => `k${i}: 1`),
     levels: '['.repeat(2_000_000),
     errors: ']'.repeat(2_000_000),
     pairs: `%YAML 1.1\n---\ntopics: !!omap\n${lines(30_000, i => `- k${i}:`)}`,
     aliases: `a: &a 1\nb:\n${lines(50_000, () => '- *a')}`,
-    chain: `a0: &a0 { k0: 1 }\n${lines(30_000, i => `a${i + 1}: &a${i + 1} { <<: *a${i}, k${i + 1}: 1 }`)}`,
     merges: `a0: &a0 { x: 1 }\n${lines(9, i => `a${i + 1}: &a${i + 1} { <<: [${`*a${i},`.repeat(6)}] }`)}`,
   })) {
     const { read, cost } = parsed(text)
