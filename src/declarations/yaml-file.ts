@@ -3,7 +3,7 @@
  * and its merges exponential time, so they are done here.
  */
 import { CST, Composer, Lexer, LineCounter, Parser, isAlias, isCollection, isMap, isNode, isScalar, isSeq, visit } from 'yaml'
-import type { Alias, Document, Node, YAMLMap } from 'yaml'
+import type { Alias, Document, Node, YAMLMap, YAMLSeq } from 'yaml'
 
 export type Path = readonly PropertyKey[]
 
@@ -129,12 +129,22 @@ function expanded(document: Document): unknown {
   const anchored = new Map<unknown, Expansion>()
   let mergesLeft = LENGTH_MAX / VALUE_LENGTH
 
-  const membersOf = ({ items }: YAMLMap): Map<string, Expansion> => {
+  const itemsOf = ({ items }: YAMLSeq, room: number): Expansion[] =>
+    items.map(item => {
+      const one = expansionOf(item, room)
+      room -= one.length
+      return one
+    })
+
+  const membersOf = ({ items }: YAMLMap, room: number): Map<string, Expansion> => {
     const [own, merged] = [new Map<string, Expansion>(), new Map<string, Expansion>()]
     for (const pair of items) {
-      const [key, member] = [expansionOf(pair.key).plain() ?? '', expansionOf(pair.value)]
+      const key = expansionOf(pair.key, LENGTH_MAX).plain() ?? ''
       // The yaml package parses the merge key << as a symbol.
-      if (typeof key === 'symbol') {
+      const isMerge = typeof key === 'symbol'
+      // Merged members may be overridden, and then take no room.
+      const member = expansionOf(pair.value, isMerge ? LENGTH_MAX : room)
+      if (isMerge) {
         for (const { members } of member.items ?? [member]) {
           if (members === undefined) throw new InvalidNode(pair.key, 'only maps can be merged')
           if ((mergesLeft -= 1 + members.size) < 0) throw tooLarge()
@@ -142,26 +152,30 @@ function expanded(document: Document): unknown {
         }
       } else if (typeof key !== 'string') throw new InvalidNode(pair.key, 'a key must be a text')
       else if (own.has(key)) throw new InvalidNode(pair.key, 'the keys of a map must be unique')
-      else own.set(key, member)
+      else {
+        own.set(key, member)
+        room -= member.length
+      }
     }
     for (const [name, one] of own) merged.set(name, one)
     return merged
   }
 
-  const expansionOf = (node: unknown): Expansion => {
+  /** `room` is the length that the nodes before this one leave. */
+  const expansionOf = (node: unknown, room: number): Expansion => {
     // An anchor comes before its aliases, so only an alias inside of its own anchor finds nothing.
     const one = isAlias(node)
       ? anchored.get(targets.get(node))
       : isSeq(node)
-        ? ofItems(node.items.map(expansionOf))
+        ? ofItems(itemsOf(node, room))
         : isMap(node)
-          ? ofMembers(membersOf(node))
+          ? ofMembers(membersOf(node, room))
           : ofScalar(isScalar(node) ? node.value : null)
-    if (one === undefined || one.length > LENGTH_MAX || one.levels > DEPTH_MAX) throw tooLarge()
+    if (one === undefined || one.length > room || one.levels > DEPTH_MAX) throw tooLarge()
     if (isNode(node) && node.anchor !== undefined) anchored.set(node, one)
     return one
   }
-  return expansionOf(document.contents).plain()
+  return expansionOf(document.contents, LENGTH_MAX).plain()
 }
 
 function ofScalar(value: unknown): Expansion {
@@ -175,7 +189,7 @@ function ofItems(items: readonly Expansion[]): Expansion {
 
 function ofMembers(members: ReadonlyMap<string, Expansion>): Expansion {
   let value: unknown
-  const plain = (): unknown => (value ??= Object.fromEntries(Array.from(members, ([name, member]) => [name, member.plain()])))
+  const plain = (): unknown => (value ??= Object.fromEntries(members.entries().map(([name, member]) => [name, member.plain()])))
   const namesLength = members.keys().reduce((sum, name) => sum + VALUE_LENGTH + name.length, 0)
   return { plain, members, ...sizeOf(members.values(), namesLength) }
 }

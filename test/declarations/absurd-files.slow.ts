@@ -33,3 +33,10 @@ test('a file is refused at about the cost of the largest valid one', () => {
     assert.ok(cost < 4 * valid.cost, `${what}: ${cost} µs of CPU time, and ${valid.cost} for the valid file`)
   }
 })
+
+test('the expansion stops at the limit on length, and does not reach a later mistake', () => {
+  const base = `base: &base\n${lines(1000, i => `  k${i}: v`)}`
+  for (const rest of [lines(1000, i => `t${i}: { <<: *base }`), `list:\n${lines(1000, () => '- { <<: *base }')}\n- { <<: 1 }`]) {
+    assert.match(parsed(`${base}\n${rest}\nbase: again`).read.problem, /16 MiB/)
+  }
+})
