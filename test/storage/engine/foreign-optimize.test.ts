@@ -112,8 +112,8 @@ class World {
   }
 }
 
-function simulated(name: string, body: (world: World) => Promise<void>): void {
-  test(name, () => {
+function simulated(name: string, body: (world: World) => Promise<void>, todo: string | false = false): void {
+  test(name, { todo }, () => {
     const world = new World()
     return world.env.run(body(world))
   })
@@ -182,3 +182,29 @@ simulated('repeated rows leave although a VACUUM has deleted the files that the 
   assert.deepEqual([await world.keys(0), await world.keys(1)], ['a b c d', 'a b c d'])
   assert.deepEqual(world.broker.warnings, [])
 })
+
+simulated(
+  'no row is lost if a VACUUM has listed the replaced files before the repair brings them back',
+  async world => {
+    const { env, store } = world
+    await world.start()
+    await world.flush('x', 'y')
+    await world.optimize()
+    await world.flush('a', 'b')
+    const replaced = world.files()
+    const own = replaced.filter(({ path }) => !path.startsWith('part-'))
+    await rewrite(world.topic, mergeOf(own), { env, store, parquet, options: { parquetCompression: 'none' } })
+    await world.optimize(replaced)
+    const { table } = world.topic
+    while (table.snapshot.repeating().length > 0) await env.clock.sleep(10)
+    const { version } = table.snapshot
+    await foreign(store, version + 1, {}, 'VACUUM START')
+    await store.delete(replaced.map(({ path }) => `${location}/${path}`))
+    await foreign(store, version + 2, {}, 'VACUUM END')
+    await world.flush('c')
+    await env.clock.sleep(minute)
+    assert.deepEqual(await table.missingFiles(world.files().map(({ path }) => path)), [])
+    assert.equal(await world.keys(), 'a b c x y')
+  },
+  'the repair does not check its files after a VACUUM; see docs/KNOWN-FAULTS.md',
+)
