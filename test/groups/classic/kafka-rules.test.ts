@@ -254,6 +254,8 @@ class Walk {
     this.#group = this.#durable === null ? newGroup('g', this.#nowMs) : groupFromMetadata('g', this.#durable.ours, this.#now())
     this.#writes.length = 0
     this.answers.clear()
+    // The loader in partition.ts does the same.
+    if (this.#group.members.size > MAX_SIZE) this.#step({ kind: 'rebalance', why: 'the group is over its limit' })
   }
 
   #step(event: GroupEvent): void {
