@@ -2,7 +2,7 @@
  * Reads from the Delta log what a snapshot does not tell: how a file came into the table, and into which files Bayou has moved its rows. No
  * state is kept in memory, so a new leader gets the same results. Each search reads a bounded number of commits.
  */
-import type { AddFile, Commit, RemoveFile } from '../delta/actions.ts'
+import type { AddFile, DeletionVector, Commit, RemoveFile } from '../delta/actions.ts'
 import { decodePath } from '../delta/actions.ts'
 import type { TableChange } from '../delta/change.ts'
 import { copiesRows, damageMessages, isOwnCommit, originOf } from '../delta/foreign-files.ts'
@@ -45,6 +45,8 @@ export async function findOrigins({ table }: AppendedShard, deps: AppendedDepend
   const removedBy = new Map<string, VersionedCommit>()
   const missedBy = new Map<VersionedCommit, Set<string>>()
   const added = new Map<string, AddFile>()
+  /** By version and key, the deletion vector that a file had when that version removed it. */
+  const vectorsBefore = new Map<string, DeletionVector>()
   const claimedAt = new Set<number>()
   let foundAt = table.checkpoint.version
   for await (const found of readCommits(deps, table.location, foundAt, 0)) {
@@ -55,6 +57,7 @@ export async function findOrigins({ table }: AppendedShard, deps: AppendedDepend
       if (later === undefined) continue
       removedBy.delete(keyOf(add))
       added.set(keyOf(add), add)
+      if (add.deletionVector !== undefined) vectorsBefore.set(`${later.version} ${keyOf(add)}`, add.deletionVector)
       if (origin.kind === 'appended' && copiesRows(later.commit) && parseStats(add.stats).range.kind === 'known')
         claimedAt.add(later.version)
     }
@@ -80,7 +83,11 @@ export async function findOrigins({ table }: AppendedShard, deps: AppendedDepend
     if (commit.removes.some(({ dataChange }) => dataChange)) snapshot.foreign.noteMissed({ version, keys: [...keys] })
     else {
       const replaced = commit.removes.filter(remove => !keys.has(keyOf(remove))).flatMap(remove => added.get(keyOf(remove)) ?? [])
-      if (replaced.length + keys.size === commit.removes.length) snapshot.provideRepeating(version, commit.adds, replaced)
+      const asRemoved = replaced.map(({ deletionVector: _, ...add }) => {
+        const deletionVector = vectorsBefore.get(`${version} ${keyOf(add)}`)
+        return deletionVector === undefined ? add : { ...add, deletionVector }
+      })
+      if (replaced.length + keys.size === commit.removes.length) snapshot.provideRepeating(version, commit.adds, asRemoved)
     }
   }
   // Readers wait until the last file has its origin.

@@ -91,7 +91,7 @@ async function readable(store: ObjectStore, key: string) {
 
 /** The add action of a file that is or was in the table. */
 export function addOf(file: TableFile, slices: readonly FileSlice[]): AddFile {
-  const { records, range, minTimestampMs, maxTimestampMs, nullValues } = file
+  const { records, range, minTimestampMs, maxTimestampMs, nullValues, deletionVector } = file
   const hasStats = records !== undefined && range.kind === 'known' && file.nullOffsets === 0
   const timestamps = minTimestampMs === undefined || maxTimestampMs === undefined ? {} : { minTimestampMs, maxTimestampMs }
   return {
@@ -100,6 +100,7 @@ export function addOf(file: TableFile, slices: readonly FileSlice[]): AddFile {
     size: file.objectBytes,
     modificationTime: file.modifiedMs,
     dataChange: true,
+    ...(deletionVector !== null && { deletionVector }),
     ...(!hasStats && records !== undefined && { stats: JSON.stringify({ numRecords: records }) }),
     ...(hasStats && {
       stats: encodeStats({
@@ -109,6 +110,7 @@ export function addOf(file: TableFile, slices: readonly FileSlice[]): AddFile {
         ...(slices.length === 0 ? {} : { partitions: { min: slices[0]!.partition, max: slices.at(-1)!.partition } }),
         ...timestamps,
         ...(nullValues === undefined ? {} : { nullValues }),
+        ...(deletionVector !== null && { tightBounds: false }),
       }),
     }),
     ...(slices.length < 2 ? {} : { tags: { [slicesKey]: encodeSlices(slices) } }),

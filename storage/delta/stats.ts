@@ -41,6 +41,8 @@ export const noStats: ReadStats = {
 }
 
 export interface DataFileStats {
+  /** False if the bounds may be those of rows that a deletion vector hides. */
+  readonly tightBounds?: false
   readonly numRecords: number
   readonly minOffset: number
   readonly maxOffset: number
@@ -77,7 +79,7 @@ export function encodeStats(stats: DataFileStats): string {
     ...(stats.nullTemplates === undefined ? {} : { valueTemplate: stats.nullTemplates }),
   }
   addColumnStats(stats.columns ?? [], min, max, nullCount)
-  return JSON.stringify({ numRecords: stats.numRecords, minValues: min, maxValues: max, nullCount })
+  return JSON.stringify({ numRecords: stats.numRecords, minValues: min, maxValues: max, nullCount, tightBounds: stats.tightBounds })
 }
 
 /** Reads a `stats` string. A part that is not as expected is unknown. */

@@ -3,6 +3,8 @@
  * files that it added. No file is rewritten, because the old ones stay in the store for a while. If a VACUUM has deleted them, the files
  * with both copies of the rows are merged instead.
  */
+import { encodePath } from '../../delta/actions.ts'
+import { deletionVectorKey } from '../../delta/deletion-vector.ts'
 import { isMergeable } from '../../delta/merge-plan.ts'
 import { damageMessages } from '../../delta/foreign-files.ts'
 import { isLasting } from '../../delta/locate-files.ts'
@@ -41,7 +43,7 @@ export async function* takeBackRepeating(
   const { table } = shard
   const versions: number[] = []
   for (const commit of table.snapshot.repeating()) {
-    const missing = await table.missingFiles(commit.replaced.map(({ file }) => file.path))
+    const missing = await table.missingFiles(commit.replaced.flatMap(({ file }) => pathsOf(file, table.location)))
     if (missing.length > 0) {
       if (commit.hides) table.report(damageMessages.claimed, { version: commit.version })
       if (rowsIn(commit.added) === rowsIn(commit.replaced.map(({ file }) => file))) table.snapshot.forgetRepeating(commit.version)
@@ -52,6 +54,12 @@ export async function* takeBackRepeating(
     if ((yield { restored, removed: commit.added, isRepair: true }).isDone) versions.push(commit.version)
   }
   return versions.length === 0 ? null : { versions }
+}
+
+/** The objects that a file consists of: itself, and its deletion vector if that is stored in the table's folder. */
+function pathsOf({ path, deletionVector }: TableFile, location: string): string[] {
+  const key = deletionVector === null ? null : deletionVectorKey(location, deletionVector)
+  return key === null ? [path] : [path, encodePath(key.slice(location.length + 1))]
 }
 
 /** Merges the files of the commit with ours that overlap them; a merge keeps one row for each offset. Returns false after a conflict. */

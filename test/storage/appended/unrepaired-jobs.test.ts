@@ -1,6 +1,8 @@
 /** Jobs of other programs that follow each other faster than Bayou repairs them. The table is right afterwards, or the status says why not. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { deletionVectorFile, deletionVectorOf, foreign } from '../delta/support.ts'
+import { location } from './other-program.ts'
 import type { Job, Row } from './other-program.ts'
 import { Scene, placesOf } from './scene.ts'
 
@@ -75,3 +77,27 @@ for (const [job, hasCheckpoint] of [
     assert.match(scene.incidents.join(), /^another program has rewritten appended rows that had offsets of their own/)
   })
 }
+
+simulated('the repair of an OPTIMIZE keeps a deletion vector from before a checkpoint', async scene => {
+  const { other, store } = scene
+  const files = async () => (await other.versions()).at(-1)!.files
+  const commit = async (actions, operation) => foreign(store, (await other.versions()).length, actions, operation)
+  await scene.broker.produce(scene.topic, ['ours', 'secret'])
+  await scene.pass(500)
+  const [file] = await files()
+  const vector = deletionVectorOf([1])
+  await store.put(`${location}/deletion_vector_00000000-0000-0000-0000-000000000000.bin`, [deletionVectorFile(vector)])
+  const deletionVector = { storageType: 'u', pathOrInlineDv: '0'.repeat(20), offset: 1, sizeInBytes: vector.length, cardinality: 1 }
+  await commit({ adds: [{ ...file, deletionVector }], removes: [{ path: file.path, dataChange: true }] }, 'DELETE')
+  await other.append(rows('a', 'b'))
+  const read = await files()
+  const add = await other.write(
+    (await other.rows(read)).filter(({ id }) => id !== 'secret'),
+    false,
+  )
+  const removes = read.map(one => ({ path: one.path, deletionVector: one.deletionVector, dataChange: false }))
+  await scene.pass(2000)
+  await whileDown(scene, () => commit({ adds: [add], removes }, 'OPTIMIZE'), true)
+  assert.deepEqual((await files()).find(({ path }) => path === file.path)?.deletionVector, deletionVector)
+  assert.deepEqual((await scene.readAll()).map(({ id }) => id).sort(), ['a', 'b', 'ours'])
+})

@@ -3,7 +3,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { recordsOf } from '../../../protocol/records/record.ts'
+import type { RemoveFile } from '../../../storage/delta/actions.ts'
 import { mergedBytesMax } from '../../../storage/delta/file-weight.ts'
+import { addOf } from '../../../storage/delta/lost-log.ts'
 import type { TableFile } from '../../../storage/delta/snapshot.ts'
 import { mergeOf } from '../../../storage/maintenance/arrangement.ts'
 import { rewrite } from '../../../storage/maintenance/rewriter/rewriter.ts'
@@ -11,7 +13,7 @@ import { joinBody } from '../../../storage/objects/keys.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
-import { foreign, location } from '../delta/support.ts'
+import { deletionVectorFile, deletionVectorOf, foreign, location } from '../delta/support.ts'
 import { TestBroker, engineOptions } from './support.ts'
 
 type Settings = NonNullable<Parameters<typeof TestBroker.start>[2]>
@@ -56,7 +58,7 @@ class World {
   }
 
   /** Like delta-rs, it does not check whether the files are still in the table. */
-  async optimize(files = this.files()): Promise<void> {
+  async optimize(files = this.files(), emptied: readonly RemoveFile[] = []): Promise<void> {
     const inputs = await Promise.all(files.map(file => this.#bytesOf(file)))
     const [merged] = await parquet.mergeShared({ files: inputs, blockPartitions: Infinity, compression: 'none' })
     const bytes = joinBody(merged!.parquet!)
@@ -72,24 +74,27 @@ class World {
       dataChange: false,
       stats,
     }
-    await foreign(this.store, version, { adds: [add], removes: files.map(file => ({ path: file.path, dataChange: false })) }, 'OPTIMIZE')
+    await foreign(
+      this.store,
+      version,
+      { adds: [add], removes: [...files.map(file => ({ path: file.path, dataChange: false })), ...emptied] },
+      'OPTIMIZE',
+    )
     await this.topic.table.poll()
   }
 
   /** Bayou merges a and b while an OPTIMIZE merges a, b and c. Returns the files of the three flushes. */
   async repeatRows(): Promise<TableFile[]> {
-    const { env, store } = this
     await this.flush('a', 'b', 'c')
     const files = this.files()
-    await rewrite(this.topic, mergeOf(files.slice(0, 2)), {
-      env,
-      store,
-      parquet,
-      options: { parquetCompression: 'none' },
-    })
+    await this.merge(files.slice(0, 2))
     await this.optimize(files)
     assert.equal(await this.keys(), 'a a b b c')
     return files
+  }
+
+  async merge(files: readonly TableFile[]): Promise<void> {
+    await rewrite(this.topic, mergeOf(files), { env: this.env, store: this.store, parquet, options: { parquetCompression: 'none' } })
   }
 
   /** The sorted keys that a query of the table finds. */
@@ -193,7 +198,7 @@ simulated(
     await world.flush('a', 'b')
     const replaced = world.files()
     const own = replaced.filter(({ path }) => !path.startsWith('part-'))
-    await rewrite(world.topic, mergeOf(own), { env, store, parquet, options: { parquetCompression: 'none' } })
+    await world.merge(own)
     await world.optimize(replaced)
     const { table } = world.topic
     while (table.snapshot.repeating().length > 0) await env.clock.sleep(10)
@@ -207,4 +212,48 @@ simulated(
     assert.equal(await world.keys(), 'a b c x y')
   },
   'the repair does not check its files after a VACUUM; see docs/KNOWN-FAULTS.md',
+)
+
+/** A deletion vector hides a fourth flush. Then an OPTIMIZE takes all files, while Bayou merges a and b. It repeats the rows of `repeated`. */
+async function optimizeWithVector(world: World, { repeated = 2, isVectorGone = false }) {
+  await world.start()
+  await world.flush('a', 'b', 'c', 'secret')
+  const [a, b, c, secret] = world.files()
+  const { table } = world.topic
+  const vector = deletionVectorOf([0, 1])
+  const vectorKey = `${location}/deletion_vector_00000000-0000-0000-0000-000000000000.bin`
+  await world.store.put(vectorKey, [deletionVectorFile(vector)])
+  const deletionVector = { storageType: 'u', pathOrInlineDv: '0'.repeat(20), offset: 1, sizeInBytes: vector.length, cardinality: 2 }
+  const add = { ...addOf(secret, table.snapshot.fileSlices(secret)), deletionVector }
+  await foreign(world.store, table.snapshot.version + 1, { adds: [add], removes: [{ path: add.path, dataChange: true }] }, 'DELETE')
+  await table.poll()
+  await world.merge([a, b])
+  if (isVectorGone) await world.store.delete([vectorKey])
+  await world.optimize([...[a, b].slice(0, repeated), c], [{ path: add.path, dataChange: false, deletionVector }])
+  await world.flush('d')
+  await world.env.clock.sleep(1000)
+  return { deletionVector, restored: table.snapshot.file(add.path) }
+}
+
+simulated('a file that the repair of an OPTIMIZE restores has its deletion vector and its offsets', async world => {
+  const { deletionVector, restored } = await optimizeWithVector(world, {})
+  assert.deepEqual([restored?.deletionVector, restored?.range.kind], [deletionVector, 'known'])
+  // `keys` ignores deletion vectors.
+  assert.equal(await world.keys(), 'a b c d secret')
+  assert.deepEqual(world.broker.warnings, [])
+})
+
+simulated('a file whose deletion vector is gone is not restored, and the status tells of the repeated rows', async world => {
+  const { restored } = await optimizeWithVector(world, { isVectorGone: true })
+  assert.equal(restored, undefined)
+  assert.match(JSON.stringify(world.topic.table.incidents), /repeats rows; the files that it replaced are gone/)
+})
+
+simulated(
+  'repeated rows leave although a deletion vector hides as many rows',
+  async world => {
+    await optimizeWithVector(world, { repeated: 1 })
+    assert.match(await world.keys(), /^a b c d/)
+  },
+  'the count of rows includes hidden ones; see docs/KNOWN-FAULTS.md',
 )
