@@ -15,7 +15,6 @@ import { run, userEnv } from './support.ts'
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
 const pages = globSync('docs/*.md', { cwd: root, exclude: ['docs/README.md'] })
-const isOldName = (page: string): boolean => /^# .*\n\n.*\]\(.*\n$/.test(read(page))
 const routeOf = (page: string): string => `/${page.replace(/\.md$/, '')}`
 
 /** What users search for, with the page that they need. */
@@ -83,14 +82,14 @@ describe('the site', needsBrowser, () => {
     return page
   }
 
-  test('navigation and search have each page, except those under old names, which still open', async t => {
+  test('navigation and search have each page', async t => {
     const page = await open(t, '/docs/')
     const listed = await page.locator('.theme-doc-sidebar-menu a').evaluateAll(links => links.map(link => link.getAttribute('href')))
     const index = read('site/build/search-index.json')
-    assert.ok(pages.some(isOldName))
+    assert.ok(pages.length > 0)
     for (const file of pages) {
-      assert.equal(listed.includes(routeOf(file)), !isOldName(file), `${file} in site/sidebars.js`)
-      assert.equal(index.includes(`"u":"${routeOf(file)}"`), !isOldName(file), `${file} in the search`)
+      assert.ok(listed.includes(routeOf(file)), `${file} in site/sidebars.js`)
+      assert.ok(index.includes(`"u":"${routeOf(file)}"`), `${file} in the search`)
       assert.match(read(`site/build${routeOf(file)}/index.html`), /<h1/)
     }
   })
