@@ -4,6 +4,7 @@
  * with both copies of the rows are merged instead.
  */
 import { encodePath } from '../../delta/actions.ts'
+import type { AddFile } from '../../delta/actions.ts'
 import { deletionVectorKey } from '../../delta/deletion-vector.ts'
 import { isMergeable } from '../../delta/merge-plan.ts'
 import { damageMessages } from '../../delta/foreign-files.ts'
@@ -43,22 +44,26 @@ export async function* takeBackRepeating(
   const { table } = shard
   const versions: number[] = []
   for (const commit of table.snapshot.repeating()) {
-    const missing = await table.missingFiles(commit.replaced.flatMap(({ file }) => pathsOf(file, table.location)))
+    const restored = commit.replaced.map(({ file, slices }) => {
+      // A file that is back in the table keeps its present deletion vector, or else it would be there twice.
+      const { deletionVector } = table.snapshot.fileByKey(file.key) ?? file
+      return addOf({ ...file, deletionVector }, slices)
+    })
+    const missing = await table.missingFiles(restored.flatMap(add => pathsOf(add, table.location)))
     if (missing.length > 0) {
       if (commit.hides) table.report(damageMessages.claimed, { version: commit.version })
       if (rowsIn(commit.added) === rowsIn(commit.replaced.map(({ file }) => file))) table.snapshot.forgetRepeating(commit.version)
       else if (yield* mergeCopies(shard, commit, locate)) versions.push(commit.version)
       continue
     }
-    const restored = commit.replaced.map(({ file, slices }) => addOf(file, slices))
     if ((yield { restored, removed: commit.added, isRepair: true }).isDone) versions.push(commit.version)
   }
   return versions.length === 0 ? null : { versions }
 }
 
 /** The objects that a file consists of: itself, and its deletion vector if that is stored in the table's folder. */
-function pathsOf({ path, deletionVector }: TableFile, location: string): string[] {
-  const key = deletionVector === null ? null : deletionVectorKey(location, deletionVector)
+function pathsOf({ path, deletionVector }: AddFile, location: string): string[] {
+  const key = deletionVector === undefined ? null : deletionVectorKey(location, deletionVector)
   return key === null ? [path] : [path, encodePath(key.slice(location.length + 1))]
 }
 

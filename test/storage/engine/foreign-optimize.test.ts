@@ -215,7 +215,7 @@ simulated(
 )
 
 /** A deletion vector hides a fourth flush. Then an OPTIMIZE takes all files, while Bayou merges a and b. It repeats the rows of `repeated`. */
-async function optimizeWithVector(world: World, { repeated = 2, isVectorGone = false }) {
+async function optimizeWithVector(world: World, { repeated = 2, isVectorGone = false, isBack = false }) {
   await world.start()
   await world.flush('a', 'b', 'c', 'secret')
   const [a, b, c, secret] = world.files()
@@ -230,6 +230,7 @@ async function optimizeWithVector(world: World, { repeated = 2, isVectorGone = f
   await world.merge([a, b])
   if (isVectorGone) await world.store.delete([vectorKey])
   await world.optimize([...[a, b].slice(0, repeated), c], [{ path: add.path, dataChange: false, deletionVector }])
+  if (isBack) await foreign(world.store, table.snapshot.version + 1, { adds: [{ ...add, deletionVector: undefined }] }, 'RESTORE')
   await world.flush('d')
   await world.env.clock.sleep(1000)
   return { deletionVector, restored: table.snapshot.file(add.path) }
@@ -241,6 +242,11 @@ simulated('a file that the repair of an OPTIMIZE restores has its deletion vecto
   // `keys` ignores deletion vectors.
   assert.equal(await world.keys(), 'a b c d secret')
   assert.deepEqual(world.broker.warnings, [])
+})
+
+simulated('a file that another program has brought back without its deletion vector stays so', async world => {
+  const { restored } = await optimizeWithVector(world, { isVectorGone: true, isBack: true })
+  assert.deepEqual([restored?.deletionVector, await world.keys(), world.broker.warnings], [null, 'a b c d secret', []])
 })
 
 simulated('a file whose deletion vector is gone is not restored, and the status tells of the repeated rows', async world => {
