@@ -83,7 +83,8 @@ export async function findOrigins({ table }: AppendedShard, deps: AppendedDepend
     if (commit.removes.some(({ dataChange }) => dataChange)) snapshot.foreign.noteMissed({ version, keys: [...keys] })
     else {
       const replaced = commit.removes.filter(remove => !keys.has(keyOf(remove))).flatMap(remove => added.get(keyOf(remove)) ?? [])
-      const asRemoved = replaced.map(({ deletionVector: _, ...add }) => {
+      const asRemoved = replaced.map(oldest => {
+        const { deletionVector: _, ...add } = oldest
         const deletionVector = vectorsBefore.get(`${version} ${keyOf(add)}`)
         return deletionVector === undefined ? add : { ...add, deletionVector }
       })
