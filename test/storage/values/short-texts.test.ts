@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as fc from 'fast-check'
 import { dictionaryOf } from '../../../storage/parquet/format/dictionary.ts'
-import { plainSlack, skipPlain } from '../../../src/sql/child/derive/plain-text.ts'
+import { plainSlack, skipPlain } from '../../../src/sql/child/derive/json/plain-text.ts'
 import { KnownText } from '../../../storage/values/known-text.ts'
 
 const fuzz = { numRuns: Number(process.env['FUZZ_RUNS'] ?? 300), seed: Number(process.env['FUZZ_SEED'] ?? 1) }

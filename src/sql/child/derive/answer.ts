@@ -3,8 +3,8 @@ import type { DuckDBConnection } from '@duckdb/node-api'
 import type { DeriveCall } from '../../derive/calls.ts'
 
 export async function answerDerive(connection: DuckDBConnection, { name, input }: DeriveCall): Promise<unknown> {
-  if (name === 'compile') return await (await import('./compile.ts')).compile(connection, input.sql, input.sources)
-  if (name === 'survey') return await (await import('./survey.ts')).survey(connection, input.sql, input.file, input.fields)
-  const { evaluate } = await import('./evaluate.ts')
+  if (name === 'compile') return await (await import('./compile/compile.ts')).compile(connection, input.sql, input.sources)
+  if (name === 'survey') return await (await import('./compile/survey.ts')).survey(connection, input.sql, input.file, input.fields)
+  const { evaluate } = await import('./step/evaluate.ts')
   return name === 'prepare' ? null : await evaluate(connection, input)
 }

@@ -8,7 +8,7 @@ import type { SourceShape } from '../../derive/plan.ts'
 import { startsWith } from '../../fields/columns.ts'
 import type { Column } from '../../fields/columns.ts'
 import { folded } from '../../sql-text.ts'
-import { textAt } from './text-syntax.ts'
+import { textAt } from './compile/text-syntax.ts'
 import { aliasOf, cast, column, conjunctsOf, integer, namesIn, nodesOf, selectOf, tablesIn } from './tree.ts'
 import type { Node } from './tree.ts'
 

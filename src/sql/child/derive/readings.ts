@@ -11,7 +11,7 @@ import type { SourceShape } from '../../derive/plan.ts'
 import { messageColumns } from '../../fields/columns.ts'
 import type { Column } from '../../fields/columns.ts'
 import { identifier, literal, typeText } from '../../sql-text.ts'
-import { withTexts } from './field-texts.ts'
+import { withTexts } from './step/field-texts.ts'
 import { isNanos, nanosOf, timeText } from './nanoseconds.ts'
 import { columnsOf, relationOf, tableFields } from './relations.ts'
 

@@ -1,0 +1,321 @@
+/** Compiles the query of a derived topic into the SQL statement that is run in each step, that is, on each portion of source records. */
+import { isDeepStrictEqual } from 'node:util'
+import type { DuckDBConnection } from '@duckdb/node-api'
+import { withDoubles } from '../../../../../storage/values/value-fields.ts'
+import type { DeriveCalls, QuerySource } from '../../../derive/calls.ts'
+import { unprovedOf } from '../../../derive/forms.ts'
+import {
+  alternativeOf,
+  elementName,
+  evaluationOf,
+  hiddenPrefix,
+  rowName,
+  orderName,
+  positionsName,
+  separator,
+} from '../../../derive/plan.ts'
+import type { SourceShape } from '../../../derive/plan.ts'
+import { SqlError } from '../../../errors.ts'
+import { folded, literal } from '../../../sql-text.ts'
+import { castsBytes, stepsOf, takesElementByName } from '../bound-plan.ts'
+import { constructsIn } from './constructs.ts'
+import { Declarations } from './declarations.ts'
+import { filtersOf } from '../filters.ts'
+import { functionsOf, readsTodaysOffset } from './functions.ts'
+import { leavesIn } from './leaves.ts'
+import { mentionsIn } from './mentions.ts'
+import { outlineOf } from './outlines.ts'
+import { partsOf } from './outputs.ts'
+import type { Output } from './outputs.ts'
+import type { Access } from './passed-fields.ts'
+import { probesOf } from './probes.ts'
+import { relationWith } from '../readings.ts'
+import { impliedParts } from './record-names.ts'
+import { columnsOf, over } from '../relations.ts'
+import { Rewriter, fillsAfter } from './rewrite.ts'
+import { typesOfTexts, withSourceTypes } from './source-types.ts'
+import { isFurther } from '../typed-fields.ts'
+import { aliasOf, namesIn, nodesOf, parsed, printed, refusal, selectOf } from '../tree.ts'
+import type { Node } from '../tree.ts'
+import { UsedMembers } from './used-members.ts'
+
+type Result = ReturnType<DeriveCalls['compile']>
+
+const DECLARED_MAX = 200
+
+/** A text column gets the SQL type that its source knows if the query only passes it on or compares it as a time, or does not bind with a text. */
+export async function compile(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
+  const ofTexts = given.map(source => typesOfTexts(source.fields, source))
+  const asTexts = given.map((source, at) => ({ ...source, types: (source.types ?? []).filter(type => !ofTexts[at]!.includes(type)) }))
+  const withTypes = (): Promise<Result> => compileOver(connection, sql, given)
+  if (ofTexts.every(types => types.length === 0)) return await withTypes()
+  const plain = await compileOver(connection, sql, asTexts).catch(undefinedIfInvalid)
+  if (plain === undefined) return await withTypes()
+  const { comparedAsTimes } = mentionsIn(await parsed(connection, sql))
+  const used = plain.sources.flatMap(({ fields }, at) => typesOfTexts(fields, given[at]!))
+  const usesText = used.some(([path]) => !comparedAsTimes.has(folded(path.at(-1)!)))
+  return usesText ? plain : ((await withTypes().catch(undefinedIfInvalid)) ?? plain)
+}
+
+function undefinedIfInvalid(error: unknown): undefined {
+  if (!(error instanceof SqlError)) throw error
+}
+
+async function compileOver(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
+  const [query, functions] = [await parsed(connection, sql), await functionsOf(connection)]
+  const declarations = new Declarations(query, given)
+  const rewriterOf = (access: Access): Rewriter => new Rewriter(structuredClone(query), declarations.sources, functions, access)
+  const compileBy = (rewriter: Rewriter): Promise<Result> => compileTree(connection, query, rewriter, given, declarations)
+  for (let mended = 0; ; mended++) {
+    const rewriter = rewriterOf('types')
+    try {
+      return await withTexts(await compileBy(rewriter), rewriterOf, compileBy)
+    } catch (error) {
+      if (
+        !(error instanceof SqlError) ||
+        mended === DECLARED_MAX ||
+        !declarations.mend(error.message, rewriterOf('positions').passed.unknown)
+      )
+        throw error
+    }
+  }
+}
+
+/**
+ * Compiles the query again for each further kind of `Access` that it needs. The plan keeps the earlier results for earlier releases. If the
+ * query does not bind in the same way, it keeps its typed fields, which `unproved` then names.
+ */
+async function withTexts(
+  typed: Result,
+  rewriterOf: (access: Access) => Rewriter,
+  compileBy: (rewriter: Rewriter) => Promise<Result>,
+): Promise<Result> {
+  const alike = async (rewriter: Rewriter): Promise<Result | undefined> => {
+    try {
+      const { printing: _, ...result } = await compileBy(rewriter)
+      return isDeepStrictEqual(result.columns, typed.columns) ? result : undefined
+    } catch (error) {
+      if (error instanceof SqlError) return undefined
+      throw error
+    }
+  }
+  const [withText, withPositions] = [rewriterOf('texts'), rewriterOf('positions')]
+  const overTexts = withText.passed.hasTexts ? await alike(withText) : undefined
+  const earlier = overTexts === undefined ? typed : { ...overTexts, withoutTexts: evaluationOf(typed) }
+  const newest = withPositions.passed.levels > 1 || withPositions.passed.parsesBytes ? await alike(withPositions) : undefined
+  return newest === undefined
+    ? earlier
+    : { ...newest, ...(overTexts && { withoutTexts: evaluationOf(typed) }), withoutPositions: alternativeOf(earlier) }
+}
+
+async function compileTree(
+  connection: DuckDBConnection,
+  written: Node,
+  rewriter: Rewriter,
+  given: readonly QuerySource[],
+  { declared }: Declarations,
+): Promise<Result> {
+  const constructs = constructsIn(written)
+  const isOfOneTable = written.from_table?.type === 'BASE_TABLE' && written.cte_map?.map === undefined
+  const tree = rewriter.rewrite()
+  const { uses, passed, bare, mayDrop, readsChanges, choosesDeletes, passesTruncates } = rewriter
+  for (const [item, former] of passed.unnamed) item.alias = (await printed(connection, selectOf([former]))).replace('SELECT ', '')
+  const typed = uses.map((use, at): SourceShape => {
+    const [{ fields: named, ...shape }, fields, stars] = [use.shape, passed.usedOf(at), passed.starsOf(at)]
+    return {
+      ...shape,
+      fields,
+      named,
+      ...(stars.length > 0 && { stars }),
+      ...(bare.length > 0 && { bare }),
+      ...(passed.hasTexts && { texts: passed.texts[at]! }),
+    }
+  })
+  const withTypes = withSourceTypes(typed, given)
+  const sqlOf = async (node: Node): Promise<string> => withTypes(await printed(connection, node))
+  const rewritten = await sqlOf(tree)
+  const outputsWith = (relationOf: (source: number) => string): Promise<Output[]> =>
+    outputsOf(
+      connection,
+      over(
+        typed.map((_, at) => relationOf(at)),
+        `SELECT * FROM (${rewritten})`,
+      ),
+    )
+  const whole = typed.map(({ named, ...shape }) => ({ ...shape, fields: named! }))
+  const empty = whole.map(shape => relationWith(shape, null))
+  const outputs = await outputsWith(at => empty[at]!)
+  const parts = partsOf(
+    outputs,
+    fieldNamesOf(
+      uses.map(use => use.shape),
+      tree,
+    ),
+  )
+  const copies = passed.copies.map(all =>
+    all.map(({ name, member, ...copy }) => {
+      if (name !== '' && folded(outputs[member]?.name ?? '') !== folded(name))
+        throw refusal(`the column ${name} at this place`, 'Name all columns.')
+      return {
+        ...copy,
+        member: Math.max(
+          0,
+          parts.members.findIndex(one => one.name === outputs[member]!.name),
+        ),
+      }
+    }),
+  )
+  const computed = [...parts.members.keys()].filter(at => !copies.every(all => all.some(({ member }) => member === at)))
+  const hasMembers = parts.members.length > 0 && copies.some(all => all.length > 0)
+  const texts = computed.map(at => parts.members[at]!.json)
+  const isCopiedWhole = parts.members.length === 0 && copies.every(all => all.length > 0)
+  const value = !hasMembers
+    ? isCopiedWhole
+      ? null
+      : parts.value
+    : texts.length === 0
+      ? null
+      : `concat_ws(${literal(separator)}, ${texts.join(', ')})`
+  const key = rewriter.keepsKey ? null : parts.key
+  const keyPlace = outputs.findIndex(({ name }) => folded(name) === 'key')
+  const elements = passed.positions.size > 0 ? positionsName : elementName
+  const others = [key, parts.timestamp, parts.headers, ...(copies.flat().some(copy => 'listDepth' in copy) ? [elements] : [])]
+  const statementWith = (message: string | null): string =>
+    `SELECT ${[rowName, message, ...others].map(part => part ?? 'NULL').join(', ')} FROM (${rewritten}) ORDER BY ${rowName}, ${orderName}`
+  const statement = statementWith(value)
+  await outputsOf(connection, over(empty, statement))
+  const bound = await stepsOf(connection, over(empty, statement))
+  const steps = bound ?? []
+  if (readsTodaysOffset(steps))
+    throw refusal(
+      'a time of day AT TIME ZONE, which takes the offset that the zone has today',
+      'Convert the timestamp, and cast the result.',
+    )
+  if (steps.some(takesElementByName))
+    throw refusal('a name as the index of a list', "For a header, write decode(list_filter(headers, lambda h: h.key = 'name')[-1].value).")
+  const binds = (select: string): Promise<boolean> => connection.run(over(empty, select)).then(Boolean, () => false)
+  const probes: string[] = []
+  for (const { select, around } of probesOf(tree)) {
+    const probe = around(await sqlOf(select))
+    if (await binds(probe)) probes.push(probe)
+  }
+  const members = new UsedMembers(bound)
+  const shapes: SourceShape[] = []
+  for (const [at, { named, ...shape }] of typed.entries()) {
+    const [fields, filters]: [SourceShape['fields'], NonNullable<SourceShape['filters']>[number][]] = [members.narrowed(typed[at]!), []]
+    for (const { select, paths } of filtersOf(tree, at, shape)) {
+      const rejects = await sqlOf(select)
+      if (await binds(rejects)) filters.push({ rejects, paths })
+    }
+    const isAll = JSON.stringify(named) === JSON.stringify(fields, (name, value: unknown) => (name === 'isPartial' ? undefined : value))
+    shapes.push({
+      ...shape,
+      fields,
+      ...(!isAll && { named: named! }),
+      ...(copies[at]!.length > 0 && { copies: copies[at]! }),
+      ...(filters.length > 0 && { filters }),
+    })
+  }
+  const used = new Set(shapes.flatMap(({ fields }) => columnsOf(fields).map(({ names }) => folded(names.join('.')))))
+  // If a source has times with nanoseconds, a time that the query passes on unchanged becomes a text, which keeps them. So the computed
+  // outputs that are still timestamps have only microseconds. They are collected for a warning.
+  const isComputed = ({ name }: Output): boolean => !passed.copies.every(all => all.some(copy => outputs[copy.member]!.name === name))
+  const inMicroseconds = uses.some((use, at) => use.hasNanos(shapes[at]!.fields))
+    ? (await outputsWith(at => relationWith(shapes[at]!, null, new Map(), uses[at]!.all))).filter(isCut).filter(isComputed)
+    : []
+  const widened = await outputsWith(at => relationWith({ ...shapes[at]!, fields: withDoubles(shapes[at]!.fields) }, null)).catch(
+    () => outputs,
+  )
+  const onlyCopies = isOfOneTable && !mayDrop && !rewriter.multiplies && [value, ...others].every(part => part === null)
+  return {
+    statement,
+    probe: probes.length === 0 ? null : probes.join(' UNION ALL '),
+    ...(hasMembers && { members: parts.members.map(({ field }) => field), computed }),
+    ...(value !== parts.value && { printing: statementWith(parts.value) }),
+    ...(onlyCopies && { onlyCopies }),
+    columns: outputs.map(({ name, type }) => ({ name, type: type.alias ?? type.toString() })),
+    sets: { key: key !== null, timestamp: parts.timestamp !== null, headers: parts.headers !== null },
+    ...(key !== null && mapsKeys(written, keyPlace) && { mapsKeys: true }),
+    multiplies: rewriter.multiplies,
+    unproved: {
+      ...unprovedOf(constructs, [...new Set([...passed.converted, ...members.whole])]),
+      ...(castsBytes(steps) && { castsBytes: true }),
+    },
+    sources: shapes,
+    findings: {
+      starred: uses.map(use => use.inStars),
+      unlisted: uses.map(use => [...use.unlisted]),
+      constructs,
+      inMicroseconds: inMicroseconds.map(({ name }) => name),
+      leaves: leavesIn(
+        parts,
+        outputs,
+        widened,
+        given.map(({ fields }, at) => ({ fields, copies: copies[at]! })),
+      ),
+      outlines: given.map(({ fields }, at) => outlineOf(parts, copies[at]!, fields)),
+      declared: [...declared].flatMap(([path, { isSeen }]) => (!isSeen || used.has(folded(path)) ? path : [])),
+      mayDrop,
+      readsChanges,
+      choosesDeletes,
+      fillsAfter: fillsAfter(written),
+      impliedParts: impliedParts(written, outputs, shapes),
+      passesTruncates,
+    },
+  }
+}
+
+/** Whether the column `key`, which is at `place`, is known to depend on nothing but the key of the record. */
+function mapsKeys(query: Node, place: number): boolean {
+  if (query.cte_map?.map !== undefined) return false
+  if (query.type === 'SET_OPERATION_NODE')
+    return !String(query['setop_type']).endsWith('BY_NAME') && query.children!.every(child => mapsKeys(child, place))
+  const [table, items] = [query.from_table!, query.select_list!]
+  // After a star, the place of an item is not that of its column.
+  const item = items.some(one => one.class === 'STAR') ? items.find(({ alias }) => folded(alias ?? '') === 'key') : items[place]
+  if (table.type !== 'BASE_TABLE' || item === undefined) return false
+  return namesIn([...nodesOf(item)]).every(path => ['key', `${folded(aliasOf(table))}.key`].includes(folded(path.join('.'))))
+}
+
+function isCut({ name, type }: Output): boolean {
+  return folded(name) !== 'timestamp' && /\bTIMESTAMP\b/.test(type.toString())
+}
+
+/**
+ * Maps lower-case column names to their original field names, for fields whose names are not valid column names. Names that the query
+ * assigns with AS are left out.
+ */
+function fieldNamesOf(shapes: readonly SourceShape[], query: Node): Map<string, string> {
+  const given = new Set(nodesOf(query).flatMap(({ alias, column_name_alias = [] }) => [alias ?? '', ...column_name_alias].map(folded)))
+  return new Map(
+    shapes
+      .flatMap(({ fields }) => fields)
+      .flatMap(column =>
+        column.field === undefined || isFurther(column) || given.has(folded(column.name))
+          ? []
+          : [[folded(column.name), column.field] as const],
+      ),
+  )
+}
+
+/** Runs the statement, so that the errors of its constants show. */
+async function outputsOf(connection: DuckDBConnection, sql: string): Promise<Output[]> {
+  try {
+    const result = await connection.run(sql)
+    const types = result.columnTypes()
+    return result.columnNames().flatMap((name, at) => (name.startsWith(hiddenPrefix) ? [] : [{ name, type: types[at]! }]))
+  } catch (error) {
+    const { message } = error as Error
+    if (message.startsWith('Out of Memory')) throw error
+    // Cut off the rest of the message: it shows the rewritten statement, and suggests only columns that the query already uses.
+    const reason = message.replace(/\s*(Candidate (bindings|Entries)|LINE \d+):.*/s, '')
+    const lacks = /not found in FROM|before it is defined|does not have a column|Could not find key|Referenced table/.test(reason)
+    throw new SqlError(
+      'invalid',
+      reason,
+      lacks
+        ? 'A field gets its type from the records or the schema of its source. If none has it yet, cast it: amount::DOUBLE.'
+        : undefined,
+    )
+  }
+}

@@ -1,0 +1,60 @@
+/** Lists the values in the messages of a derived topic, so that its table can get the types of its query. */
+import { groupKind } from '../../../../../storage/values/value-fields.ts'
+import type { ValueField } from '../../../../../storage/values/value-fields.ts'
+import type { Leaf } from '../../../derive/calls.ts'
+import type { Copy } from '../../../derive/plan.ts'
+import { folded } from '../../../sql-text.ts'
+import { duckdb } from '../../duckdb.ts'
+import { leavesOf } from './outputs.ts'
+import type { Output, RecordParts } from './outputs.ts'
+import { isFurther, writtenName } from '../typed-fields.ts'
+
+interface Source {
+  readonly fields: readonly ValueField[]
+  readonly copies: readonly Copy[]
+}
+
+/** `widened` is what the query returns if its integer fields have fractions. */
+export function leavesIn(
+  { members }: RecordParts,
+  outputs: readonly Output[],
+  widened: readonly Output[],
+  sources: readonly Source[],
+): Leaf[] {
+  const whole = outputs.find(({ name, type }) => folded(name) === 'value' && type.typeId === duckdb.DuckDBTypeId.STRUCT)
+  const roots = whole === undefined ? members.map(one => ({ ...one, root: [one.field] })) : [{ ...whole, root: [] }]
+  return roots.flatMap(({ name, type, root }, member) => {
+    const others = leavesOf(widened.find(other => other.name === name)?.type ?? type, [])
+    const copies = sources.map(source => source.copies.find(copy => copy.member === member))
+    return leavesOf(type, []).map(({ path, hint }, at) => {
+      const written = copies.map((copy, source) => copy && writtenBelow(sources[source]!.fields, copy.path, path))
+      return {
+        path: [...root, ...(written.find(names => names !== undefined) ?? path)],
+        copied: copies.map((copy, source) => (copy === undefined ? null : [...copy.path, ...written[source]!])),
+        hint,
+        mayWiden: hint !== others[at]?.hint,
+      }
+    })
+  })
+}
+
+/** Returns the producer's names for a path of `columns` within the field at `path`. A copy has these, such as `unit price`. */
+function writtenBelow(fields: readonly ValueField[], path: readonly string[], columns: readonly string[]): string[] {
+  let members = path.reduce(
+    (all, name, depth) => membersOf(all.find(one => !isFurther(one) && writtenName(one, depth === 0) === name)),
+    fields,
+  )
+  return columns.map(name => {
+    const field = members.find(one => folded(one.name) === folded(name))
+    members = membersOf(field)
+    return field === undefined ? name : writtenName(field, false)
+  })
+}
+
+/** As in type hints, a list has the members of its elements, and `*` stands for the values of a map. */
+function membersOf(field: ValueField | undefined): readonly ValueField[] {
+  if (typeof field?.type !== 'object') return []
+  if (groupKind(field.type) === 'struct') return field.type
+  const inner = (field.type[0]!.type as readonly ValueField[]).at(-1)!
+  return groupKind(field.type) === 'list' ? membersOf(inner) : [{ name: '*', type: inner.type }]
+}

@@ -1,0 +1,49 @@
+/**
+ * Builds *probes*: statements that use TRY to find the source records for which the query of a derived topic raises an error. Probes exist
+ * only for a SELECT straight from a source, which most queries are. Other queries are run on ever smaller ranges of records to find the
+ * failing ones, which takes a hundred times as long.
+ */
+import { hiddenPrefix, rowName } from '../../../derive/plan.ts'
+import { call, column, conjunctsOf, integer } from '../tree.ts'
+import type { Node } from '../tree.ts'
+
+export interface Probe {
+  /** Selects one value for each WHERE condition and one for the whole select list: NULL after an error, otherwise a struct. */
+  readonly select: Node
+  /** Builds the complete probe statement around the SQL text of `select`. */
+  readonly around: (select: string) => string
+}
+
+/**
+ * Returns one probe for each suitable SELECT in `query`, which `rewrite.ts` must already have rewritten so that each row identifies its
+ * record. A probe may fail to bind in DuckDB, for example if an expression has a subquery.
+ */
+export function probesOf(query: Node, isInUnion = false): Probe[] {
+  if (query.type === 'SET_OPERATION_NODE') return query.children!.flatMap(child => probesOf(child, true))
+  const { from_table: from, select_list: items = [] } = query
+  if (from?.qualified_name?.path?.[0]?.startsWith(hiddenPrefix) !== true) return []
+  const conditions = conjunctsOf(query['where_clause'] as Node | undefined)
+  const values = items.flatMap(item =>
+    item.class === 'STAR' ? (item.replace_list ?? []).map(({ value }) => value) : { ...item, alias: '' },
+  )
+  const tried = [...conditions.map(condition => [condition]), values].map((all, at): Node => ({
+    class: 'OPERATOR',
+    type: 'OPERATOR_TRY',
+    alias: `${hiddenPrefix}${at}`,
+    children: [call('row', ...all, integer(0))],
+  }))
+  // DuckDB tries conditions in any order. So a record that one of them rejects has not failed, whatever the others make of it.
+  const rejections = conditions.map((_, at) => `(${hiddenPrefix}${at} IS NOT NULL AND ${hiddenPrefix}${at}[1] IS NOT TRUE)`)
+  const isRejected = `(${['false', ...rejections].join(' OR ')})`
+  const raises = `(${tried.map(({ alias }) => `${alias} IS NULL`).join(' OR ')})`
+  // In a union, a rejected record is not reported, because another part may yield a row for it.
+  const fails = isInUnion ? `${raises} AND NOT ${isRejected}` : raises
+  const select = {
+    type: 'SELECT_NODE',
+    cte_map: {},
+    select_list: [column(rowName), ...tried],
+    from_table: from,
+    aggregate_handling: 'STANDARD_HANDLING',
+  }
+  return [{ select, around: text => `SELECT ${rowName}, ${isRejected} FROM (${text}) WHERE ${fails}` }]
+}

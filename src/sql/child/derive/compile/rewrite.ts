@@ -1,0 +1,391 @@
+/**
+ * Checks that each row of a derived topic's query follows from one record, and rewrites the syntax tree so that each row identifies its
+ * record. A relation *flows* if its rows come from a source topic. Each flowing relation gets two columns after its own: `rowName`, the
+ * number of the record, and `orderName`, a list that orders the rows of one record. If the query reads the text of fields,
+ * `textsName` and `elementName` follow. If it copies from several lists, so does `positionsName`.
+ */
+import { hasEnvelopes } from '../../../../../storage/current/envelopes.ts'
+import type { QuerySource } from '../../../derive/calls.ts'
+import { elementName, exactName, hiddenPrefix, orderName, positionsName, rowName, sourceName, textsName } from '../../../derive/plan.ts'
+import { folded } from '../../../sql-text.ts'
+import { addPositions } from './joined-lists.ts'
+import type { Positioned } from './joined-lists.ts'
+import { keywords } from './functions.ts'
+import type { Functions } from './functions.ts'
+import { PassedFields } from './passed-fields.ts'
+import type { Access } from './passed-fields.ts'
+import { passItem } from './passed-times.ts'
+import { resolveRecordNames } from './record-names.ts'
+import { SourceUse } from './source-use.ts'
+import { aliasOf, argumentsOf, call, changedBy, changedIn, column, conjunctsOf, integer, namesIn, nodesOf } from '../tree.ts'
+import { refusal, replacing, rowNumber, text } from '../tree.ts'
+import type { Node } from '../tree.ts'
+
+/** Whether each visible common table expression flows, by its name in lower case. */
+type Ctes = ReadonlyMap<string, boolean>
+
+/** The tables of a FROM clause. */
+interface Tables extends Positioned {
+  /** The table that flows. `use` is set if it is a source itself. */
+  flowing: { readonly alias: string; readonly use?: SourceUse } | null
+}
+
+const STATELESS = 'Each row must follow from one record. Do that in the queries that read the derived topic.'
+const LOOKUP = 'A backfill would see the rows of today. Join with VALUES, or join when you read the derived topic.'
+const modifierNames: Readonly<Record<string, string>> = { DISTINCT_MODIFIER: 'DISTINCT', ORDER_MODIFIER: 'ORDER BY' }
+const clauseNames = { group_expressions: 'GROUP BY', group_sets: 'GROUP BY', having: 'HAVING', qualify: 'QUALIFY', sample: 'a sample' }
+
+export class Rewriter {
+  readonly uses: readonly SourceUse[]
+  /** Whether a record can yield several rows. */
+  multiplies = false
+  /** Whether a record can yield no row. */
+  mayDrop = false
+  readonly passed: PassedFields
+  /** Parts of the record that the query names without a qualifier, which would be refused if messages had such a field. */
+  readonly bare: readonly string[]
+  /**
+   * Whether the only source has Debezium envelopes. The next two fields say whether a condition of the query tells deletes from other
+   * records, and whether truncates yield rows regardless of its conditions.
+   */
+  readonly readsChanges: boolean
+  readonly choosesDeletes: boolean
+  readonly passesTruncates: boolean
+  /** The select-list positions at which the parts of unions have the column `key` of their source. */
+  readonly #keyPlaces = new Set<number>()
+  /** Whether a SELECT does not pass on the column `key` of its source, or a FROM renames it. */
+  #losesKey = false
+  readonly #sources: readonly QuerySource[]
+  readonly #functions: Functions
+  /** The sources and the common table expressions that are read. */
+  readonly #seen = new Set<unknown>()
+  /** Callbacks that run at the end of the rewrite, when all names are known. */
+  readonly #last: (() => void)[] = []
+  #names = 0
+  readonly #root: Node
+
+  /** Throws SqlError. */
+  constructor(query: Node, sources: readonly QuerySource[], functions: Functions, access: Access) {
+    this.#root = query
+    const masked = maskedIn(query)
+    const spelled = new Set([...masked, ...namesIn([...nodesOf(query)]).flatMap(path => path.map(folded))])
+    this.#sources = sources
+    this.#functions = functions
+    this.uses = sources.map(source => new SourceUse(source, masked, spelled))
+    this.#checkExpressions(query)
+    if (!this.#flows(query, new Map())) throw refusal('a query that reads no topic', 'Name a topic in its FROM.')
+    this.bare = resolveRecordNames(query, this.uses)
+    const tested = testedIn(query)
+    this.readsChanges = sources.length === 1 && hasEnvelopes(sources[0]!.fields)
+    this.choosesDeletes = tested.has('value') || (this.readsChanges && tested.has('op'))
+    this.passesTruncates = this.readsChanges && !this.choosesDeletes && keepsOp(query)
+    if (this.passesTruncates) passTruncates(query)
+    for (const select of this.#bareSelects(query) ?? []) select.select_list = [column('value')]
+    this.passed = new PassedFields(query, {
+      uses: this.uses,
+      access,
+      sourceOf: table => this.#sourceOf(table),
+      unnests: node => this.#unnests(node),
+    })
+  }
+
+  /** Whether a column `key` of the query is known to be that of the source. */
+  get keepsKey(): boolean {
+    return !this.#losesKey && this.#keyPlaces.size <= 1
+  }
+
+  /** Throws SqlError. */
+  rewrite(): Node {
+    const rewritten = this.#query(this.#root, new Map(), [])
+    for (const finish of this.#last) finish()
+    return rewritten
+  }
+
+  /** Checks the rules that apply to every part of a query. */
+  #checkExpressions(query: Node): void {
+    const nodes = [...nodesOf(query)]
+    const defined = new Set(nodes.flatMap(({ alias, column_name_alias = [] }) => [alias ?? '', ...column_name_alias].map(folded)))
+    const isKeyword = (name: string): boolean => keywords.has(name) && !defined.has(name) && !this.uses.some(use => use.has(name))
+    for (const node of nodes) {
+      const [called, named] = [folded(node.function_name ?? ''), node.column_names?.length === 1 ? folded(node.column_names[0]!) : '']
+      const isUnstable =
+        node.class === 'FUNCTION' && this.#functions.unstable.has(called) && !(called === 'age' && argumentsOf(node).length > 1)
+      if (isUnstable || isKeyword(named) || called.startsWith('duckdb_'))
+        throw refusal(
+          `${called || named}, which is no field and depends on more than the record`,
+          'The time of the record is in the column timestamp.',
+        )
+      if (node.class === 'PARAMETER') throw refusal('parameters', 'Write their values into the query.')
+      if (node['sample'] !== undefined) throw refusal('a sample', 'Filter by md5_number of a field instead.')
+    }
+    if (folded(JSON.stringify(query)).includes(`"${hiddenPrefix}`))
+      throw refusal(`names that begin with ${hiddenPrefix}`, 'Choose another name.')
+  }
+
+  /** Returns the selects of a query if each is `SELECT * FROM topic`, with at most a WHERE. */
+  #bareSelects(query: Node): Node[] | null {
+    if (query.cte_map?.map !== undefined) return null
+    if (query.type === 'SET_OPERATION_NODE') {
+      const parts = query.children!.map(child => this.#bareSelects(child))
+      return parts.includes(null) ? null : (parts as Node[][]).flat()
+    }
+    const [star, other] = query.select_list ?? []
+    const isPlain = star?.class === 'STAR' && star['columns'] !== true && !Object.keys(star).some(name => name.endsWith('_list'))
+    const isOfTable = star?.relation_name === undefined || folded(star.relation_name) === folded(aliasOf(query.from_table!))
+    return isPlain && isOfTable && other === undefined && query.from_table?.type === 'BASE_TABLE' ? [query] : null
+  }
+
+  /** Whether any table below a node flows. */
+  #flows(node: Node, outer: Ctes): boolean {
+    const ctes = this.#withCtes(node, outer)
+    if (node.type === 'BASE_TABLE') return cteOf(node, ctes) ?? true
+    const isNested = ([name, child]: [string, unknown]): boolean => name !== 'cte_map' && typeof child === 'object' && child !== null
+    return Object.entries(node).some(entry => isNested(entry) && this.#flows(entry[1] as Node, ctes))
+  }
+
+  #withCtes(node: Node, outer: Ctes, visit?: (cte: { query_node: Node }, visible: Ctes) => void): Ctes {
+    let ctes = node.type === 'RECURSIVE_CTE_NODE' ? new Map(outer).set(folded(node.cte_name!), false) : outer
+    for (const { key, value } of node.cte_map?.map ?? []) {
+      const flows = this.#flows(value.query_node, ctes)
+      if (flows) visit?.(value, ctes)
+      this.#losesKey ||= flows && 'aliases' in value
+      ctes = new Map(ctes).set(folded(key), flows)
+    }
+    return ctes
+  }
+
+  /** Rewrites a query that flows. `branches`: its places in the unions around it. */
+  #query(query: Node, outer: Ctes, branches: readonly number[]): Node {
+    const [modifier] = query.modifiers ?? []
+    if (modifier !== undefined) throw refusal(modifierNames[modifier.type!] ?? 'LIMIT or OFFSET', STATELESS)
+    if (query.type === 'RECURSIVE_CTE_NODE') throw refusal('a recursion over a topic', STATELESS)
+    // Rewriting renames the source tables in the common table expressions, but whether these flow stays the same.
+    const ctes = this.#withCtes(query, outer, (cte, visible) => void (cte.query_node = this.#query(cte.query_node, visible, [])))
+    if (query.type === 'SELECT_NODE') return this.#select(query, ctes, branches)
+    const kind = String(query['setop_type'])
+    if (!kind.startsWith('UNION')) throw refusal(kind, STATELESS)
+    if (query['setop_all'] !== true) throw refusal('UNION without ALL, which removes equal rows', 'Write UNION ALL.')
+    query.children = query.children!.map((child, index) => {
+      if (!this.#flows(child, ctes)) throw refusal('a part of a UNION that reads no topic', STATELESS)
+      return this.#query(child, ctes, [...branches, index])
+    })
+    return query
+  }
+
+  #select(select: Node, ctes: Ctes, branches: readonly number[]): Node {
+    const { select_list: items = [], from_table: from, where_clause: where } = select
+    for (const [clause, name] of Object.entries(clauseNames)) if (select[clause] !== undefined) throw refusal(name, STATELESS)
+    if (select['aggregate_handling'] !== 'STANDARD_HANDLING') throw refusal('GROUP BY', STATELESS)
+    if (this.#flows({ items, where }, ctes)) throw refusal('a subquery that looks up rows of a topic', LOOKUP)
+    // Aggregates in subqueries are over lists or VALUES.
+    const expressions = [...nodesOf({ items, where }, node => node.class !== 'SUBQUERY')]
+    for (const node of expressions) this.#checkItem(node, items)
+    const aliases = items.flatMap(item => item.alias ?? (isNamedKey(item) ? 'key' : [])).map(folded)
+    const twice = aliases.find((name, at) => aliases.indexOf(name) < at)
+    if (twice !== undefined) throw refusal(`two columns with the name ${twice}`, 'Rename one.')
+    const isApart = (node: Node): boolean => node.type === 'SUBQUERY' && node.class === undefined && this.#flows(node, ctes)
+    const parts = [...nodesOf({ items, where, from }, node => !isApart(node))]
+    const names = namesIn(parts)
+    const tables: Tables = { flowing: null, positions: [], added: [] }
+    this.#table(from!, ctes, tables)
+    const { alias, use } = tables.flowing!
+    for (const path of names) this.#name(path, alias, use)
+    if (parts.some(node => node.class === 'STAR' && folded(node.relation_name ?? '') === folded(alias) && !items.includes(node)))
+      throw refusal(`${alias}.* in a subquery`, 'Name the columns.')
+    for (const item of items) if (item.class === 'STAR') this.#star(item, tables)
+    this.#noteKey(select, tables, branches.length > 0)
+    if (selectsOf(this.#root).includes(select) && use !== undefined)
+      for (const item of items) if (!this.passed.items.has(item)) passItem(item, alias, use, names)
+    this.mayDrop ||= where !== undefined || from!.type === 'JOIN'
+    const order = [...branches.map(integer), ...tables.positions].reduce((list, next) => call('list_append', list, next), column(orderName))
+    select.select_list = [...items, { ...column(rowName), alias: rowName }, { ...order, alias: orderName }]
+    if (this.passed.hasTexts)
+      select.select_list.push(column(textsName), { ...(this.passed.elements.get(select) ?? column(elementName)), alias: elementName })
+    if (this.passed.positions.size > 0) {
+      const positions = [use === undefined ? column(positionsName) : text(''), ...(this.passed.positions.get(select) ?? [])]
+      select.select_list.push({ ...call('concat', ...positions), alias: positionsName })
+    }
+    if (!expressions.some(node => this.#unnests(node))) return select
+    this.multiplies = this.mayDrop = true
+    // The rows of one list leave a SELECT in their order, but a later join may shuffle them.
+    return replacing(select, orderName, call('list_append', column(orderName), rowNumber))
+  }
+
+  #noteKey({ select_list: items = [], from_table: from }: Node, { flowing }: Tables, isInUnion: boolean): void {
+    const { alias, use } = flowing!
+    const isKey = (item: Node): boolean =>
+      isNamedKey(item) && ['key', `${folded(alias)}.key`].includes(folded(item.column_names?.join('.') ?? ''))
+    const [keyAt, starAt] = [items.findIndex(isKey), items.findIndex(item => item.class === 'STAR')]
+    const star = items[starAt]
+    const isInStar =
+      use === undefined &&
+      from!.type !== 'JOIN' &&
+      star !== undefined &&
+      folded(star.relation_name ?? alias) === folded(alias) &&
+      !changedBy(star).some(name => folded(name) === 'key') &&
+      star.rename_list === undefined &&
+      !items.some(isNamedKey)
+    if (isInUnion) this.#keyPlaces.add(keyAt)
+    this.#losesKey ||= isInUnion ? keyAt < 0 || (starAt >= 0 && starAt < keyAt) : keyAt < 0 && !isInStar
+  }
+
+  #unnests({ class: kind, function_name: name = '' }: Node): boolean {
+    return kind === 'FUNCTION' && this.#functions.unnesting.has(folded(name))
+  }
+
+  #checkItem(node: Node, items: readonly Node[]): void {
+    const name = folded(node.function_name ?? '')
+    if (node.class === 'WINDOW') throw refusal('a window function', STATELESS)
+    if (node.class === 'FUNCTION' && this.#functions.aggregates.has(name))
+      throw refusal(`the aggregate ${name.replace('_star', '')}`, STATELESS)
+    if (node.class === 'POSITIONAL_REFERENCE') throw refusal('columns by their position', 'Name the columns.')
+    if (node.class === 'STAR' && (node['columns'] === true || !items.includes(node)))
+      throw refusal('COLUMNS, or a star in an expression', 'Name the columns, or write * EXCLUDE (…).')
+  }
+
+  #name(path: readonly string[], alias: string, use: SourceUse | undefined): void {
+    const isOfTable = folded(path[0]!) === folded(alias)
+    if (isOfTable && path.length === 1 && use?.has(alias) !== true) throw refusal(`the whole row ${alias} as a value`, 'Name its columns.')
+    use?.name(path)
+    if (isOfTable && path.length > 1) use?.name(path.slice(1))
+  }
+
+  #star(star: Node, { flowing, added }: Tables): void {
+    const { alias, use } = flowing!
+    const relation = star.relation_name
+    if (relation === undefined) star.exclude_list = [...(star.exclude_list ?? []), ...added]
+    else if (folded(relation) !== folded(alias)) {
+      use?.name([relation])
+      star.exclude_list = [...(star.exclude_list ?? []), ...added.filter(name => name.endsWith(` ${folded(relation)}`))]
+      return
+    }
+    star.exclude_list = [...(star.exclude_list ?? []), rowName, orderName, ...(this.passed.hasTexts ? [textsName, elementName] : [])]
+    if (use === undefined) return void (this.passed.positions.size > 0 && star.exclude_list.push(positionsName))
+    const isOfSource = ({ table = alias }: { table?: string }): boolean => folded(table) === folded(alias)
+    const qualified = star.qualified_exclude_list ?? []
+    const excluded = [...star.exclude_list, ...qualified.filter(isOfSource).map(one => one.column)]
+    const kept = excluded.find(name => /^(key|headers|timestamp)$/i.test(name))
+    if (kept !== undefined)
+      throw refusal(`EXCLUDE (${kept}), because a record keeps that part of its source`, `To drop it, add NULL AS ${kept} to the SELECT.`)
+    const starred = [...use.starred(excluded), ...changedIn(star)]
+    for (const name of starred) use.name([name])
+    use.inStars = [...new Set([...(use.inStars ?? []), ...starred])]
+    this.#last.push(() => {
+      const shown = [...use.shape.own, ...use.shape.fields.map(({ name }) => name)]
+      const isAmong = (names: readonly string[], name: string): boolean => names.some(other => folded(other) === folded(name))
+      const exists = (name: string): boolean => isAmong(shown, name) || !use.has(name)
+      const others = shown.filter(name => !isAmong(starred, name) && !isAmong(excluded, name))
+      star.exclude_list = [...star.exclude_list!.filter(exists), ...(use.shape.exact === undefined ? [] : [exactName])]
+      star.qualified_exclude_list = [
+        ...qualified.filter(one => !isOfSource(one) || exists(one.column)),
+        ...others.map(name => ({ table: alias, column: name })),
+      ]
+    })
+  }
+
+  /** Returns whether the table flows. */
+  #table(table: Node, ctes: Ctes, tables: Tables): boolean {
+    if (table.type === 'JOIN') return this.#join(table, ctes, tables)
+    if (!this.#flows(table, ctes)) {
+      addPositions(table, tables, { unnests: node => this.#unnests(node), nextName: () => `${hiddenPrefix}${this.#names++}` })
+      return false
+    }
+    if (table.type === 'TABLE_FUNCTION' || tables.flowing !== null) throw refusal('a join of topics', LOOKUP)
+    if (table.type !== 'SUBQUERY' && table.type !== 'BASE_TABLE')
+      throw refusal(table.type === 'PIVOT' ? 'PIVOT or UNPIVOT' : 'this FROM', STATELESS)
+    if (table['at_clause'] !== undefined) throw refusal('AT', 'It reads the records of its sources, not versions of their tables.')
+    const alias = aliasOf(table)
+    tables.flowing = { alias }
+    this.#losesKey ||= table.column_name_alias !== undefined
+    if (table.type === 'SUBQUERY') table.subquery!.node = this.#query(table.subquery!.node, ctes, [])
+    else if (cteOf(table, ctes) === undefined) {
+      if (table.column_name_alias !== undefined)
+        throw refusal('other names for the columns of a topic in its FROM', 'Write AS in the SELECT.')
+      const index = this.#sourceOf(table)
+      const name = sourceName(index)
+      Object.assign(table, { alias, table_name: name, schema_name: '', catalog_name: '', qualified_name: { path: [name] } })
+      tables.flowing = { alias, use: this.uses[index]! }
+    }
+    const read = tables.flowing.use ?? (table.type === 'SUBQUERY' ? table : folded(table.qualified_name!.path!.join()))
+    this.multiplies ||= this.#seen.has(read)
+    this.#seen.add(read)
+    return true
+  }
+
+  #join(join: Node, ctes: Ctes, tables: Tables): boolean {
+    const { join_type: kind = '', ref_type: how = '' } = join
+    if (how !== 'REGULAR' && how !== 'CROSS') throw refusal(`a ${how} JOIN`, 'Join with ON or USING.')
+    if (this.#flows({ condition: join['condition'] }, ctes)) throw refusal('a subquery that looks up rows of a topic', LOOKUP)
+    const matched: Tables = kind === 'SEMI' || kind === 'ANTI' ? { flowing: null, positions: [], added: [] } : tables
+    const [left, right] = [this.#table(join.left!, ctes, tables), this.#table(join.right!, ctes, matched)]
+    if (left && right) throw refusal('a join of topics', LOOKUP)
+    const keepsOthers = (left && !['INNER', 'LEFT', 'SEMI', 'ANTI'].includes(kind)) || (right && !['INNER', 'RIGHT'].includes(kind))
+    if (keepsOthers) throw refusal('a join that yields rows without a record', 'Put the topic on the left of an inner or a LEFT JOIN.')
+    this.multiplies ||= matched === tables
+    return left || right
+  }
+
+  #sourceOf(table: Node): number {
+    const path = table.qualified_name!.path!.join('\0')
+    return this.#sources.findIndex(({ paths }) => paths.some(other => other.join('\0') === path))
+  }
+}
+
+/** Returns the lower-case names of the columns that the WHERE clauses of a query use. */
+function testedIn(query: Node): Set<string> {
+  const nodes = [...nodesOf(query)]
+  const tables = new Set(nodes.flatMap(node => (node.type === 'BASE_TABLE' || node.subquery !== undefined ? folded(aliasOf(node)) : [])))
+  const paths = nodes.flatMap(({ where_clause: where }) => namesIn([...nodesOf(where as Node | undefined)]))
+  return new Set(paths.map(([first, second]) => folded(second !== undefined && tables.has(folded(first!)) ? second : first!)))
+}
+
+/** Whether it is a SELECT straight from a source, whose rows have the field `op` as it is. */
+function keepsOp({ select_list: items = [], from_table: from, cte_map: ctes }: Node): boolean {
+  if (from?.type !== 'BASE_TABLE' || ctes?.map !== undefined) return false
+  const table = folded(aliasOf(from))
+  return items.some(item =>
+    item.class === 'STAR'
+      ? folded(item.relation_name ?? table) === table && !changedBy(item).map(folded).includes('op')
+      : ['op', `${table}.op`].includes(folded(item.column_names?.join('.') ?? '')) && folded(item.alias ?? 'op') === 'op',
+  )
+}
+
+/** Whether a query builds the column `after` with a function whose result is not NULL for a delete or truncate, which have no row. */
+export function fillsAfter(query: Node): boolean {
+  const builds = (node: Node): boolean =>
+    node.class === 'CAST'
+      ? builds(node['child'] as Node)
+      : node.type === 'OPERATOR_COALESCE' || /^(struct_(pack|update|insert|concat)|row|map|json_object)$/i.test(node.function_name ?? '')
+  return nodesOf(query).some(
+    node => (node.alias === 'after' && builds(node)) || node.replace_list?.some(({ key, value }) => key === 'after' && builds(value)),
+  )
+}
+
+/** Lets Debezium's truncate events pass every WHERE condition, because they have no row to test. */
+function passTruncates(select: Node): void {
+  const isTruncate = { class: 'COMPARISON', type: 'COMPARE_EQUAL', left: column('op'), right: text('t') }
+  const either = (condition: Node): Node => ({ class: 'CONJUNCTION', type: 'CONJUNCTION_OR', children: [isTruncate, condition] })
+  const children = conjunctsOf(select['where_clause'] as Node | undefined).map(either)
+  if (children.length > 0)
+    select['where_clause'] = children.length === 1 ? children[0] : { class: 'CONJUNCTION', type: 'CONJUNCTION_AND', children }
+}
+
+/** Whether the common table expression that a table names flows; undefined if it names none. */
+function cteOf(table: Node, ctes: Ctes): boolean | undefined {
+  const path = table.qualified_name?.path?.map(folded) ?? []
+  return path.length === 1 || (path.length === 2 && path[0] === 'recurring') ? ctes.get(path.at(-1)!) : undefined
+}
+
+/** Returns the outermost SELECTs: the query itself, or the parts of its unions. */
+function selectsOf(query: Node): Node[] {
+  return query.type === 'SET_OPERATION_NODE' ? query.children!.flatMap(selectsOf) : [query]
+}
+
+/** The names in lower case that a query leaves out, replaces or renames in a star or a struct. */
+function maskedIn(query: Node): Set<string> {
+  return new Set(nodesOf(query).flatMap(changedBy).map(folded))
+}
+
+function isNamedKey({ alias, column_names: path }: Node): boolean {
+  return folded(alias ?? path?.at(-1) ?? '') === 'key'
+}

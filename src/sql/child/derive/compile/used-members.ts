@@ -1,0 +1,71 @@
+/** Finds the members of objects that the expressions of a query use, wherever they take them: in lambdas, after subscripts, or from a CASE. */
+import { groupKind } from '../../../../../storage/values/value-fields.ts'
+import type { ValueField } from '../../../../../storage/values/value-fields.ts'
+import { hiddenPrefix } from '../../../derive/plan.ts'
+import type { SourceShape, UsedField } from '../../../derive/plan.ts'
+import { folded } from '../../../sql-text.ts'
+import { isExtraction, isOperation, typeOf } from '../bound-plan.ts'
+import type { BoundType, Step } from '../bound-plan.ts'
+import { isFurther, itemOf, withItem } from '../typed-fields.ts'
+import { nodesOf } from '../tree.ts'
+
+/** A struct needs a member, also if the query only asks whether it is there. */
+const noMember: ValueField = { name: `${hiddenPrefix}none`, type: 'boolean', field: `${hiddenPrefix}none` }
+
+/** A plan has types, but no paths. So an object is known by the names of its members, and objects that have the same are treated alike. */
+export class UsedMembers {
+  /** The paths of the objects that `narrowed` has left whole, because an operation takes them. */
+  readonly whole = new Set<string>()
+  readonly #taken = new Set<string>()
+  readonly #extracted = new Set<string>()
+
+  readonly #isKnown: boolean
+
+  /** Without `steps`, all members count as used. */
+  constructor(steps: readonly Step[] | null) {
+    this.#isKnown = steps !== null
+    for (const step of steps ?? []) {
+      const [struct, member] = step.operands
+      if (isExtraction(step)) this.#extracted.add(`${idOfType(typeOf(struct!))}\0${folded(member!.value!.value as string)}`)
+      if (!isOperation(step)) continue
+      for (const type of step.operands.flatMap(operand => [...nodesOf(typeOf(operand))] as Partial<BoundType>[]))
+        if (type.id === 'STRUCT') this.#taken.add(idOfType(type))
+    }
+  }
+
+  /** Returns the fields without the members that no expression uses. The statement was bound with `named`. */
+  narrowed({ fields, named = fields, exact = [] }: SourceShape): UsedField[] {
+    const narrowed = fields.map(field => this.#narrowed(field, sameIn(named, field), field.name))
+    return fields.map((field, at) => (exact.includes(field.name) ? field : narrowed[at]!))
+  }
+
+  #narrowed(field: ValueField, bound: ValueField, path: string): UsedField {
+    const [type, all] = [field.type, bound.type]
+    if (typeof type === 'string' || typeof all === 'string') return field
+    const kind = groupKind(all)
+    const item = kind === 'struct' ? undefined : this.#narrowed(itemOf(type), itemOf(all), path)
+    // A map keeps its values whole, since the relation of the source does not fill in their other members.
+    if (item !== undefined) return kind === 'list' ? withItem(field, item) : field
+    const id = idOf(all.map(({ name }) => name))
+    if (!this.#isKnown || this.#taken.has(id)) {
+      this.whole.add(path)
+      return field
+    }
+    const isUsed = ({ name }: ValueField): boolean => this.#extracted.has(`${id}\0${folded(name)}`)
+    const kept = type.some(isFurther) ? type : type.filter(isUsed)
+    const members = kept.map(member => this.#narrowed(member, sameIn(all, member), `${path}.${member.name}`))
+    return { ...field, type: members.length === 0 ? [noMember] : members, isPartial: true }
+  }
+}
+
+function sameIn(fields: readonly ValueField[], field: ValueField): ValueField {
+  return fields.find(({ name }) => name === field.name) ?? field
+}
+
+function idOfType({ type_info: info }: Partial<BoundType>): string {
+  return idOf((info?.child_types ?? []).map(({ first }) => first))
+}
+
+function idOf(names: readonly string[]): string {
+  return names.map(folded).join('\n')
+}

@@ -1,0 +1,124 @@
+/** Recognizes the names that a query uses among the members of JSON objects, without making a string of each name. */
+import { parsedString, quote, skipValue } from '../../../../../storage/values/json/json-syntax.ts'
+import { closingQuote, foundNumber } from '../../../../../storage/values/json/json-text.ts'
+import { KnownText } from '../../../../../storage/values/known-text.ts'
+import { columnName } from '../../../../../storage/values/value-fields.ts'
+import type { Members } from '../../../derive/plan.ts'
+import { folded } from '../../../sql-text.ts'
+import { plainSlack, skipPlain } from './plain-text.ts'
+
+/** A field of the messages. */
+export class Field {
+  /** With its quotes. */
+  readonly name: KnownText
+  readonly path: string
+  readonly members = new Map<string | null, Field>()
+  /** The members whose spelling is not known, by the names of their columns in lower case. */
+  readonly unspelled = new Map<string, Field>()
+  /** Its members by their place in the last object. Most objects have the same order, so their names need no decoding. */
+  readonly usual: (Field | undefined)[] = []
+  /** By place in the same way, names that turned out not to be members. */
+  readonly others: (KnownText | undefined)[] = []
+  /** Whether a `*` in the query stands for its members. */
+  isStarred = false
+  /** What a `*` keeps of its value: the members that are known, all of it, or only an empty one. */
+  keeps: 'members' | 'all' | 'empty' = 'members'
+  /** The number of the document in which the field was last found, whether under its own spelling, and a byte range of it. */
+  document = -1
+  isExact = true
+  start = 0
+  end = 0
+  readonly #unspelledPaths: ReadonlySet<string>
+
+  /** `unspelledPaths` has the dotted paths of the fields whose spelling is not known. */
+  constructor(path: string, unspelledPaths: ReadonlySet<string> = new Set(), name = path) {
+    this.name = new KnownText(Buffer.from(JSON.stringify(name)))
+    this.path = path
+    this.#unspelledPaths = unspelledPaths
+  }
+
+  member(name: string | null): Field {
+    if (this.members.has(name)) return this.members.get(name)!
+    const member = new Field((this.path === '' ? '' : `${this.path}.`) + (name ?? '*'), this.#unspelledPaths, name ?? '*')
+    this.members.set(name, member)
+    if (this.#unspelledPaths.has(member.path)) this.unspelled.set(this.columnOf(name!), member)
+    return member
+  }
+
+  at(path: readonly string[]): Field {
+    return path.reduce<Field>((field, name) => field.member(name), this)
+  }
+
+  withMembers(all: Members): this {
+    for (const [name, below = []] of all) this.member(name).withMembers(below)
+    return this
+  }
+
+  columnOf(member: string): string {
+    return folded(columnName(member, this.path === ''))
+  }
+}
+
+/** Comparing the bytes of so many names is faster than decoding one. */
+const FEW_MEMBERS = 16
+const OTHERS_MAX = 1000
+const BACKSLASH = 0x5c
+const number = foundNumber()
+
+export class MemberFinder {
+  bytes: Uint8Array = new Uint8Array(0)
+  /** The end of the name that `memberAt` has read last; 0 if there was none. */
+  nameEnd = 0
+  /** Whether that name is spelled as its field. */
+  isExact = true
+  #view: DataView = new DataView(this.bytes.buffer)
+
+  use(bytes: Uint8Array): void {
+    if (bytes !== this.bytes) this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+    this.bytes = bytes
+  }
+
+  /** As `skipValue`, but faster for the usual strings. */
+  skip(start: number, end: number): number {
+    const { bytes } = this
+    if (start >= end || bytes[start] !== quote) return skipValue(bytes, start, end, number, 0)
+    const special = skipPlain(this.#view, start + 1, Math.min(end, bytes.length - plainSlack))
+    const close = special < end && bytes[special] === quote ? special : closingQuote(bytes, special - 1, end)
+    return close < 0 ? -1 : close + 1
+  }
+
+  /** Reads the name at `start`, and returns the member with that name. `place` counts the members of the object before it. */
+  memberAt(parent: Field, place: number, start: number, end: number): Field | undefined {
+    const usual = parent.usual[place]
+    const isUsual = usual !== undefined && usual.name.isAt(this.#view, start, end)
+    const known = isUsual ? usual.name : parent.others[place]
+    this.isExact = true
+    if (isUsual || known?.isAt(this.#view, start, end) === true) {
+      this.nameEnd = start + known!.length
+      return isUsual ? usual : undefined
+    }
+    const nameEnd = (this.nameEnd = start < end && this.bytes[start] === quote ? closingQuote(this.bytes, start, end) + 1 : 0)
+    if (nameEnd === 0) return undefined
+    const found = this.#find(parent, start, nameEnd)
+    if (found !== undefined) return (parent.usual[place] = found)
+    const other = parent.unspelled.size === 0 ? undefined : parent.unspelled.get(parent.columnOf(this.nameAt(start, nameEnd)))
+    if (other === undefined && place < OTHERS_MAX) parent.others[place] ??= new KnownText(this.bytes.subarray(start, nameEnd))
+    this.isExact = false
+    return other
+  }
+
+  nameAt(start: number, end: number): string {
+    return parsedString(Buffer.from(this.bytes.buffer, this.bytes.byteOffset, end), start, end) ?? ''
+  }
+
+  #find({ members }: Field, start: number, end: number): Field | undefined {
+    if (members.size > FEW_MEMBERS || hasEscape(this.bytes, start, end)) return members.get(this.nameAt(start, end))
+    for (const member of members.values()) if (member.name.isAt(this.#view, start, end)) return member
+    return undefined
+  }
+}
+
+function hasEscape(bytes: Uint8Array, start: number, end: number): boolean {
+  for (let at = start; at < end; at++) if (bytes[at] === BACKSLASH) return true
+  return false
+}

@@ -1,0 +1,83 @@
+/** Runs one step of a derived topic: applies its query to some batches of a source, and encodes the resulting rows as batches. */
+import { closeSync, openSync, writeFileSync } from 'node:fs'
+import { deserialize } from 'node:v8'
+import type { DuckDBConnection } from '@duckdb/node-api'
+import { noNotes } from '../../../derive/calls.ts'
+import type { Failure, DerivationStep, StepResult } from '../../../derive/calls.ts'
+import { documentsOf, readDocument } from './documents.ts'
+import { FieldCopier } from '../json/field-copier.ts'
+import { RowBatches } from './row-batches.ts'
+import { StepMemory } from './step-memory.ts'
+import { StepRecords } from './step-records.ts'
+import type { Typing } from './typed-records.ts'
+import { Variants, unreadFault } from './variants.ts'
+
+/** Limit on the output batches of a step. It is above the limit of `Rows`, which does not count tombstones and headers. */
+const OUTPUT_BYTES_MAX = 32 * 1024 * 1024
+const nothing: StepResult = {
+  wanted: [],
+  records: 0,
+  next: null,
+  stoppedBy: null,
+  failures: [],
+  failuresInARow: 0,
+  batches: [],
+  notes: noNotes,
+}
+
+export async function evaluate(connection: DuckDBConnection, step: DerivationStep): Promise<StepResult> {
+  const output = openSync(step.output, 'w')
+  try {
+    return await StepMemory.lend(memory => evaluateInto(output, connection, step, memory))
+  } finally {
+    closeSync(output)
+  }
+}
+
+async function evaluateInto(output: number, connection: DuckDBConnection, step: DerivationStep, memory: StepMemory): Promise<StepResult> {
+  const records = new StepRecords(memory.read(step.input), step.parts, step.recordsMax)
+  const options = deserialize(Buffer.from(step.options, 'base64')) as Typing['options']
+  const shape = step.plan.sources[step.source]!
+  const variants = new Variants(connection, step, options, records)
+  const [wanted, { outcome }] = [await variants.run(), variants]
+  if (wanted.length > 0) return { ...nothing, wanted }
+  const documents =
+    (shape.copies ?? shape.stars ?? shape.bare) === undefined
+      ? null
+      : await documentsOf(connection, records, outcome.rows.counts, shape.copies ?? [], options)
+  if (documents !== null && documents.wanted.length > 0) return { ...nothing, wanted: documents.wanted }
+  const copier = new FieldCopier(step.plan, shape)
+  const batches = new RowBatches(step, copier, memory, batch => writeFileSync(output, batch))
+  const failures: Failure[] = []
+  let result: StepResult = { ...nothing, failures }
+  const examples: [partition: number, offset: number][] = []
+  let [done, inARow, namesNoted] = [0, step.failuresBefore, 0]
+  records.forEach((record, row, partition) => {
+    const isBeyond = row >= outcome.end || batches.bytes > OUTPUT_BYTES_MAX
+    const hasRows = !isBeyond && outcome.rows.counts[row]! > 0
+    if (batches.deletes(record)) outcome.faults.delete(row)
+    // A record that yields no row is read only so that the copier can report its field names (`notes`). One such record per step is enough.
+    const isCopied = hasRows && shape.copies !== undefined
+    const isRead =
+      documents !== null &&
+      !isBeyond &&
+      record.valueStart >= 0 &&
+      ((hasRows && shape.stars !== undefined) || isCopied || row === records.count - 1)
+    const unread = isRead ? readDocument(documents, record.bytes, row, copier, hasRows) : undefined
+    if (unread !== undefined && isCopied) outcome.faults.set(row, unreadFault(unread, step.explains))
+    const kind = isBeyond || outcome.faults.has(row) ? null : batches.add(record, partition, outcome.rows, row)
+    const fault = isBeyond ? undefined : kind === null ? outcome.faults.get(row) : { kind }
+    const failure = fault && { partition, offset: record.offset, ...fault }
+    if (isBeyond || (failure !== undefined && inARow >= step.failuresMax)) {
+      result = { ...result, next: { partition, offset: record.offset }, stoppedBy: failure ?? null }
+      return false
+    }
+    inARow = failure === undefined ? 0 : inARow + 1
+    if (failure !== undefined) failures.push(failure)
+    if (copier.namesNoted > namesNoted) examples.push([partition, record.offset])
+    namesNoted = copier.namesNoted
+    done++
+    return true
+  })
+  return { ...result, records: done, failuresInARow: inARow, notes: { ...copier.notes, examples }, batches: batches.finish() }
+}

@@ -1,0 +1,81 @@
+/**
+ * Chooses the types with which a record is run again if it has values that the types of the query cannot hold. A number gets a wider type.
+ * Any other value keeps its own, provided that the query only casts it or asks whether it is there.
+ */
+import { hash } from 'node:crypto'
+import type { DuckDBConnection } from '@duckdb/node-api'
+import type { LeafType } from '../../../../../storage/values/leaf-column.ts'
+import { listStep, mapStep } from '../../../../../storage/values/repeats.ts'
+import { pathName, withTypes } from '../../../../../storage/values/value-fields.ts'
+import type { Column } from '../../../fields/columns.ts'
+import { haveSameOperations, stepsOf } from '../bound-plan.ts'
+import { relationWith } from '../readings.ts'
+import { leafTypeOf } from '../relations.ts'
+import { widerType } from './wider-numbers.ts'
+import type { Query } from './wider-numbers.ts'
+
+export interface Change {
+  readonly column: Column
+  readonly type: LeafType
+  readonly isWider: boolean
+}
+
+/** A column that lacks a value, and the column that has it instead. `isRounded` says that no wider number can hold it. */
+export type Misfit = readonly [column: Column, other: Column | null, isRounded?: boolean]
+
+/** An INTEGER may become a BIGINT, a DOUBLE, a text, and then what a schema declares. */
+const CHANGES_MAX = 4
+const KNOWN_MAX = 1000
+/** Whether a statement has the same operations with other types, by the statement and these types. */
+const known = new Map<string, boolean>()
+
+/** Returns the changes `before` and one more for each misfit, or the first column for which there is none. */
+export async function changesFor(
+  connection: DuckDBConnection,
+  query: Query,
+  before: readonly Change[],
+  misfits: readonly Misfit[],
+): Promise<Change[] | Column> {
+  const changes = [...before]
+  for (const misfit of misfits) {
+    const [[column], change] = [misfit, changeFor(misfit)]
+    if (change === null || changes.filter(one => pathOf(one.column) === pathOf(column)).length === CHANGES_MAX) return column
+    changes.push(change)
+    if (!change.isWider && !(await isIndifferent(connection, query, changes))) return column
+  }
+  return changes
+}
+
+/** Later changes of a column replace earlier ones. */
+export function withChanges({ shape }: Query, changes: readonly Change[]): Query['shape']['fields'] {
+  return changes.length === 0 ? shape.fields : withTypes(shape.fields, new Map(changes.map(({ column, type }) => [pathOf(column), type])))
+}
+
+function changeFor([column, other, isRounded = false]: Misfit): Change | null {
+  const [type, otherType] = [leafTypeOf(column), other === null ? '' : leafTypeOf(other)]
+  const isAlike = otherType !== '' && other!.steps.length === column.steps.length
+  const wider =
+    isRounded || (other !== null && !(isAlike && /^(long|integer|double|float|decimal)/.test(otherType))) ? undefined : widerType(type)
+  if (wider !== undefined) return { column, type: wider, isWider: true }
+  if (type !== 'string') return type === '' ? null : { column, type: 'string', isWider: false }
+  // A text holds any JSON, but a schema or a hint keeps its own type.
+  return isAlike ? { column, type: otherType as LeafType, isWider: false } : null
+}
+
+async function isIndifferent(connection: DuckDBConnection, query: Query, changes: readonly Change[]): Promise<boolean> {
+  const retyped = changes.filter(({ isWider }) => !isWider)
+  const statements = [[], retyped].map(some => query.over(relationWith({ ...query.shape, fields: withChanges(query, some) }, null)))
+  const key = hash('sha256', statements.join())
+  if (known.has(key)) return known.get(key)!
+  const [usual, changed] = [await stepsOf(connection, statements[0]!), await stepsOf(connection, statements[1]!)]
+  const isSame = usual !== null && changed !== null && haveSameOperations(usual, changed)
+  if (known.size >= KNOWN_MAX) known.delete(known.keys().next().value!)
+  known.set(key, isSame)
+  return isSame
+}
+
+function pathOf({ steps }: Column): string {
+  return pathName(
+    steps.flatMap(step => (typeof step === 'string' ? [step] : step.into === 'map' ? [mapStep, 'value'] : [listStep, 'element'])),
+  )
+}

@@ -1,0 +1,262 @@
+/**
+ * Writes source records of a derived topic into a Parquet file with typed columns, using the same encoder as flushes. It also finds the
+ * records that do not fit the types of the derived topic's query. The *named* columns are those that the query uses.
+ */
+import { writeFileSync } from 'node:fs'
+import type { DuckDBConnection } from '@duckdb/node-api'
+import type { RecordCursor } from '../../../../../protocol/records/record.ts'
+import { RowColumns } from '../../../../../storage/parquet/row-columns.ts'
+import { TopicFileWriter } from '../../../../../storage/parquet/topic-file-writer.ts'
+import { ColumnKernel } from '../../../../../storage/values/kernel/column-kernel.ts'
+import type { MissedField } from '../../../../../storage/values/missed-fields.ts'
+import type { RecordParts, SchemaRef } from '../../../../../storage/values/schema/schema-ids.ts'
+import { ValueEncoder } from '../../../../../storage/values/value-encoder.ts'
+import type { ValueOptions } from '../../../../../storage/values/value-encoder.ts'
+import { joinedFields, schemaOwner } from '../../../../../storage/values/value-fields.ts'
+import type { ValueField } from '../../../../../storage/values/value-fields.ts'
+import { isUnread } from '../../../../../storage/values/as-bytes-reasons.ts'
+import type { AsBytesReason } from '../../../../../storage/values/as-bytes-reasons.ts'
+import { rowName } from '../../../derive/plan.ts'
+import type { SourceShape } from '../../../derive/plan.ts'
+import { SCHEMA_COLUMNS_MAX } from '../../../derive/calls.ts'
+import { messageColumns, valuesIn } from '../../../fields/columns.ts'
+import type { Column } from '../../../fields/columns.ts'
+import { literal } from '../../../sql-text.ts'
+import { FieldPicker } from '../json/field-picker.ts'
+import { locate } from './locate.ts'
+import { isTime } from '../nanoseconds.ts'
+import { columnsOf, relationOf, tableFields } from '../relations.ts'
+import { unspelledIn } from '../typed-fields.ts'
+import type { StepRecords } from './step-records.ts'
+
+/** The result of typing. Its maps are keyed by the row number in the file. */
+export interface TypedRecords {
+  readonly wanted: readonly SchemaRef[]
+  /** The columns of the file. */
+  readonly stored: readonly ValueField[]
+  readonly unread: ReadonlyMap<number, AsBytesReason>
+  /** The named columns that lack a value of the record, each with the column that has the value instead, if there is one. */
+  readonly misfits: ReadonlyMap<number, ReadonlyMap<Column, Column | null>>
+}
+
+export interface Typing {
+  readonly records: StepRecords
+  /**
+   * The records that go into the file, as ascending row numbers in `records`, which has those that the derived topic processes in one step.
+   */
+  readonly rows: readonly number[]
+  readonly shape: SourceShape
+  readonly options: Omit<ValueOptions, 'table' | 'added'>
+  readonly file: string
+  /** A message of at most so many bytes is typed whole. Its misfits may then be the fault of other fields. */
+  readonly wholeBytesMax?: number
+}
+
+/** The result of `typeWhole`. Its maps are keyed by the row number in the file. */
+export interface WholeRecords extends Pick<TypedRecords, 'wanted' | 'unread'> {
+  readonly fields: readonly ValueField[]
+  /** The fields of the record that have a value in no column. */
+  readonly missed: ReadonlyMap<number, readonly string[]>
+}
+
+type Encodable = RecordParts & { readonly timestamp: number }
+
+const ATTEMPTS_MAX = 4
+const memory = new RowColumns()
+let files = 0
+
+/** Returns a new file name each time, because DuckDB caches files by name. */
+export function nextFile(): string {
+  return `typed ${files++}.parquet`
+}
+
+/** Types all fields as the records have them. */
+export function typeWhole({ options, ...typing }: Omit<Typing, 'shape'>): WholeRecords {
+  let found: Pick<ValueOptions, 'added' | 'maps'> = { added: [] }
+  for (let attempt = 1; ; attempt++) {
+    const encoder = new ValueEncoder({ ...options, columnsMax: SCHEMA_COLUMNS_MAX, table: [], ...found }, memory.takeSpare())
+    const [missed, missedSince] = [new Map<number, string[]>(), newMisses()]
+    const namesOf = (): string[] => missedSince(encoder).flatMap(({ field, reason }) => (reason === 'repeated' ? [] : field))
+    const { unread, write } = encode(typing, [], encoder, row => missed.set(row, namesOf()))
+    const { wanted, added, maps, isFinal } = encoder.result()
+    write()
+    if (isFinal || wanted.length > 0 || attempt === ATTEMPTS_MAX) return { wanted, unread, fields: added, missed }
+    found = { added, maps }
+  }
+}
+
+/** Types the records, and returns a function that writes the file. Calls `onMiss` for each row whose columns are not its whole value. */
+function encode(
+  { records, rows, file }: Pick<Typing, 'records' | 'rows' | 'file'>,
+  ownNames: readonly string[],
+  encoder: ValueEncoder | null,
+  onMiss: (row: number) => unknown,
+  picked: (record: RecordCursor) => Encodable = record => record,
+): { readonly unread: Map<number, AsBytesReason>; readonly write: () => void } {
+  const writer = new TopicFileWriter(memory, { compression: 'none', packed: true }, encoder?.columns)
+  const unread = new Map<number, AsBytesReason>()
+  const own = { key: ownNames.includes('key'), value: ownNames.includes('value'), headers: ownNames.includes('headers') }
+  let [row, lastPartition] = [0, -1]
+  records.forEach((record, ofStep, partition, timestampType) => {
+    if (ofStep !== rows[row]) return row < rows.length
+    if (partition !== lastPartition) memory.startPartition((lastPartition = partition))
+    memory.start(record.offset, record.timestamp, timestampType)
+    if (encoder !== null && !encoder.take(picked(record), row) && record.valueStart >= 0) {
+      if (isUnread(encoder.lastReason)) unread.set(row, encoder.lastReason!)
+      onMiss(row)
+    }
+    addOwnColumns(record, own)
+    return ++row < rows.length
+  })
+  const write = (): void => {
+    writeFileSync(file, Buffer.concat(writer.finish().parquet!))
+    memory.retire()
+  }
+  return { unread, write }
+}
+
+/** Writes a file whose rows have only values. That of the record `row` lies in `bytes` from `bounds[row]` to the next bound. */
+export function writeValues(file: string, bytes: Uint8Array, bounds: Int32Array, rows: readonly number[]): void {
+  const writer = new TopicFileWriter(memory, { compression: 'none', packed: true })
+  memory.startPartition(0)
+  for (const row of rows) {
+    memory.start(row, 0, 0)
+    memory.key(bytes, 0, -1)
+    memory.value(bytes, bounds[row]!, bounds[row + 1]! - bounds[row]!)
+    memory.end()
+  }
+  writeFileSync(file, Buffer.concat(writer.finish().parquet!))
+  memory.retire()
+}
+
+/** Returns a function that returns what the encoder has missed since its last call. */
+function newMisses(): (encoder: ValueEncoder) => MissedField[] {
+  const counts = new Map<string, number>()
+  return encoder =>
+    encoder.missed.filter(
+      ({ field, reason, values }) => counts.get(`${reason} ${field}`) !== values && counts.set(`${reason} ${field}`, values),
+    )
+}
+
+/**
+ * Types the records for a query. Of plain JSON, the encoder sees only the named fields. The other fields of a schema get columns as in a
+ * flush, but not in the file.
+ */
+export async function typeRecords(connection: DuckDBConnection, typing: Typing): Promise<TypedRecords> {
+  const { records, rows, shape, options, file, wholeBytesMax = 0 } = typing
+  const named = columnsOf(shape.fields)
+  const columnsMax = options.columnsMax + 2 * named.length
+  const encoder =
+    named.length === 0
+      ? null
+      : new ValueEncoder({ ...options, columnsMax, table: shape.fields, added: [] }, memory.takeSpare(), new ColumnKernel())
+  const [misfits, missedSince] = [new Map<number, Map<Column, Column | null>>(), missesOf(named, shape.exact ?? [])]
+  const misfit = (row: number, column: Column, other: Column | null): unknown =>
+    misfits.set(row, (misfits.get(row) ?? new Map<Column, Column | null>()).set(column, other))
+  const onMiss = (row: number): void => {
+    for (const column of missedSince(encoder!)) if (!isUnread(encoder!.lastReason)) misfit(row, column, null)
+  }
+  const { unread, write } = encode({ records, rows, file }, shape.own, encoder, onMiss, pickerOf(shape, options, wholeBytesMax))
+  const { wanted = [], added = [], needsReference = false } = encoder?.result() ?? {}
+  if (needsReference && options.needsReference !== true) {
+    memory.retire()
+    return await typeRecords(connection, { ...typing, options: { ...options, needsReference } })
+  }
+  // A value of another type goes into a column beside the named one.
+  const fields = joinedFields(shape.fields, added)
+  for (const name of unnamedOf(named, fields)) encoder!.columns.omitted.add(name)
+  write()
+  for (const [column, sibling] of added.length === 0 ? [] : siblingsOf(named, fields, unspelledIn(shape.fields))) {
+    const sql = `SELECT ${rowName} FROM (${relationOf({ fields, own: [] }, literal(file))}) AS t WHERE ${valuesIn([sibling], 't')} > 0`
+    for (const [found] of (await connection.runAndReadAll(sql)).getRows()) misfit(Number(found), column, sibling)
+  }
+  return { wanted, stored: fields, unread, misfits }
+}
+
+/** Returns a function that cuts the plain JSON of a record down to the named fields. Its result is valid until the next call. */
+function pickerOf({ fields }: SourceShape, options: Typing['options'], wholeBytesMax: number): (record: RecordCursor) => Encodable {
+  const { byRef, latestId = -1 } = options.schemas ?? {}
+  // The picked JSON has no schema id, and so few bytes might pass for a value of the subject's binary schema.
+  if (fields.some(({ field }) => field === schemaOwner) || typeof byRef?.get(latestId) === 'object') return record => record
+  const [picker, envelopes] = [new FieldPicker(fields), new Map<string, boolean>()]
+  const picked = new PickedRecord()
+  return record => {
+    const found = record.valueStart < 0 || record.valueEnd - record.valueStart <= wholeBytesMax ? '' : locate(record, options, envelopes)
+    if (typeof found === 'string') return record
+    const isPicked = typeof found === 'number' ? picker.pick(record.bytes, found, record.valueEnd) : picker.pick(record.bytes, ...found)
+    if (!isPicked) return record
+    picked.bytes = picker.out.bytes
+    picked.valueEnd = picker.out.used
+    picked.timestamp = record.timestamp
+    return picked
+  }
+}
+
+/** A record that has only a value. */
+class PickedRecord implements Encodable {
+  bytes: Uint8Array = new Uint8Array(0)
+  timestamp = 0
+  valueEnd = 0
+  readonly valueStart = 0
+  readonly keyStart = -1
+  readonly keyEnd = -1
+  readonly headerCount = 0
+  readonly headerKeyStart = -1
+  readonly headerKeyEnd = -1
+  readonly headerValueStart = -1
+  readonly headerValueEnd = -1
+  nextHeader = (): boolean => false
+  rewindHeaders = (): void => {}
+}
+
+/** The top-level columns of fields that the query does not name. The field of a column with nanoseconds begins with that of its time. */
+function unnamedOf(named: readonly Column[], fields: readonly ValueField[]): string[] {
+  const all = messageColumns(tableFields(fields))
+  const roots = all.filter(({ names: [name] }) => named.some(({ names }) => names[0] === name))
+  return all.filter(column => !roots.some(({ key }) => column.key.startsWith(key))).map(({ names }) => names[0]!)
+}
+
+function addOwnColumns(record: RecordCursor, own: Record<'key' | 'value' | 'headers', boolean>): void {
+  const { bytes, keyStart, valueStart } = record
+  memory.key(bytes, keyStart, own.key && keyStart >= 0 ? record.keyEnd - keyStart : -1)
+  memory.value(bytes, valueStart, own.value && valueStart >= 0 ? record.valueEnd - valueStart : -1)
+  if (own.headers) {
+    for (record.rewindHeaders(); record.nextHeader();) {
+      const valueLength = record.headerValueStart < 0 ? -1 : record.headerValueEnd - record.headerValueStart
+      memory.header(bytes, record.headerKeyStart, record.headerKeyEnd - record.headerKeyStart, record.headerValueStart, valueLength)
+    }
+  }
+  memory.end()
+}
+
+/** Returns a function that returns the named columns which have missed a value since its last call. */
+function missesOf(named: readonly Column[], exact: readonly string[]): (encoder: ValueEncoder) => Column[] {
+  const byName = new Map(named.flatMap(column => [column.names, column.fields].map(path => [path.join('.'), column] as const)))
+  const missedSince = newMisses()
+  return encoder =>
+    missedSince(encoder).flatMap(({ field, reason }) => {
+      // The encoder names only a limited number of fields, and reports the rest as `*`, which may be any field.
+      if (field === '*') return reason === 'type' || reason === 'number' ? named : []
+      const column = byName.get(field) ?? byName.get(field.replaceAll('.*', ''))
+      if (column === undefined || reason === 'map') return []
+      const lacksNanos = isTime(column) && (reason === 'number' || reason === 'limit')
+      return lacksNanos && !exact.includes(column.names[0]!) ? [] : [column]
+    })
+}
+
+/** The further columns of the named fields, which the query does not name. Any spelling counts for the paths in `unspelled`. */
+function siblingsOf(
+  named: readonly Column[],
+  fields: readonly ValueField[],
+  unspelled: ReadonlySet<string>,
+): (readonly [Column, Column])[] {
+  const names = new Set(named.map(column => column.names.join('\0')))
+  const others = Map.groupBy(
+    columnsOf(fields).filter(column => !names.has(column.names.join('\0'))),
+    ({ key }) => key,
+  )
+  return named.flatMap(column => {
+    const isSibling = (other: Column): boolean => other.fields.at(-1) === column.fields.at(-1) || unspelled.has(column.fields.join('.'))
+    return (others.get(column.key) ?? []).filter(isSibling).map(other => [column, other] as const)
+  })
+}
