@@ -472,6 +472,10 @@ const tableSettings = {
     'Most typed columns of a table, counted by their innermost fields. Further fields have no column of their own. With the format auto, the fields of a schema or of a change event get up to 4,096 columns regardless. If it is not set, a topic keeps the limit that it has.',
   ),
   'table.worker.threads': integer(1, 1, 64, 'Threads that write and read Parquet files.'),
+  'table.kernels.enable': flag(
+    true,
+    'Whether fast WebAssembly code reads and prints typed columns. Without it, slower code gives the same bytes. If one of the brokers that a process embeds turns it off, it is off for all.',
+  ),
   'table.compaction.enable': flag(true, 'Whether small files of a table are merged.'),
   'table.log.retention.ms': long(
     hour,

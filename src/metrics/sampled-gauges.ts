@@ -3,6 +3,7 @@
 /** Values that are sampled at each scrape. Missing ones are not shown. */
 export interface GaugeSource {
   readonly isReady: () => number
+  readonly hasKernelFault: () => number
   readonly unserved: () => number
   readonly storeSilentSeconds: () => number
   readonly liveBrokers: () => number
@@ -54,6 +55,7 @@ export interface GaugeSource {
 
 export const gauges: Readonly<Record<keyof GaugeSource, readonly [name: string, help: string]>> = {
   isReady: ['bayou_ready', '1 if this broker can serve clients, as /health/ready tells, else 0'],
+  hasKernelFault: ['bayou_kernel_fault', '1 if the fast code for typed columns was wrong, and is off until a restart, else 0'],
   unserved: [
     'bayou_unserved',
     'How many of groups, share groups, transactions and schemas this broker cannot serve, because it cannot read their state',

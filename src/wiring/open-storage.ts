@@ -32,7 +32,6 @@ import { noProviders } from '../cost/providers.ts'
 import type { Providers } from '../cost/providers.ts'
 import { checkFolderSync } from '../doctor/store.ts'
 import { frontsMark } from '../front/workarounds/leading.ts'
-import { RateLimiter } from '../logging/logging.ts'
 import type { Logger } from '../logging/logging.ts'
 import { watchCostGauges } from '../metrics/cost-gauges.ts'
 import type { Metrics } from '../metrics/metrics.ts'
@@ -45,6 +44,7 @@ import type { ShardId } from '../../storage/types.ts'
 import { FoundSilentError, openMember } from './open-member.ts'
 import { engineOptions } from './engine-options.ts'
 import type { StoreStack } from './open-store-stack.ts'
+import { useKernels } from './use-kernels.ts'
 
 export interface BrokerParts {
   readonly config: Config
@@ -81,7 +81,6 @@ export class SegmentRefusedError extends Error {
 
 /** A start is given up after the store has refused all writes for this long. Otherwise it would wait, and clients could not even read. */
 const REFUSED_START_MS = 3000
-const KERNEL_FAULT_INTERVAL_MS = 10 * 60_000
 
 /** The storage engine with the journal and the threads that it works with. */
 export interface Storage {
@@ -133,7 +132,6 @@ export async function openStorage(
     threads: config['table.worker.threads'],
     separatesForeignFiles: true,
     clock: env.clock,
-    onKernelFault: warnOfKernelFaults(env, log),
   })
   const checkpoints = new ThreadedCheckpointEngine(env.clock)
   const recordJobs = new ThreadedRecordJobs(env.clock)
@@ -147,6 +145,7 @@ export async function openStorage(
     metrics: metrics.cluster,
     trafficOf: ({ rack }) => (rack === undefined || [rack, ''].includes(config['broker.rack']) ? undefined : metrics.zones.withBroker),
   })
+  const endKernelLog = useKernels(config, env.clock, log)
   let attached: Attachments | null = null
   const close = async (): Promise<void> => {
     await Promise.allSettled([
@@ -157,6 +156,7 @@ export async function openStorage(
       recordJobs.close(),
       schemas.close(),
     ])
+    endKernelLog()
   }
   let tableReads: TableReads | null = null
   try {
@@ -245,15 +245,6 @@ export async function openStorage(
     member?.close()
     await close()
     throw error instanceof SupersededError && (await member?.wasFoundSilent()) === true ? new FoundSilentError() : error
-  }
-}
-
-function warnOfKernelFaults({ clock }: Env, log: Logger): (fault: string) => void {
-  const limiter = new RateLimiter(clock, KERNEL_FAULT_INTERVAL_MS)
-  return fault => {
-    const admitted = limiter.admit(fault)
-    if (admitted !== null)
-      log.warn({ fault, ...admitted }, 'a job has used the slower code for typed columns, because the fast code failed')
   }
 }
 

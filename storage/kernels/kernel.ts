@@ -2,10 +2,11 @@
  * Starts the WebAssembly kernels, whose source is in `kernels/` (ADR 185). Each job that a kernel does has a plain implementation in
  * TypeScript too, the *reference*, which takes over if the kernel declines an input or has a fault.
  */
-import { channel } from 'node:diagnostics_channel'
 import { readFileSync } from 'node:fs'
 import { messageOf } from '../tasks/message-of.ts'
+import { assertSpaceFor } from './address-space.ts'
 import type { KernelExports, KernelImports } from './interface.ts'
+import { kernelFaults, kernels } from './switch.ts'
 
 export const MIB = 1024 * 1024
 const PAGE_BYTES = 64 * 1024
@@ -13,12 +14,6 @@ const PAGE_BYTES = 64 * 1024
 export const FIRST_ADDRESS = MIB
 /** The kernels read and write whole vectors, so each range needs this many unused bytes after it. */
 export const SLACK_BYTES = 64
-
-/** Gets a sentence for each fault of a kernel in this thread. */
-export const kernelFaults = channel('bayou:kernel-fault')
-
-/** Cleared if this thread cannot run the kernels. Tests clear it to get the reference. */
-export const kernels = { areUsed: true }
 
 /** The types of this global come only with those of browsers. */
 declare const WebAssembly: {
@@ -40,8 +35,9 @@ export class Kernel {
   readonly words: Int32Array<ArrayBuffer>
 
   private constructor(bytes: number, imports: Partial<KernelImports>) {
-    const memory = new WebAssembly.Memory({ initial: bytes / PAGE_BYTES, maximum: bytes / PAGE_BYTES })
     compiled ??= new WebAssembly.Module(readFileSync(new URL('./kernels.wasm', import.meta.url)))
+    assertSpaceFor(1 + kernels.libraries)
+    const memory = new WebAssembly.Memory({ initial: bytes / PAGE_BYTES, maximum: bytes / PAGE_BYTES })
     const modules = { 'print-host': unused, 'read-host': unused, ...imports, env: { memory } }
     this.exports = new WebAssembly.Instance(compiled, modules).exports
     this.bytes = Buffer.from(memory.buffer)
@@ -54,7 +50,7 @@ export class Kernel {
       return kernels.areUsed ? new Kernel(bytes, imports) : null
     } catch (error) {
       // For example, the processor lacks SIMD, or the address space is limited.
-      kernels.areUsed = false
+      kernels.canStart = false
       kernelFaults.publish(`the kernels cannot start: ${messageOf(error)}`)
       return null
     }
@@ -63,7 +59,16 @@ export class Kernel {
 
 const unused = new Proxy({}, { get: () => () => 0 })
 
-/** Whether a kernel has thrown the error itself, for example for an address outside its memory. */
-export function isTrap(error: unknown): boolean {
-  return error instanceof WebAssembly.RuntimeError
+export class MemoryFullError extends Error {}
+
+/**
+ * Reports an error of a kernel, after which the reference must do the job. Throws any other error again. A kernel traps on purpose when an
+ * `Area` is full. Any other trap, such as an address outside its memory, is a fault.
+ */
+export function noteKernelError(kernel: 'reader' | 'printer', error: unknown): void {
+  const isTrap = error instanceof WebAssembly.RuntimeError
+  if (error instanceof MemoryFullError || (isTrap && error.message === 'unreachable'))
+    kernelFaults.publish(`the memory of the ${kernel} is full`)
+  else if (isTrap) kernels.noteFault(`the ${kernel} has trapped: ${error.message}`)
+  else throw error
 }

@@ -1,9 +1,9 @@
 /**
  * Backfills the rows of a data file: each row is turned into the bytes that consumers get, and these are encoded as a flush would now. So
  * another program's update survives as far as consumers see it. Columns that only other programs fill are copied.
+ * The result replaces the only copy of the messages, so no kernel takes part.
  */
 import { foreignMark } from '../values/auto/marks.ts'
-import { ColumnKernel } from '../values/kernel/column-kernel.ts'
 import { ValueEncoder } from '../values/value-encoder.ts'
 import type { TypedValues, ValueOptions } from '../values/value-encoder.ts'
 import type { ColumnPath } from '../values/value-fields.ts'
@@ -69,7 +69,7 @@ export async function backfill(
   const file: FileWithCachedGroups = { ...(await openMergeable([reader]))[0]!, cachedGroups: new Map() }
   const layout = layoutFor([file], wanted)
   const { values: options, partitions, from, bytesMax } = layout
-  const values = new ValueEncoder({ ...options, isBackfill: true }, null, new ColumnKernel())
+  const values = new ValueEncoder({ ...options, isBackfill: true })
   const others = new OtherLeaves(values.columns, layout.carried, marksOf(file.footer).includes(foreignMark))
   const isPlain = options.format === 'bytes' && options.keyFormat === undefined && layout.carried.length === 0
   const writer = new TopicFileWriter(columns, { ...mergedLayout, ...layout }, isPlain ? null : values.columns, () => {
@@ -94,7 +94,7 @@ export async function backfill(
       others.open(view.typed)
       for (const row of order) {
         const offset = offsetAt(view, row)!
-        if (writer.bytes >= bytesMax || values.columns.items.endsFile || values.isInVain) rest.next = { partition: index, offset }
+        if (writer.bytes >= bytesMax || values.columns.items.endsFile) rest.next = { partition: index, offset }
         if (rest.next !== null) return false
         record.read(row)
         if (record.schemaId !== undefined || (view.value !== null && isValid(view.value.validity, row) && others.hasValues(row)))

@@ -48,6 +48,8 @@ export interface OrderedRowsOptions {
   readonly columns?: ReadonlySet<TopicColumn>
   /** Returns typed columns as they are stored, for files that are rewritten. Otherwise the message values are restored from them. */
   readonly asStored?: boolean
+  /** As in `RowGroupOptions`. */
+  readonly usesKernel?: boolean
 }
 
 /**
@@ -136,14 +138,14 @@ export async function rowGroupOffsets(file: OpenFile): Promise<RowGroupOffsets[]
  * UnsupportedColumnError.
  */
 export async function forEachOrdered(files: readonly OpenFile[], options: OrderedRowsOptions, visit: ChunkVisitor): Promise<boolean> {
-  const { fromOffset, endOffset, partitionColumn: partition } = options
+  const { fromOffset, endOffset, partitionColumn: partition, usesKernel = false } = options
   const groups: Group[] = []
   for (const file of files) {
     if (!file.footer.columns.includes('offset')) continue
     for (const meta of file.footer.rowGroups) {
       const rows = rowsOf(file, meta, partition)
       if (rows === null) continue
-      const wanted = { isNarrow: options.columns !== undefined, asStored: options.asStored ?? false }
+      const wanted = { isNarrow: options.columns !== undefined, asStored: options.asStored ?? false, usesKernel }
       const group = new Group(file, meta, wanted, rows, partition)
       await group.loadBounds()
       if (group.max >= fromOffset && group.min < endOffset) groups.push(group)

@@ -18,11 +18,14 @@ export class RestoredValues {
   /** The writer for rows that the kernel cannot be used for. */
   #writer: ValueWriter | null
 
-  /** `stored`: the other columns of the same rows. `before`: an earlier instance whose buffer is reused; it must not be used afterwards. */
-  constructor(typed: TypedRows, stored: RowView, before: RestoredValues | null = null) {
+  /**
+   * `stored`: the other columns of the same rows. `before`: an earlier instance whose buffer is reused; it must not be used afterwards.
+   * Only samples of what the kernel prints are checked, so `usesKernel` is not for values that will be stored.
+   */
+  constructor(typed: TypedRows, stored: RowView, before: RestoredValues | null = null, usesKernel = false) {
     this.#typed = typed
     this.#stored = stored
-    this.#kernel = kernelPrinterOf(typed)
+    this.#kernel = usesKernel ? kernelPrinterOf(typed) : null
     this.#writer = before === null ? null : before.#writer
   }
 

@@ -1,4 +1,5 @@
 /** Puts the values and keys of records into typed columns, for one file of a table. */
+import { kernels } from '../kernels/switch.ts'
 import { AutoReader } from './auto/auto-reader.ts'
 import { withWinningTypes } from './auto/winning-types.ts'
 import { countedMark, foreignMark, formatMarks, gapMark, untypedMark, wishMark } from './auto/marks.ts'
@@ -143,7 +144,7 @@ export class ValueEncoder {
 
   #check({ bytes, valueStart, valueEnd }: RecordParts, row: number): void {
     this.#uncheckedBytes = 0
-    if (!this.#comesBack(bytes, valueStart, valueEnd, row)) this.columns.kernel!.noteFault('the reader and the reference differ')
+    if (!this.#comesBack(bytes, valueStart, valueEnd, row)) kernels.noteFault('the reader and the reference differ')
   }
 
   /** Whether the file must be encoded again whatever its further records are, so that it needs no further ones. */

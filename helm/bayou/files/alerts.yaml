@@ -104,6 +104,14 @@ groups:
           summary: Damaged batches are missing from a table.
           description: The log of {{ $labels.instance }} has the topic and the reason.
 
+      - alert: BayouKernelFault
+        expr: bayou_kernel_fault{job="bayou"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: The fast code for typed columns was wrong.
+          description: '{{ $labels.instance }} has turned it off until a restart. Earlier messages may be wrong. Set table.kernels.enable=false on all brokers, and report what bayou doctor says.'
+
       - alert: BayouStoreTrouble
         expr: rate(bayou_lane_retries_total{job="bayou"}[5m]) > 0.1
         for: 5m

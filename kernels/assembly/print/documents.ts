@@ -1,6 +1,6 @@
 /**
  * Prints the documents of rows by their programs, as `storage/values/json-forms/form-printer.ts` does. Each function returns the end of
- * its text, or 0 if that does not end before `limit`.
+ * its text, or 0 if a value does not end before `limit`.
  */
 import { FALSE_WORD, QUOTE, TRUE_WORD, byteAt, copy } from '../bytes'
 import { writeSigned } from '../digits'
@@ -13,7 +13,7 @@ import { writeString } from './strings'
 import { writeDate, writeEpoch, writeTime } from './times'
 
 let row = 0
-/** The memory after this has space for all texts of a template, so one check for each value is enough. */
+/** The memory after this has space for all texts of a template, so one check for each value, and one for the document, are enough. */
 let limit: usize = 0
 
 /**
@@ -49,7 +49,8 @@ function document(program: Program, start: usize): usize {
     column.at = load<i32>(column.firstEntries + (row << 2))
   }
   const end = members(program.root, write(write(start, program.prefix), program.before))
-  return end == 0 ? 0 : write(end, program.after)
+  const last = end == 0 ? 0 : write(end, program.after)
+  return hasFailed(last) ? 0 : last
 }
 
 /** Whether the end of a text is 0 or beyond the limit. */

@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Address } from '../../kernels/interface.ts'
+import { kernels } from '../../kernels/switch.ts'
 import { DOCUMENT, TRACE_END } from '../../values/kernel/column-kernel.ts'
 import type { ColumnKernel } from '../../values/kernel/column-kernel.ts'
 import { wordsOf } from '../../values/leaf-column.ts'
@@ -85,7 +86,7 @@ export class LeafCoder {
     try {
       const result = byKernel(columns, ENTRIES + entries.length * 4)
       if (calls++ % CALLS_PER_CHECK !== 0 || agree(result, byReference())) return result
-      columns.noteFault('the writer of pages and the reference differ')
+      kernels.noteFault('the writer of pages and the reference differ')
     } catch (error) {
       columns.noteTrap(error)
     }

@@ -2,7 +2,7 @@
  * Reads the typed columns of a row group that our writer or another one made: every column that the topic schema does not have, with the
  * templates of documents. The counterpart of `typed-chunks.ts`.
  */
-import { kernels } from '../../kernels/kernel.ts'
+import { kernels } from '../../kernels/switch.ts'
 import { isDecimal } from '../../values/decimal-type.ts'
 import { readUnscaled } from '../../values/decimals.ts'
 import type { LeafValues } from '../../values/leaf-column.ts'

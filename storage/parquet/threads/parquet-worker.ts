@@ -3,7 +3,7 @@
  * one computes. Started by `ParquetWorkers`; everything arrives by message.
  */
 import { parentPort } from 'node:worker_threads'
-import { kernelFaults } from '../../kernels/kernel.ts'
+import { kernelFaults } from '../../kernels/switch.ts'
 import { stepBack } from '../../threads/background-thread.ts'
 import { receive } from '../../threads/end-thread.ts'
 import { rangeReaderOf } from '../byte-source.ts'

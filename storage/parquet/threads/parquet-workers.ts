@@ -7,6 +7,7 @@
  * functions, so repeating one is safe.
  */
 import type { Worker } from 'node:worker_threads'
+import { kernelFaults } from '../../kernels/switch.ts'
 import { avoidWrongCode } from '../../threads/compiler-flags.ts'
 import { endThread } from '../../threads/end-thread.ts'
 import type { Clock } from '../../env.ts'
@@ -30,8 +31,6 @@ export interface ParquetWorkersOptions {
   /** For the durations in metrics. */
   readonly clock?: Pick<Clock, 'monotonic'>
   readonly onMetric?: (metric: ParquetMetric) => void
-  /** Called when a job has used the reference in place of a kernel (`storage/kernels/kernel.ts`). */
-  readonly onKernelFault?: (fault: string) => void
   /** Another program for the threads, for tests of how the pool handles threads that fail. */
   readonly workerUrl?: URL
 }
@@ -174,7 +173,6 @@ export class ParquetWorkers extends JobRunner implements ParquetCodec {
         this.#options.onMetric?.({ kind: 'thread', event: 'crashed', memoryBytes: 0 })
         if (!this.#closed) this.#dispatch()
       },
-      kernelFault: fault => this.#options.onKernelFault?.(fault),
     })
     this.#threads.add(thread)
     this.#options.onMetric?.({ kind: 'thread', event: 'started', memoryBytes: 0 })
@@ -202,7 +200,6 @@ interface ThreadEvents {
   jobDone(memoryBytes: number): void
   /** The thread has ended, and its jobs were rejected. */
   crashed(): void
-  kernelFault(fault: string): void
 }
 
 const workerUrl = new URL('./parquet-worker.ts', import.meta.url)
@@ -259,7 +256,7 @@ class Thread {
   }
 
   #receive(message: FromWorker): void {
-    if (message.kind === 'kernel fault') return this.#events.kernelFault(message.fault)
+    if (message.kind === 'kernel fault') return kernelFaults.publish(message.fault)
     const job = this.#jobs.get(message.job)
     if (job === undefined) return
     switch (message.kind) {

@@ -2,8 +2,8 @@
 import { RangeCopier } from '../../../protocol/records/copy.ts'
 import { Arena } from '../../kernels/arena.ts'
 import type { Address, ReadHost } from '../../kernels/interface.ts'
-import { FIRST_ADDRESS, Kernel, MIB, SLACK_BYTES, isTrap, kernelFaults, kernels } from '../../kernels/kernel.ts'
-import { messageOf } from '../../tasks/message-of.ts'
+import { FIRST_ADDRESS, Kernel, MIB, SLACK_BYTES, noteKernelError } from '../../kernels/kernel.ts'
+import { kernelFaults, kernels } from '../../kernels/switch.ts'
 import type { LeafColumn } from '../leaf-column.ts'
 import { CachedView } from '../short-ranges.ts'
 import { zoneCode } from './spellings.ts'
@@ -34,8 +34,6 @@ const host: ReadHost = {
 }
 
 export class ColumnKernel {
-  /** Set if the columns may be wrong, so that the reference has to fill them again. */
-  hasFault = false
   document: DocumentHost | null = null
   #kernel: Kernel | null = null
   #arena: Arena | null = null
@@ -45,6 +43,12 @@ export class ColumnKernel {
   #batch: Uint8Array | null = null
   /** Whether the memory has a copy of `#batch`. */
   #hasBatch = false
+  #hasTrapped = false
+
+  /** Whether the columns may be wrong, so that the reference has to fill them again. The fault may have shown in another file. */
+  get hasFault(): boolean {
+    return this.#hasTrapped || (this.isStarted && kernels.hasFault)
+  }
 
   /** Whether the columns are in the memory of a kernel. */
   get isStarted(): boolean {
@@ -111,13 +115,8 @@ export class ColumnKernel {
 
   /** Throws the error again unless it is a trap. */
   noteTrap(error: unknown): void {
-    if (!isTrap(error)) throw error
-    this.noteFault(`the reader has trapped: ${messageOf(error)}`)
-  }
-
-  noteFault(fault: string): void {
-    if (!this.hasFault) kernelFaults.publish(fault)
-    this.hasFault = true
+    noteKernelError('reader', error)
+    this.#hasTrapped = true
   }
 
   /** Frees the memory for the next file. The leaves that were in it must not be used afterwards. */

@@ -4,13 +4,13 @@
  */
 import { isUtf8 } from 'node:buffer'
 import type { Address, PrintHost } from '../../kernels/interface.ts'
-import { FIRST_ADDRESS, Kernel, MIB, isTrap, kernelFaults, kernels } from '../../kernels/kernel.ts'
-import { messageOf } from '../../tasks/message-of.ts'
+import { FIRST_ADDRESS, Kernel, MIB, noteKernelError } from '../../kernels/kernel.ts'
+import { kernels } from '../../kernels/switch.ts'
 import { templateBytesMax } from '../typed-columns.ts'
 import type { TypedRows } from '../typed-columns.ts'
 import { formatOf, isJsonTemplate, valueFormats } from '../value-formats.ts'
 import { ValueWriter } from '../value-writer.ts'
-import { LoadedLeaves, MemoryFullError } from './loaded-leaves.ts'
+import { LoadedLeaves } from './loaded-leaves.ts'
 import { TemplateNames } from './template-names.ts'
 
 /** The most rows of one call of `print`. */
@@ -91,10 +91,14 @@ export class KernelPrinter {
   readonly #number = ++printers
   readonly #writer = new ValueWriter(0)
   #loaded: Loaded | null = null
-  #hasFailed = false
+  #hasTrapped = false
 
   constructor(rows: TypedRows) {
     this.#rows = rows
+  }
+
+  get #hasFailed(): boolean {
+    return this.#hasTrapped || kernels.hasFault
   }
 
   /**
@@ -127,9 +131,12 @@ export class KernelPrinter {
     const start = writer.used
     const next = this.#attempt(() => this.#printRows(from, to, bytesEnough, ends, firstEnd)) ?? from
     const end = next > from ? ends[firstEnd + next - from - 1]! : start
-    if (next > from && (thread!.uncheckedBytes += end - start) >= SAMPLE_BYTES) this.#check(from, start, ends[firstEnd]!)
-    writer.used = this.#hasFailed ? start : end
-    return this.#hasFailed ? from : next
+    if (end > thread!.output.length) kernels.noteFault('the printer has written past its output')
+    else if (next > from && (thread!.uncheckedBytes += end - start) >= SAMPLE_BYTES) this.#check(from, start, ends[firstEnd]!)
+    // Another thread can find a fault at any time, so this asks only once.
+    const hasFailed = this.#hasFailed
+    writer.used = hasFailed ? start : end
+    return hasFailed ? from : next
   }
 
   #printRows(from: number, to: number, bytesEnough: number, ends: Int32Array, firstEnd: number): number {
@@ -155,7 +162,7 @@ export class KernelPrinter {
     thread!.uncheckedBytes = 0
     const reference = new ValueWriter(end - start)
     if (!reference.print(this.#rows, row) || !reference.equals(this.#writer.bytes, start, end))
-      this.#fail('the printer and the reference differ')
+      kernels.noteFault('the printer and the reference differ')
   }
 
   /** Returns undefined after a fault. */
@@ -163,20 +170,13 @@ export class KernelPrinter {
     try {
       return work()
     } catch (error) {
-      if (!isTrap(error) && !(error instanceof MemoryFullError)) throw error
-      this.#fail(isTrap(error) ? `the printer has trapped: ${messageOf(error)}` : 'the memory of the printer is full')
+      noteKernelError('printer', error)
+      this.#hasTrapped = true
       return undefined
     } finally {
       caller = null
       if (thread !== null) thread.used = Math.max(thread.used, this.#loaded?.leaves.used ?? 0)
     }
-  }
-
-  #fail(fault: string): void {
-    this.#hasFailed = true
-    kernelFaults.publish(fault)
-    // The next printer checks its first row.
-    if (thread !== null) thread.uncheckedBytes = SAMPLE_BYTES
   }
 
   /** Makes the kernel forget the columns of the printer before. */

@@ -1,6 +1,6 @@
 /** Brings the leaves of decoded rows into the memory of the kernel's printer: it has the kernel decode their pages, or else copies their arrays. */
 import type { Address } from '../../kernels/interface.ts'
-import { SLACK_BYTES } from '../../kernels/kernel.ts'
+import { MemoryFullError, SLACK_BYTES } from '../../kernels/kernel.ts'
 import type { Kernel } from '../../kernels/kernel.ts'
 import { wordsOf } from '../leaf-column.ts'
 import type { LeafPages, LeafValues } from '../leaf-column.ts'
@@ -11,8 +11,6 @@ export interface LoadedLeaf {
   readonly values: LeafValues
   readonly column: Address
 }
-
-export class MemoryFullError extends Error {}
 
 export class LoadedLeaves {
   /** By the id of their column. */

@@ -4,7 +4,7 @@ import type { Member, Slot } from '../json-forms/slot.ts'
 import type { Slots } from '../json-forms/slots.ts'
 import { epochPlaces } from '../json-forms/times.ts'
 import { LeafColumn } from '../leaf-column.ts'
-import { DOCUMENT } from './column-kernel.ts'
+import { DOCUMENT, DOCUMENT_BYTES_MAX } from './column-kernel.ts'
 import type { ColumnKernel } from './column-kernel.ts'
 
 /** As `Way` in `kernels/assembly/read/plan.ts`. */
@@ -71,6 +71,8 @@ export class ReadPlan {
     for (const member of slot.members.values()) {
       const found = this.#member(slot, address, member)
       for (const { id, bytes } of member.keys.values()) {
+        // A key includes the white space before its value, so it can be longer than any document that the kernel reads.
+        if (bytes.length > DOCUMENT_BYTES_MAX) continue
         this.#columns.kernel.bytes.set(bytes, DOCUMENT)
         exports.addKey(address, found, id, DOCUMENT, bytes.length)
       }

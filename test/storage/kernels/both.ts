@@ -1,10 +1,11 @@
 /** Runs the kernels and their reference on the same input. Importing this makes a test fail if a kernel has a fault that it does not take. */
 import assert from 'node:assert/strict'
 import { afterEach } from 'node:test'
+import { getEnvironmentData } from 'node:worker_threads'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { recordsOf } from '../../../protocol/records/record.ts'
 import { GrowingColumns, encodeGrowing } from '../../../storage/flush/growing-columns.ts'
-import { kernelFaults, kernels } from '../../../storage/kernels/kernel.ts'
+import { kernelFaults, kernels } from '../../../storage/kernels/switch.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { KernelFiller } from '../../../storage/values/kernel/kernel-filler.ts'
 import { KernelPrinter, kernelPrinterOf } from '../../../storage/values/kernel/kernel-printer.ts'
@@ -14,7 +15,11 @@ export const fuzzOf = numRuns => ({ numRuns: Number(process.env['FUZZ_RUNS'] ?? 
 
 const faults = []
 kernelFaults.subscribe(fault => faults.push(fault))
-export const takeFaults = () => faults.splice(0)
+/** Also turns the kernels on again, as a restart would. */
+export function takeFaults() {
+  new Uint8Array(getEnvironmentData('bayou.kernels')).fill(0)
+  return faults.splice(0)
+}
 afterEach(() => assert.deepEqual(takeFaults(), []))
 
 /** How many documents the kernels have taken, so that a test cannot pass because they decline everything. */

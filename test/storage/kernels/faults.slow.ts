@@ -1,9 +1,12 @@
-/** A kernel that is wrong, traps, runs out of memory or cannot start costs time and a warning, but no byte. */
+/** A kernel that is wrong, traps, runs out of memory or cannot start is reported, and the reference does its job. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Kernel, MIB } from '../../../storage/kernels/kernel.ts'
+import { kernels } from '../../../storage/kernels/switch.ts'
+import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
+import { ChunkDecoder } from '../../../storage/partition/chunk-decoder.ts'
 import { eventually, removeStore, startTestBroker } from '../../support/broker.ts'
-import { asLatin1, byReference, fileOf, takeFaults, valuesIn } from './both.ts'
+import { asLatin1, byKernel, byReference, fileOf, takeFaults, valuesIn } from './both.ts'
 
 /** Takes the place of a function of the kernels: `{ name, call(real, args, kernel) }`. */
 let flaw = null
@@ -61,27 +64,69 @@ test('a writer of pages that is wrong or traps', async () => {
   }
 })
 
-test('a printer that traps, and then one that is wrong', async () => {
-  const trapping = (real, args) => real(...args.with(2, OUTSIDE))
-  assert.deepEqual(await withFlaw('printRows', trapping, () => valuesIn(expected)), asLatin1(documents))
-  assert.deepEqual(takeFaults(), ['the printer has trapped: memory access out of bounds'])
+test('a printer that is wrong, and one that traps', async () => {
   const wrong = (real, args, { bytes }) => {
     const next = real(...args)
     bytes[args[5]] ^= 1
     return next
   }
   assert.deepEqual(await withFlaw('printRows', wrong, () => valuesIn(expected)), asLatin1(documents))
+  // No sample is due now.
+  assert.deepEqual(await withFlaw('printRows', wrong, () => valuesIn(expected)), asLatin1(documents))
   assert.deepEqual(takeFaults(), ['the printer and the reference differ'])
+  const trapping = (real, args) => real(...args.with(2, OUTSIDE))
+  assert.deepEqual(await withFlaw('printRows', trapping, () => valuesIn(expected)), asLatin1(documents))
+  assert.equal(kernels.areUsed, false)
+  assert.deepEqual(takeFaults(), ['the printer has trapped: memory access out of bounds'])
   assert.deepEqual(await valuesIn(expected), asLatin1(documents))
+})
+
+test('a file and a chunk that are under way are made again after a fault elsewhere', async () => {
+  const misread = (real, args, { bytes }) => {
+    if (args[3] === 3000) bytes.write('U', bytes.indexOf('user', args[1]))
+    if (args[3] === 4000) kernels.noteFault('elsewhere')
+    return real(...args)
+  }
+  assert.ok((await withFlaw('readDocument', misread, () => fileOf(documents))).file.equals(expected))
+  assert.deepEqual(takeFaults(), ['elsewhere'])
+
+  const parquet = new InlineParquet()
+  const decode = (_source, _files, options) =>
+    parquet.decode({ ...options, file: new Uint8Array(expected) }).finally(() => kernels.noteFault('elsewhere'))
+  const misprint = (real, args, { bytes }) => {
+    const next = real(...args)
+    bytes.write('User', bytes.indexOf('user 7', args[5]))
+    return next
+  }
+  const parts = [{ fromOffset: 0, endOffset: 100, files: [] }]
+  const order = { source: {}, parts, size: { max: MIB, enough: MIB }, readBytes: MIB, epochOf: () => 0 }
+  const { batches } = await withFlaw('printRows', misprint, () => new ChunkDecoder({ decode }).decode(order, 100))
+  assert.ok(Buffer.concat(batches).includes(documents[7]))
+  assert.deepEqual(takeFaults(), ['elsewhere'])
+})
+
+test('a backfill, a restore and the fingerprints of an erasure use no kernel', async () => {
+  const parquet = new InlineParquet()
+  const { file, values } = await fileOf(documents)
+  const before = { ...byKernel }
+  const rows = { partitions: [null], from: { partition: 0, offset: 0 }, bytesMax: Infinity, carried: [] }
+  const options = { ...values.options, table: values.added, added: [] }
+  const backfilled = await parquet.backfill({ file: new Uint8Array(file), compression: 'zstd', values: options, ...rows })
+  await parquet.decode({ file: new Uint8Array(file), fromOffset: 0, maxBytes: 1e9, needsReference: true })
+  const { rows: searched } = await parquet.findRows({ file: new Uint8Array(file), partition: 0, wanted: { secret: 'secret', records: [] } })
+  assert.deepEqual([searched, byKernel], [documents.length, before])
+  assert.deepEqual(await valuesIn(Buffer.concat(backfilled.parquet)), asLatin1(documents))
 })
 
 test('columns that outgrow the memory', async () => {
   const large = documentsOf(40, 'x'.repeat(300_000))
   const { file } = await fileOf(large)
+  assert.equal(kernels.areUsed, true)
   assert.deepEqual(takeFaults(), ['the memory of the reader is full'])
   assert.ok(file.equals((await byReference(() => fileOf(large))).file))
   const one = documentsOf(1, 'x'.repeat(12 * MIB))
   assert.deepEqual(await valuesIn((await fileOf(one)).file), asLatin1(one))
+  assert.equal(kernels.areUsed, true)
   assert.deepEqual(takeFaults(), ['the memory of the printer is full'])
   assert.deepEqual(await valuesIn(file), asLatin1(large))
   takeFaults()

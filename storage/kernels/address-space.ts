@@ -1,0 +1,16 @@
+/** Under `ulimit -v`, the kernels leave the address space to the Parquet library, which has no fallback. */
+import { existsSync, readFileSync } from 'node:fs'
+
+/** V8 reserves 8 GiB for each WebAssembly memory, whatever its size. One more is for the rest of its thread. */
+const MEMORY_BYTES = 9 * 2 ** 30
+
+/** Throws unless so many further WebAssembly memories fit. Only Linux has such a limit. */
+export function assertSpaceFor(memories: number): void {
+  const free = numberIn('/proc/self/limits', /^Max address space +(\d+)/m) - 1024 * numberIn('/proc/self/status', /^VmSize:\s*(\d+)/m)
+  if (free < memories * MEMORY_BYTES) throw new RangeError('the limit of virtual memory leaves no space for them')
+}
+
+/** NaN if the file lacks the number, as for `unlimited`. */
+function numberIn(path: string, pattern: RegExp): number {
+  return existsSync(path) ? Number(pattern.exec(readFileSync(path, 'latin1'))?.[1]) : NaN
+}
