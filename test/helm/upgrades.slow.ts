@@ -109,6 +109,13 @@ const upgrades: readonly Upgrade[] = [
     reusesValues: true,
     events: 'stop 1 993f0877, start 1 now, stop 0 993f0877, start 0 now',
   },
+  {
+    from: '3b774a54',
+    installed: { replicas: 2 },
+    changed: { replicas: 2 },
+    reusesValues: true,
+    events: 'stop 1 3b774a54, start 1 now, stop 0 3b774a54, start 0 now',
+  },
   { from: 'now', installed: {}, changed: { replicas: 2 }, reusesValues: true, events: 'start 1 now' },
 ]
 

@@ -20,6 +20,7 @@ export const releases: readonly Release[] = [
   { commit: 'c22eb015', format: 5 },
   { commit: 'b9c9ac30', format: 6 },
   { commit: '993f0877', format: 6 },
+  { commit: '3b774a54', format: 6 },
 ]
 
 export const lastRelease: Release = releases.at(-1)!
