@@ -40,7 +40,7 @@ const WRITE_TRY_MS = 3000
 const ROOM_BYTES = 8 * 1024 * 1024
 
 /** What differs between a process of its own and a broker inside another program. */
-export interface Host {
+export interface Host extends Pick<BrokerParts, 'openWorkers'> {
   readonly log: Logger
   /** Whether the metrics include those of the process. Their observers cannot be removed again. */
   readonly hasProcessMetrics: boolean
@@ -264,7 +264,7 @@ async function rejoin(settings: Settings, host: Host, { reason, pauses, check, s
  */
 async function open(settings: Settings, host: Host, beforeStart?: (store: ObjectStore) => Promise<void>): Promise<Started> {
   const { config, origins, providers, files, refusedSegmentBytes = Infinity, earlierCuts = 0 } = settings
-  const { log, hasProcessMetrics, beforeJoin } = host
+  const { log, hasProcessMetrics, beforeJoin, openWorkers } = host
   const onWait = (err: unknown): void => log.warn({ err }, 'the start waits for credentials for the store')
   const store = await openStoreAtStart(config.store, realEnv, storeOptions(config), onWait)
   const start = (how: Pick<BrokerParts, 'probe' | 'refusal'>): Promise<RunningBroker> =>
@@ -275,6 +275,7 @@ async function open(settings: Settings, host: Host, beforeStart?: (store: Object
       files,
       refusedSegmentBytes,
       earlierCuts,
+      openWorkers,
       env: realEnv,
       log,
       store,

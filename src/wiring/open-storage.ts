@@ -12,6 +12,7 @@ import { topicOfShard } from '../../storage/journal/shards.ts'
 import type { ObjectStore, StoreError } from '../../storage/objects/object-store.ts'
 import type { WatchedStore } from '../../storage/objects/watched-store.ts'
 import { ParquetWorkers } from '../../storage/parquet/threads/parquet-workers.ts'
+import type { ParquetWorkersOptions } from '../../storage/parquet/threads/parquet-workers.ts'
 import { ThreadedRecordJobs } from '../../storage/partition/record-jobs.ts'
 import type { TopicLogConfig } from '../../storage/partition/types.ts'
 import { TableReads } from '../../storage/partition/table-reads.ts'
@@ -66,6 +67,8 @@ export interface BrokerParts {
   readonly files?: OwnFiles
   /** Tests the store while the journal is read. Nothing else is written until it resolves. If it rejects, the start fails. */
   readonly probe?: () => Promise<void>
+  /** Default: new threads. */
+  readonly openWorkers?: ((options: ParquetWorkersOptions) => ParquetWorkers) | undefined
 }
 
 /** The store has refused a segment as too large. The broker continues as a new incarnation, with smaller segments. */
@@ -104,7 +107,7 @@ export interface Storage {
 
 /** Joins the cluster and recovers the topics that this broker leads. `onFenced` is called when this process is replaced. */
 export async function openStorage(
-  { config, origins, env, log, metrics, refusal, probe, refusedSegmentBytes, providers = noProviders }: BrokerParts,
+  { config, origins, env, log, metrics, refusal, probe, refusedSegmentBytes, providers = noProviders, openWorkers }: BrokerParts,
   stack: StoreStack,
   registration: Registration,
   observer: EngineObserver,
@@ -128,11 +131,8 @@ export async function openStorage(
   const journal: Journal = await besideProbe(probe, signal =>
     Journal.open(store, env, { isReadOnly, isStoreFull: refusal?.kind === 'full' }, signal),
   )
-  const workers = new ParquetWorkers({
-    threads: config['table.worker.threads'],
-    separatesForeignFiles: true,
-    clock: env.clock,
-  })
+  const pool = { threads: config['table.worker.threads'], separatesForeignFiles: true, clock: env.clock }
+  const workers = openWorkers?.(pool) ?? new ParquetWorkers(pool)
   const checkpoints = new ThreadedCheckpointEngine(env.clock)
   const recordJobs = new ThreadedRecordJobs(env.clock)
   const identity = new PeerIdentity()

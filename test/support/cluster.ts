@@ -15,6 +15,7 @@ import { Metrics } from '../../src/metrics/metrics.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { eventually } from './broker.ts'
 import { RawClient } from './raw-client.ts'
+import { reusedWorkers } from './reused-workers.ts'
 
 type Flags = Readonly<Record<string, string>>
 
@@ -75,7 +76,16 @@ export class TestCluster {
     const { config, origins } = loadConfig({ flags: { ...common, ...this.#flags, '--node-id': `${nodeId}`, ...flags }, environment: {} })
     const store = new FaultyStore(this.store, realEnv)
     const log = createLogger(config).child({ nodeId })
-    const running = await startBroker({ config, origins, env: realEnv, log, store, metrics: new Metrics(), ...parts })
+    const running = await startBroker({
+      config,
+      origins,
+      env: realEnv,
+      log,
+      store,
+      metrics: new Metrics(),
+      openWorkers: reusedWorkers,
+      ...parts,
+    })
     const { engine, journal } = running.services
     const address = `${host}:${running.addresses.endpoints[0]!.address.port}`
     const connect = async (): Promise<RawClient> => {

@@ -5,6 +5,7 @@ import { launch } from '../../src/start/launch.ts'
 import type { LaunchedBroker } from '../../src/start/launch.ts'
 import { freshStore, serveArguments } from './broker.ts'
 import type { TestBroker, TestBrokerOptions } from './broker.ts'
+import { reusedWorkers } from './reused-workers.ts'
 
 export type EmbeddedBroker = Pick<TestBroker, 'address' | 'http' | 'store' | 'log' | 'stop'>
 
@@ -20,7 +21,7 @@ export async function startEmbeddedBroker(options: Omit<TestBrokerOptions, 'prog
     error: text => (output += text),
     async serve(loaded) {
       const logger = createLogger(loaded.config, { write: line => log.push(JSON.parse(line) as Record<string, unknown>) })
-      launched = await launch(loaded, { log: logger, hasProcessMetrics: false, nameOf: String })
+      launched = await launch(loaded, { log: logger, hasProcessMetrics: false, nameOf: String, openWorkers: reusedWorkers })
       return 0
     },
   } as Parameters<typeof runCli>[1])
