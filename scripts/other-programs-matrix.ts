@@ -7,7 +7,7 @@ type Table = (head: readonly string[], rows: readonly (readonly string[])[]) => 
 const limits = [
   "A DELETE, UPDATE, MERGE, overwrite or RESTORE on a topic's own table can fail with a conflict if Bayou commits while it runs, and then changes nothing " +
     '([what to do](OTHER-PROGRAMS.md#rows-that-other-programs-delete)).',
-  'After an OPTIMIZE or Z-ORDER of delta-rs, some versions of the table can have rows twice, until Bayou takes that commit back ([details](OTHER-PROGRAMS.md#optimize-by-other-programs)). Consumers get them once.',
+  'After an OPTIMIZE with `min_commit_interval`, some versions of the table can have rows twice, until Bayou takes that commit back ([details](OTHER-PROGRAMS.md#optimize-by-other-programs)). Consumers get them once.',
   'Spark readStream needs `skipChangeCommits` for commits that delete or update rows. No stream can read past a VACUUM without retention.',
   "Pathway's rule stands for a reader that follows the log as Pathway does: if any action of a commit is marked as a data change, it treats all files of that commit as changed data.",
   'DuckDB can only append, must give all columns, and cannot add one.',
@@ -17,7 +17,7 @@ const limits = [
 /** Returns the paragraphs; `table` makes a table in Markdown. */
 export function otherProgramsMatrix(table: Table): string[] {
   return [
-    'delta-rs 1.6, DuckDB 1.5 and Spark 4.1 can run these operations beside producers and consumers. Consumers and the readers of the table then see each row once, and at the same offset.',
+    'delta-rs 1.8, DuckDB 1.5 and Spark 4.1 can run these operations beside producers and consumers. Consumers and the readers of the table then see each row once, and at the same offset.',
     table(
       ['Operation', "Consumers of a topic's own table see", 'Consumers of an attached table see'],
       operations.map(({ name, own, attached }) => [name, own, attached]),

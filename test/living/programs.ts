@@ -1,13 +1,11 @@
 /** delta-rs, DuckDB and Spark as writers and readers of tables in a folder. Python and the JVM each run once, as child processes. */
 import { spawn } from 'node:child_process'
-import { existsSync, openSync, renameSync } from 'node:fs'
-import { homedir } from 'node:os'
+import { openSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { deltaPython } from '../../bench/peers/delta-queue.ts'
 import { mavenClassPath } from '../../bench/peers/maven-jars.ts'
-import { runToEnd } from '../../bench/peers/processes.ts'
 import type { Reader, StreamReader, Writer } from './cases.ts'
 import type { Job, PlacedRow, Row } from './checker.ts'
 
@@ -37,8 +35,6 @@ export type LogStore = 'LinkingLogStore' | 'OverwritingLogStore'
 /** Sends one command; the caller waits for its answer before the next. Rejects with what the program said. */
 type Ask = (command: object, beforeCommit?: Interlude) => Promise<string[][]>
 
-const POLARS_VERSION = '2.2.0'
-
 const here = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
 
 /** The tables are tiny, so generated code and parallel tasks would only cost time. */
@@ -64,18 +60,13 @@ const openedPackages = ['java.lang', 'java.lang.invoke', 'java.net', 'java.nio',
 export class Programs {
   readonly #folder: string
   readonly #logStore: LogStore
-  readonly #deltaRs: string | undefined
   /** The names of those that Spark knows. */
   readonly #catalogs = new Set<string>()
   #python: Promise<Ask> | undefined
   #spark: Promise<Ask> | undefined
 
-  /**
-   * `folder` takes their logs and temporary files. It must be on the file system of the tables. The programs end with this process.
-   * `deltaRs` replaces the release that the other tests use.
-   */
-  constructor(folder: string, logStore: LogStore = 'LinkingLogStore', deltaRs?: string) {
-    this.#deltaRs = deltaRs
+  /** `folder` takes their logs and temporary files. It must be on the file system of the tables. The programs end with this process. */
+  constructor(folder: string, logStore: LogStore = 'LinkingLogStore') {
     this.#logStore = logStore
     this.#folder = folder
   }
@@ -165,19 +156,8 @@ export class Programs {
     return await ask(command, beforeCommit)
   }
 
-  /** Polars is large and no other test needs it, so it has a folder of its own, as has another release of delta-rs. */
   async #startPython(): Promise<Ask> {
-    const python = await deltaPython()
-    const folders: string[] = []
-    for (const [name, version] of [['polars', POLARS_VERSION], ...(this.#deltaRs === undefined ? [] : [['deltalake', this.#deltaRs]])]) {
-      const folder = join(process.env['BAYOU_CACHE'] ?? join(homedir(), '.cache', 'bayou'), `${name}-${version}`)
-      folders.push(folder)
-      if (existsSync(folder)) continue
-      const partial = `${folder}.${process.pid}`
-      await runToEnd(python, ['-m', 'pip', 'install', '--quiet', '--target', partial, `${name}==${version}`], { timeoutMs: 600_000 })
-      renameSync(partial, folder)
-    }
-    return this.#start('python', python, ['-B', here('jobs.py')], { PYTHONPATH: folders.join(':') })
+    return this.#start('python', await deltaPython(), ['-B', here('jobs.py')])
   }
 
   async #startSpark(): Promise<Ask> {

@@ -113,9 +113,7 @@ export class Scene {
     if (this.#kind.name === 'json') await this.#checkCatalog()
     // A VACUUM without retention leaves no older version to read.
     if (operation === 'VACUUM') return remarks
-    const mayRepeat = writer === 'delta-rs' && (operation === 'OPTIMIZE' || operation === 'Z-ORDER')
-    for (const reader of this.#kind.readers.slice(0, this.#stage.allReaders ? undefined : 1))
-      await this.#checkVersions(reader, before, mayRepeat, remarks)
+    for (const reader of this.#kind.readers.slice(0, this.#stage.allReaders ? undefined : 1)) await this.#checkVersions(reader, before)
     await this.#checkStreams(before, job, added)
     return remarks
   }
@@ -319,20 +317,15 @@ export class Scene {
       check(reader, await this.#stage.programs.read(reader, { ...this.#table, note: column }, this.#settled.version))
   }
 
-  /**
-   * From its first version on, a row is in every version once, unless the job removes it. `mayRepeat`: delta-rs commits an OPTIMIZE of files
-   * that have left the table, which repeats rows until the broker takes it back.
-   */
-  async #checkVersions(reader: Reader, before: Settled, mayRepeat: boolean, remarks: string[]): Promise<void> {
+  /** From its first version on, a row is in every version once, unless the job removes it. */
+  async #checkVersions(reader: Reader, before: Settled): Promise<void> {
     const kept = new Set(this.#settled.rows.map(idOf))
     let previous = before.rows.map(idOf)
     for (let version = before.version + 1; version < this.#settled.version; version++) {
       const ids = (await this.#stage.programs.read(reader, this.#table, version)).map(idOf)
-      const distinct = [...new Set(ids)]
-      if (distinct.length < ids.length) remarks.push(`rows twice in version ${version}`)
       assertOnce(
         `${reader} at version ${version}`,
-        mayRepeat ? distinct : ids,
+        ids,
         previous.filter(id => kept.has(id)),
         ids,
       )

@@ -14,7 +14,7 @@ import type { Job, Row } from './checker.ts'
 import { Programs, nameOf } from './programs.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'bayou-living-'))
-const programs = new Programs(folder, undefined, '1.8.0')
+const programs = new Programs(folder)
 const start = () => startTestBroker({ store: join(folder, 'store'), args: ['--table-flush-interval-ms', '100'] })
 let broker = await start()
 const topic = 'clicks'

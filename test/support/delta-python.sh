@@ -4,11 +4,13 @@
 #   BAYOU_CACHE   where to keep it (default ~/.cache/bayou)
 #   PYTHON        the interpreter to make it with (default python3)
 set -euo pipefail
-dir="${BAYOU_CACHE:-$HOME/.cache/bayou}/delta-venv"
-packages=(deltalake==1.6.6 pyarrow polars==2.2.0 duckdb==1.5.5 duckdb-extension-delta==1.5.5 duckdb-extension-httpfs==1.5.5
+dir="${BAYOU_CACHE:-$HOME/.cache/bayou}/readers-venv"
+packages=(deltalake==1.8.0 pyarrow polars==2.2.0 duckdb==1.5.5 duckdb-extension-delta==1.5.5 duckdb-extension-httpfs==1.5.5
   'confluent-kafka[avro,json,protobuf]==2.16.2' grpcio-tools==1.86.0
   pyiceberg==0.12.0 duckdb-extension-iceberg==1.5.5 duckdb-extension-avro==1.5.5)
-wanted="${packages[*]}"
+# The one release that commits an OPTIMIZE which has collided with a merge. The tests of Bayou's repair put its folder on PYTHONPATH.
+colliding=deltalake==1.6.6
+wanted="${packages[*]} $colliding"
 if [ ! -x "$dir/bin/python" ] || [ "$(cat "$dir/.packages" 2>/dev/null || true)" != "$wanted" ]; then
   mkdir -p "$(dirname "$dir")"
   (
@@ -18,6 +20,7 @@ if [ ! -x "$dir/bin/python" ] || [ "$(cat "$dir/.packages" 2>/dev/null || true)"
       rm -rf "$dir"
       "${PYTHON:-python3}" -m venv "$dir"
       "$dir/bin/python" -m pip install --quiet --disable-pip-version-check "${packages[@]}"
+      "$dir/bin/python" -m pip install --quiet --disable-pip-version-check --no-deps --target "$dir/colliding" "$colliding"
       printf '%s' "$wanted" > "$dir/.packages"
     fi
   ) 9>"$dir.lock" >&2

@@ -280,7 +280,7 @@ def attempt(command):
     if op == "restore":
         return dt.restore(command["version"])
     if op == "history":
-        return dt.history()
+        return list(dt.history())
     if op == "files":
         return dt.file_uris()
     if op == "constraint":
@@ -308,6 +308,11 @@ def run(command):
         return insert_select(command["table"], command["sql"], command.get("mode", "append"))
     if op == "append":
         return append(*arguments, command.get("partition"), command["values"])
+    if op == "late-optimize":
+        # It reads the files of `version`, and returns the version of its own commit.
+        table = delta_table(command["table"], command["version"])
+        table.optimize.compact()
+        return table.version()
     return change(command)
 
 

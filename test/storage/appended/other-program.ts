@@ -1,4 +1,4 @@
-/** Another writer of a topic's table, with real Parquet files and the conflict rules of delta-rs 1.6. */
+/** Another writer of a topic's table, with real Parquet files and the conflict rules of delta-rs 1.6.6. */
 import { Binary, Int32, Int64, Table, tableFromIPC, tableToIPC, vectorFromArray } from 'apache-arrow'
 import type { AddFile, Commit } from '../../../storage/delta/actions.ts'
 import { encodeCommit } from '../../../storage/delta/actions.ts'
