@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { accepted, differencesOf, isRegression } from './comparison.ts'
 import { scenes } from './scenes.ts'
 import { kindOf, usual } from './workloads.ts'
+import { SavedRuns } from './saved-runs.ts'
 
 const run = (pauseSeconds, errors = 0) => ({ isAsPlanned: true, figures: { 'java group': { pauseSeconds, errors } } })
 const regressions = (current, last, known = []) =>
@@ -49,4 +53,19 @@ test('accepted differences name scenes and kinds that exist', () => {
       assert.ok([...(scene.usual ?? usual), ...(scene.clients ?? [])].map(kindOf).includes(entry.kind), `${name}: ${entry.kind}`)
     }
   }
+})
+
+test('a saved run of the last release counts only if it went as planned, and the machine has not become faster', async t => {
+  const folder = mkdtempSync(join(tmpdir(), 'bayou-saved-runs-'))
+  t.after(() => rmSync(folder, { recursive: true }))
+  let speed = 100
+  const saved = new SavedRuns(folder, () => speed)
+  await saved.play('kill', async () => ({ isAsPlanned: false }))
+  assert.equal(saved.find('kill'), null)
+  const result = await saved.play('kill', async () => ({ isAsPlanned: true, figures: { send: { errors: 1 } } }))
+  assert.deepEqual([saved.find('kill'), saved.find('outage')], [result, null])
+  speed = 50
+  assert.deepEqual(saved.find('kill'), result)
+  speed = 120
+  assert.equal(saved.find('kill'), null)
 })

@@ -1,6 +1,7 @@
 /** Plays scenes in the reference deployment (docs/internals/TESTING.md). It needs Linux and root. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { createHash } from 'node:crypto'
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { folderOf, lastRelease } from '../releases/releases.ts'
@@ -10,13 +11,14 @@ import type { Difference } from './comparison.ts'
 import type { Order, Result } from './play.ts'
 import { judge, reportOf } from './report.ts'
 import { runInSandbox } from './sandbox.ts'
+import { SavedRuns } from './saved-runs.ts'
 import { scenes } from './scenes.ts'
 import type { Scene } from './scenes.ts'
 import { prepareTools, sandboxVariables } from './tools.ts'
 
 const USAGE = `node test/reference/main.ts
   --only PATTERN       the scenes whose names match
-  --compare            play each after the same scene on the last release, and fail if it is worse
+  --compare            fail if a scene is worse than on the last release, whose results are saved
   --targets            fail if a target for pauses or errors is missed; needs an idle machine
   --jobs N             deployments at a time (1)
   --fault-seconds N    when a fault ends although clients still wait (48)
@@ -64,6 +66,9 @@ const versionOf = (name: string, checkout: string) => ({ name, checkout, results
 const current = versionOf('current', root)
 const last = options.compare ? versionOf(lastRelease.commit, folderOf(lastRelease)) : null
 const differences = new Map<Scene, Difference[]>()
+const setup = createHash('sha256').update(JSON.stringify([lastRelease.commit, options.jobs, options.faultSeconds, options.set]))
+for (const file of globSync('test/{reference,support}/**/*.*', { cwd: root }).sort()) setup.update(readFileSync(join(root, file)))
+const saved = new SavedRuns(join(process.env['BAYOU_CACHE'] ?? join(homedir(), '.cache', 'bayou'), 'scenes', setup.digest('hex')))
 
 async function play(order: Order): Promise<Result> {
   const env = { ...sandboxVariables(tools), FAULT_SECONDS: String(options.faultSeconds) }
@@ -86,9 +91,16 @@ async function playOn({ name, checkout, results }: typeof current, scene: string
 async function playRounds(scene: Scene): Promise<void> {
   if (last === null) return void (await playOn(current, scene.name, 1))
   const [ours, theirs]: [Result[], Result[]] = [[], []]
+  const earlier = saved.find(scene.name)
+  if (earlier !== null) {
+    last.results.set(scene.name, earlier)
+    ours.push(await playOn(current, scene.name, 1))
+    differences.set(scene, differencesOf(scene.name, ours, [earlier]))
+    if (!differences.get(scene)!.some(isRegression) || ours[0]!.violations.length > 0) return
+  }
   for (let round = 1; ; round++) {
-    theirs.push(await playOn(last, scene.name, round))
-    ours.push(await playOn(current, scene.name, round))
+    theirs.push(await saved.play(scene.name, () => playOn(last, scene.name, round)))
+    if (ours.length < round) ours.push(await playOn(current, scene.name, round))
     differences.set(scene, differencesOf(scene.name, ours, theirs))
     const regressions = differences.get(scene)!.filter(isRegression)
     // A violation gets no second try.
