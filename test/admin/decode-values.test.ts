@@ -1,12 +1,12 @@
 /** Keys and values as JSON, and schemas as lines. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { hunksOf, linesOf } from '../../src/http/api/display/changes.ts'
 import { decodeValues } from '../../src/http/api/display/decode-values.ts'
 import type { SchemaSource } from '../../storage/schemas/schema-lookup.ts'
 import { avro, protobuf } from '../schemas/messages.ts'
 import { record, sourceOf } from '../schemas/support.ts'
+import * as fc from '../support/fast-check.ts'
 
 function shown(source: SchemaSource, bytes: Uint8Array, message: string | null = null): string {
   const [outcome] = decodeValues([{ bytes, attempts: [{ source, start: 0, indexes: 'prefix', message }] }], {}).outcomes
@@ -17,10 +17,7 @@ const hex = (text: string) => Buffer.from(text, 'hex')
 const named = (name: string, ...fields: object[]): unknown => JSON.parse(record(name, ...fields))
 
 test('Avro longs keep all their digits', () => {
-  fc.assert(
-    fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), value => ofAvro('long', value) === String(value)),
-    { seed: 1 },
-  )
+  fc.assert(fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), value => ofAvro('long', value) === String(value)))
 })
 
 test('the types of Avro', () => {
@@ -99,7 +96,7 @@ test('any bytes become JSON or a reason', () => {
       else decoded += Number(JSON.parse(text) !== null)
     }
   }
-  fc.assert(fc.property(fc.uint8Array({ max: 40, maxLength: 12 }), holds), { seed: 1, numRuns: 300 })
+  fc.assert(fc.property(fc.uint8Array({ max: 40, maxLength: 12 }), holds), { numRuns: 300 })
   assert.ok(decoded > 20, String(decoded))
 })
 

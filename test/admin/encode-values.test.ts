@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import avsc from 'avsc'
-import * as fc from 'fast-check'
 import { decodeValues } from '../../src/http/api/display/decode-values.ts'
 import { encodeValues } from '../../src/http/api/display/encode-values.ts'
 import type { SchemaSource } from '../../storage/schemas/schema-lookup.ts'
 import { record, sourceOf } from '../schemas/support.ts'
+import * as fc from '../support/fast-check.ts'
 
 function encoded(source: SchemaSource, text: string, message: string | null = null): Buffer {
   const { values, error } = encodeValues({ ...source, id: 258, guid: null }, { texts: [text], message, withId: true })
@@ -40,7 +40,7 @@ test('the JSON of what another Avro library has written becomes the same bytes',
   const [source, other] = [avroSource(schema), avsc.Type.forSchema(schema as never)]
   const values = fc.record(Object.fromEntries(Object.entries(fields).map(([name, [, value]]) => [name, value])))
   const holds = (value: unknown) => assert.deepEqual(encoded(source, shown(source, other.toBuffer(value))), other.toBuffer(value))
-  fc.assert(fc.property(values, holds), { seed: 1, numRuns: 60 })
+  fc.assert(fc.property(values, holds), { numRuns: 60 })
 })
 
 test('the types, unions and defaults of Avro', () => {

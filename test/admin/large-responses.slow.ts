@@ -1,12 +1,13 @@
 /** JSON takes six characters for a control character, so a record that compresses well can be a response of hundreds of megabytes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { CODEC_ZSTD } from '../../protocol/records/batch.ts'
 import { jsonPieces } from '../../src/http/json-pieces.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { batchOf, produceOk } from '../api/support.ts'
 import { apiAt, newTopic, startCluster, urlOf, valuesOf } from './support.ts'
+import * as fc from '../support/fast-check.ts'
+import { firstSeed } from '../support/seeds.ts'
 
 const broker = (await startCluster(1)).brokers[0]!
 const api = apiAt(urlOf(broker))
@@ -35,5 +36,5 @@ test('the pieces are the JSON of the value, wherever they are cut', async () => 
       assert.deepEqual(JSON.parse(pieces.map(piece => piece.toWellFormed()).join('')), JSON.parse(JSON.stringify(value)))
     },
   )
-  await fc.assert(property, { seed: 7, numRuns: 30 })
+  await fc.assert(property, { seed: firstSeed + 6, numRuns: 30 })
 })

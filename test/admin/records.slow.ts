@@ -1,7 +1,6 @@
 /** Producing, paging, following and searching through the HTTP API. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import kafkajs from 'kafkajs'
 import { CODEC_GZIP, CODEC_ZSTD } from '../../protocol/records/batch.ts'
 import type { Input } from '../../src/http/api/contract/routes.ts'
@@ -9,6 +8,8 @@ import { batchOf, produceOk } from '../api/support.ts'
 import { bayou } from '../cli/support.ts'
 import { eventually } from '../support/broker.ts'
 import { apiAt, newTopic, produce, refused, startCluster, urlOf, valuesOf } from './support.ts'
+import * as fc from '../support/fast-check.ts'
+import { firstSeed } from '../support/seeds.ts'
 
 const { Kafka, Partitioners, logLevel } = kafkajs
 const broker = (await startCluster(1)).brokers[0]!
@@ -108,7 +109,7 @@ test('pages in either direction have every record once, whatever the timestamps 
       }
     },
   )
-  await fc.assert(property, { seed: 25, numRuns: 6 })
+  await fc.assert(property, { seed: firstSeed + 24, numRuns: 6 })
 })
 
 test('a page of large records ends early, and a batch that unpacks to megabytes is read', async () => {

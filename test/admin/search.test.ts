@@ -1,12 +1,12 @@
 /** The parts of a search: its matcher and its pace. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { shownText } from '../../console/messages/shown-text.ts'
 import { resolveEscapes } from '../../src/http/api/kafka/json-escapes.ts'
 import { SearchPace } from '../../src/http/api/kafka/search-pace.ts'
 import { filterOf, matcherOf } from '../../src/http/api/kafka/text-matcher.ts'
 import { writtenBy, writtenText } from '../support/json-writers.ts'
+import * as fc from '../support/fast-check.ts'
 
 test('a text in ASCII is found where the lower case of the bytes has it, and only within the range', () => {
   const textOf = (units: string[], minLength: number, maxLength: number) =>
@@ -18,7 +18,7 @@ test('a text in ASCII is found where the lower case of the bytes has it, and onl
     const expected = hay.slice(start, end).toLowerCase().includes(text.toLowerCase())
     assert.equal(matcherOf(text, false)(Buffer.from(hay, 'latin1'), start, end), expected)
   })
-  fc.assert(agrees, { seed: 1, numRuns: 3000 })
+  fc.assert(agrees, { numRuns: 3000 })
 })
 
 test('a text is found after bytes that repeat its end', () => {
@@ -51,7 +51,6 @@ test('any part of a shown text is found, wherever its batch is cut into pieces',
     assert.ok(bytes.some((_, at) => at % step === 0 && filter.hasMatch(bytes.subarray(at, at + step + filter.matchBytesMax))))
   }
   fc.assert(fc.property(texts, fc.nat(), fc.integer({ min: 1, max: 5 }), fc.integer({ min: 1, max: 60 }), holds), {
-    seed: 1,
     numRuns: 2000,
   })
 })

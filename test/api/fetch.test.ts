@@ -25,6 +25,9 @@ import {
   produceRequest,
   recordsIn,
 } from './support.ts'
+
+/** For a fetch that must not wait. Half of it is ample for one that does not, even on a busy machine. */
+const LONG_WAIT_MS = 50_000
 import type { TestTopic } from './support.ts'
 
 const subject = useEmbeddedBroker()
@@ -116,9 +119,11 @@ describe('what is returned', () => {
   test('an error does not wait', async () => {
     const { topic } = await threeBatches()
     const startedMs = performance.now()
-    await fetchOne(subject.client, topic, 100, { maxWaitMs: 10_000, minBytes: 1 })
-    await fetchOne(subject.client, { name: freshName('absent'), id: UUID }, 0, { maxWaitMs: 10_000, minBytes: 1 }).catch(() => undefined)
-    assert.ok(performance.now() - startedMs < 5000)
+    await fetchOne(subject.client, topic, 100, { maxWaitMs: LONG_WAIT_MS, minBytes: 1 })
+    await fetchOne(subject.client, { name: freshName('absent'), id: UUID }, 0, { maxWaitMs: LONG_WAIT_MS, minBytes: 1 }).catch(
+      () => undefined,
+    )
+    assert.ok(performance.now() - startedMs < LONG_WAIT_MS / 2)
   })
 })
 
@@ -213,21 +218,21 @@ describe('waiting', () => {
   test('min bytes of zero does not wait', async () => {
     const topic = await createTopic(subject.client)
     const startedMs = performance.now()
-    await fetchOne(subject.client, topic, 0, { maxWaitMs: 10_000, minBytes: 0 })
-    assert.ok(performance.now() - startedMs < 5000)
+    await fetchOne(subject.client, topic, 0, { maxWaitMs: LONG_WAIT_MS, minBytes: 0 })
+    assert.ok(performance.now() - startedMs < LONG_WAIT_MS / 2)
   })
 
   test('a record that comes meanwhile ends the wait', async () => {
     const topic = await createTopic(subject.client)
     const waiting = await subject.connect()
     const startedMs = performance.now()
-    const answer = fetchOne(waiting, topic, 0, { maxWaitMs: 10_000, minBytes: 1 })
+    const answer = fetchOne(waiting, topic, 0, { maxWaitMs: LONG_WAIT_MS, minBytes: 1 })
     await produceOk(subject.client, topic, batchOf(['news']))
     assert.deepEqual(
       recordsIn(await answer).map(({ value }) => value),
       ['news'],
     )
-    assert.ok(performance.now() - startedMs < 5000)
+    assert.ok(performance.now() - startedMs < LONG_WAIT_MS / 2)
   })
 
   test('min bytes are waited for over several batches', async () => {

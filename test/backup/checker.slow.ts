@@ -17,8 +17,9 @@ import { freePorts, startDaemon } from '../support/daemon.ts'
 import { startEmbeddedBroker } from '../support/embedded-broker.ts'
 import { root } from '../support/source-scan.ts'
 import { kafkaOf, offsetsOf, recordsOf } from './support.ts'
+import { firstSeed } from '../support/seeds.ts'
 
-const seed = Number(process.env['FUZZ_SEED'] ?? Math.floor(Math.random() * 1e6))
+const seed = firstSeed
 const rounds = Number(process.env['FUZZ_RUNS'] ?? 5)
 const topics = ['a', 'b', 'c', 'split']
 const PARTITIONS = 2
@@ -102,7 +103,7 @@ test(`every restore is a consistent cut (FUZZ_SEED=${seed})`, { timeout: 120_000
       committed.set('follower', offset)
     },
   )
-  await eventually('all clients write', () => acknowledged.length > 30 && committed.size > 0, 60_000)
+  await eventually('all clients write', () => acknowledged.length > 30 && committed.size > 0)
 
   const backups: { id: string; acknowledged: string[]; committed: number }[] = []
   for (let round = 0; backups.length < rounds; round++) {
@@ -120,7 +121,7 @@ test(`every restore is a consistent cut (FUZZ_SEED=${seed})`, { timeout: 120_000
     if (code === 0) backups.push({ id: (JSON.parse(backup.output()) as { id: string }).id, ...before })
     if (fault?.endsWith('broker') === true) brokers[victim] = await (restart ?? start(victim))
     const goal = acknowledged.filter(value => value.startsWith('w')).length + WRITERS
-    await eventually('transactions go on', () => acknowledged.filter(value => value.startsWith('w')).length > goal, 90_000)
+    await eventually('transactions go on', () => acknowledged.filter(value => value.startsWith('w')).length > goal)
   }
   isRunning = false
   await Promise.all([...writers, follower])

@@ -254,7 +254,7 @@ test('the coordinator makes backups on a schedule, and tells their age', async t
   await on(broker, 'produce events', 'one\n')
   const complete = () => broker.log.filter(({ msg }) => msg === 'a backup is complete').length
   const goal = complete() + 2
-  await eventually('two more backups', () => complete() >= goal, 90_000)
+  await eventually('two more backups', () => complete() >= goal)
   assert.match(await (await fetch(`${broker.http}/metrics`)).text(), /^bayou_backup_age_seconds\{target=".*td"\} \d/m)
   assert.deepEqual(warningsOf(broker), [])
   assert.equal(await broker.stop(), 0)

@@ -1,8 +1,8 @@
 /** Blank lines in the input of `bayou produce`. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { BlankLines } from '../../src/cli/blank-lines.ts'
+import * as fc from '../support/fast-check.ts'
 
 function read(...chunks: string[][]): { sent: string[]; warnings: string[] } {
   const warnings: string[] = []
@@ -30,5 +30,5 @@ test('however JSON lines arrive, all are sent, and no blank one goes without a n
     assert.equal(warnings.length > 0, filled(all).length < all.length)
     assert.equal(/each sent as a record/.test(warnings.join()), filled(sent).length < sent.length)
   })
-  fc.assert(property, { seed: 1 })
+  fc.assert(property)
 })

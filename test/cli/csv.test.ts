@@ -2,10 +2,11 @@
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { csvRecords } from '../../src/cli/csv-records.ts'
 import type { CsvOptions } from '../../src/cli/csv-records.ts'
 import { wholeOf } from '../../src/cli/lines.ts'
+import * as fc from '../support/fast-check.ts'
+import { firstSeed } from '../support/seeds.ts'
 
 /** The values, and then the warnings. */
 async function read(input: string | Buffer, options: CsvOptions = {}): Promise<string[]> {
@@ -99,7 +100,7 @@ test('titles, spaces, delimiters and line ends in any combination leave the reco
     )
     assert.equal(found.length - rows.length, how.titles.filter(title => title !== '').length + Number(how.delimiter.endsWith(' ')))
   })
-  await fc.assert(property, { seed: 2, numRuns: 150 })
+  await fc.assert(property, { seed: firstSeed + 1, numRuns: 150 })
 })
 
 test('any text comes back from its cell', async () => {
@@ -111,7 +112,7 @@ test('any text comes back from its cell', async () => {
       rows.map(([a, b]) => JSON.stringify({ a, b })),
     )
   })
-  await fc.assert(property, { seed: 1, numRuns: 50 })
+  await fc.assert(property, { numRuns: 50 })
 })
 
 test('a file of many pieces has each row once', async () => {

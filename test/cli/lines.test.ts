@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { linesOf } from '../../src/cli/lines.ts'
+import * as fc from '../support/fast-check.ts'
 
 test('the lines do not depend on where the chunks end', async () => {
   const pieces = fc.array(fc.constantFrom('\n', '\r', '\r\n', 'a', '\u00FF', '\u00EF\u00BB\u00BF'))
@@ -18,7 +18,7 @@ test('the lines do not depend on where the chunks end', async () => {
       expected,
     )
   })
-  await fc.assert(property, { seed: 1, numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
 
 test('a line above the limit is refused after those before it', async () => {

@@ -34,7 +34,7 @@ async function load(client: NodeClient, topic: string, partitions: number): Prom
     acknowledged,
     async progress() {
       const reached = acknowledged.length + 100
-      await eventually('progress', () => acknowledged.length >= reached, 60_000)
+      await eventually('progress', () => acknowledged.length >= reached)
     },
     async stop() {
       sending = false
@@ -62,7 +62,7 @@ for (const client of allClients) {
       }
       await producing.progress()
       await producing.stop()
-      await eventually('all of it', () => missing(producing.acknowledged, [member]).length === 0, 60_000)
+      await eventually('all of it', () => missing(producing.acknowledged, [member]).length === 0)
       await member.stop()
       const [a = 0, b = 0] = await endOffsets(broker.address(), topic)
       assert.equal(a + b, producing.acknowledged.length)
@@ -86,7 +86,7 @@ for (const client of allClients) {
         }
       }
       await producing.stop()
-      await eventually('all of it', () => missing(producing.acknowledged, members).length === 0, 60_000)
+      await eventually('all of it', () => missing(producing.acknowledged, members).length === 0)
       for (const member of running) await member.stop()
     })
   })

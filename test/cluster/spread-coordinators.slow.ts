@@ -108,7 +108,7 @@ test('a broker without the store holds up only its own groups, which the others 
   const victim = cluster.brokers[1]
   victim.store.rules = [downRule(0, Infinity)]
   for (const [groupId, broker] of before) if (broker !== victim) assert.equal(await commit(await broker.connect(), groupId, 7), 'NONE')
-  await eventually('the take-over', () => victim.engine.isFenced, 60_000)
+  await eventually('the take-over', () => victim.engine.isFenced)
   victim.store.rules = []
   for (const [groupId, broker] of before) {
     const now = await coordinatorOf(groupId)
@@ -172,17 +172,13 @@ test('shards compact the files from before their split, and a lone successor has
   await own.spread()
   await commitAll(groups.slice(25), 2)
   await commitAll(groups.slice(25), 3)
-  await eventually(
-    'the compaction',
-    async () => {
-      await commitAll(groups.slice(-7), 3)
-      for (const broker of own.brokers) for (const led of broker.engine.shards()) await led.flushNow()
-      const { snapshot } = await loadTable(own.store, realEnv.clock, offsets.location, new InlineCheckpointEngine())
-      await realEnv.clock.sleep(1000)
-      return [...snapshot.allFiles()].reduce((sum, file) => sum + file.records, 0) < 75
-    },
-    90_000,
-  )
+  await eventually('the compaction', async () => {
+    await commitAll(groups.slice(-7), 3)
+    for (const broker of own.brokers) for (const led of broker.engine.shards()) await led.flushNow()
+    const { snapshot } = await loadTable(own.store, realEnv.clock, offsets.location, new InlineCheckpointEngine())
+    await realEnv.clock.sleep(1000)
+    return [...snapshot.allFiles()].reduce((sum, file) => sum + file.records, 0) < 75
+  })
   await own.stop()
   const client = await (await own.add(5)).connect()
   assert.deepEqual(

@@ -4,13 +4,13 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { listenersOf, settingsOf } from '../../src/config/listeners.ts'
 import { loadConfig } from '../../src/config/load.ts'
 import { processFlags } from '../../src/config/process-flags.ts'
 import { parseProperties } from '../../src/config/properties.ts'
 import { formatAddress } from '../../src/config/setting.ts'
 import { folderWith } from '../support/certificates.ts'
+import * as fc from '../support/fast-check.ts'
 
 const load = (file: string, flags = {}, environment = {}) =>
   loadConfig({ flags: { '--config': 'server.properties', ...flags }, environment, readFile: () => file })
@@ -40,7 +40,7 @@ test('every map survives the escapes of properties', () => {
   const property = fc.property(fc.array(fc.tuple(text, text)), fc.constantFrom('=', ' : ', ' ', '=\\\r\n  '), (pairs, separator) => {
     assert.deepEqual(entries(pairs.map(pair => pair.map(escaped).join(separator)).join('\n')), Object.fromEntries(pairs))
   })
-  fc.assert(property, { seed: 1, numRuns: 300 })
+  fc.assert(property, { numRuns: 300 })
 })
 
 test('the last line of a name counts, also for translated names', () => {

@@ -1,10 +1,10 @@
 /** The words of settings and of Bayou's own topic configs may be in any letter case, and are kept in one. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { canonicalConfigs, topicConfigProblem, topicConfigs } from '../../src/topics/topic-configs.ts'
 import { defaultConfig, settingNames, settingOf } from '../../src/config/settings.ts'
 import { output } from '../cli/support.ts'
+import * as fc from '../support/fast-check.ts'
 
 const flips = fc.array(fc.boolean(), { minLength: 1 })
 const recased = (text: string, flip: boolean[]) =>
@@ -28,7 +28,7 @@ test('each word of each setting', () => {
       assert.deepEqual(schema.safeParse(recased(word, flip)).data, schema.parse(word), `${name} = ${recased(word, flip)}`)
     }
   })
-  fc.assert(property, { seed: 1, numRuns: 10 })
+  fc.assert(property, { numRuns: 10 })
   assert.equal(settingOf('listener.security.protocol.map').schema.parse('ssl:sasl_ssl, In:Plaintext'), 'ssl:SASL_SSL, In:PLAINTEXT')
 })
 
@@ -40,7 +40,7 @@ test("each word of Bayou's topic configs, and none of Kafka's", () => {
       for (const word of /one of: (.*)/.exec(check('?') ?? '')?.[1]?.split(', ') ?? [])
         assert.equal(stored(name, recased(word, flip)), word)
   })
-  fc.assert(property, { seed: 1, numRuns: 10 })
+  fc.assert(property, { numRuns: 10 })
   assert.equal(stored('bayou.value.format', ' AUTO '), 'auto')
   assert.equal(stored('bayou.attach.value', 'Column:Body'), 'column:Body')
   assert.equal(stored('bayou.attach.from', 'LATEST'), 'latest')

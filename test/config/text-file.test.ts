@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { TextError, decodeText, readFirstLine, readText } from '../../src/config/text-file.ts'
+import * as fc from '../support/fast-check.ts'
 
 const encodings = [
   (text: string) => Buffer.from(text),
@@ -19,7 +19,7 @@ test('every encoding, mark and line end gives the same text', () => {
         for (const mark of ['', '\uFEFF'])
           for (const end of ['\n', '\r\n', '\r']) assert.equal(decodeText(encode(mark + all.join(end))), all.join('\n'))
     }),
-    { seed: 1, numRuns: 50 },
+    { numRuns: 50 },
   )
   assert.equal(decodeText(Buffer.from('\uFEFFone\r\n\uFEFFtwo\r\n')), 'one\ntwo\n')
 })

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import * as fc from 'fast-check'
 import { ConfigError, loadConfig } from '../../src/config/load.ts'
+import * as fc from '../support/fast-check.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'bayou-yaml-'))
 after(() => rmSync(folder, { recursive: true }))
@@ -77,7 +77,7 @@ test('whatever surrounds a password, it is in no message and causes no other err
     fc.property(marks, marks, (before, behind) => {
       assert.doesNotMatch(problemOf(`ssl.key.password: ${before}Winter${behind}\nnode.id: 1\n`), /Winter/)
     }),
-    { seed: 1, numRuns: 500 },
+    { numRuns: 500 },
   )
 })
 

@@ -1,10 +1,10 @@
 /** What the SQL editor offers, and the values of its charts. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { firstAxes, linesOf } from '../../console/sql/chart-data.ts'
 import { completionAt, fieldsOf } from '../../console/sql/completion.ts'
 import { nameOf, quoteName, tokensOf } from '../../console/sql/tokens.ts'
+import * as fc from '../support/fast-check.ts'
 
 const topics = [...Array.from({ length: 10_000 }, (_, at) => `t${at}`), 'order', 'orders', 'shop.web-clicks', '1st']
 const columns = Object.entries({
@@ -63,7 +63,7 @@ test('any text is split without loss and can be completed, and a quoted name is 
     assert.ok(found === null || (found.start <= caret && caret <= found.end && found.end <= sql.length))
     if (!sql.includes('\n')) assert.deepEqual(tokensOf(quoteName(sql)).map(nameOf), [sql])
   })
-  fc.assert(property, { seed: 1, numRuns: 500 })
+  fc.assert(property, { numRuns: 500 })
 })
 
 test('a chart sorts times, has a line for each category, and leaves out what is no number', () => {

@@ -1,12 +1,12 @@
 /** The parts of the console that need no browser. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { bytes, duration, sentence, timestamp } from '../../console/lib/format.ts'
 import { exportFormats } from '../../console/messages/export-formats.ts'
 import { csvCell } from '../../src/http/api/contract/csv.ts'
 import { quantileMs } from '../../src/http/api/contract/rates.ts'
 import { readerSnippets } from '../../console/table/reader-snippets.ts'
+import * as fc from '../support/fast-check.ts'
 
 test('a cell of an export is one quoted text that starts no formula', () => {
   const unit = fc.constantFrom('=', '+', '-', '@', '\t', '\r', '\n', ' ', '"', ',', ';', 'a', '1', '＝', '\0')
@@ -16,7 +16,6 @@ test('a cell of an export is one quoted text that starts no formula', () => {
       assert.ok(read === text || read === `'${text}`)
       assert.doesNotMatch(read.replaceAll('\0', ''), /^\s*[-=+@＝]/)
     }),
-    { seed: 1 },
   )
   assert.equal(csvCell('a=1'), '"a=1"')
 })

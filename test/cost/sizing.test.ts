@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { InvalidArgumentError } from 'commander'
-import * as fc from 'fast-check'
 import { byteRate } from '../../src/cli/cost-load.ts'
 import { defaultConfig, presets } from '../../src/config/settings.ts'
 import { monthlyBill } from '../../src/cost/bill.ts'
@@ -13,6 +12,7 @@ import { TARGET_UTILIZATION, flushOf, sizeCluster } from '../../src/cost/sizing.
 import { commitBytesMax } from '../../storage/flush/table-position.ts'
 import { SHARDS_MAX } from '../../storage/journal/shards.ts'
 import { bayou } from '../cli/support.ts'
+import * as fc from '../support/fast-check.ts'
 
 const cost = (line: string) => bayou({}, `cost ${line}`)
 const sized = async (line: string) => JSON.parse((await cost(`${line} --json`)).out)
@@ -90,7 +90,7 @@ test('no load overloads a thread, or needs fewer brokers than half of it', () =>
     assert.ok(sizeCluster({ ...load, inBytesPerSecond: load.inBytesPerSecond / 2 }).brokers <= sizing.brokers)
     for (const prices of storePrices) assert.ok(Number.isFinite(monthlyBill(sizedUsage(load, sizing, prices), prices).total))
   })
-  fc.assert(holds, { seed: 1, numRuns: 500 })
+  fc.assert(holds, { numRuns: 500 })
 })
 
 test('a rate is parsed or refused', () => {
@@ -104,7 +104,7 @@ test('a rate is parsed or refused', () => {
       return error instanceof InvalidArgumentError
     }
   })
-  fc.assert(holds, { seed: 1, numRuns: 1000 })
+  fc.assert(holds, { numRuns: 1000 })
 })
 
 test('bad input is refused with its reason', async () => {

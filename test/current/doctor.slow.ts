@@ -89,5 +89,5 @@ test('a table that was right at the last look is looked at again', async () => {
   await upsertRowWith('name')
   assert.deepEqual(await findings(), [])
   await upsertRowWith('title')
-  await eventually('the finding', async () => (await findings()).some(({ id }) => id === 'debezium.rows'), 90_000)
+  await eventually('the finding', async () => (await findings()).some(({ id }) => id === 'debezium.rows'))
 })

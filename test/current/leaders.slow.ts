@@ -88,7 +88,7 @@ test('each version has whole transactions, and the last has all, through moves, 
     versions.push(count)
     return true
   }
-  const untilNextVersion = (): Promise<unknown> => eventually('an upsert', () => transact().then(readVersion), 90_000)
+  const untilNextVersion = (): Promise<unknown> => eventually('an upsert', () => transact().then(readVersion))
 
   for (let round = 0; round < ROUNDS; round++) {
     const leader = await cluster.leaderOf(first!)
@@ -97,7 +97,7 @@ test('each version has whole transactions, and the last has all, through moves, 
     // The leader leaves when it has stored a file of its next upsert, or the commit.
     const prefix = `current/${topic}/${round % 4 < 2 ? 'data' : '_delta_log'}/`
     const stored = (await cluster.store.list(prefix)).length
-    const leaves = eventually('a write', async () => (await cluster.store.list(prefix)).length !== stored, 90_000)
+    const leaves = eventually('a write', async () => (await cluster.store.list(prefix)).length !== stored)
     let isWritten = false
     const writing = (async () => {
       while (!isWritten) await transact()
@@ -111,6 +111,6 @@ test('each version has whole transactions, and the last has all, through moves, 
     }
     await writing
   }
-  await eventually('the last transaction', () => readVersion().then(() => versions.at(-1) === states.length), 90_000)
+  await eventually('the last transaction', () => readVersion().then(() => versions.at(-1) === states.length))
   assert.ok(new Set(versions).size > ROUNDS, `${versions.join()} are too few versions`)
 })

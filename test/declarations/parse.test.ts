@@ -1,13 +1,14 @@
 /** The text of a file of declarations. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { parse as parseYaml, stringify } from 'yaml'
 import { loadConfig } from '../../src/config/load.ts'
 import { noDeclarations } from '../../src/declarations/declarations.ts'
 import { parseDeclarations } from '../../src/declarations/parse.ts'
 import { parseYamlFile } from '../../src/declarations/yaml-file.ts'
 import { literalWarnings } from '../../src/security/acl-warnings.ts'
+import * as fc from '../support/fast-check.ts'
+import { firstSeed } from '../support/seeds.ts'
 
 const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
 const { config } = loadConfig({ flags: { '--authorizer-class-name': authorizer }, environment: {} })
@@ -133,7 +134,7 @@ test('the ACLs of an invalid file are known only if none can be missing', () => 
 })
 
 test('any text comes back from YAML and from JSON, and any damage is located', () => {
-  const options = { seed: 153, numRuns: 60 }
+  const options = { seed: firstSeed + 152, numRuns: 60 }
   const roundTrip = fc.property(fc.string({ unit: 'binary', minLength: 1 }), user => {
     for (const print of [stringify, JSON.stringify] as ((value: unknown) => string)[])
       assert.partialDeepStrictEqual(parse(print({ quotas: [{ user, limits: {} }] })), { quotas: [{ entity: { user } }] })

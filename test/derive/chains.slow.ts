@@ -7,6 +7,7 @@ import { withId } from '../schemas/messages.ts'
 import { RestClient, record } from '../schemas/support.ts'
 import { diceOf } from './forms/orders.ts'
 import { apiOf, clusterOf, create, derivedValues, send } from './support.ts'
+import { seedRange } from '../support/seeds.ts'
 
 const ofTimes = ["$ AT TIME ZONE 'America/New_York'", "date_trunc('day', $)", '$ + INTERVAL 1 HOUR', 'epoch_ms($)', '$::VARCHAR']
 /** What the first step computes, each with what the last step may make of it. */
@@ -37,7 +38,7 @@ test('chains of derived topics', async t => {
   }
 
   await t.test('generated chains, also through copies and before the first row', async () => {
-    for (let seed = 1; seed <= Number(process.env['SEEDS'] ?? 3); seed++) {
+    for (const seed of seedRange(3)) {
       const dice = diceOf(seed)
       const trips = Array.from({ length: 8 }, () => ({
         pickup: dice.pick(['2024-07-01 09:00:00', '2024-01-01 23:30:00', '2024-03-10 10:15:07']),

@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { seededRandom } from '../support/env.ts'
 import { jobInProcess } from '../sql/in-process.ts'
 import { compiled, message } from './in-process.ts'
+import { seedRange } from '../support/seeds.ts'
 
 const scalars = [
   '1',
@@ -205,7 +206,7 @@ test('fields that a query passes on', async t => {
     const sample = [{ id: 1, n: 1, v: 'x', kind: 'a', tags: ['a'], u: { n: 1 } }]
     const items = ['id', 'n', 'u', 'u.n AS m', 'v::INT AS i', '12 // n AS q', 'n * 1.5 AS p', 'upper(kind) AS k', 'unnest(tags) AS tag']
     const conditions = ['v::INT > 5', "kind = 'a'", '12 // n > 1', 'u.n IS NOT NULL', "(kind = 'b' OR v::INT < 9)"]
-    for (let seed = 1; seed <= Number(process.env['SEEDS'] ?? 12); seed++) {
+    for (const seed of seedRange(12)) {
       const { random, pick, some } = generator(seed)
       const select = `SELECT ${['true AS ok', ...some(items)].join(', ')} FROM ${pick(['t', 't', '(FROM t) t'])}`
       const sql = `${select} WHERE ${['true', ...some(conditions).slice(0, 3)].join(' AND ')}`
@@ -217,7 +218,7 @@ test('fields that a query passes on', async t => {
         tags: pick([['a', 'b'], ['c'], []]),
         u: pick([{ n: 1 }, { n: 2, more: 1 }, {}]),
       }))
-      const { run: step } = await compiled(job, sql, { t: sample })
+      const { step } = await compiled(job, sql, { t: sample })
       const inSteps = async (size: () => number) => {
         const [values, failed] = [[], []]
         for (let from = 0, to = 0; from < records.length; from = to) {

@@ -9,6 +9,7 @@ import { conditions, expressions, fails, records, tails, wrappers } from './form
 import { diceOf, formats, ordersOf } from './forms/orders.ts'
 import type { Order } from './forms/orders.ts'
 import { compiled, message, register } from './in-process.ts'
+import { seedRange } from '../support/seeds.ts'
 
 const nothing = { constructs: [], converted: [] }
 const asJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value, (_, inner) => inner ?? null))
@@ -21,7 +22,7 @@ test('the forms of queries', async t => {
   for (const [number, format] of formats.entries())
     await t.test(`each proved construct yields the rows of the oracle over ${format}`, async () => {
       const proved = new Set<string>()
-      for (let seed = 1; seed <= Number(process.env['SEEDS'] ?? 1); seed++) {
+      for (const seed of seedRange(1)) {
         const dice = diceOf(seed * formats.length + number)
         const [first] = ordersOf(format, 1)
         const check = async (sql: string, rowsOf: (order: Order) => (readonly [key: unknown, value: unknown])[]) => {

@@ -72,11 +72,11 @@ export async function compiled(
   const idsOf = (topic: string) => samples[topic]!.flatMap(one => (Buffer.isBuffer(one) && one[0] === 0 ? one.readInt32BE(1) : []))
   const plans = shapes.sources.map((shape, at) => ({ ...shape, configs: {}, schemaIds: idsOf(names[at]!) }))
   const plan = read({ plan: planText({ v: planFormat, ...shapes, ...shapes.findings, sources: plans }) })
-  /** Runs one step over partition 0 of a source. */
-  const run = async (values = samples[names[0]!]!, { source = 0, target = {}, ...limits } = {}) => {
+  /** Runs one step over partition 0 of a source. A step that takes long ends early, and names the `next` record. */
+  const step = async (values = samples[names[0]!]!, { source = 0, target = {}, from = 0, ...limits } = {}) => {
     const accepted = { partitions: 1, isCompacted: false, batchBytesMax: 1_000_000, timestampsMs: [0, 2 ** 42], ...target }
     const result = await new Evaluator(plan, source, 'id', layouts, defaultConfig()).evaluate(
-      [{ partition: 0, from: 0, to: values.length, batches: [batchOf(values)] }],
+      [{ partition: 0, from, to: values.length, batches: [batchOf(values)] }],
       { target: accepted, recordsMax: 50_000, failuresMax: 1000, failuresBefore: 0, explains: true, ...limits },
       work => work(job),
     )
@@ -92,5 +92,15 @@ export async function compiled(
     const failed = result.failures.map(({ offset, kind, field }) => [offset, kind, field ?? []].flat().join(' '))
     return { ...result, rows, values: rows.map(({ value }) => value), failed }
   }
-  return { plan, run }
+  /** Runs steps until all records are done, or a failure stops the topic. Joins their lists, and has the rest of the last one. */
+  const run: typeof step = async (values, options) => {
+    let all = await step(values, options)
+    while (all.next !== null && all.stoppedBy === null) {
+      const more = await step(values, { ...options, from: all.next.offset, failuresBefore: all.failuresInARow })
+      for (const list of ['rows', 'values', 'failed', 'failures', 'batches']) more[list] = [...all[list], ...more[list]]
+      all = { ...more, records: all.records + more.records }
+    }
+    return all
+  }
+  return { plan, run, step }
 }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seededRandom } from '../support/env.ts'
 import { apiOf, caughtUp, clusterOf, create, send } from './support.ts'
+import { seedRange } from '../support/seeds.ts'
 
 /** By their names. Their types are those that a Delta table has. */
 const items = {
@@ -40,7 +41,7 @@ test('generated queries', async t => {
   // It passes all conditions, and has a value for each item.
   const first = { id: 0, n: 2, kind: 'a', u: { n: 1, s: 'x' }, tags: ['p'], seen: '2024-08-23T22:52:13-04:00', price: 1.5, amount: '0.10' }
   const query = (sql: string) => api.call('POST /sql', { sql })
-  for (let seed = 1; seed <= Number(process.env['SEEDS'] ?? joins.length); seed++) {
+  for (const seed of seedRange(joins.length)) {
     const random = seededRandom(seed)
     const pick = <T>(all: readonly T[]): T => all[Math.floor(random() * all.length)]!
     const some = <T>(all: readonly T[], share: number): T[] => all.filter(() => random() < share)

@@ -7,6 +7,7 @@ import { jobInProcess } from '../sql/in-process.ts'
 import { diceOf } from './forms/orders.ts'
 import type { Dice } from './forms/orders.ts'
 import { compiled, message, register } from './in-process.ts'
+import { seedRange } from '../support/seeds.ts'
 
 const odd = [1, 2.5, 'x', true, null, [], {}, [1, 'a'], { a: [{}] }, '2026-03-01T00:00:00.123456789Z', 1e300]
 const wide = (count: number, valueOf: (at: number) => unknown) =>
@@ -45,7 +46,7 @@ test('the fields that a query names', async t => {
       "SELECT substr(seen, 1, 16) AS minute, year(seen) AS year, (CASE WHEN n > 1 THEN who END).name AS name, decode(value) ->> 'n' AS n FROM t",
       'WITH parts AS (SELECT id, unnest(item.parts) AS part FROM (SELECT id, unnest(items) AS item FROM t)) SELECT id, part.code FROM parts WHERE part.n < 3',
     ]
-    for (let seed = 1; seed <= Number(process.env['SEEDS'] ?? sqls.length); seed++) {
+    for (const seed of seedRange(sqls.length)) {
       const [dice, sql] = [diceOf(seed), sqls[seed % sqls.length]]
       const some = <T>(make: () => T): T[] => Array.from({ length: dice.pick([0, 1, 2, 3]) }, make)
       const records = Array.from({ length: 30 }, (_, id) => ({

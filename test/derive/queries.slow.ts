@@ -200,7 +200,7 @@ test('queries of derived topics', async t => {
     assert.deepEqual([large.failed, large.values], [['0 size'], ['{"s":"x"}']])
     const many = await (
       await query("SELECT repeat('x', id) AS s FROM t, range(price)")
-    ).run([
+    ).step([
       { id: 9e5, price: 20 },
       { id: 1, price: 1 },
     ])
@@ -258,7 +258,7 @@ test('queries of derived topics', async t => {
   })
 
   await t.test('a step ends before the failure that is one too many', async () => {
-    const { run } = await query('SELECT id FROM t')
+    const { run, step } = await query('SELECT id FROM t')
     const first = await run([{ id: 1 }, 'bad', { id: 3 }], { failuresMax: 0 })
     assert.deepEqual(
       [first.values, first.failed, first.next, first.stoppedBy.kind],
@@ -266,7 +266,9 @@ test('queries of derived topics', async t => {
     )
     const third = await run(['bad', { id: 1 }, 'bad', 'bad', 'bad'], { failuresMax: 2, failuresBefore: 1 })
     assert.deepEqual([third.failed.length, third.next.offset], [3, 4])
-    assert.deepEqual((await run([{ id: 1 }, { id: 2 }], { recordsMax: 1 })).next, { partition: 0, offset: 1 })
+    assert.deepEqual((await step([{ id: 1 }, { id: 2 }], { recordsMax: 1 })).next, { partition: 0, offset: 1 })
+    const all = await run([{ id: 1 }, 'bad', { id: 3 }], { recordsMax: 1 })
+    assert.deepEqual([all.values, all.failed, all.next], [['{"id":1}', '{"id":3}'], ['1 unreadable'], null])
   })
 
   await t.test('keys, timestamps, headers and partitions', async () => {

@@ -68,7 +68,7 @@ before(async () => {
   const change = (op: string, id: number) =>
     `${id}=${JSON.stringify({ before: { id }, after: op === 'd' ? null : { id }, source: { connector: 'postgresql', lsn: id }, op })}\n`
   await flushed(first, 'users', change('c', 1) + change('d', 2))
-  await eventually('notes', () => keysIn(late, 'current/users/_bayou_notes/*').length > 0, 60_000)
+  await eventually('notes', () => keysIn(late, 'current/users/_bayou_notes/*').length > 0)
   await flushed(lake, 'clicks', 'a=2\n')
   await lake.stop()
   await eventually('both rows', async () => (await recordsOf(first, 'clicks')).length === 2)

@@ -19,6 +19,7 @@ import { eventually, freshStore, patiently, removeStore, startTestBroker } from 
 import { noDeltaReaders } from '../support/delta-reader.ts'
 import { startEmbeddedBroker } from '../support/embedded-broker.ts'
 import { objectsWith } from './search.ts'
+import { draw } from '../support/seeds.ts'
 
 /** The lowest of all names, so that statistics have it. */
 const secret = 'a-secret@example.org'
@@ -105,7 +106,7 @@ describe('erasure', { concurrency: true }, () => {
     assert.deepEqual(await json('erase', 'json', '--list'), { erasures: [] })
 
     const ids = await Promise.all(cases.map(async ({ topic, by }) => (await json('erase', topic, ...by, '--yes')).id))
-    const killMs = Math.floor(Math.random() * 1500)
+    const killMs = Math.floor(draw() * 1500)
     t.diagnostic(`killed after ${killMs} ms`)
     await sleep(killMs)
     await restart()
@@ -190,7 +191,7 @@ describe('erasure', { concurrency: true }, () => {
       { topic: 'db', by: ['--key', '{"id":"a-secret-3"}'] },
     ]
     const begun = await Promise.all(orders.map(({ topic, by }) => json('erase', topic, ...by, '--yes')))
-    await sleep(Math.random() * 3000)
+    await sleep(draw() * 3000)
     await restart()
     for (const { topic, id } of begun) assert.ok((await json('erase', topic, '--receipt', id, '--wait')).records > 0, topic)
     assert.deepEqual(await objectsWith(store, 'a-secret'), [])

@@ -1,12 +1,12 @@
 /** Sets of record positions. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { positionsOf, union } from '../../storage/parquet/positions.ts'
 import type { Run } from '../../storage/parquet/positions.ts'
+import * as fc from '../support/fast-check.ts'
 
 test('a union is the set of all runs, in the order of partitions and offsets', () => {
   const run = fc.tuple(fc.nat(2), fc.nat(40), fc.nat(5)).map(([partition, first, more]) => ({ partition, first, last: first + more }))
   const holds = (sets: Run[][]) => assert.deepEqual([...union(sets.map(positionsOf))], [...positionsOf(sets.flat())])
-  fc.assert(fc.property(fc.array(fc.array(run), { maxLength: 5 }), holds), { seed: 1, numRuns: 500 })
+  fc.assert(fc.property(fc.array(fc.array(run), { maxLength: 5 }), holds), { numRuns: 500 })
 })

@@ -6,6 +6,7 @@ import type { Ingress } from './ingress.ts'
 import type { LinkState } from './store-link.ts'
 import type { SupervisedBroker } from './supervised-broker.ts'
 import { until } from './until.ts'
+import { draw } from '../support/seeds.ts'
 
 /** A broker that accepts connections and returns no response. */
 export type Mute = 'coordinator' | 'other'
@@ -149,7 +150,7 @@ async function withoutRoute({ ingress, faultMs, progress }: Stage, victim: Super
   await Promise.all([victim?.end('SIGKILL'), ingress!.setRoute(false)])
   await sleep(faultMs / 2)
   await ingress!.setRoute(true)
-  await sleep(Math.random() * 2000)
+  await sleep(draw() * 2000)
   await ingress!.setRoute(false)
   await sleep(faultMs / 2)
   await ingress!.setRoute(true)

@@ -3,8 +3,8 @@
  * run no partition has two owners in one generation, no acknowledged commit is lost, and after the last change the group settles with every
  * partition owned.
  *
- *     CHURN_SEED=17 npx node --test test/groups/churn.slow.ts     replays one seed
- *     CHURN_SEEDS=500 npx node --test test/groups/churn.slow.ts    tries many
+ *     SEEDS=1 FUZZ_SEED=17 npx node --test test/groups/churn.slow.ts     replays one seed
+ *     SEEDS=500 npx node --test test/groups/churn.slow.ts    tries many
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -12,14 +12,13 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Stage } from './stage.ts'
 import { ORDERS } from './world.ts'
+import { seedRange } from '../support/seeds.ts'
 
 const PARTITIONS = 24
 const { NONE, FENCED_INSTANCE_ID, ILLEGAL_GENERATION, MEMBER_ID_REQUIRED, REBALANCE_IN_PROGRESS, UNKNOWN_MEMBER_ID } = KafkaError
 const HEARTBEAT_MS = 3_000
 
-const onlySeed = process.env['CHURN_SEED']
-const seedCount = Number(process.env['CHURN_SEEDS'] ?? 6)
-const seeds = onlySeed === undefined ? Array.from({ length: seedCount }, (_, i) => i + 1) : [Number(onlySeed)]
+const seeds = seedRange(6)
 
 for (const seed of seeds) {
   test(`churn under seed ${seed}`, async () => {

@@ -3,8 +3,8 @@
  * again, against a slow broker that restarts, in virtual time with a seed. In every run no partition is held by two members at a time, no
  * acknowledged commit is lost, and after the last change the group settles with every partition held.
  *
- *     CHURN_SEED=17 npx node --test test/groups/migration-churn.slow.ts     replays one seed
- *     CHURN_SEEDS=500 npx node --test test/groups/migration-churn.slow.ts    tries many
+ *     SEEDS=1 FUZZ_SEED=17 npx node --test test/groups/migration-churn.slow.ts     replays one seed
+ *     SEEDS=500 npx node --test test/groups/migration-churn.slow.ts    tries many
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -13,6 +13,7 @@ import { Classic } from './classic-client.ts'
 import { ConsumerActor } from './consumer/actor.ts'
 import { Stage, placeOf, twoTopics } from './stage.ts'
 import { ORDERS, USERS } from './world.ts'
+import { seedRange } from '../support/seeds.ts'
 
 const HEARTBEAT_MS = 3_000
 /** Short, so that those who crash do not keep the group in their protocol for long; longer than anybody who lives is silent. */
@@ -21,9 +22,7 @@ const { NONE, FENCED_INSTANCE_ID, ILLEGAL_GENERATION, REBALANCE_IN_PROGRESS, UNK
 
 type Wave = 'classic' | 'consumer' | 'mixed'
 
-const onlySeed = process.env['CHURN_SEED']
-const seedCount = Number(process.env['CHURN_SEEDS'] ?? 2)
-const seeds = onlySeed === undefined ? Array.from({ length: seedCount }, (_, i) => i + 1) : [Number(onlySeed)]
+const seeds = seedRange(2)
 
 for (const seed of seeds) {
   test(`churn of both protocols under seed ${seed}`, async () => {

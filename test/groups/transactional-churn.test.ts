@@ -3,8 +3,8 @@
  * that is slow, restarts, takes snapshots and flushes. After each step every client must be told what the log says: a model reads the whole
  * log by Kafka's rule, which compares the offsets of records.
  *
- *     CHURN_SEED=17 npx node --test test/groups/transactional-churn.test.ts     replays one seed
- *     CHURN_SEEDS=500 npx node --test test/groups/transactional-churn.test.ts    tries many
+ *     SEEDS=1 FUZZ_SEED=17 npx node --test test/groups/transactional-churn.test.ts     replays one seed
+ *     SEEDS=500 npx node --test test/groups/transactional-churn.test.ts    tries many
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -16,10 +16,9 @@ import { decodeGroupRecord } from '../../src/groups/records.ts'
 import { seededRandom } from '../support/env.ts'
 import type { MemoryLog } from './support.ts'
 import { World } from './world.ts'
+import { seedRange } from '../support/seeds.ts'
 
-const onlySeed = process.env['CHURN_SEED']
-const seedCount = Number(process.env['CHURN_SEEDS'] ?? 6)
-const seeds = onlySeed === undefined ? Array.from({ length: seedCount }, (_, i) => i + 1) : [Number(onlySeed)]
+const seeds = seedRange(6)
 const STEPS = 200
 const GROUPS = ['a', 'b', 'c']
 const PARTITIONS = 3

@@ -6,12 +6,12 @@
 import assert from 'node:assert/strict'
 import { readFileSync, readdirSync } from 'node:fs'
 import { after, before, describe, test } from 'node:test'
-import * as fc from 'fast-check'
 import { peakBytes } from '../robustness/support/process-watch.ts'
 import { Attack } from './attack.ts'
 import { bombs } from './bombs.ts'
 import { frameOf, mutations } from './mutations.ts'
 import { validRequests } from './valid-requests.ts'
+import * as fc from '../support/fast-check.ts'
 
 const SEED = 848
 

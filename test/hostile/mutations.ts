@@ -1,8 +1,8 @@
 /** How a hostile client damages a valid request whose structure it knows. The result is a frame, or bytes that resemble one. */
-import * as fc from 'fast-check'
 import { lengthBytes, piecesOf, sized } from './pieces.ts'
 import type { Piece } from './pieces.ts'
 import type { ValidRequest } from './valid-requests.ts'
+import * as fc from '../support/fast-check.ts'
 
 /** `at` and `choice` are taken modulo what there is. */
 export interface Mutation {

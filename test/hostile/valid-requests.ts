@@ -1,7 +1,6 @@
 /**
  * Valid requests of every API and version, generated from the declarations: the fields of that version, with values that a broker acts on.
  */
-import * as fc from 'fast-check'
 import {
   ATTRIBUTES_AT,
   BATCH_HEADER_SIZE,
@@ -18,6 +17,7 @@ import type { FieldSpec } from '../../protocol/schema/field.ts'
 import { DECLARED_APIS, versionsOf } from '../protocol/declared-apis.ts'
 import type { UntypedApi } from '../protocol/declared-apis.ts'
 import { messageOf, withCrc } from '../support/message-sets.ts'
+import * as fc from '../support/fast-check.ts'
 
 /** Names that the broker under attack knows. */
 export interface Vocabulary {

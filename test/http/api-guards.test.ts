@@ -5,13 +5,14 @@ import { request } from 'node:http'
 import type { IncomingMessage } from 'node:http'
 import { json } from 'node:stream/consumers'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { permissionOf } from '../../src/http/gate/permission.ts'
 import { routes } from '../../src/http/api/contract/routes.ts'
 import { defaultConfig } from '../../src/config/settings.ts'
 import { apiHostCheck } from '../../src/http/gate/host-names.ts'
 import { bodyValuesMax, parseBody } from '../../src/http/json-body.ts'
 import { apiAt, newTopic, refused, startCluster, urlOf } from '../admin/support.ts'
+import * as fc from '../support/fast-check.ts'
+import { firstSeed } from '../support/seeds.ts'
 
 const url = urlOf((await startCluster(1)).brokers[0]!)
 const topic = await newTopic(apiAt(url))
@@ -117,7 +118,7 @@ test('commas and brackets within strings do not count as values', () => {
   const property = fc.property(fc.string({ unit: fc.constantFrom('"', '\\', 'é', ',') }), text => {
     assert.deepEqual(parseBody(Buffer.from(JSON.stringify([text, many]))), [text, many])
   })
-  fc.assert(property, { seed: 25, numRuns: 30 })
+  fc.assert(property, { seed: firstSeed + 24, numRuns: 30 })
 })
 
 test('a token for monitoring is no way around the authentication of the Kafka listeners', () => {

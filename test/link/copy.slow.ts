@@ -1,7 +1,6 @@
 /** What the log of a mirror makes of any answer of a source. */
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import * as fc from 'fast-check'
 import { isControl, iterateBatches, readBatchHeader } from '../../protocol/records/batch.ts'
 import { encodeBatch } from '../../protocol/records/encoder.ts'
 import { withHiddenGap } from '../../src/fetch/gap-records.ts'
@@ -20,6 +19,8 @@ import { TimeSlice } from '../../storage/tasks/time-slices.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { Side } from './support.ts'
+import * as fc from '../support/fast-check.ts'
+import { firstSeed } from '../support/seeds.ts'
 
 const producerIdBase = newProducerIdBase(0.5)
 const link = { name: 'idle', clusterId: 'other', bootstrap: '127.0.0.1:1', topics: 'none', groups: '', forward: false, paused: true }
@@ -87,7 +88,7 @@ const steps = fc.array(
 )
 
 test('every committed record is at its offset: in memory, after a recovery, and in the table', async () => {
-  const sources = fc.sample(steps, { seed: 39, numRuns: 25 })
+  const sources = fc.sample(steps, { seed: firstSeed + 38, numRuns: 25 })
   const logs = await mirror('random', sources.length)
   const expected: { offsets: number[]; end: number }[] = []
   for (const [partition, source] of sources.entries()) {

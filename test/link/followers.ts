@@ -20,22 +20,18 @@ test('a link follows client.rack, and leaves a follower that is gone', async t =
   const cluster = await TestCluster.start(1, { flags })
   const [source, target] = [new Side(kafka.addresses[0]!), Target.of(cluster.brokers[0]!)]
   t.after(() => Promise.all([source.close(), target.close()]).then(() => Promise.all([cluster.stop(), kafka.stop()])))
-  await eventually('both brokers', async () => (await ask(source.address, Metadata, 4, { topics: [] })).brokers.length === 2, 60_000)
+  await eventually('both brokers', async () => (await ask(source.address, Metadata, 4, { topics: [] })).brokers.length === 2)
   const topics = [{ topic: 'orders', replicaAssignment: [{ partition: 0, replicas: [0, 1] }] }]
   await source.admin.createTopics({ topics, waitForLeaders: false })
   await target.ok(`link create prod --bootstrap ${source.address} --topics orders --command-config client.properties`)
   const comesFrom = (replica: string) =>
-    eventually(
-      `a record from the ${replica}`,
-      async () => {
-        const bytes = () => metricSum(cluster, 'bayou_link_copied_bytes_total', `replica="${replica}"`)
-        const before = await bytes()
-        await source.send('orders', 'x'.repeat(1000))
-        await target.caughtUp(source, 'orders')
-        return (await bytes()) > before
-      },
-      60_000,
-    )
+    eventually(`a record from the ${replica}`, async () => {
+      const bytes = () => metricSum(cluster, 'bayou_link_copied_bytes_total', `replica="${replica}"`)
+      const before = await bytes()
+      await source.send('orders', 'x'.repeat(1000))
+      await target.caughtUp(source, 'orders')
+      return (await bytes()) > before
+    })
   await comesFrom('follower')
   await kafka.kill(1)
   await comesFrom('leader')

@@ -175,14 +175,10 @@ describe(`a link to Kafka ${kafkaVersion}`, { concurrency: true }, () => {
       await producer.send({ topic: 'users', messages, compression: round % 2 === 0 ? CompressionTypes.GZIP : CompressionTypes.None })
     }
     let fillers = 0
-    await eventually(
-      'compaction',
-      async () => {
-        await source.send('users', { key: `filler ${fillers++}`, value: '' })
-        return (await source.read('users')).filter(({ offset }) => offset < 80).length === 41
-      },
-      90_000,
-    )
+    await eventually('compaction', async () => {
+      await source.send('users', { key: `filler ${fillers++}`, value: '' })
+      return (await source.read('users')).filter(({ offset }) => offset < 80).length === 41
+    })
     await link('compacted', 'users')
     const records = await target.equals(source, 'users')
     assert.deepEqual(

@@ -24,6 +24,7 @@ import type { Case } from './cases.ts'
 import { KilledBroker } from './killed-broker.ts'
 import { Programs } from './programs.ts'
 import { Scene } from './scene.ts'
+import { firstSeed } from '../support/seeds.ts'
 
 /** Between the random cases, to leave the processor to tests that run at the same time. */
 const PAUSE_MS = 2000
@@ -39,7 +40,7 @@ const { values: options } = parseArgs({
     overwriting: { type: 'boolean', default: false },
     without: { type: 'string' },
     kills: { type: 'string', default: '0.25' },
-    seed: { type: 'string', default: String(Date.now() % 1e6) },
+    seed: { type: 'string', default: String(firstSeed) },
     'settle-seconds': { type: 'string', default: '120' },
   },
 })

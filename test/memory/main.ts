@@ -20,6 +20,7 @@ import { realEnv } from '../../src/runtime/real-env.ts'
 import { killDescendants } from '../chaos/processes.ts'
 import { StoreLine } from '../chaos/store-line.ts'
 import { Kafka } from '../together/kafka.ts'
+import { draw } from '../support/seeds.ts'
 
 const MiB = 1024 * 1024
 /** Slower than the producers, so that all buffers fill. */
@@ -43,7 +44,7 @@ process.once('exit', () => rmSync(join(folder, 'minio'), { recursive: true, forc
 for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => process.exit(1))
 
 const minio = await startMinio({ dir: join(folder, 'minio') })
-const line = new StoreLine(minio.endpoint, Math.random)
+const line = new StoreLine(minio.endpoint, draw)
 line.narrow(LINE_BYTES_PER_SECOND)
 const [kafkaPort, httpPort] = [await freePort(), await freePort()]
 const settings = {

@@ -51,7 +51,7 @@ test('lag has an age and a cause', async t => {
   const orders = await cluster.createTopic('orders', first)
   const old = Array.from({ length: 600 }, (_, i) => ({ timestamp: Date.now() - (6 - i / 100) * DAY_MS, value: Buffer.from('x') }))
   await produceOk(toFirst, { name: 'orders' }, batchOf(old.map(one => ({ ...one, timestamp: Math.round(one.timestamp) }))))
-  await eventually('the flush', async () => first.services.topics.partition(orders, 0)!.flushedOffset === 600, 60_000)
+  await eventually('the flush', async () => first.services.topics.partition(orders, 0)!.flushedOffset === 600)
   await cluster.move(orders, second)
   const ids = new Map<string, typeof orders>()
   for (const name of ['open', 'ended']) {
@@ -151,7 +151,7 @@ test('lag has an age and a cause', async t => {
     const api = httpClient({ url })
     await api.call('POST /derived-topics', { name: 'copy', sql: 'SELECT 1 AS n FROM ended' })
     const derived = async (metric: string) => [...(await scrape())].find(([name]) => name.startsWith(`${metric}{group="__derived.`))
-    await eventually('its commit', () => derived('lag_records'), 90_000)
+    await eventually('its commit', () => derived('lag_records'))
     await api.call('POST /derived-topics/:topic/pause', { topic: 'copy' })
     t.mock.method(Position.prototype, 'stalledMs', () => 600_000)
     const isBehind = async (): Promise<boolean> => {

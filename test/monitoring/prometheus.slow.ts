@@ -214,7 +214,7 @@ test('every panel has data, and an alert fires when the store of an idle broker 
     { PATH: process.env['PATH']! },
   )
   t.after(() => prometheus.kill())
-  const until = <T>(what: string, check: () => Promise<T>) => whileRunning([prometheus], eventually(what, check, 90_000))
+  const until = <T>(what: string, check: () => Promise<T>) => whileRunning([prometheus], eventually(what, check))
   const api = async <T>(path: string): Promise<T> => {
     const body = (await (await fetch(`http://${address}/api/v1/${path}`)).json()) as { error?: string; data: T }
     assert.equal(body.error, undefined, path)

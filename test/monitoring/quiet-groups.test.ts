@@ -60,7 +60,7 @@ async function shown(group: string, topic: string) {
   const { registry } = broker.services.metrics
   // Each measurement loads the offsets first, and a later one begins only after the one before has ended.
   const loads = mock.method(broker.services.groups.offsets, 'loadAll').mock
-  await eventually('a measurement', async () => (await registry.metrics()) !== '' && loads.callCount() >= 2, 60_000)
+  await eventually('a measurement', async () => (await registry.metrics()) !== '' && loads.callCount() >= 2)
   loads.restore()
   const text = await registry.metrics()
   const value = (name: string, more = `,topic="${topic}"`) =>

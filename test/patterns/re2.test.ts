@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { createRequire } from 'node:module'
 import { test } from 'node:test'
-import { array, assert as check, constantFrom, property } from 'fast-check'
 import type * as Library from 're2js'
 import { compileRe2, programCost } from '../../src/patterns/re2.ts'
+import { array, assert as check, constantFrom, property } from '../support/fast-check.ts'
 
 const { RE2JS } = createRequire(import.meta.url)('re2js') as typeof Library
 

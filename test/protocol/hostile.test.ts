@@ -3,13 +3,13 @@ import { deepEqual, equal, ok, throws } from 'node:assert/strict'
 import { Buffer } from 'node:buffer'
 import { readFileSync } from 'node:fs'
 import { suite, test } from 'node:test'
-import * as fc from 'fast-check'
 import { Metadata } from '../../protocol/messages/03-metadata.ts'
 import { JoinGroup } from '../../protocol/messages/11-join-group.ts'
 import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
 import { CreateTopics } from '../../protocol/messages/19-create-topics.ts'
 import { ProtocolError } from '../../protocol/wire/protocol-error.ts'
 import { codecsOf, DECLARED_APIS, hex, versionsOf, type Codec, type UntypedApi } from './declared-apis.ts'
+import * as fc from '../support/fast-check.ts'
 
 interface Sample {
   readonly what: string

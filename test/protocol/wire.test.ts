@@ -2,11 +2,11 @@
 import { deepEqual, equal, ok, throws } from 'node:assert/strict'
 import { Buffer } from 'node:buffer'
 import { suite, test } from 'node:test'
-import * as fc from 'fast-check'
 import { ProtocolError } from '../../protocol/wire/protocol-error.ts'
 import { defaultBudgetBytes, Reader } from '../../protocol/wire/reader.ts'
 import { Writer } from '../../protocol/wire/writer.ts'
 import { hex } from './declared-apis.ts'
+import * as fc from '../support/fast-check.ts'
 
 function written(write: (writer: Writer) => void): Buffer {
   const writer = new Writer()

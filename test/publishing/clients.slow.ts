@@ -58,13 +58,13 @@ test('Glue', { skip: noDeltaReaders }, async t => {
     AWS_SECRET_ACCESS_KEY: credentials.secretAccessKey,
     AWS_EC2_METADATA_DISABLED: 'true',
   })
-  const logged = (reason: RegExp) => eventually(reason.source, () => broker.log.some(line => reason.test(String(line['reason']))), 90_000)
+  const logged = (reason: RegExp) => eventually(reason.source, () => broker.log.some(line => reason.test(String(line['reason']))))
   await logged(/EntityNotFoundException/)
   await glue.send(new CreateDatabaseCommand({ DatabaseInput: { Name: 'kafka' } }))
   await glue.send(new CreateTableCommand({ DatabaseName: 'kafka', TableInput: { Name: 'taken' } }))
   await createTopic(client, { name: 'taken' })
   const topic = await createTopic(client, { name: 'shop.orders' })
-  await eventually('the entry', orders, 90_000)
+  await eventually('the entry', orders)
   await logged(/not made by this cluster/)
 
   await produceOk(client, topic, batchOf([order]))
@@ -86,14 +86,10 @@ test('Glue', { skip: noDeltaReaders }, async t => {
   const stock = await createTopic(client, { name: 'stock', configs: kept })
   // The process that merges has the lowest priority, so it is slow beside other tests.
   const currentWith = (columns: string) =>
-    eventually(
-      columns,
-      async () => {
-        const found = (await tables()).find(({ Name }) => Name === 'stock__current')?.StorageDescriptor
-        return found?.Columns?.map(({ Name, Type }) => `${Name} ${Type}`).join() === columns ? found : null
-      },
-      90_000,
-    )
+    eventually(columns, async () => {
+      const found = (await tables()).find(({ Name }) => Name === 'stock__current')?.StorageDescriptor
+      return found?.Columns?.map(({ Name, Type }) => `${Name} ${Type}`).join() === columns ? found : null
+    })
   await produceOk(client, stock, changeOf({ id: 1, units: 1 }))
   await currentWith('id bigint,units bigint')
   await produceOk(client, stock, changeOf({ id: 1, units: 0.5, note: 'new' }))

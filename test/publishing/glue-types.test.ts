@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { glueType } from '../../src/publishing/glue.ts'
 import type { DeltaType } from '../../storage/delta/schema.ts'
+import * as fc from '../support/fast-check.ts'
 
 const structOf = (names: readonly string[], type: DeltaType = 'long'): DeltaType => ({
   type: 'struct',
@@ -24,5 +24,5 @@ test('any names become plain ones that differ by more than case', () => {
     assert.match(type, /^struct<([a-zA-Z_]\w*:bigint[,>])+$/)
     assert.equal(new Set(type.slice('struct<'.length, -1).toLowerCase().split(',')).size, names.length)
   })
-  fc.assert(property, { seed: 1 })
+  fc.assert(property)
 })

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
-import * as fc from 'fast-check'
 import { DeleteTopics } from '../../protocol/messages/20-delete-topics.ts'
 import { publishedTopics } from '../../src/topics/published-topics.ts'
 import { entryName } from '../../src/publishing/entries.ts'
@@ -16,6 +15,7 @@ import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 import type { ClusterBroker } from '../support/cluster.ts'
 import { UnityMock } from './unity-mock.ts'
+import * as fc from '../support/fast-check.ts'
 
 const auto = { 'bayou.value.format': 'auto' }
 
@@ -65,7 +65,7 @@ test('names are valid in both catalogs, never change, and differ for topics that
     assert.match(entryName(one), /^[a-z0-9_-]{1,240}$/)
     assert.equal(entryName(one) === entryName(other), one.replaceAll('.', '_') === other.replaceAll('.', '_'))
   })
-  fc.assert(property, { seed: 1, numRuns: 2000 })
+  fc.assert(property, { numRuns: 2000 })
 })
 
 test('the current-state table has an entry that follows its columns, and leaves with the topic', async t => {

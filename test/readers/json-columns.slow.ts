@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import * as fc from 'fast-check'
 import { valueFieldsOf } from '../../storage/delta/value-columns.ts'
 import { ownerOf } from '../../storage/values/value-fields.ts'
 import type { ValueField } from '../../storage/values/value-fields.ts'
@@ -15,6 +14,7 @@ import { sectionedTable } from '../storage/values/sectioned-table.ts'
 import { JsonTable } from '../storage/values/support.ts'
 import { noDeltaReaders } from '../support/delta-reader.ts'
 import { writeTable } from './table-folder.ts'
+import * as fc from '../support/fast-check.ts'
 
 const runs = Number(process.env['FUZZ_RUNS'] ?? 20)
 const seed = Number(process.env['FUZZ_SEED'] ?? 1)

@@ -11,6 +11,7 @@ import { DeltaReader, engines, noDeltaReaders } from '../support/delta-reader.ts
 import { seededRandom } from '../support/env.ts'
 import { TopicClient, assertConsumersSeeTable, assertSameRecords, busy, flushed, plain, plainRow, topicState } from './support.ts'
 import type { PlainRecord } from './support.ts'
+import { firstSeed } from '../support/seeds.ts'
 
 const PARTITIONS = 2
 const eager = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0', 'segment.ms': '1' }
@@ -49,7 +50,6 @@ async function assertCompacts(reader: DeltaReader, table: string, workload: Keye
   await eventually(
     'the table holds one row for each key',
     async () => (await reader.ask<number>({ op: 'count', engine: 'deltalake', table })) === count,
-    60_000,
   )
   for (const engine of engines) {
     const rows = await reader.rows(engine, table)
@@ -221,7 +221,7 @@ describe('compacted topics', { skip: noDeltaReaders }, () => {
   })
 
   test('kill -9 in the middle of compacting, again and again: no newest record is lost or doubled', async () => {
-    const random = seededRandom(Number(process.env['BAYOU_TEST_SEED'] ?? Date.now() % 1e9))
+    const random = seededRandom(firstSeed)
     const workload = new KeyedWorkload(2)
     const client = await TopicClient.connect(broker)
     await client.create('survivor', PARTITIONS, eager)

@@ -6,6 +6,7 @@ import type { TestBroker } from '../support/broker.ts'
 import { DeltaReader, engines, noDeltaReaders } from '../support/delta-reader.ts'
 import { seededRandom } from '../support/env.ts'
 import { Ledger, TopicClient, assertTableHolds, assertTopicHolds, busy, flushed, records } from './support.ts'
+import { firstSeed } from '../support/seeds.ts'
 
 const ROUNDS = 5
 const PARTITIONS = 3
@@ -13,7 +14,7 @@ const TOPIC = 'payments'
 
 describe('kill -9 at random moments while an idempotent producer goes on', { skip: noDeltaReaders }, () => {
   const ledger = new Ledger(PARTITIONS)
-  const random = seededRandom(Number(process.env['BAYOU_TEST_SEED'] ?? Date.now() % 1e9))
+  const random = seededRandom(firstSeed)
   let store = ''
   let broker: TestBroker
   let reader: DeltaReader

@@ -7,13 +7,13 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import * as fc from 'fast-check'
 import { footerOf } from '../../storage/parquet/format/footer.ts'
 import { typedSchemaOf } from '../../storage/parquet/format/typed-schema.ts'
 import { histories, rowsIn, rowsOf, tableOf, withoutNulls } from '../storage/values/nested-table.ts'
 import { JsonTable } from '../storage/values/support.ts'
 import { noDeltaReaders } from '../support/delta-reader.ts'
 import { writeTable } from './table-folder.ts'
+import * as fc from '../support/fast-check.ts'
 
 const numRuns = Number(process.env['FUZZ_RUNS'] ?? 8)
 const seed = Number(process.env['FUZZ_SEED'] ?? 1)

@@ -22,9 +22,10 @@ import { sharedLayout } from '../../storage/table-layout.ts'
 import { edgeColumns, edgeFields, edgeFile } from '../storage/parquet/edge-values.ts'
 import { noDeltaReaders } from '../support/delta-reader.ts'
 import { seededRandom, testEnv } from '../support/env.ts'
+import { firstSeed } from '../support/seeds.ts'
 
 const [topicId, location] = ['AAAAAAAAAAAAAAAAAAAAAQ', 'topics/t']
-const seed = Number(process.env['BAYOU_SEED'] ?? 1)
+const seed = firstSeed
 const filters = Number(process.env['BAYOU_FILTERS'] ?? 3 * edgeColumns.length)
 
 test('generated filters find the same rows with and without skipping', { skip: noDeltaReaders }, async t => {

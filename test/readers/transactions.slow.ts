@@ -19,6 +19,7 @@ import { seededRandom } from '../support/env.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { TopicClient, assertSameRecords, busy, flushed, plainRow } from './support.ts'
 import type { PlainRecord } from './support.ts'
+import { firstSeed } from '../support/seeds.ts'
 
 const ROUNDS = 5
 const PARTITIONS = 3
@@ -215,7 +216,7 @@ function wholeTransactions(rows: readonly TableRow[], transactions: ReadonlyMap<
 }
 
 describe('kill -9 at random moments while transactional producers go on', { skip: noDeltaReaders }, () => {
-  const random = seededRandom(Number(process.env['BAYOU_TEST_SEED'] ?? Date.now() % 1e9))
+  const random = seededRandom(firstSeed)
   const end = new AbortController()
   const gone = new AbortController()
   const world: World = { random, end: end.signal, gone: gone.signal, broker: () => broker }

@@ -72,11 +72,7 @@ describe('upkeep of tables', { skip: noDeltaReaders }, () => {
   }
 
   async function versionReached(topic: string, version: number): Promise<void> {
-    await eventually(
-      `version ${version} of ${topic}`,
-      async () => ((await topicState(broker, topic)).table.version ?? 0) >= version,
-      60_000,
-    )
+    await eventually(`version ${version} of ${topic}`, async () => ((await topicState(broker, topic)).table.version ?? 0) >= version)
   }
 
   async function hint(location: string): Promise<{ version: number; size: number; numOfAddFiles: number }> {
@@ -99,7 +95,7 @@ describe('upkeep of tables', { skip: noDeltaReaders }, () => {
     await eventually('a checkpoint', () => objects.head(lastCheckpointKey(location)), 150_000)
     // Merges give way to other work, so they lag on a busy machine.
     const liveFiles = async (): Promise<number> => (await reader.ask<string[]>({ op: 'files', table: created.location })).length
-    await eventually('few live files', async () => (await liveFiles()) < 48 * PARTITIONS, 60_000)
+    await eventually('few live files', async () => (await liveFiles()) < 48 * PARTITIONS)
     ledger = await slow.stop()
     const { table } = await flushed(broker, 'long')
     await assertTableHolds(reader, table.location, ledger)

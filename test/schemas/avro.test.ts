@@ -1,11 +1,11 @@
 /** Validity, printing and compatibility of Avro schemas. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { operations } from '../../storage/schemas/formats/operations.ts'
 import { Refusal } from '../../storage/schemas/refusal.ts'
 import { avroSchema } from './avro-pairs.ts'
 import { record, sourceOf } from './support.ts'
+import * as fc from '../support/fast-check.ts'
 
 const parse = (schema: unknown) => operations.parse(sourceOf('AVRO', schema))
 const problems = (reader: unknown, writer: unknown) => operations.compare(sourceOf('AVRO', reader), sourceOf('AVRO', writer))
@@ -104,5 +104,5 @@ test('any JSON is parsed or refused', () => {
     }
     assert.equal(parse(canonical).canonical, canonical)
   })
-  fc.assert(property, { seed: 1, numRuns: 1500 })
+  fc.assert(property, { numRuns: 1500 })
 })

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Ajv } from 'ajv'
-import * as fc from 'fast-check'
 import { operations } from '../../storage/schemas/formats/operations.ts'
 import { Refusal } from '../../storage/schemas/refusal.ts'
 import { sourceOf } from './support.ts'
+import * as fc from '../support/fast-check.ts'
 
 const parse = (schema: unknown, others = {}) => operations.parse(sourceOf('JSON', schema, others))
 const problems = (reader: unknown, writer: unknown) => operations.compare(sourceOf('JSON', reader), sourceOf('JSON', writer)).join('\n')
@@ -129,7 +129,7 @@ test('if two generated schemas are compatible, Ajv finds no value that only the 
       [],
     )
   })
-  fc.assert(property, { seed: 1, numRuns: 1500 })
+  fc.assert(property, { numRuns: 1500 })
   assert.ok(compatible > 200, `${compatible}`)
 })
 
@@ -156,5 +156,5 @@ test('any JSON is parsed and compared, or refused', () => {
       assert.ok(error instanceof Refusal, error as Error)
     }
   })
-  fc.assert(property, { seed: 1, numRuns: 1000 })
+  fc.assert(property, { numRuns: 1000 })
 })

@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { fromBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
-import * as fc from 'fast-check'
 import { operations } from '../../storage/schemas/formats/operations.ts'
 import { Refusal } from '../../storage/schemas/refusal.ts'
 import { sourceOf } from './support.ts'
+import * as fc from '../support/fast-check.ts'
 
 const files = ['legacy', 'modern', 'edition'].map(name => readFileSync(new URL(`protos/${name}.proto`, import.meta.url), 'utf8'))
 const parse = (text: string, imports = {}) => operations.parse(sourceOf('PROTOBUF', text, imports))
@@ -141,12 +141,12 @@ test('a damaged text or descriptor is parsed or refused', () => {
     const own = words[file]!
     assertParsedOrRefused(own.toSpliced(at % own.length, count, own[from % own.length]!).join(''))
   })
-  fc.assert(ofText, { seed: 1, numRuns: 250 })
+  fc.assert(ofText, { numRuns: 250 })
   const descriptors = files.map(serialized)
   const ofBytes = fc.property(fc.nat(2), fc.nat(), fc.nat(255), (file, at, byte) => {
     const bytes = Buffer.from(descriptors[file]!, 'base64')
     bytes[at % bytes.length] = byte
     assertParsedOrRefused(bytes.toString('base64'))
   })
-  fc.assert(ofBytes, { seed: 1, numRuns: 120 })
+  fc.assert(ofBytes, { numRuns: 120 })
 })

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { X509Certificate, generateKeyPairSync } from 'node:crypto'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { aclOf } from '../../src/api/access/acl-codes.ts'
 import { warnOfIdleAcls } from '../../src/security/acl-warnings.ts'
 import { parseAcl } from '../../src/security/acls.ts'
@@ -10,6 +9,7 @@ import { Authorizer } from '../../src/security/authorizer.ts'
 import { distinguishedName } from '../../src/security/distinguished-name.ts'
 import { parsePrincipalRules } from '../../src/security/principal-rules.ts'
 import { recordingLogger } from '../server/harness.ts'
+import * as fc from '../support/fast-check.ts'
 
 const aclsOf = (...entries: string[]) =>
   new Map([[{ type: 'TOPIC', pattern: 'LITERAL', name: 't' }, entries.map(entry => parseAcl(`TOPIC:LITERAL:t ${entry} User:*`))]])
@@ -113,7 +113,7 @@ test('no value can pose as further attributes', () => {
     assert.doesNotMatch(name.replaceAll(/\\./gs, ''), /[,+=#]/)
     assert.equal(name.replaceAll(/\\(.)/gs, '$1'), text)
   })
-  fc.assert(property, { seed: 1, numRuns: 200 })
+  fc.assert(property, { numRuns: 200 })
   assert.equal(distinguishedName({ raw: hex('30800000') }), null)
 })
 

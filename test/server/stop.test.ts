@@ -5,6 +5,12 @@ import { test } from 'node:test'
 import { Listener } from '../../src/server/listener.ts'
 import { correlationId, echoFrame, echoHandler, eventually, gate, leapingClock, RawClient, startTestServer } from './harness.ts'
 
+/** Resolves with false after this time, in which a pause of the process counts for at most 50 ms. */
+async function afterTimers(ms) {
+  for (let left = ms; left > 0; left -= 50) await new Promise(resolve => setTimeout(resolve, 50).unref())
+  return false
+}
+
 test('a stop answers what is in flight, closes idle connections and accepts no more', async t => {
   const late = gate()
   const { port, server } = await startTestServer(t, [echoHandler(request => late.promise.then(() => request))])
@@ -34,9 +40,8 @@ test('handlers that wait are told by their signal, and a stop does not wait long
   polite.write(echoFrame(1))
   stubborn.write(echoFrame(2))
   while (server.budget.usedBytes < 2 * echoFrame(1).length) await new Promise(resolve => setImmediate(resolve))
-  const started = performance.now()
-  await server.stop(100)
-  assert.ok(performance.now() - started < 2000)
+  const isInTime = await Promise.race([server.stop(100).then(() => true), afterTimers(2000)])
+  assert.ok(isInTime)
   await polite.until(() => polite.closed)
   assert.deepEqual(polite.frames.map(correlationId), [1])
   await stubborn.until(() => stubborn.closed)

@@ -10,6 +10,7 @@ import { eventually, removeStore, startTestBroker } from '../support/broker.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { ShareConsumer } from './consumer.ts'
 import type { Acks, Delivery } from './consumer.ts'
+import { draw } from '../support/seeds.ts'
 
 const RECORDS = Number(process.env['RECORDS'] ?? 60_000)
 const PARTITIONS = [0, 1, 2, 3]
@@ -49,12 +50,12 @@ test('no record is lost, and none comes again after its acknowledgement', async 
   async function live(consumer: ShareConsumer): Promise<void> {
     await consumer.join()
     for (;;) {
-      const { deliveries } = await consumer.fetch({ maxRecords: 100, maxWaitMs: 500, shareAcquireMode: Math.round(Math.random()) })
+      const { deliveries } = await consumer.fetch({ maxRecords: 100, maxWaitMs: 500, shareAcquireMode: Math.round(draw()) })
       for (const { value } of deliveries) assert.ok(states[Number(value)]! < CONFIRMED, `${value} came again`)
       mark(deliveries, DELIVERED)
       counts.delivered += deliveries.length
-      if (isOver || Math.random() < 0.05) return
-      const accepted = new Set(deliveries.filter(() => Math.random() > 0.02))
+      if (isOver || draw() < 0.05) return
+      const accepted = new Set(deliveries.filter(() => draw() > 0.02))
       const acks = PARTITIONS.map((partition): Acks =>
         deliveries
           .filter(each => each.partition === partition)
@@ -62,7 +63,7 @@ test('no record is lost, and none comes again after its acknowledgement', async 
       )
       mark([...accepted], ACCEPTED)
       const answer = consumer.acknowledge(...acks)
-      if (Math.random() < 0.05) return void answer.catch(() => {})
+      if (draw() < 0.05) return void answer.catch(() => {})
       if ((await answer) !== 'NONE') return
       mark([...accepted], CONFIRMED)
       counts.confirmed += accepted.size

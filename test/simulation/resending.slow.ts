@@ -10,11 +10,12 @@ import { ClusterWorld } from './cluster/world.ts'
 import { randomRunIn } from './random-run.ts'
 import { play } from './runs.ts'
 import { World } from './world.ts'
+import { seedRange } from '../support/seeds.ts'
 
 // Most errors of a run are simulated ones, and their stacks cost more than the rest of it.
 Error.stackTraceLimit = 0
 
-const seeds = Number(process.env['SEEDS'] ?? 4)
+const seeds = seedRange(4)
 const segmentKey = /^lanes\/\d+\/\d+\/\d+$/
 
 function withResending<W extends World>(world: W): W {
@@ -54,7 +55,7 @@ const runs = {
 for (const [name, run] of Object.entries(runs)) {
   test(`late copies of segments break no promise: ${name}`, async t => {
     let [copies, returned] = [0, 0]
-    for (let seed = 1; seed <= seeds; seed++) {
+    for (const seed of seeds) {
       const { violations, counts } = await run(seed)
       assert.deepEqual(violations, [], `seed ${seed}`)
       copies += counts['second copies'] ?? 0

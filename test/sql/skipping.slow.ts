@@ -10,6 +10,7 @@ import { seededRandom } from '../support/env.ts'
 import { field, jobInProcess, struct, tableWith } from './in-process.ts'
 import type { Add } from './in-process.ts'
 import { connection, parquetOf } from './support.ts'
+import { seedRange } from '../support/seeds.ts'
 
 const STATEMENTS = 120
 const long = 'a-long-prefix-'
@@ -59,7 +60,7 @@ const columns = [
 const partition = { name: 'p', type: 'integer', sqlType: 'INTEGER', values: ['-1', '2', '10'] }
 const flat = columns.filter(({ name }) => !name.includes('.'))
 
-for (let seed = 1; seed <= Number(process.env['SEEDS'] ?? 2); seed++) {
+for (const seed of seedRange(2)) {
   test(`seed ${seed}`, async t => {
     const random = seededRandom(seed)
     const below = (count: number): number => Math.floor(random() * count)

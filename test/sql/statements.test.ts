@@ -1,7 +1,6 @@
 /** What the process of a query makes of statements and values, without the process. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { hintFor } from '../../src/sql/child/hints.ts'
 import { inspect } from '../../src/sql/child/inspect.ts'
 import { blobText } from '../../src/sql/blob-text.ts'
@@ -9,6 +8,7 @@ import { jsonValue } from '../../src/sql/child/json-values.ts'
 import { withRenames } from '../../src/sql/renames.ts'
 import { identifier, literal } from '../../src/sql/sql-text.ts'
 import { connection } from './support.ts'
+import * as fc from '../support/fast-check.ts'
 
 async function tablesOf(sql: string): Promise<string> {
   const { references } = await inspect(connection, sql).catch((error: Error) => assert.fail(`${sql}: ${error.message}`))
@@ -93,7 +93,7 @@ test('names and texts stay what they are in generated SQL', async () => {
     const reader = await connection.runAndReadAll(`SELECT ${literal(value)} AS ${identifier(name)}`)
     assert.deepEqual([reader.columnNames(), reader.getRows()], [[name], [[value]]])
   })
-  await fc.assert(property, { seed: 1, numRuns: 50 })
+  await fc.assert(property, { numRuns: 50 })
 })
 
 test('values become JSON without loss', async () => {
@@ -146,7 +146,7 @@ test('the text of a blob has its bytes, and no control characters but line break
     assert.deepEqual(Buffer.concat(read), Buffer.concat(parts))
     assert.doesNotMatch(text, /[^\P{Cc}\t\n\r]/u)
   })
-  fc.assert(property, { seed: 1, numRuns: 500 })
+  fc.assert(property, { numRuns: 500 })
 })
 
 test('the column offset without quotes gets its remedy, wherever the parser fails', async () => {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
-import * as fc from 'fast-check'
 import { encodeChecked, parseChecked } from '../../storage/json/checked-json.ts'
+import * as fc from '../support/fast-check.ts'
 
 test('a value is read as it was written, with a checksum or without', () => {
   fc.assert(
@@ -11,7 +11,6 @@ test('a value is read as it was written, with a checksum or without', () => {
       assert.deepEqual(parseChecked(encodeChecked(value)), value)
       assert.deepEqual(parseChecked(Buffer.from(JSON.stringify(value))), value)
     }),
-    { seed: 1 },
   )
 })
 

@@ -1,8 +1,8 @@
 /** The reader of the XML of S3 and Azure. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { elementsOf, escapeXml, rootOf, textOf } from '../../storage/objects/bucket/xml.ts'
+import * as fc from '../support/fast-check.ts'
 
 const parts = ['<', '>', '&', '/', '<Key>', '</Key>', '<Key/>', '<Key ', '&amp;', '&#x110000;', '&#', ';', '\r\n', ' ', 'é', '😀', 'a']
 const texts = fc.string({ unit: fc.constantFrom(...parts) })
@@ -17,7 +17,7 @@ test('any keys are read back as they were written, and no beginning of a documen
     )
     assert.deepEqual([rootOf(xml), rootOf(xml.slice(0, cut % xml.length))], ['List', null])
   })
-  fc.assert(property, { seed: 1, numRuns: 300 })
+  fc.assert(property, { numRuns: 300 })
 })
 
 test('damaged text yields only parts of itself', () => {
@@ -25,6 +25,6 @@ test('damaged text yields only parts of itself', () => {
     texts,
     xml => [...elementsOf(xml, 'Key')].every(part => xml.includes(part)) && (textOf(xml, 'Key') ?? '').length <= xml.length,
   )
-  fc.assert(property, { seed: 1, numRuns: 1000 })
+  fc.assert(property, { numRuns: 1000 })
   assert.equal(textOf('<Key>&#x1F600;&#034;&apos;&other;</Key>', 'Key'), '😀"\'&other;')
 })

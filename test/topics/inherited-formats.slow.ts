@@ -129,7 +129,7 @@ for (const format of ['json', 'bytes']) {
       await eventually('the flush', () => table.snapshot.version > version)
     }
     await producer.disconnect()
-    await eventually('the merge', () => table.snapshot.fileCount === 1, 60_000)
+    await eventually('the merge', () => table.snapshot.fileCount === 1)
     await change()
     const broker = await forget()
     await write()

@@ -1,12 +1,13 @@
 /** What a declaration may change in a topic that exists. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { loadConfig } from '../../src/config/load.ts'
 import { isEmpty, lossOf, proveEmpty, withLongerLife } from '../../src/topics/loss-guard.ts'
 import { appendedAppId } from '../../storage/delta/app-ids.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { testEnv } from '../support/env.ts'
+import * as fc from '../support/fast-check.ts'
+import { firstSeed } from '../support/seeds.ts'
 
 const { config } = loadConfig({ flags: {}, environment: {} })
 
@@ -31,7 +32,7 @@ test('the part that keeps records longer deletes nothing that the topic or its d
     assert.deepEqual([lossOf(current, kept, config), lossOf(wanted, kept, config)], [null, null])
     assert.deepEqual(withLongerLife(kept, { ...kept, ...declared }, config), kept, 'a second pass changes nothing')
   })
-  fc.assert(keepsBoth, { seed: 176, numRuns: 1000 })
+  fc.assert(keepsBoth, { seed: firstSeed + 175, numRuns: 1000 })
 })
 
 test('a topic is empty only if all leaders and its table say so, and its tables keep no earlier rows', async () => {

@@ -1,12 +1,12 @@
 /** The text of the setting topic.declarations, and which changes of configs lose data. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { effectiveTopicConfig, topicConfigDefinition } from '../../src/topics/topic-configs.ts'
 import { DECLARATIONS_MAX, topicDeclarations } from '../../src/topics/topic-declarations.ts'
 import { ConfigError } from '../../src/config/load.ts'
 import { defaultConfig } from '../../src/config/settings.ts'
 import { retentionRuleOf, lossBetween } from '../../storage/retention-rule.ts'
+import * as fc from '../support/fast-check.ts'
 
 const config = defaultConfig()
 const declared = (text: string) => topicDeclarations({ ...config, 'topic.declarations': text })
@@ -27,7 +27,7 @@ test('a value in quotes stays as it is', () => {
     const [first, ...others] = declared(`a bayou.rack=${JSON.stringify(`<${text}>`)}; b`)
     assert.deepEqual([first!.configs, first!.partitions, others.length], [{ 'bayou.rack': `<${text}>` }, null, 1])
   })
-  fc.assert(property, { seed: 1, numRuns: 500 })
+  fc.assert(property, { numRuns: 500 })
 })
 
 test('any text is read or refused', () => {
@@ -38,7 +38,7 @@ test('any text is read or refused', () => {
       assert.ok(error instanceof ConfigError, String(error))
     }
   })
-  fc.assert(property, { seed: 1, numRuns: 500 })
+  fc.assert(property, { numRuns: 500 })
 })
 
 test('a wrong declaration is named with its problem', () => {

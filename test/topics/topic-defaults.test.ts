@@ -1,7 +1,6 @@
 /** Configs of new topics by a pattern of their names. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { describeTopicConfigs } from '../../src/topics/describe-configs.ts'
 import { topicRules, withDefaults } from '../../src/topics/topic-defaults.ts'
 import { loadConfig } from '../../src/config/load.ts'
@@ -10,6 +9,7 @@ import { defaultConfig } from '../../src/config/settings.ts'
 import { explain } from '../../src/start/start-error.ts'
 import { createTopic } from '../api/support.ts'
 import { TestCluster } from '../support/cluster.ts'
+import * as fc from '../support/fast-check.ts'
 
 const rulesOf = (text: string) => topicRules(defaultConfig({ 'topic.defaults': text }))
 const configsOf = (text: string, name: string, asked: Record<string, string> = {}) =>
@@ -22,7 +22,7 @@ test('a pattern means what its regular expression does', () => {
     assert.equal(nameMatcher(pattern)(name), expected)
     assert.equal(nameMatcher(`!${pattern}`)(name), !expected)
   })
-  fc.assert(property, { seed: 1, numRuns: 2000 })
+  fc.assert(property, { numRuns: 2000 })
   assert.deepEqual(['a.1', 'a.t.1', 'a.t.keep', 'b'].filter(nameMatcher('a.*, !a.t.*,*.keep')), ['a.1', 'a.t.keep'])
 })
 

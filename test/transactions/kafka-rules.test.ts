@@ -8,11 +8,11 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { array, asyncProperty, boolean, assert as check, constant, constantFrom, oneof, record } from 'fast-check'
 import { encodeBatch } from '../../protocol/records/encoder.ts'
 import { errorName } from '../../protocol/errors.ts'
 import { transactionRecord } from '../../src/transactions/records.ts'
 import { World } from './support.ts'
+import { array, asyncProperty, boolean, assert as check, constant, constantFrom, oneof, record } from '../support/fast-check.ts'
 
 const EPOCH_MAX = 32_767
 const TIMEOUT_MS = 60_000

@@ -131,7 +131,7 @@ test('consumers go on when their stand-in is killed', { skip }, async t => {
     await standIn.kill()
   }
   admin.close()
-  await eventually('all records', () => seen.includes(count - 1), 90_000)
+  await eventually('all records', () => seen.includes(count - 1))
   // A member that joins again repeats what it has not committed.
   assert.deepEqual([[...new Set(seen)], await read], [numbers(count), numbers(count)])
 })

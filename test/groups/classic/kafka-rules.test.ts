@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict'
 import { Buffer } from 'node:buffer'
 import { test } from 'node:test'
-import { array, assert as check, boolean, constant, constantFrom, integer, oneof, property, record } from 'fast-check'
 import { KafkaError, errorName } from '../../../protocol/errors.ts'
 import { admitCommit, heartbeat, step } from '../../../src/groups/classic/group.ts'
 import { groupFromMetadata, newGroup } from '../../../src/groups/classic/membership.ts'
@@ -18,6 +17,7 @@ import type {
 } from '../../../src/groups/classic/types.ts'
 import { KafkaGroup } from './kafka-rules.ts'
 import type { GroupRecord } from './kafka-rules.ts'
+import { array, assert as check, boolean, constant, constantFrom, integer, oneof, property, record } from '../../support/fast-check.ts'
 
 const DELAY_MS = 3_000
 const NEW_MEMBER_MS = 300_000

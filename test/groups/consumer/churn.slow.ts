@@ -3,18 +3,17 @@
  * broker that restarts, in virtual time with a seed. In every run no partition is held by two members at a time, no acknowledged commit is
  * lost, and after the last change the group settles with every partition held.
  *
- *     CHURN_SEED=17 npx node --test test/groups/consumer/churn.slow.ts     replays one seed
- *     CHURN_SEEDS=500 npx node --test test/groups/consumer/churn.slow.ts    tries many
+ *     SEEDS=1 FUZZ_SEED=17 npx node --test test/groups/consumer/churn.slow.ts     replays one seed
+ *     SEEDS=500 npx node --test test/groups/consumer/churn.slow.ts    tries many
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Stage, twoTopics } from '../stage.ts'
 import { USERS } from '../world.ts'
 import { ConsumerActor } from './actor.ts'
+import { seedRange } from '../../support/seeds.ts'
 
-const onlySeed = process.env['CHURN_SEED']
-const seedCount = Number(process.env['CHURN_SEEDS'] ?? 6)
-const seeds = onlySeed === undefined ? Array.from({ length: seedCount }, (_, i) => i + 1) : [Number(onlySeed)]
+const seeds = seedRange(6)
 
 for (const seed of seeds) {
   test(`churn under seed ${seed}`, async () => {

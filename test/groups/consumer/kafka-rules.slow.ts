@@ -3,7 +3,7 @@
  * restarts of static members, changed subscriptions, removals by an administrator, new partitions and silence.
  * Responses, epochs and assignments must be the same after every event.
  *
- *     RULES_SEED=17 node --test test/groups/consumer/kafka-rules.slow.ts     replays one seed
+ *     SEEDS=1 FUZZ_SEED=17 node --test test/groups/consumer/kafka-rules.slow.ts     replays one seed
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -14,6 +14,7 @@ import { ORDERS, USERS, World } from '../world.ts'
 import { KafkaConsumerGroup } from './kafka-rules.ts'
 import type { Answer, Beat, Member, Rules } from './kafka-rules.ts'
 import { beat } from './support.ts'
+import { seedRange } from '../../support/seeds.ts'
 
 const SESSION_MS = 45_000
 const REBALANCE_MS = 20_000
@@ -25,13 +26,12 @@ const ids = new Map([
 ])
 const names = new Map(Array.from(ids, ([name, id]) => [id, name]))
 
-const onlySeed = process.env['RULES_SEED']
-const seeds = onlySeed === undefined ? Array.from({ length: Number(process.env['RUNS'] ?? 150) }, (_, i) => i + 1) : [Number(onlySeed)]
+const seeds = seedRange(150)
 
 test("a consumer group does what Apache Kafka's rules say, whatever happens in whatever order", async () => {
   const seen = new Set<string>()
   for (const seed of seeds) await new Walk(seed, seen).run()
-  if (onlySeed !== undefined) return
+  if (seeds.length === 1) return
   const errors = ['NONE', 'UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH', 'FENCED_INSTANCE_ID', 'UNRELEASED_INSTANCE_ID']
   const states = ['Empty', 'Stable', 'Reconciling']
   const missing = [...errors, ...states, 'unrevoked', 'unreleased', 'expired'].filter(each => !seen.has(each))

@@ -22,6 +22,7 @@ import { createAuthority } from '../../support/certificates.ts'
 import { RealKafka, kafkaClassPath } from '../real-kafka.ts'
 import { Side, Target } from '../support.ts'
 import type { Read } from '../support.ts'
+import { draw } from '../../support/seeds.ts'
 
 const kills = Number(process.env['LINK_KILLS'] ?? 2)
 const kinds = ['java', 'librdkafka'] as const
@@ -179,7 +180,7 @@ test('a move with kills on both sides loses, doubles and reorders nothing', asyn
   for (let kill = 0; kill < kills; kill++) {
     await progress()
     await source.deleteBelow('expiring', (await target.bounds('expiring'))[0]![1])
-    await Promise.all([kafka.kill((kill + 1) % 2), sleep(Math.random() * 1000).then(() => brokers[kill % 3]!.kill())])
+    await Promise.all([kafka.kill((kill + 1) % 2), sleep(draw() * 1000).then(() => brokers[kill % 3]!.kill())])
     await Promise.all([kafka.startBroker((kill + 1) % 2), startBayou(kill % 3)])
     await eventually('the replicas', () => source.isInSync(), 120_000)
   }

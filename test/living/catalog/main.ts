@@ -19,6 +19,7 @@ import { seededRandom } from '../../support/env.ts'
 import { Programs, icebergReaders } from '../programs.ts'
 import { KilledCluster, nodeIds } from './killed-cluster.ts'
 import { ServedTopic, changes } from './served-topic.ts'
+import { firstSeed } from '../../support/seeds.ts'
 
 const KILLED_WITHIN_MS = 2500
 
@@ -28,7 +29,7 @@ const { values: options } = parseArgs({
     minio: { type: 'boolean', default: false },
     without: { type: 'string' },
     kills: { type: 'string', default: '0.3' },
-    seed: { type: 'string', default: String(Date.now() % 1e6) },
+    seed: { type: 'string', default: String(firstSeed) },
   },
 })
 

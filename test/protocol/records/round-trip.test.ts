@@ -1,7 +1,6 @@
 /** Encoder and decoder together: what is encoded is decoded unchanged (P6), and damaged bytes do no harm. */
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import * as fc from 'fast-check'
 import * as at from '../../../protocol/records/batch.ts'
 import { BatchBuilder, encodeBatch } from '../../../protocol/records/encoder.ts'
 import { DecompressionError, RecordFormatError } from '../../../protocol/records/errors.ts'
@@ -9,6 +8,7 @@ import { writeInt32 } from '../../../protocol/records/integers.ts'
 import { RecordCursor, decodeRecords, recordsOf, textOrBytes } from '../../../protocol/records/record.ts'
 import type { DecodedRecord } from '../../../protocol/records/record.ts'
 import { validateProduceBatch } from '../../../protocol/records/validate.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const T0 = 1_700_000_000_000
 

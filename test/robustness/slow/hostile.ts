@@ -3,13 +3,14 @@
  * again.
  */
 import assert from 'node:assert/strict'
-import * as fc from 'fast-check'
 import { Attack } from '../../hostile/attack.ts'
 import { bombs } from '../../hostile/bombs.ts'
 import { frameOf, mutations } from '../../hostile/mutations.ts'
 import { validRequests } from '../../hostile/valid-requests.ts'
 import { mib } from '../support/process-watch.ts'
 import type { Scenario } from './scenario.ts'
+import * as fc from '../../support/fast-check.ts'
+import { firstSeed } from '../../support/seeds.ts'
 
 /** Resident memory beyond that of a broker that has seen one round. */
 const GROWTH_BYTES_MAX = 200 * 1024 * 1024
@@ -24,8 +25,8 @@ export const hostile: readonly Scenario[] = [
   {
     name: 'hostile clients: damaged requests of every API and version',
     async run(world) {
-      const seed = Number(process.env['HOSTILE_SEED'] ?? Math.floor(Math.random() * 2 ** 31))
-      world.note(`seed ${seed}: HOSTILE_SEED=${seed} goes the same way`)
+      const seed = firstSeed
+      world.note(`seed ${seed}: FUZZ_SEED=${seed} goes the same way`)
       const attack = await Attack.start()
       world.after(() => attack.end())
       for (let round = 0; round < 5; round++) await attack.bombard(bombs())

@@ -21,6 +21,7 @@ import { MemoryWatch, cpuMs, metricSum, mib, openFiles, rssBytes } from '../supp
 import { sleep } from '../support/toxic-proxy.ts'
 import { portOf, stopAll, verifyAll } from './scenario.ts'
 import type { Scenario } from './scenario.ts'
+import { draw } from '../../support/seeds.ts'
 
 const MiB = 1024 * 1024
 
@@ -72,7 +73,7 @@ export const limits: readonly Scenario[] = [
             })
             assert.equal(answer.responses[0]!.partitionResponses[0]!.errorCode, 0)
             latencies.push(performance.now() - startedMs)
-            await sleep(500 * Math.random())
+            await sleep(500 * draw())
           }
         }),
       )
@@ -365,7 +366,7 @@ export const limits: readonly Scenario[] = [
           for (let i = 0; i < rounds; i++) {
             const socket = await open(broker.address).catch(() => null)
             if (socket === null) continue
-            socket.write(kinds[done++ % kinds.length]!(Math.random))
+            socket.write(kinds[done++ % kinds.length]!(draw))
             // Whether it is answered, closed, or waited for, is its business.
             await Promise.race([once(socket, 'close'), once(socket, 'data'), sleep(30)])
             socket.destroy()

@@ -8,6 +8,7 @@ import { LedgerProducer, createTopic } from '../support/ledger.ts'
 import { sleep } from '../support/toxic-proxy.ts'
 import { complaints, quick, stopAll, verifyAll } from './scenario.ts'
 import type { Scenario, World } from './scenario.ts'
+import { draw } from '../../support/seeds.ts'
 
 async function freePorts(count: number): Promise<number[]> {
   const servers = await Promise.all(
@@ -81,7 +82,7 @@ class Supervisor {
       this.#broker = null
       this.isStarting = false
       this.codes.set(code, (this.codes.get(code) ?? 0) + 1)
-      await sleep(this.#restMs * (0.5 + Math.random()))
+      await sleep(this.#restMs * (0.5 + draw()))
     }
   }
 }

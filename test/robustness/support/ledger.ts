@@ -15,6 +15,7 @@ import { InitProducerId } from '../../../protocol/messages/22-init-producer-id.t
 import { recordsOf } from '../../../protocol/records/record.ts'
 import { RawClient } from '../../support/raw-client.ts'
 import { sleep } from './toxic-proxy.ts'
+import { draw } from '../../support/seeds.ts'
 
 export interface LedgerOptions {
   readonly topic: string
@@ -130,7 +131,7 @@ export class LedgerProducer {
         this.#note(error instanceof Error ? error.message.replaceAll(/\d+/g, 'N').slice(0, 60) : 'unknown')
         this.#leave()
       }
-      await sleep(20 + Math.random() * 80)
+      await sleep(20 + draw() * 80)
     }
   }
 

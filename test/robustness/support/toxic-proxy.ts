@@ -7,6 +7,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { Transform } from 'node:stream'
 import type { TransformCallback } from 'node:stream'
+import { draw } from '../../support/seeds.ts'
 
 export interface Toxics {
   /** Added to each request before it goes on, milliseconds. */
@@ -108,10 +109,10 @@ export class ToxicProxy {
     this.#count(method, path)
     this.onRequest(method, path)
     const toxics = this.#victims(method, path) ? this.#toxics : healthy
-    const hit = (part: number): boolean => part > 0 && Math.random() < part
+    const hit = (part: number): boolean => part > 0 && draw() < part
     const harm = (): void => void this.counts.harmed++
     const [least, most] = toxics.latencyMs
-    if (most > 0) await sleep(least + Math.random() * (most - least))
+    if (most > 0) await sleep(least + draw() * (most - least))
     if (toxics.blackhole || this.#toxics.refuse) {
       harm()
       this.#held.add(answer)

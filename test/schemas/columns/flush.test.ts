@@ -1,7 +1,6 @@
 /** How a flush finds the schema of each value and key, and what it does if there is none. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { KeyOffsets } from '../../../storage/parquet/key-offsets.ts'
 import { RestoredValues } from '../../../storage/parquet/restored-values.ts'
@@ -9,6 +8,8 @@ import { rowView } from '../../../storage/parquet/row-view.ts'
 import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { record } from '../support.ts'
 import { SchemaTable, avroOf, framed, guidHeader, keySchema, parquet, protoSchema, user, userSchema } from './support.ts'
+import * as fc from '../../support/fast-check.ts'
+import { firstSeed } from '../../support/seeds.ts'
 
 /** Also after a merge of all files. */
 async function assertComesBack(table: SchemaTable): Promise<void> {
@@ -287,5 +288,5 @@ test('any bytes come back, in a table whose format changes with each file', asyn
     }
     await assertComesBack(table)
   })
-  await fc.assert(property, { seed: 27, numRuns: 40 })
+  await fc.assert(property, { seed: firstSeed + 26, numRuns: 40 })
 })

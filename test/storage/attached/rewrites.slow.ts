@@ -11,6 +11,7 @@ import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { SimEnv, SimProcess } from '../../simulation/sim-env.ts'
 import { RowTable, consume, liveRows, metadataOf } from './row-table.ts'
 import { attachedTable, fileOf, source, topic } from './support.ts'
+import { seedRange } from '../../support/seeds.ts'
 
 interface Stage {
   readonly env: SimEnv
@@ -257,7 +258,7 @@ for (const [how, fault] of Object.entries({ asleep: {}, 'without a reply': { los
   })
 }
 
-for (let seed = 1; seed <= Number(process.env['SEEDS_ATTACHED'] ?? 4); seed++) {
+for (const seed of seedRange(4)) {
   test(`beside random rewrites and two failing brokers, consumers get each row once and end with the table (seed ${seed})`, () =>
     staged(async ({ env, store, rows, start, records }) => {
       const state = { isWriting: true }

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import * as fc from 'fast-check'
 import { decodePath, encodeCommit, encodePath, parseCommit } from '../../../storage/delta/actions.ts'
 import {
   durationProperty,
@@ -14,6 +13,7 @@ import {
 import { encodeStats, parseStats } from '../../../storage/delta/stats.ts'
 import { fileStats } from '../../../storage/flush/file-stats.ts'
 import { addOf, removeOf, topicId } from './support.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const parse = (text: string) => parseCommit(Buffer.from(text), 'test')
 function features(readerFeatures: string[], writerFeatures: string[]) {

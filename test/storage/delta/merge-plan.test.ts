@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import * as fc from 'fast-check'
 import type { AddFile } from '../../../storage/delta/actions.ts'
 import { planMerge } from '../../../storage/delta/merge-plan.ts'
 import type { MergePlanOptions } from '../../../storage/delta/merge-plan.ts'
 import { tableProtocol, topicMetadata } from '../../../storage/delta/schema.ts'
 import { Snapshot } from '../../../storage/delta/snapshot.ts'
 import { addOf, mergeChange, topicId } from './support.ts'
+import * as fc from '../../support/fast-check.ts'
 
 /** A table in memory that is flushed and compacted without files. */
 class Model {

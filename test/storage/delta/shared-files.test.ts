@@ -1,7 +1,6 @@
 /** Files that several partitions share, as a snapshot shows them and as they are chosen for merging. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import type { AddFile } from '../../../storage/delta/actions.ts'
 import { planArrangement, planMerge, quietTable } from '../../../storage/delta/merge-plan.ts'
 import { tableProtocol, topicMetadata } from '../../../storage/delta/schema.ts'
@@ -13,6 +12,7 @@ import type { FileSlice } from '../../../storage/parquet/file-slices.ts'
 import { sharedFilePath } from '../../../storage/paths.ts'
 import { sharedLayout } from '../../../storage/table-layout.ts'
 import { topicId } from './support.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const MB = 1024 * 1024
 const empty = { adds: [], removes: [], txns: [], sidecars: [] }

@@ -190,7 +190,7 @@ async function check(world: World): Promise<void> {
 }
 
 test('racing brokers with a faulty store keep each offset once', async () => {
-  const firstSeed = Number(process.env['DELTA_SEED'] ?? 1)
+  const firstSeed = Number(process.env['FUZZ_SEED'] ?? 1)
   const seeds = Number(process.env['DELTA_SEEDS'] ?? 12)
   const seen = { committed: 0, conflict: 0, 'already-applied': 0, suspended: 0, lost: 0 }
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
@@ -199,7 +199,7 @@ test('racing brokers with a faulty store keep each offset once', async () => {
       for (const { outcome } of world.outcomes) seen[outcome.kind]++
       for (const door of world.doors) seen.lost += door.counts.loseReply + door.counts.landLate
     } catch (error) {
-      throw new Error(`DELTA_SEED=${seed} DELTA_SEEDS=1 node --test test/storage/delta/simulation.slow.ts`, { cause: error })
+      throw new Error(`FUZZ_SEED=${seed} DELTA_SEEDS=1 node --test test/storage/delta/simulation.slow.ts`, { cause: error })
     }
   }
   // The runs have tried what they are for.

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import * as fc from 'fast-check'
 import type { AddFile } from '../../../storage/delta/actions.ts'
 import { OffsetIndex } from '../../../storage/delta/offset-index.ts'
 import { tableProtocol, topicMetadata } from '../../../storage/delta/schema.ts'
 import { Snapshot, dataFileKey } from '../../../storage/delta/snapshot.ts'
 import { stalenessUnder, withTyping } from '../../../storage/delta/typing.ts'
 import { addOf, location, removeOf, topicId } from './support.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const empty = { adds: [], removes: [], txns: [], sidecars: [] }
 const genesis = { ...empty, protocol: tableProtocol, metadata: topicMetadata({ topicId }, 1) }

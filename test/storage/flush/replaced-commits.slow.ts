@@ -175,7 +175,7 @@ simulated('a flush costs one small read more than without such writers, and a ta
 })
 
 test('brokers that are killed beside a writer that replaces commits leave every record in the table once', async () => {
-  const firstSeed = Number(process.env['SPARK_SEED'] ?? 1)
+  const firstSeed = Number(process.env['FUZZ_SEED'] ?? 1)
   const seeds = Number(process.env['SPARK_SEEDS'] ?? 20)
   const seen = { replaced: 0, merges: 0 }
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
@@ -185,7 +185,7 @@ test('brokers that are killed beside a writer that replaces commits leave every 
       seen.replaced += replaced
       seen.merges += merges
     } catch (error) {
-      throw new Error(`SPARK_SEED=${seed} SPARK_SEEDS=1 node --test test/storage/flush/replaced-commits.slow.ts`, { cause: error })
+      throw new Error(`FUZZ_SEED=${seed} SPARK_SEEDS=1 node --test test/storage/flush/replaced-commits.slow.ts`, { cause: error })
     }
   }
   assert.ok(seeds < 20 || (seen.replaced > seeds && seen.merges > 0), JSON.stringify(seen))

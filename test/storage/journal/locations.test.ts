@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { topicNameProblem } from '../../../src/topics/topic-names.ts'
 import { newLocation } from '../../../storage/journal/locations.ts'
 import { JournalFold, emptyJournalState } from '../../../storage/journal/state.ts'
 import { keyBytesMax } from '../../../storage/objects/keys.ts'
 import { partitionedLayout } from '../../../storage/old-formats/partitioned-tables.ts'
 import { deltaCommitKey } from '../../../storage/paths.ts'
+import * as fc from '../../support/fast-check.ts'
 
 /** Creates topics of these names one after the other, deleting each first if it exists, and returns their locations. */
 function locationsOf(names: readonly string[]): string[] {

@@ -4,12 +4,12 @@
  */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { footerOf } from '../../../storage/parquet/format/footer.ts'
 import { pagesOf } from '../../../storage/parquet/format/page-codec.ts'
 import { readTypedRows, typedSchemaOf } from '../../../storage/parquet/format/typed-reader.ts'
 import { parseHints } from '../../../storage/values/json-forms/hints.ts'
 import { asLatin1, byKernel, byReference, fileOf, fuzzOf, printedByBoth, valuesIn } from './both.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const fuzz = fuzzOf(400)
 const ROWS = 150

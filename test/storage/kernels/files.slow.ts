@@ -1,12 +1,12 @@
 /** The kernels and the reference write the same file for the same messages, and both read these messages from it. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { parseHints } from '../../../storage/values/json-forms/hints.ts'
 import { realJson } from '../../support/real-json.ts'
 import { debeziumChange, debeziumHints, otlpHints, otlpTraces } from '../values/json-samples.ts'
 import { rowsIn } from '../values/nested-table.ts'
 import { assertSameFiles, byKernel, fileOf, fuzzOf } from './both.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const fuzz = fuzzOf(60)
 /** The format `auto`, and the format `json` with and without lists. */

@@ -1,11 +1,11 @@
 /** What the kernel prints several bytes at a time must agree with the reference, and with JavaScript's own texts. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { templateOf } from '../../../storage/values/json-forms/form.ts'
 import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { byKernel, fuzzOf, printedByBoth } from './both.ts'
 import { doubles } from './samples.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const fuzz = fuzzOf(10)
 const many = values => fc.array(values, { minLength: 100, maxLength: 100 })

@@ -1,7 +1,6 @@
 /** The kernel puts a document into the same columns as the reference, and chooses the same template, which gives the bytes back. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { FormReader } from '../../../storage/values/json-forms/form-reader.ts'
 import { parseHints } from '../../../storage/values/json-forms/hints.ts'
 import { ColumnKernel } from '../../../storage/values/kernel/column-kernel.ts'
@@ -12,6 +11,7 @@ import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { ValueWriter } from '../../../storage/values/value-writer.ts'
 import { byKernel, fuzzOf, printedByBoth } from './both.ts'
 import { doubleTexts } from './samples.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const fuzz = fuzzOf(15)
 const hints = parseHints('**.ms:epoch-millis,**.ns:epoch-nanos,**.days:epoch-days,**.money:decimal(12,2),**.id:bigint,**.map:map')

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { LaneCollector, planCollection } from '../../../storage/lane/collector.ts'
 import { encodeGuard } from '../../../storage/lane/segment.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import { laneSegmentKey } from '../../../storage/paths.ts'
 import { lane, topicB } from './support.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const key = (seq: number): string => laneSegmentKey(lane.brokerId, lane.incarnation, seq)
 const nothing = (): boolean => false

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import * as fc from 'fast-check'
 import type { CreateOnceOutcome, CreateOnceRetry } from '../../../storage/log/create-once.ts'
 import { createOnce } from '../../../storage/log/create-once.ts'
 import type { FaultRule } from '../../support/faulty-store.ts'
@@ -10,6 +9,7 @@ import type { PutOutcome } from '../../../storage/objects/object-store.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import { SimulatedEnv } from '../../support/env.ts'
 import { bytes, text } from '../objects/contract.ts'
+import * as fc from '../../support/fast-check.ts'
 
 function create(
   store: MemoryStore | FaultyStore,

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import * as fc from 'fast-check'
 import type { LogEntry } from '../../../storage/log/put-if-absent-log.ts'
 import { PutIfAbsentLog } from '../../../storage/log/put-if-absent-log.ts'
 import { FaultyStore } from '../../support/faulty-store.ts'
@@ -10,6 +9,7 @@ import { StoreError } from '../../../storage/objects/object-store.ts'
 import { digits20 } from '../../../storage/paths.ts'
 import { SimulatedEnv } from '../../support/env.ts'
 import { bytes } from '../objects/contract.ts'
+import * as fc from '../../support/fast-check.ts'
 
 interface Note extends LogEntry {
   readonly text: string

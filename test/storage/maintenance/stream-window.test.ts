@@ -1,7 +1,6 @@
 /** What a table keeps for streaming readers, and what comes before them. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { encodeCommit } from '../../../storage/delta/actions.ts'
 import type { Commit } from '../../../storage/delta/actions.ts'
 import { readCommit } from '../../../storage/delta/load.ts'
@@ -12,6 +11,7 @@ import { giveUpWindows } from '../../../storage/maintenance/keeping.ts'
 import { removalOf } from '../../../storage/maintenance/rewriting.ts'
 import { deltaCommitKey, windowIndexKey } from '../../../storage/paths.ts'
 import { DAY, FollowedTopic, HOUR, location } from './followed-topic.ts'
+import * as fc from '../../support/fast-check.ts'
 
 async function commitAsOther({ store, shard: { table }, env }: FollowedTopic, operation: string, commit: Partial<Commit>): Promise<void> {
   const commitInfo = { operation, timestamp: Math.floor(env.clock.now()) }
@@ -146,7 +146,7 @@ test('a damaged index is computed again', async () => {
       return index === null || Number.isFinite(keptBytesOf(index) + index.next + index.fromMs)
     },
   )
-  fc.assert(holds, { seed: 1, numRuns: 1000 })
+  fc.assert(holds, { numRuns: 1000 })
   await topic.store.put(windowIndexKey(location), [Buffer.from(text.slice(0, 50))])
   const young = await topic.produce(2 * HOUR)
   assert.deepEqual(await topic.statesOf(old, young), ['kept', 'kept'])

@@ -1,8 +1,8 @@
 /** The reader of HTTP responses, with bytes in every split and with bytes that are no response. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { ResponseReader } from '../../../storage/objects/http/http-response.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const OK = 'HTTP/1.1 200 OK\r\n'
 const CHUNKED = `${OK}Transfer-Encoding: chunked\r\n\r\n`

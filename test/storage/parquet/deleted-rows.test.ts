@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inflateSync } from 'node:zlib'
-import * as fc from 'fast-check'
 import { DeletedRows } from '../../../storage/parquet/deleted-rows.ts'
 import { ParquetFormatError } from '../../../storage/parquet/errors.ts'
 import { deletionVectorOf } from '../delta/support.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const golden = (text: string): Uint8Array => inflateSync(Buffer.from(text, 'base64'))
 

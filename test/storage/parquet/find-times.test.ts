@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { footerOf, join } from '../../../storage/parquet/format/footer.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const parquet = new InlineParquet()
 
@@ -59,7 +59,7 @@ test('searches agree with a scan of all rows, whatever the order of times and ro
         assert.deepEqual(await parquet.findTimes({ file, queries }), expected)
     },
   )
-  await fc.assert(property, { seed: 1, numRuns: 60 })
+  await fc.assert(property, { numRuns: 60 })
 })
 
 test('a search reads the footer, and two columns of one row group', async () => {

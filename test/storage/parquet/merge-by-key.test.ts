@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, test } from 'node:test'
-import * as fc from 'fast-check'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { KeyOffsets } from '../../../storage/parquet/key-offsets.ts'
 import { plainFile, utf8 } from './sample-records.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const parquet = new InlineParquet()
 const all = { fromOffset: 0, endOffset: Number.MAX_SAFE_INTEGER, compression: 'zstd' } as const

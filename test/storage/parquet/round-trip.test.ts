@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { baseOffset, lastOffset } from '../../../protocol/records/batch.ts'
-import * as fc from 'fast-check'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { footerOf } from '../../../storage/parquet/format/footer.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { anyBatches, plainBatches, plainFile, plainRecords, utf8 } from './sample-records.ts'
 import type { PlainRecord } from './sample-records.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const parquet = new InlineParquet()
 const all = { fromOffset: 0, endOffset: Number.MAX_SAFE_INTEGER }

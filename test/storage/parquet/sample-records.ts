@@ -1,10 +1,10 @@
 /** Records, batches and files for the tests of Parquet. */
-import * as fc from 'fast-check'
 import { CREATE_TIME, LOG_APPEND_TIME, timestampTypeOf, attributes } from '../../../protocol/records/batch.ts'
 import type { TimestampType } from '../../../protocol/records/batch.ts'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { RecordCursor } from '../../../protocol/records/record.ts'
 import type { DecodedFile } from '../../../storage/parquet/decode.ts'
+import * as fc from '../../support/fast-check.ts'
 
 /** A record as P6 compares it: bytes as hexadecimal, null apart from empty. */
 export interface PlainRecord {

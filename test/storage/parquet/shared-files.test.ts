@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { baseOffset, lastOffset } from '../../../protocol/records/batch.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
 import type { EncodedFile } from '../../../storage/parquet/encode.ts'
@@ -10,6 +9,7 @@ import { footerOf, keyValueOf } from '../../../storage/parquet/format/footer.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import type { EncodeOptions } from '../../../storage/parquet/encode.ts'
 import { anyBatches, plainBatches, plainFile, plainRecords } from './sample-records.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const parquet = new InlineParquet()
 const compression = 'zstd'

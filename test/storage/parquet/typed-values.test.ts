@@ -1,7 +1,6 @@
 /** JSON values become typed columns of a data file, and come back byte for byte. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { lastOffset } from '../../../protocol/records/batch.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
@@ -9,6 +8,7 @@ import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { KeyOffsets } from '../../../storage/parquet/key-offsets.ts'
 import type { ValueField } from '../../../storage/values/schema-growth.ts'
 import { plainFile } from './sample-records.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const parquet = new InlineParquet()
 const all = { fromOffset: 0, endOffset: Number.MAX_SAFE_INTEGER }

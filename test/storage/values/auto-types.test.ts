@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromJson, toBinary } from '@bufbuild/protobuf'
 import { ValueSchema as JsonValueSchema } from '@bufbuild/protobuf/wkt'
-import * as fc from 'fast-check'
 import { decimalText } from '../../../storage/values/decimals.ts'
 import { keyDocuments, valueDocuments } from '../../../storage/values/auto/documents.ts'
 import type { FieldNode } from '../../../storage/values/field-node.ts'
@@ -15,8 +14,9 @@ import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { ValueWriter } from '../../../storage/values/value-writer.ts'
 import { assembled, avroLayout, bytesOf, protoLayout, record, Rows } from './layouts/support.ts'
 import { JsonTable } from './support.ts'
+import * as fc from '../../support/fast-check.ts'
 
-const fuzz = { numRuns: Number(process.env['FUZZ_RUNS'] ?? 15), seed: Number(process.env['FUZZ_SEED'] ?? 1) }
+const fuzz = { numRuns: Number(process.env['FUZZ_RUNS'] ?? 15) }
 
 function varint(value: bigint | number) {
   const bytes = []

@@ -1,13 +1,13 @@
 /** JSON documents come back from typed columns byte for byte, or are refused; nothing in between. */
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import * as fc from 'fast-check'
 import { DocumentReader } from '../../../storage/values/json/document-reader.ts'
 import { floatText } from '../../../storage/values/json/json-text.ts'
 import { ValueSchema } from '../../../storage/values/schema-growth.ts'
 import type { ValueField } from '../../../storage/values/schema-growth.ts'
 import { ValueWriter } from '../../../storage/values/value-writer.ts'
 import { TypedColumns } from '../../../storage/values/typed-columns.ts'
+import * as fc from '../../support/fast-check.ts'
 
 interface Taken {
   readonly schema: ValueSchema

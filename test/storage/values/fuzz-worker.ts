@@ -1,13 +1,13 @@
 /** The thread of `fuzz.slow.ts`. It sends a message when all runs have passed. */
 import assert from 'node:assert/strict'
 import { parentPort, workerData } from 'node:worker_threads'
-import * as fc from 'fast-check'
 import { valueFieldsOf } from '../../../storage/delta/value-columns.ts'
 import { ValueWriter } from '../../../storage/values/value-writer.ts'
 import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { ownerOf } from '../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../storage/values/value-fields.ts'
 import { JsonTable } from './support.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const { target, runs, seed } = workerData as { target: string; runs: number; seed: number }
 /** Limits of one run, far above what a healthy one takes. Buffers do not count for the heap of the thread. */

@@ -1,7 +1,6 @@
 /** JSON with lists, times and hints: the columns that it gets, and the bytes that come back. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import type { DeltaField, DeltaType } from '../../../storage/delta/schema.ts'
 import { FormReader } from '../../../storage/values/json-forms/form-reader.ts'
 import { formPrinter } from '../../../storage/values/json-forms/form-printer.ts'
@@ -14,8 +13,9 @@ import { ValueWriter } from '../../../storage/values/value-writer.ts'
 import { debeziumChange, debeziumHints, otlpHints, otlpTraces } from './json-samples.ts'
 import { rowsIn, withoutNulls } from './nested-table.ts'
 import { column, JsonTable, rowGroupsOf } from './support.ts'
+import * as fc from '../../support/fast-check.ts'
 
-const fuzz = { numRuns: Number(process.env['FUZZ_RUNS'] ?? 30), seed: Number(process.env['FUZZ_SEED'] ?? 1) }
+const fuzz = { numRuns: Number(process.env['FUZZ_RUNS'] ?? 30) }
 
 /** Flushes each list of documents, merges all files, and checks what consumers get. */
 async function tableOf(hints: string, flushes: readonly (readonly (string | Uint8Array)[])[], table = new JsonTable(), groupRows = 1000) {
@@ -74,7 +74,7 @@ test('documents of any encoder are printed from their columns', async () => {
 })
 
 test('fields in many orders need no second copy', async () => {
-  const orders = fc.sample(fc.shuffledSubarray('a b c d e f g h'.split(' '), { minLength: 8 }), { numRuns: 50, seed: 1 })
+  const orders = fc.sample(fc.shuffledSubarray('a b c d e f g h'.split(' '), { minLength: 8 }), { numRuns: 50 })
   const documents = Array.from({ length: 3000 }, (_, n) => `{${orders[n % 50]!.map(name => `"${name}":${n}`).join()}}`)
   assert.equal((await tableOf('', [documents])).asBytes, 0)
 })

@@ -1,7 +1,6 @@
 /** The JSON of the usual libraries, including NaN and the infinities: its columns, and the bytes that come back. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { messageOrUndefined, parseMessage } from '../../../storage/json/message-json.ts'
 import { scalarPrinter } from '../../../storage/values/json-forms/scalar-printers.ts'
 import { skipValue } from '../../../storage/values/json/json-syntax.ts'
@@ -10,6 +9,7 @@ import { LeafColumn } from '../../../storage/values/leaf-column.ts'
 import { PrintedBytes } from '../../../storage/values/printed-bytes.ts'
 import { writtenBy, writtenText } from '../../support/json-writers.ts'
 import { JsonTable } from './support.ts'
+import * as fc from '../../support/fast-check.ts'
 
 for (const [types, jsonHints] of Object.entries({ basic: undefined, full: [] })) {
   const columnsOf = async (documents: readonly string[]) => {
@@ -53,5 +53,5 @@ test('the parsers of bytes and of strings accept the same messages', () => {
     const bytes = Buffer.from(`[${inner}]`)
     return (skipValue(bytes, 0, bytes.length, foundNumber(), 0) === bytes.length) === (messageOrUndefined(String(bytes)) !== undefined)
   }
-  fc.assert(fc.property(fc.string({ unit, maxLength: 5 }), agree), { seed: 1, numRuns: 2000 })
+  fc.assert(fc.property(fc.string({ unit, maxLength: 5 }), agree), { numRuns: 2000 })
 })

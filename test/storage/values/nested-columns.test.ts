@@ -1,7 +1,6 @@
 /** Lists, maps and decimals in the files and in the schema of a table. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { valueFieldsOf, withValueFields } from '../../../storage/delta/value-columns.ts'
 import { footerOf } from '../../../storage/parquet/format/footer.ts'
 import { setUnscaled, setUnscaledBytes, unscaledAt, unscaledLength, writeUnscaled } from '../../../storage/values/decimals.ts'
@@ -12,6 +11,7 @@ import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { fitsInto, joinedFields } from '../../../storage/values/value-fields.ts'
 import { histories, rowsIn, rowsOf, tableOf } from './nested-table.ts'
 import { column, JsonTable } from './support.ts'
+import * as fc from '../../support/fast-check.ts'
 
 const array = (elementType: unknown, containsNull = true) => ({ type: 'array', elementType, containsNull })
 const map = (keyType: unknown, valueType: unknown) => ({ type: 'map', keyType, valueType, valueContainsNull: true })
@@ -27,7 +27,7 @@ function commit(table: JsonTable, schema: ValueSchema): void {
 test('rows with different parts of the columns are flushed and merged', async () => {
   await fc.assert(
     fc.asyncProperty(histories, async history => assert.deepEqual((await tableOf(history)).files.flatMap(rowsIn), rowsOf(history))),
-    { numRuns: Number(process.env['FUZZ_RUNS'] ?? 40), seed: Number(process.env['FUZZ_SEED'] ?? 1), endOnFailure: true },
+    { numRuns: Number(process.env['FUZZ_RUNS'] ?? 40), endOnFailure: true },
   )
 })
 
@@ -126,6 +126,6 @@ test('decimals are read from and written as bytes, within their precision', () =
       writeUnscaled(leaf, 0, bytes.length, again, 0)
       assert.deepEqual(again, bytes)
     }),
-    { numRuns: 500, seed: 1 },
+    { numRuns: 500 },
   )
 })

@@ -1,6 +1,5 @@
 /** Generated tables with lists, maps and decimals, whose rows have different parts of the columns, as after changes of a schema. */
 import assert from 'node:assert/strict'
-import * as fc from 'fast-check'
 import { valueFieldsOf, withValueFields } from '../../../storage/delta/value-columns.ts'
 import { joinBody } from '../../../storage/objects/keys.ts'
 import { RowColumns } from '../../../storage/parquet/row-columns.ts'
@@ -15,6 +14,7 @@ import { continuesList, firstEntry, repetitionOf } from '../../../storage/values
 import { ValueSchema } from '../../../storage/values/schema-growth.ts'
 import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { JsonTable, rowGroupsOf } from './support.ts'
+import * as fc from '../../support/fast-check.ts'
 
 export type Type = LeafType | { element: Type } | { key: 'string' | 'long'; value: Type } | Struct
 interface Struct {

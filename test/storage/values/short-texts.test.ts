@@ -1,12 +1,12 @@
 /** What reads and writes several bytes at a time must agree with a loop over single bytes. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { dictionaryOf } from '../../../storage/parquet/format/dictionary.ts'
 import { plainSlack, skipPlain } from '../../../src/sql/child/derive/json/plain-text.ts'
 import { KnownText } from '../../../storage/values/known-text.ts'
+import * as fc from '../../support/fast-check.ts'
 
-const fuzz = { numRuns: Number(process.env['FUZZ_RUNS'] ?? 300), seed: Number(process.env['FUZZ_SEED'] ?? 1) }
+const fuzz = { numRuns: Number(process.env['FUZZ_RUNS'] ?? 300) }
 const viewOf = bytes => new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
 
 test('a plain text ends at its first quote, backslash or byte that is no printable ASCII', () => {

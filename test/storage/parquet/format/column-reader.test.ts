@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { encodeBatch } from '../../../../protocol/records/encoder.ts'
 import { joinBody } from '../../../../storage/objects/keys.ts'
 import { readColumn } from '../../../../storage/parquet/format/column-reader.ts'
@@ -17,6 +16,7 @@ import { topicColumns } from '../../../../storage/parquet/topic-schema.ts'
 import { readTable } from '../../../../storage/parquet/parquet-library.ts'
 import { libraryFile } from '../library-files.ts'
 import { plainBatches, plainFile, plainRecords, utf8 } from '../sample-records.ts'
+import * as fc from '../../../support/fast-check.ts'
 
 const parquet = new InlineParquet()
 

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
 import { joinBody } from '../../../../storage/objects/keys.ts'
 import { ParquetFormatError } from '../../../../storage/parquet/errors.ts'
 import { excerpt, footerOf, join } from '../../../../storage/parquet/format/footer.ts'
@@ -18,6 +17,7 @@ import type { ThriftStruct } from '../../../../storage/parquet/format/thrift-com
 import { readTable } from '../../../../storage/parquet/parquet-library.ts'
 import { libraryFile } from '../library-files.ts'
 import { plainBatches, plainFile, plainRecords } from '../sample-records.ts'
+import * as fc from '../../../support/fast-check.ts'
 
 const parquet = new InlineParquet()
 const batches = plainBatches(20, 10)

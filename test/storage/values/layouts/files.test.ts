@@ -12,9 +12,10 @@ import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import { plainFile } from '../../parquet/sample-records.ts'
 import { Dice, generatedAvro, generatedProto } from './generated.ts'
 import { avroLayout, bytesOf, hex, protoLayout, record } from './support.ts'
+import { seedRange } from '../../../support/seeds.ts'
 
 const parquet = new InlineParquet()
-const seeds = Number(process.env['LAYOUT_SEEDS'] ?? 4)
+const seeds = seedRange(4)
 
 /** All schemas use the same few names for their fields, so most columns are shared or have another type. */
 function schemaOf(seed: number, id: number) {
@@ -37,7 +38,7 @@ async function consumed(file: Uint8Array[]) {
   }
 }
 
-for (let seed = 1; seed <= seeds; seed++) {
+for (const seed of seeds) {
   it(`consumers get the same bytes, seed ${seed}`, async () => {
     const dice = new Dice(seed)
     const schemas = dice.times(6, id => schemaOf(seed, id))

@@ -5,8 +5,9 @@ import { describe, it } from 'node:test'
 import { checkValue } from '../../../../storage/values/layout/layout-reader.ts'
 import { Dice, generatedAvro, generatedProto } from './generated.ts'
 import { Rows, avroLayout, hex, protoLayout } from './support.ts'
+import { seedRange } from '../../../support/seeds.ts'
 
-const seeds = Number(process.env['LAYOUT_SEEDS'] ?? 30)
+const seeds = seedRange(30)
 
 const formats = {
   Avro(dice: Dice) {
@@ -21,7 +22,7 @@ const formats = {
 
 for (const [name, generate] of Object.entries(formats)) {
   const forSeeds = (check: (generated: ReturnType<typeof generate>, dice: Dice) => void) => () => {
-    for (let seed = 1; seed <= seeds; seed++) {
+    for (const seed of seeds) {
       const dice = new Dice(seed)
       try {
         check(generate(dice), dice)
