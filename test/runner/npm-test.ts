@@ -7,6 +7,7 @@ import { once } from 'node:events'
 import { globSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { join, relative, resolve } from 'node:path'
+import { bundleOptions, needsSource } from './bundle/build.ts'
 
 const root = join(import.meta.dirname, '..', '..')
 const asked = process.argv.length > 2 ? process.argv.slice(2) : [join(root, 'test')]
@@ -19,7 +20,8 @@ const entries = mkdtempSync(join(tmpdir(), 'bayou-npm-test-'))
 const paths = folders.map(([folder, inFolder], index) => {
   const path = join(entries, `${String(index).padStart(3, '0')}-${folder.replaceAll('/', '-')}.mjs`)
   const runner = JSON.stringify(import.meta.resolve('./shared-process.ts'))
-  writeFileSync(path, `import { runInTurn } from ${runner}\nrunInTurn(${JSON.stringify(folder)}, ${JSON.stringify(inFolder)})\n`)
+  const choice = needsSource(folder) ? "process.env.TESTS_NEED_SOURCE = '1'" : ''
+  writeFileSync(path, `import { runInTurn } from ${runner}\n${choice}\nrunInTurn(${JSON.stringify(folder)}, ${JSON.stringify(inFolder)})\n`)
   return path
 })
 // All cores are busy, so threads that help the collector only add work.
@@ -27,9 +29,11 @@ const heapFlags = ['--single-threaded-gc', '--min-semi-space-size=32']
 // Tests also wait, for the disk and for timers.
 const concurrency = Math.min(availableParallelism() + 2, 8)
 const testFlags = ['--test', '--import=./test/support/whole-report.ts', '--test-force-exit', `--test-concurrency=${concurrency}`]
-const child = spawn(process.execPath, [...heapFlags, ...testFlags, ...paths], {
+// For a few folders, the bundle would cost more than it saves.
+const bundle = folders.length > 8 && { NODE_OPTIONS: await bundleOptions() }
+const child = spawn(process.execPath, [...heapFlags, ...testFlags, '--test-reporter=./test/runner/reporter.ts', ...paths], {
   cwd: root,
-  env: { NODE_COMPILE_CACHE: join(root, 'node_modules', '.cache', 'test'), ...process.env },
+  env: { NODE_COMPILE_CACHE: join(root, 'node_modules', '.cache', 'test'), ...process.env, ...bundle },
   stdio: 'inherit',
 })
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => child.kill(signal))
