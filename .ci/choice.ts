@@ -8,7 +8,11 @@ function isCalled(name: string, suite: Suite, stage: Stage): boolean {
 
 /** Returns the suites with only the stages that have one of the names. */
 export function called(suites: readonly Suite[], names: readonly string[]): Suite[] {
+  return only(suites, (stage, suite) => names.some(name => isCalled(name, suite, stage)))
+}
+
+export function only(suites: readonly Suite[], isWanted: (stage: Stage, suite: Suite) => boolean): Suite[] {
   return suites
-    .map(suite => ({ ...suite, stages: suite.stages.filter(stage => names.some(name => isCalled(name, suite, stage))) }))
+    .map(suite => ({ ...suite, stages: suite.stages.filter(stage => isWanted(stage, suite)) }))
     .filter(({ stages }) => stages.length > 0)
 }

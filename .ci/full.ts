@@ -1,6 +1,7 @@
 /** What `.ci/run --all` adds before a release. test/ci/lists.test.ts checks that no test is forgotten. */
 import { releases } from '../test/releases/releases.ts'
 import { dataFolder } from '../test/support/outside-data.ts'
+import { search } from './search.ts'
 import { failover, matching, reference, stage, tests } from './stage.ts'
 import type { Stage, Suite } from './stage.ts'
 import { postponed, suitesOfFiles } from './usual.ts'
@@ -95,16 +96,16 @@ export const full: readonly Suite[] = [
   {
     name: 'releases',
     mode: 'queued',
-    stages: releases
-      .slice(0, -1)
-      .map(({ commit }) =>
-        stage(`release-${commit}`, `TEST_RELEASE=${commit} nice -n 19 ${tests(...matching('test/releases/*.slow.ts'))}`),
-      ),
+    stages: releases.slice(0, -1).map(({ commit }) => ({
+      ...stage(`release-${commit}`, `TEST_RELEASE=${commit} nice -n 19 ${tests(...matching('test/releases/*.slow.ts'))}`),
+      usesBundle: true,
+    })),
   },
   {
     name: 'simulations',
     mode: 'queued',
     stages: [
+      search,
       stage('await-points', 'node test/simulation/main.ts --seeds 0 --step 11 --from $((FRESH_SEED % 11 + 1))'),
       ...simulations,
       stage('returns', 'node test/simulation/returns/main.ts --step 59', 'node test/simulation/returns/main.ts --step 29'),
@@ -189,6 +190,9 @@ export const full: readonly Suite[] = [
     stages: matching('examples/*/run.sh').map(script => stage(`example-${script.split('/')[1]}`, script)),
   },
 ]
+
+/** Stages of the usual list that `--all` leaves out, each with the stage that does the same and more. */
+export const coveredBy: Readonly<Record<string, string>> = { 'rolling-upgrade': 'upgrade-splits', 'reference-scene': 'reference-outages' }
 
 /** What no stage runs, and why: files, suites of clients, and modes of a program. */
 export const notInCi: Readonly<Record<string, string>> = {

@@ -21,7 +21,7 @@ const otherNames: Readonly<Record<string, string>> = {
 export function quickSuites(changed: readonly string[]): Suite[] {
   const slow = called(usual, changed.flatMap(testFoldersOf))
   const first = [...(slow.length > 0 ? [install] : []), stage('npm-test', 'npm test')]
-  return [{ name: 'newcomer', mode: 'alone', isAsNewcomer: true, stages: first }, code, ...slow]
+  return [code, { name: 'newcomer', mode: 'alone', isAsNewcomer: true, stages: first }, ...slow]
 }
 
 /** Includes what is not committed. */

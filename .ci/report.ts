@@ -9,18 +9,23 @@ function rowOf({ suite, stage, cpuSeconds, seconds, result }: Outcome): string {
 }
 
 export function reportOf(outcomes: readonly Outcome[]): string {
+  const left = having(outcomes, 'left').length
   return [
     '\n CPU time     took  result   suite        stage',
-    ...outcomes.toSorted((a, b) => a.cpuSeconds - b.cpuSeconds).map(rowOf),
+    ...outcomes
+      .filter(({ result }) => result !== 'left')
+      .sort((a, b) => a.cpuSeconds - b.cpuSeconds)
+      .map(rowOf),
     ...having(outcomes, 'failed').map(({ stage, output }) => `\n=== why ${stage.name} failed\n${excerptOf(output)}`),
     ...outcomes.flatMap(({ output }) => output.match(/^\S+: unsteady: .*/gm) ?? []),
     ...having(outcomes, 'skipped').map(({ stage }) => `not run: ${stage.name} needs the data in ${stage.data}`),
     ...having(outcomes, 'failed').map(({ stage }) => `failed: ${stage.name}`),
+    ...(left > 0 ? [`${left} stages were not started. --resume goes on with them.`] : []),
   ].join('\n')
 }
 
 export function countsOf(outcomes: readonly Outcome[]): string {
-  const skipped = having(outcomes, 'skipped').length
+  const skipped = having(outcomes, 'skipped').length + having(outcomes, 'left').length
   return `${having(outcomes, 'passed').length} passed, ${having(outcomes, 'failed').length} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`
 }
 

@@ -1,7 +1,8 @@
 /** What `.ci/run` runs for each commit: each test file that is not postponed, an upgrade from the last release, and a scene of the reference deployment. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { failover, matching, queuedFile, reference, root, stage, tests } from './stage.ts'
+import { keptSeeds } from './search.ts'
+import { failover, gate, matching, queuedFile, reference, root, stage, tests } from './stage.ts'
 import type { Suite } from './stage.ts'
 
 /** The slow files that do not fit into the hour, and run only with `--all`. None tests the log, the cluster, groups or transactions. */
@@ -56,20 +57,23 @@ export function suitesOfFiles(name: string, some: readonly string[]): Suite[] {
 }
 
 /** Precedes all others, also those that are asked for by name. */
-export const install = stage('install', '.ci/install.sh')
+export const install = gate('install', '.ci/install.sh')
 
+/** They take a minute or two, and a failure of one ends the run. */
 export const code: Suite = {
   name: 'code',
-  mode: 'queued',
+  mode: 'first',
   isAsNewcomer: true,
   stages: [
-    stage('types', 'npm run --silent typecheck'),
-    stage('lint', 'npm run --silent lint'),
-    stage('kernels', 'npm run --silent build:kernels -- --check'),
+    gate('lint', 'npm run --silent lint'),
+    gate('types', 'npm run --silent typecheck'),
+    gate('manual', 'npm test -- test/{docs,compatibility,config/print}.test.ts test/guides'),
+    gate('kernels', 'npm run --silent build:kernels -- --check'),
   ],
 }
 
 export const usual: readonly Suite[] = [
+  code,
   {
     name: 'newcomer',
     mode: 'alone',
@@ -81,6 +85,6 @@ export const usual: readonly Suite[] = [
     mode: 'alone',
     stages: [stage('rolling-upgrade', failover('rolling', '--upgrade')), stage('reference-scene', reference('store-outage'))],
   },
-  code,
   ...suitesOfFiles('slow-tests', files),
+  { name: 'slow-tests', mode: 'queued', stages: keptSeeds },
 ]

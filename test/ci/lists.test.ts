@@ -5,6 +5,7 @@ import { existsSync, globSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { test } from 'node:test'
 import { full, notInCi } from '../../.ci/full.ts'
+import { keptSeeds } from '../../.ci/search.ts'
 import { root } from '../../.ci/stage.ts'
 import { postponed, usual } from '../../.ci/usual.ts'
 import { bayouFaults, ingressFaults, processFaults } from '../failover/faults.ts'
@@ -40,7 +41,8 @@ test('files that npm test leaves out or skips', () => {
 })
 
 test('each run has each slow file once, except for the postponed ones', () => {
-  const run = wordsOf(usual.flatMap(suite => suite.stages.map(({ command }) => command))).filter(word => word.endsWith('.slow.ts'))
+  const once = usual.flatMap(suite => suite.stages).filter(stage => !keptSeeds.includes(stage))
+  const run = wordsOf(once.map(({ command }) => command)).filter(word => word.endsWith('.slow.ts'))
   assert.deepEqual([...run, ...postponed].sort(), matching('test/**/*.slow.ts').sort())
 })
 
@@ -135,5 +137,14 @@ test('scenarios of robustness', () => {
   assert.deepEqual(
     parts.filter(part => !names.some(name => name.includes(part))),
     [],
+  )
+})
+
+test('no test draws its seed from the clock', () => {
+  const unseeded = /from 'fast-check'|\bseed\b.*(Date\.now|Math\.random|randomInt)\(/
+  assert.deepEqual(
+    matching('test/!(ci)/**/*.ts', 'test/*.ts').filter(file => unseeded.test(read(file))),
+    ['test/support/fast-check.ts'],
+    'import test/support/fast-check.ts or test/support/seeds.ts',
   )
 })

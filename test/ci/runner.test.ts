@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { countsOf, reportOf } from '../../.ci/report.ts'
 import { runSuites } from '../../.ci/runner.ts'
-import { stage } from '../../.ci/stage.ts'
+import { gate, stage } from '../../.ci/stage.ts'
 
 const suite = (mode, ...stages) => ({ name: mode, mode, stages, isAsNewcomer: true })
 const skip = process.platform !== 'linux' && 'CI needs Linux'
@@ -53,4 +53,16 @@ test('the report has the CPU time of child processes, the costliest stage last',
   const outcomes = await run(suite('alone', stage('busy', spin), stage('idle', 'sleep 0.3')))
   assert.ok(outcomes[0].cpuSeconds >= 0.29, String(outcomes[0].cpuSeconds))
   assert.match(reportOf(outcomes), /idle\n.*busy$/)
+})
+
+test('no stage starts after a gate has failed, or when the time is over', { skip }, async () => {
+  const slow = suite('queued', stage('slow', 'true'))
+  assert.equal(countsOf(await run(slow, suite('first', gate('lint', 'true')))), '2 passed, 0 failed')
+  const gated = await run(slow, suite('first', gate('lint', 'false')))
+  assert.equal(countsOf(gated), '0 passed, 1 failed, 1 skipped')
+  assert.match(reportOf(gated), /^1 stages were not started/m)
+  const ended = []
+  const options = { isOver: () => ended.length > 0, onEnd: ({ stage, result }) => ended.push(`${stage.name} ${result}`) }
+  await runWith(options, [slow, suite('alone', stage('early', 'true'))])
+  assert.deepEqual(ended, ['early passed', 'slow left'])
 })
