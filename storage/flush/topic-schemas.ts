@@ -98,7 +98,8 @@ export class FileLookups {
   async #update(): Promise<void> {
     const found = [...this.#found]
     const latest = this.#latest
-    const schemas = { byRef: new Map(found.map(([ref, { schema }]) => [ref, schema])), ...(latest && { latest: latest.schema }) }
+    const foreign = await foreignRefs(this.#topic.layouts, this.#subject, latest, found)
+    const schemas = { byRef: new Map(found.map(([ref, { schema }]) => [ref, schema])), ...(latest && { latest: latest.schema, foreign }) }
     if (this.#parts.length === 0) return void (this.schemas = schemas)
     const { newest } = this.#topic
     for (const [ref, { schema, id, length }] of found) if (typeof schema !== 'string') newest.add(ref, schema, id, length)
@@ -108,4 +109,20 @@ export class FileLookups {
     const connect = new Map(found.flatMap(([ref, one]) => (one.connect === undefined ? [] : [[ref, one.connect] as const])))
     this.schemas = { ...schemas, ids, connect, newest: layouts, ...(latest?.id !== undefined && { latestId: latest.id }) }
   }
+}
+
+/**
+ * Returns the ids that are not known to be versions of `subject`, whose latest version is `latest`. Only Avro needs them: no value of the
+ * other formats begins like an id.
+ */
+export async function foreignRefs(
+  layouts: Layouts,
+  subject: string | undefined,
+  latest: SizedSchema | undefined,
+  found: readonly (readonly [SchemaRef, SizedSchema])[],
+): Promise<Set<SchemaRef>> {
+  if (subject === undefined || typeof latest?.schema !== 'object' || latest.schema.format !== 'avro') return new Set()
+  const others = found.filter(([, { id }]) => id !== undefined && id !== latest.id)
+  const subjects = await Promise.all(others.map(([, { id }]) => layouts.subjectsOf(id!)))
+  return new Set(others.flatMap(([ref], i) => (subjects[i]?.includes(subject) === true ? [] : ref)))
 }

@@ -46,6 +46,7 @@ export class AutoReader {
     this.#documents = this.#documentsOf(undefined)
     this.#dispatch = new SchemaDispatch(part, {
       find: ref => this.#find(ref),
+      foreign: part === 'key' ? undefined : options.schemas?.foreign,
       message: part === 'key' ? undefined : options.message,
       decoderOf: (layout, ref) => this.#decoderOf(layout, ref!),
     })

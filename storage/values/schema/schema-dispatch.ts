@@ -14,6 +14,8 @@ export interface SchemaSupply {
   find(ref: SchemaRef): Layout | Decoder | undefined
   /** The schema of values without an id; undefined if they have none. */
   readonly latest?: Layout | Decoder | undefined
+  /** The ids that are no versions of the subject of values without an id. */
+  readonly foreign?: ReadonlySet<SchemaRef> | undefined
   /** The Protobuf message of values without message indexes. Default: the first. */
   readonly message?: string | undefined
   /** `ref`: null for the schema of values without an id. */
@@ -120,11 +122,17 @@ export class SchemaDispatch {
     const header = inHeader < 0 ? null : this.#header
     const from = header === null ? idEnd(bytes, start, end) : inHeader
     const ref = (this.ref = from < 0 ? null : this.#refAt(bytes, header?.start ?? start))
+    this.body = header === null && from >= 0 ? from : start
+    // An Avro value without a schema id can begin with bytes that look like one. If it fits both ways, the topic's subject wins.
+    const isForeign = header === null && ref !== null && this.#supply.foreign?.has(ref) === true
+    const asOwn = isForeign ? this.#withoutId()?.plain(bytes, start, start, end, row) : undefined
+    if (asOwn !== undefined && !isUnread(asOwn)) {
+      this.ref = null
+      return asOwn
+    }
     const decoders = ref === null ? undefined : this.#decodersOf(ref)
     let reason = ref === null ? 'no-id' : decoders === undefined ? 'unknown-schema' : decoders.read(bytes, start, end, from, header, row)
-    this.body = header === null && from >= 0 ? from : start
-    // An Avro value without a schema id can begin with bytes that look like one.
-    const latest = header === null && isUnread(reason) ? this.#withoutId() : null
+    const latest = header === null && !isForeign && isUnread(reason) ? this.#withoutId() : null
     if (latest !== null) {
       const asLatest = latest.plain(bytes, start, start, end, row)
       if (ref === null || !isUnread(asLatest)) {

@@ -22,6 +22,8 @@ export interface FileSchemas {
   /** The latest version of the subject that the topic names. */
   readonly latest?: KnownSchema
   readonly latestId?: number
+  /** The ids in `byRef` that are no versions of that subject (`foreignRefs`). */
+  readonly foreign?: ReadonlySet<SchemaRef>
   /** The ids of the schemas that records name by their GUID. */
   readonly ids?: ReadonlyMap<SchemaRef, number>
   /** For the format `auto`: the Kafka Connect schema that a JSON Schema describes, if it describes one. */
@@ -46,6 +48,7 @@ export function valueDispatch(
   return new SchemaDispatch('value', {
     find: ref => supplied(schemas?.byRef.get(ref), json),
     latest: supplied(schemas?.latest, json),
+    foreign: schemas?.foreign,
     message,
     decoderOf(layout) {
       const reader = new LayoutReader(layout, schema, columns)

@@ -87,6 +87,36 @@ test('values without an id have the latest version of the subject, also if they 
   await assertComesBack(table)
 })
 
+for (const format of ['schema', 'auto'] as const) {
+  test(`${format}: a value that fits both ways has the topic's subject, unless its id is a version of that subject`, async () => {
+    const table = new SchemaTable({ format, subject: 'updates' })
+    const fields = ['a', 'b', 'c', 'd', 'email'].map(name => ({ name, type: ['null', 'string'], default: null }))
+    await table.register('updates', record('Update', ...fields))
+    const other = await table.register('other', record('Update', { name: 'note', type: 'string' }))
+    const both = avroOf(record('Update', ...fields), { email: 'ok' })
+    assert.deepEqual(both, framed(other.id, [4], 'ok'))
+    const byHeader = { value: both.subarray(5), headers: [guidHeader(other.guid)] }
+    assert.deepEqual(await table.write([both, byHeader, framed(1, both)]), {})
+    await table.write([both])
+    assert.deepEqual(table.columns()['email'], ['ok', null, 'ok', 'ok'])
+    assert.deepEqual(table.columns()['note'], [null, 'ok', null, null])
+    await assertComesBack(table)
+
+    const mixed = new SchemaTable({ format, subject: 'updates' })
+    await mixed.register('other', keySchema)
+    const older = await mixed.register('updates', record('Update', { name: 'note', type: 'string' }))
+    await mixed.register('updates', record('Update', ...fields))
+    await mixed.write([
+      framed(1, [14]),
+      both,
+      avroOf(record('Update', ...fields), { a: 'x' }),
+      { value: Buffer.from('\x02y'), headers: [{ key: '__value_schema_id', value: framed(older.id) }] },
+    ])
+    const { id, note, a } = mixed.columns()
+    assert.deepEqual({ id, note, a }, { id: [7n, null, null, null], note: [null, 'ok', null, 'y'], a: [null, null, 'x', null] })
+  })
+}
+
 test('the topic can name the Protobuf message', async () => {
   const table = new SchemaTable({ subject: 'shop', message: 'shop.Second' })
   await table.register('shop', protoSchema, 'PROTOBUF')

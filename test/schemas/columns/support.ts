@@ -65,7 +65,8 @@ export class SchemaTable extends JsonTable {
       await this.beforeLookup()
       return await registry[method](what)
     }
-    const lookup = { byId: through('byId'), byGuid: through('byGuid'), latest: through('latest') } as SchemaLookup
+    const subjectsOf: SchemaLookup['subjectsOf'] = schema => registry.subjectsOf(schema)
+    const lookup = { byId: through('byId'), byGuid: through('byGuid'), latest: through('latest'), subjectsOf }
     const warn = (message: string) => void this.warnings.push(message)
     const patience = new PatientLookup(env, new AbortController().signal, warn)
     const layouts = (this.layouts = new SchemaLayouts({ lookup, patience, jobs: registry.jobs, warn }))
