@@ -2,6 +2,7 @@ import { Plus } from 'lucide-react'
 import type { ReactNode } from 'react'
 import { ApiError } from '../../src/http/api/contract/api-error.ts'
 import { errorOf } from '../../src/http/api/contract/http-client.ts'
+import { savedVersionIn } from '../../src/http/api/contract/saved-version.ts'
 import type { SubjectSummary } from '../../src/http/api/contract/schemas.ts'
 import { useApi } from '../lib/api.ts'
 import { fetchSignedIn } from '../lib/credentials.ts'
@@ -50,10 +51,13 @@ function RegisterSchema({ subject, type }: Proposal): ReactNode {
 async function register(values: Values): Promise<string> {
   const subject = values.text('subject')
   if (/^\.\.?$/.test(subject)) throw new Error(`A URL cannot name the subject "${subject}".`)
+  const saved = savedVersionIn(values.text('schema'))
+  const references = referencesOf(values.text('references'))
   const schema = {
     schemaType: values.text('schemaType'),
     schema: values.text('schema'),
-    references: referencesOf(values.text('references')),
+    ...saved,
+    references: [...(saved?.references?.filter(({ name }) => !references.some(given => given.name === name)) ?? []), ...references],
   }
   const response = await fetchSignedIn(`./subjects/${encodeURIComponent(subject)}/versions`, {
     method: 'POST',

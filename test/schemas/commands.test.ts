@@ -124,3 +124,24 @@ test('a JSON property with a default may become required, with a warning that ol
   }
   assert.equal((await run(JSON.stringify({ properties, required: ['a'], title: 'next' }))).error, '')
 })
+
+test('register takes what show --json has printed, and a file in Latin-1', async () => {
+  const env = { BAYOU_URL: urlOf(await start()) }
+  const register = async (line: string, input: string) => JSON.parse(await output(env, `schemas register ${line} --json`, { input })).id
+  await register('money - --type avro', record('Money', a))
+  const ids = [
+    await register('strict - --type json', '{"type":"object","required":["id"]}'),
+    await register('cart - --type avro --reference Money=money', '["null", "Money"]'),
+    await register('event - --type protobuf', 'syntax = "proto3"; message M {}'),
+  ]
+  for (const id of ids) assert.equal(await register(`copy${id} -`, await output(env, `schemas show --id ${id} --json`)), id)
+  const saved = await output(env, 'schemas show strict --json')
+  assert.equal(await register('again - --type json', saved), ids[0])
+  await fails(bayou(env, 'schemas register other - --type avro', { input: saved }), 2, /type JSON, not AVRO/)
+  await register('keyword - --type json', '{"schema":"mine","type":"string"}')
+  assert.equal(JSON.parse(await output(env, 'schemas show keyword')).type, 'string')
+
+  const latin = await file('latin.proto', Buffer.from('// © José\nsyntax = "proto3"; message M {}', 'latin1'))
+  const { code, out, error } = await bayou(env, `schemas register latin ${latin} --json`)
+  assert.deepEqual([code, JSON.parse(out).id, /read as Latin-1/.test(error)], [0, ids[2], true])
+})

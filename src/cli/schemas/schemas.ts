@@ -1,4 +1,5 @@
 /** `bayou schemas`: the subjects of the schema registry, their versions, and an import from another registry. */
+import { isUtf8 } from 'node:buffer'
 import { createReadStream } from 'node:fs'
 import { unescape } from 'node:querystring'
 import { InvalidArgumentError, Option } from 'commander'
@@ -7,6 +8,7 @@ import { schemaLimits } from '../../../storage/schemas/refusal.ts'
 import type { Warned } from '../../../storage/schemas/registry.ts'
 import { readPemFile } from '../../config/text-file.ts'
 import { ApiError } from '../../http/api/contract/api-error.ts'
+import { savedVersionIn } from '../../http/api/contract/saved-version.ts'
 import { hunksOf, linesOf } from '../../http/api/display/changes.ts'
 import { realEnv } from '../../runtime/real-env.ts'
 import { ImportSource } from '../../http/registry/import-source.ts'
@@ -133,12 +135,17 @@ async function showChanges({ api, terminal, show }: Session, options: { from?: n
 }
 
 async function register({ api, terminal, show }: Session, options: RegisterOptions, subject: string, file: string): Promise<number> {
-  const schema = await textOf(file === '-' ? terminal.streams.stdin : createReadStream(file))
+  const text = await textOf(file === '-' ? terminal.streams.stdin : createReadStream(file), terminal)
+  const saved = savedVersionIn(text)
+  // Confluent's API leaves out the type of an Avro schema.
+  const schemaType = saved === null ? (options.type ?? typeOf(file, text)) : (saved.schemaType ?? options.type ?? 'AVRO')
+  if (schemaType !== (options.type ?? schemaType)) throw usageError(`the file has a schema of the type ${schemaType}, not ${options.type}`)
   const references = (options.reference ?? []).map(([name, target]) => {
     const [, other, version = -1] = /^(.*?)(?::(\d+))?$/s.exec(target)!
     return { name, subject: other, version: Number(version) }
   })
-  const body = { schema, schemaType: options.type ?? typeOf(file, schema), references }
+  const kept = saved?.references?.filter(({ name }) => !references.some(given => given.name === name)) ?? []
+  const body = { schema: text, ...saved, schemaType, references: [...kept, ...references] }
   const path = `${subjectPath(subject)}/versions?normalize=${options.normalize === true}`
   if (options.dryRun === true) {
     const { messages, warnings } = await ask<{ messages: string[] } & Warned>(api, `POST /compatibility${path}&verbose=true`, body)
@@ -194,8 +201,8 @@ async function sourceOf({ terminal }: Session, options: ImportOptions, address: 
   return new RemoteRegistry({ url: url.origin + url.pathname, authorization, ca }, realEnv.clock)
 }
 
-/** Reads UTF-8, or UTF-16 after its byte-order mark. */
-async function textOf(input: AsyncIterable<Buffer>): Promise<string> {
+/** Reads UTF-8, or the encoding of a byte-order mark. Other text is taken for Latin-1, which protoc accepts in comments. */
+async function textOf(input: AsyncIterable<Buffer>, terminal: Session['terminal']): Promise<string> {
   const chunks: Buffer[] = []
   let length = 0
   try {
@@ -205,7 +212,9 @@ async function textOf(input: AsyncIterable<Buffer>): Promise<string> {
       if (length > 2 * schemaLimits.bytes) throw new Error('it has more than 1 MiB')
     }
     const bytes = Buffer.concat(chunks)
-    const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)] ?? 'utf-8'
+    const marked = { fffe: 'utf-16le', feff: 'utf-16be', efbb: 'utf-8' }[bytes.toString('hex', 0, 2)]
+    const encoding = marked ?? (isUtf8(bytes) ? 'utf-8' : 'latin1')
+    if (encoding === 'latin1') terminal.warn('the schema is not in UTF-8, so it is read as Latin-1')
     return new TextDecoder(encoding, { fatal: true }).decode(bytes)
   } catch (error) {
     throw usageError(`the schema cannot be read: ${(error as Error).message}`)
