@@ -37,7 +37,7 @@ type Maker = (n: number) => object
 const inTurn = (texts: readonly string[]) => (n: number) => texts[n % texts.length]!
 const textsOf = (make: Maker) => (n: number) => JSON.stringify(make(n))
 
-class Dice {
+export class Dice {
   readonly next: () => number
 
   constructor(seed: number) {

@@ -1,7 +1,8 @@
-/** The table of docs/PERFORMANCE.md that has a row for each kind of JSON. */
+/** The tables of docs/PERFORMANCE.md that have a row for each kind of JSON, and for each kind of message with a schema. */
 import { kindTitles, kinds } from './json-kinds.ts'
 import { repeatedRun } from './published-figures.ts'
 import type { Report } from './results.ts'
+import { schemaKindTitles, schemaKinds } from './schema-kinds.ts'
 import { round } from './stats.ts'
 
 const heads = ['Into the table, MB/s', 'Over Kafka', 'Replay, MB/s', 'Over Kafka', 'CPU s/GB: in', 'merge', 'replay', 'Also as bytes, %']
@@ -19,4 +20,18 @@ export function renderKinds(report: Report): string | null {
     return rates[0] === undefined ? [] : [`| ${kindTitles[kind]} | ${[...rates, ...costs].map(round).join(' | ')} |`]
   })
   return rows.length === 0 ? null : [`| Messages | ${heads.join(' | ')} |`, `|---|${'--:|'.repeat(heads.length)}`, ...rows].join('\n')
+}
+
+/** Returns null if the run has no kind with a schema. */
+export function renderSchemaKinds(report: Report): string | null {
+  const run = repeatedRun(report, 'minio')
+  const rows = schemaKinds.flatMap(kind => {
+    const figures = ['inMicros', 'inRatio', 'replayMicros', 'replayRatio'].map(key => run.get(`schema-kinds-${kind}`, key))
+    return figures[0] === undefined ? [] : [`| ${schemaKindTitles[kind]} | ${figures.map(round).join(' | ')} |`]
+  })
+  const head = [
+    '| Messages | Into the table, CPU µs a message | Over JSON | Replay, CPU µs a message | Over JSON |',
+    '|---|--:|--:|--:|--:|',
+  ]
+  return rows.length === 0 ? null : [...head, ...rows].join('\n')
 }

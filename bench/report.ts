@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { renderGrowth } from './growth-table.ts'
 import { renderKeyFigures } from './key-figures.ts'
-import { renderKinds } from './kinds-table.ts'
+import { renderKinds, renderSchemaKinds } from './kinds-table.ts'
 import { plotsOf } from './plots.ts'
 import type { Plot } from './plots.ts'
 import {
@@ -49,6 +49,7 @@ export async function writeKeyFigures(files: readonly string[], root = checkout)
   await writeParts(join(root, 'docs', 'PERFORMANCE.md'), {
     run: isWhole ? head(report) : null,
     ...Object.fromEntries(tables.map(([name, table]) => [name, isWhole ? table : withHead(table)])),
+    'schema kinds': withHead(renderSchemaKinds(report)),
     bills: renderPublishedBills(report),
   })
   await writeParts(join(root, 'bench', 'README.md'), { details: withHead(renderPublishedDetails(report)) })

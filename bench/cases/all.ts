@@ -27,6 +27,7 @@ import { otherWriterCases } from './other-writers.ts'
 import { produceCases } from './produce.ts'
 import { backfillCases } from './backfill.ts'
 import { scaleCases } from './scale.ts'
+import { schemaKindCases } from './schema-kinds.ts'
 import { schemaCases } from './schemas.ts'
 import { securityCases } from './security.ts'
 import { sustainedCases } from './sustained.ts'
@@ -55,6 +56,7 @@ export const cases: readonly Case[] = [
   ...jsonCases,
   ...backfillCases,
   ...schemaCases,
+  ...schemaKindCases,
   ...scaleCases,
   ...growthCases,
   ...adminCases,

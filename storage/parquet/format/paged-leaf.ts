@@ -17,6 +17,8 @@ const ownForms: Readonly<Record<string, readonly [physical: number, ...encodings
   date: [physical.int32, encoding.deltaBinaryPacked],
   long: [physical.int64, encoding.deltaBinaryPacked],
   timestamp: [physical.int64, encoding.deltaBinaryPacked],
+  float: [physical.float, encoding.plain],
+  binary: [physical.byteArray, encoding.deltaLengthByteArray],
   double: [physical.double, encoding.plain],
   string: [physical.byteArray, encoding.deltaLengthByteArray, encoding.rleDictionary],
 }

@@ -1,6 +1,7 @@
 /**
  * Has the kernel print the JSON values of decoded rows (`kernels/assembly/print/`). A thread has one instance of it, which holds the columns
- * of the rows that were printed last. A column is loaded when a template first names it.
+ * of the rows that were printed last. A column is loaded when a template first names it. Of Avro and Protobuf, the kernel only decodes the
+ * pages.
  */
 import { isUtf8 } from 'node:buffer'
 import type { Address, PrintHost } from '../../kernels/interface.ts'
@@ -80,7 +81,7 @@ export function kernelPrinterOf(rows: TypedRows): KernelPrinter | null {
   if (!kernels.areUsed || generation !== undefined) return null
   const known = shared.get(leaves)
   if (known?.rows.templates === templates && known.rows.templateOf === templateOf) return known.printer
-  const printer = templates.some(isJsonTemplate) ? new KernelPrinter({ ...rows, from: 0 }) : null
+  const printer = templates.length > 0 ? new KernelPrinter({ ...rows, from: 0 }) : null
   shared.set(leaves, { rows, printer })
   return printer
 }
@@ -92,9 +93,11 @@ export class KernelPrinter {
   readonly #writer = new ValueWriter(0)
   #loaded: Loaded | null = null
   #hasTrapped = false
+  readonly #hasJson: boolean
 
   constructor(rows: TypedRows) {
     this.#rows = rows
+    this.#hasJson = rows.templates.some(isJsonTemplate)
   }
 
   get #hasFailed(): boolean {
@@ -129,7 +132,8 @@ export class KernelPrinter {
     const writer = this.#writer
     if (this.#hasFailed || writer.bytes !== thread!.output) return from
     const start = writer.used
-    const next = this.#attempt(() => this.#printRows(from, to, bytesEnough, ends, firstEnd)) ?? from
+    const range = [from, to, bytesEnough, ends, firstEnd] as const
+    const next = this.#attempt(() => (this.#hasJson ? this.#printRows(...range) : this.#printLayouts(...range))) ?? from
     const end = next > from ? ends[firstEnd + next - from - 1]! : start
     if (end > thread!.output.length) kernels.noteFault('the printer has written past its output')
     else if (next > from && (thread!.uncheckedBytes += end - start) >= SAMPLE_BYTES) this.#check(from, start, ends[firstEnd]!)
@@ -154,6 +158,16 @@ export class KernelPrinter {
       for (let i = 0; i < count; i++) ends[firstEnd + row - from + i] = words[ENDS / 4 + i]!
       row += count
     }
+    return row
+  }
+
+  #printLayouts(from: number, to: number, bytesEnough: number, ends: Int32Array, firstEnd: number): number {
+    const [writer, { output }, { rows }] = [this.#writer, thread!, this]
+    let row = from
+    while (row < to && writer.used < bytesEnough && writer.print(rows, row) && writer.bytes === output)
+      ends[firstEnd + row++ - from] = writer.used
+    // A row that has outgrown the output is left to the caller.
+    if (writer.bytes !== output) writer.use(output)
     return row
   }
 

@@ -32,6 +32,8 @@ export interface Codec {
   read(row: number): boolean
   /** Prints the row that `site.open` has selected. */
   print(): void
+  /** Says whether nothing else has written its leaves, or will until the next call. It may then make twins of them (`LeafColumn.twin`). */
+  setAlone?(isAlone: boolean): void
   /** The styles of well-known libraries. The first is that of a new codec. */
   readonly styles: readonly string[]
   /** Further styles that the values so far suggest. */
@@ -73,7 +75,7 @@ export class Site {
 
   leaf(type: LeafKind, path: ColumnPath): LeafCursor {
     const leaf = new LeafCursor(this.#leafOf(leafTypeOf(type), path))
-    this.leaves.push(leaf)
+    if (leaf.values.levels.length > 0) this.leaves.push(leaf)
     return leaf
   }
 
@@ -136,6 +138,11 @@ export class Site {
  */
 export function guideOf(leaves: readonly LeafCursor[]): LeafCursor {
   return leaves.find(({ values }) => values.levels.length > 0) ?? leaves[0]!
+}
+
+/** The leaves that have entries. A printer need not move the others. */
+export function withEntries(leaves: readonly LeafCursor[]): LeafCursor[] {
+  return leaves.filter(({ values }) => values.levels.length > 0)
 }
 
 export function setNulls(leaves: readonly LeafCursor[], row: number, repetition: number, level: number): void {

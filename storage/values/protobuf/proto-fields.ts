@@ -2,7 +2,7 @@
  * Reads the fields of Protobuf messages into typed columns, and prints them again: tags, presence and repetition (protobuf.dev, "Encoding"
  * and "Field Presence"). A `Part` reads and prints one value, and its *leaves* are the primitive columns that hold it.
  */
-import { guideOf, setNulls, skipEntries } from '../layout/codec.ts'
+import { guideOf, setNulls, skipEntries, withEntries } from '../layout/codec.ts'
 import type { Part, Site } from '../layout/codec.ts'
 import type { FieldMode } from '../layout/layout.ts'
 import type { LeafCursor } from '../layout/leaf-cursor.ts'
@@ -10,13 +10,22 @@ import { malformed } from '../layout/wire-input.ts'
 import { closeHead, openHead, putVarint } from '../layout/wire-output.ts'
 import { enter, wire } from './proto-skip.ts'
 
+export interface Message {
+  readonly fields: readonly Field[]
+  /** The fields for which `readAbsent` has something to do. */
+  filled: readonly Field[]
+}
+
+/** A part that may be the fields of a message. */
+export type MessagePart = Part & { readonly message?: Message | undefined }
+
 export interface FieldOptions {
   readonly number: number
   readonly mode: FieldMode
   readonly oneof?: number | undefined
   /** The wire type and the part for one value, which in a repeated field is one element. */
   readonly wire: number
-  readonly value: Part
+  readonly value: MessagePart
   /** The length of the path of the column. */
   readonly depth: number
   /** The repetition level of further elements; 0 if the field is not repeated. */
@@ -46,6 +55,17 @@ export class Field {
   lastMessage = 0
   /** The field's position among the fields of its message, in each of the field orders of `proto-codec.ts`. */
   readonly ranks: number[] = []
+  /** Whether no row has the field, so that a printer can leave it out. */
+  readonly isAbsent: boolean
+  /** Whether a message that lacks the field has NULL or an empty list for it. */
+  readonly mayBeNull: boolean
+  /** Set if its values are messages. */
+  readonly message: Message | undefined
+  /** Set while the field is dormant (`proto-dormant.ts`). */
+  wake: (() => void) | null = null
+  /** The leaves that are no twins. */
+  filled: readonly LeafCursor[]
+  readonly #moved: readonly LeafCursor[]
   readonly #site: Site
   readonly #read: Part['read']
   readonly #print: Part['print']
@@ -72,6 +92,11 @@ export class Field {
     this.#repetition = repetition
     this.#isImplicit = mode === 'implicit' && !this.isRepeated
     this.#isRequired = mode === 'required'
+    this.#moved = withEntries(value.leaves)
+    this.mayBeNull = !this.#isImplicit && !this.#isRequired
+    this.isAbsent = this.mayBeNull && this.#moved.length === 0
+    this.message = value.message
+    this.filled = value.leaves
   }
 
   /** Reads a value after its tag. `message` is the sequence number of the current message of this type. */
@@ -96,7 +121,7 @@ export class Field {
   /** Fills the leaves for a message that lacks the field. */
   readAbsent(row: number, repetition: number): void {
     if (this.#isRequired) throw malformed
-    if (!this.#isImplicit) return setNulls(this.leaves, row, repetition, this.isRepeated ? this.#depth : this.#depth - 1)
+    if (!this.#isImplicit) return setNulls(this.filled, row, repetition, this.isRepeated ? this.#depth : this.#depth - 1)
     const { input } = this.#site
     const { bytes, at, end } = input
     input.bytes = zeros
@@ -111,7 +136,7 @@ export class Field {
 
   print(): void {
     if (this.isRepeated) return this.#printRepeated()
-    if (!this.#isImplicit && !this.#isRequired && this.#guide!.level() < this.#depth) return skipEntries(this.leaves)
+    if (this.mayBeNull && this.#guide!.level() < this.#depth) return skipEntries(this.#moved)
     const { out } = this.#site
     const before = out.used
     putVarint(out, this.tag, 0)
@@ -121,6 +146,7 @@ export class Field {
   }
 
   #readValue(row: number, repetition: number, message: number): void {
+    this.wake?.()
     if (this.isRepeated) this.#site.input.spend(this.leaves.length)
     this.#read(row, this.lastMessage === message ? this.#repetition : repetition)
     this.lastMessage = message
@@ -133,7 +159,7 @@ export class Field {
 
   #printRepeated(): void {
     const guide = this.#guide!
-    if (guide.level() <= this.#depth) return skipEntries(this.leaves)
+    if (guide.level() <= this.#depth) return skipEntries(this.#moved)
     const site = this.#site
     const { out } = site
     const isPacked = this.choice
@@ -155,11 +181,12 @@ function isZero(bytes: Uint8Array, start: number, end: number): boolean {
 }
 
 /** Frames a part that reads to the end of its input: with a length prefix, or as the group with the number `group`. */
-export function framed(site: Site, { leaves, read, print }: Part, group: number | null): Part {
+export function framed(site: Site, { leaves, message, read, print }: MessagePart, group: number | null): MessagePart {
   const { input } = site
   const tag = group === null ? wire.length : group * 8 + wire.group
   return {
     leaves,
+    message,
     read: (row, repetition) => {
       const { end } = input
       const after = enter(input, tag)
