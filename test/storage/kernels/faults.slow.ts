@@ -1,5 +1,6 @@
 /** A kernel that is wrong, traps, runs out of memory or cannot start is reported, and the reference does its job. */
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 import { Kernel, MIB } from '../../../storage/kernels/kernel.ts'
 import { kernels } from '../../../storage/kernels/switch.ts'
@@ -153,3 +154,18 @@ for (const isLimited of [true, false])
     const faults = broker.log.flatMap(({ fault }) => fault?.split(':')[0] ?? [])
     assert.deepEqual(faults, isLimited ? ['the kernels cannot start'] : [])
   })
+
+test('under a limit of virtual memory, the kernels leave space for the Parquet library', { skip: process.platform !== 'linux' }, () => {
+  const script = `
+    const { Kernel } = await import('${import.meta.resolve('../../../storage/kernels/kernel.ts')}')
+    const started = [1, 2, 3, 4, 5, 6].map(() => Kernel.start(2 ** 21, {}))
+    await import('${import.meta.resolve('../../../storage/parquet/parquet-library.ts')}')
+    console.log(started.filter(Boolean).length)`
+  const kernelsUnder = gib => {
+    const command = [`ulimit -v ${gib * 2 ** 20} && exec "$@"`, 'sh', process.execPath, '--input-type=module', '-e', script]
+    return Number(execFileSync('sh', ['-c', ...command], { encoding: 'utf8' }))
+  }
+  // Node needs a WebAssembly memory too, to strip types.
+  assert.equal(kernelsUnder(22), 0)
+  assert.ok([1, 2, 3].includes(kernelsUnder(40)))
+})
