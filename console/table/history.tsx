@@ -82,7 +82,7 @@ export function Files({ topic }: { topic: string }): ReactNode {
               label="Files"
               rows={files}
               columns={fileColumns}
-              keyOf={({ path }) => path}
+              keyOf={file => `${files.indexOf(file)} ${file.path}`}
               empty={<Empty icon={FileX} title="No files" />}
             />
             {(total > limit || skip > 0) && (

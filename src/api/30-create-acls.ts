@@ -4,6 +4,7 @@ import { CreateAcls } from '../../protocol/messages/30-create-acls.ts'
 import type { CreateAclsRequest, CreateAclsResponse } from '../../protocol/messages/30-create-acls.ts'
 import { errorText } from '../../protocol/error-text.ts'
 import { CHANGES_PER_REQUEST_MAX, EXCESSIVE_BATCH } from '../metadata/metadata-limits.ts'
+import { warnOfIdleAcls } from '../security/acl-warnings.ts'
 import { NO_AUTHORIZER } from './29-describe-acls.ts'
 import { aclOf, logAcls } from './access/acl-codes.ts'
 import type { ApiHandler } from './common/services.ts'
@@ -19,7 +20,10 @@ export const createAcls: ApiHandler<CreateAclsRequest, CreateAclsResponse> = {
     const acls = creations.map(aclOf)
     const valid = acls.filter(acl => typeof acl !== 'string')
     const problem = await broker.acls.create(valid)
-    if (problem === null) logAcls('ACLs created', valid, broker, context)
+    if (problem === null) {
+      logAcls('ACLs created', valid, broker, context)
+      warnOfIdleAcls(new Map(valid.map(acl => [acl, [acl]])), true, broker.log)
+    }
     return {
       results: acls.map(acl => {
         if (typeof acl === 'string') return { errorCode: KafkaError.INVALID_REQUEST, errorMessage: errorText(acl) }

@@ -1,7 +1,7 @@
 /** `bayou acls`: list, create and delete. */
 import type { Command } from 'commander'
 import type { AclBinding } from '../http/api/contract/security.ts'
-import { clusterName, operations, wildcard } from '../security/acls.ts'
+import { clusterName, isUser, operations, wildcard } from '../security/acls.ts'
 import type { Operation, ResourceType } from '../security/acls.ts'
 import { repeated } from './arguments.ts'
 import { usageError } from './failure.ts'
@@ -53,6 +53,13 @@ async function create({ api, terminal, show }: Session, options: Options): Promi
     throw usageError(
       'an ACL needs a principal, an operation and a resource',
       'For example: --principal alice --operation read,describe --topic orders',
+    )
+  // The broker would store it, as Kafka does, and a denial would then protect nothing.
+  const typed = principals.find(principal => !isUser(principal))
+  if (typed !== undefined)
+    throw usageError(
+      `"${typed}" would match nobody: it has the type ${typed.split(':')[0]}, and all clients have the type User`,
+      `If it is the name of a user, write --principal User:${typed}`,
     )
   const shared = {
     permission: options.deny === true ? 'DENY' : 'ALLOW',

@@ -32,6 +32,11 @@ export const wildcard = '*'
 /** The principal that stands for all users. */
 export const everyone = 'User:*'
 
+/** ACLs can have principals of other types, such as `Group:admins`, but no client has one. */
+export function isUser(principal: string): boolean {
+  return principal.startsWith('User:')
+}
+
 /** The resources to which an ACL applies. */
 export interface ResourcePattern {
   readonly type: ResourceType

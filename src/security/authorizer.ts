@@ -125,6 +125,13 @@ export class Access {
     return decision
   }
 
+  /** Whether an ACL denies the operation. It may be refused without one, for lack of an ACL that allows it. */
+  isDenied(operation: Operation, type: ResourceType, name: string): boolean {
+    const denies = (entry: AclEntry): boolean =>
+      entry.permission === 'DENY' && (entry.operation === operation || entry.operation === 'ALL') && this.#concerns(entry)
+    return !this.#isSuper && this.#index.entriesFor(type, name).some(entries => entries.some(denies))
+  }
+
   /** Whether the operation is allowed on at least one resource of the type, existing or not (KIP-679). */
   canAny(operation: Operation, type: ResourceType): boolean {
     const kind = kindOf(operation, type)

@@ -276,7 +276,8 @@ export class AttachedTable {
   /** Records as the topic's `trouble` that the rows from `offset` on cannot be read from one of these files. */
   noteUnreadable(offset: Offset, files: readonly string[], error: unknown): void {
     const names = files.slice(0, FILES_NAMED).join(', ') + (files.length > FILES_NAMED ? ' …' : '')
-    this.#unreadable = { offset, rowsAsOf: this.rowsAsOf, reason: `offset ${offset} cannot be read from ${names}: ${messageOf(error)}` }
+    const reason = withoutPartitionValues(`offset ${offset} cannot be read from ${names}: ${messageOf(error)}`)
+    this.#unreadable = { offset, rowsAsOf: this.rowsAsOf, reason }
   }
 
   /** The rows with offsets [from, next) were read. */
@@ -296,7 +297,7 @@ export class AttachedTable {
       this.#warnedAt = nowMs
       warn(message, { topic: this.name, ...fields, err: error })
     }
-    return messageOf(error)
+    return withoutPartitionValues(messageOf(error))
   }
 
   async #poll(): Promise<void> {
@@ -367,4 +368,9 @@ export class AttachedTable {
 /** The version that a topic reads first: the last one whose rows are no records, or else the newest one (Infinity). */
 export function versionBefore({ fromVersion }: AttachConfig): number {
   return fromVersion === null || fromVersion === 0 ? Infinity : fromVersion - 1
+}
+
+/** Users who may not read the rows see the trouble too, so the paths of data files in it lose their values. The log has them. */
+function withoutPartitionValues(text: string): string {
+  return text.replaceAll(/(?:=[^/=]*\/[^/=]*)+\.parquet/g, path => path.replaceAll(/=[^/]*\//g, '=…/'))
 }

@@ -61,6 +61,15 @@ test('what is missing or wrong is named', async () => {
   assert.deepEqual([asked.code, asked.error.includes('alice-secret')], [0, false])
 })
 
+test('no ACL is created for a principal that can match nobody', async () => {
+  for (const name of ['system:serviceaccount:shop:reports', 'Group:x']) {
+    const options = `--deny --operation all --topic salaries --principal`
+    await fails(bayou(root(), `acls create ${options} ${name}`), 2, new RegExp(`would match nobody[^]*--principal User:${name}`))
+    assert.equal(JSON.parse(await output(root(), `acls create ${options} User:${name} --json`)).acls[0].principal, `User:${name}`)
+  }
+  assert.match(await output(root(), 'acls delete --topic salaries'), /Deleted 2 ACLs/)
+})
+
 test('users and ACLs are managed over both ports', async () => {
   for (const [index, admin] of [root(), overHttp(root())].entries()) {
     const [user, topic] = [`b=o,b${index}`, `owned${index}`]

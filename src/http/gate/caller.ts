@@ -22,6 +22,8 @@ export interface Need {
   readonly type: 'CLUSTER' | 'TOPIC' | 'TRANSACTIONAL_ID'
   /** Undefined for the cluster. */
   readonly name?: string | undefined
+  /** Another resource of the type. An ACL that denies the operation on it counts too, but one that allows it does not. */
+  readonly unlessDeniedOn?: string
   /** The subject of the registry for which the resource stands; null for the whole registry. */
   readonly subject?: string | null
   /** Set for monitoring figures, which a client whose identity has `isMonitor` may see without an ACL. */
@@ -94,9 +96,11 @@ export class Caller implements AuditedClient {
   }
 
   /** Returns whether the ACLs allow `need`. It writes nothing to the audit log, so it suits filtering lists. */
-  may({ operation, type, name, isMonitoring }: Need): boolean {
+  may({ operation, type, name, unlessDeniedOn, isMonitoring }: Need): boolean {
     if (isMonitoring === true && this.identity.isMonitor === true) return true
-    return this.#parts.authority?.authorizer?.accessOf(this.principal, this.clientHost).can(operation, type, name) ?? true
+    const access = this.#parts.authority?.authorizer?.accessOf(this.principal, this.clientHost)
+    if (access === undefined) return true
+    return access.can(operation, type, name) && (unlessDeniedOn === undefined || !access.isDenied(operation, type, unlessDeniedOn))
   }
 
   /** Returns whether the ACLs allow something that the client asked for by name. Unlike `may`, it writes a denial to the audit log. */
@@ -111,12 +115,13 @@ export class Caller implements AuditedClient {
   /** Throws ApiError unless `isGranted(need)`. `what` names the action in the error message. */
   require(need: Need, what = 'this'): void {
     if (this.isGranted(need)) return
-    const { operation, type, name, subject } = need
+    const { operation, type, name, unlessDeniedOn, subject } = need
     if (subject !== undefined)
       throw new ApiError(403, 'SCHEMAS_NOT_ALLOWED', `User is denied: ${what} needs ${operation} on ${auditedResource(type, name)}.`)
     const message =
       name === undefined ? `cluster: ${what} needs ${operation} on the cluster` : `topic ${name}: ${what} needs ${operation} on it`
-    throw new ApiError(403, `${type}_AUTHORIZATION_FAILED`, message, 'An administrator can allow it with an ACL.')
+    const denial = unlessDeniedOn === undefined ? '' : `, and no ACL that denies ${operation} on ${unlessDeniedOn}`
+    throw new ApiError(403, `${type}_AUTHORIZATION_FAILED`, message + denial, 'An administrator can allow it with an ACL.')
   }
 
   /** Returns whether `http.api` allows this. A refusal is written to the audit log. */

@@ -2,6 +2,7 @@
 import { kernels } from '../../../../storage/kernels/switch.ts'
 import { within } from '../../../../storage/tasks/timeout.ts'
 import { unservedBy } from '../../../api/common/unserved.ts'
+import { checkAcls } from '../../../doctor/acls.ts'
 import { checkAdvertised, checkCuts } from '../../../doctor/addresses.ts'
 import { checkHeldBack } from '../../../doctor/clients.ts'
 import { checkDuties } from '../../../doctor/duties.ts'
@@ -41,6 +42,7 @@ export async function doctorReport({ broker, source, storeMonitor, groupLags, li
       ...checkAdvertised(endpoints),
       ...checkCuts(broker.node.id, broker.peers.tunnels?.nodeIds ?? []),
       ...checkSecurity(config, name => (configOrigins[name] ?? 'default') !== 'default', clock.now()),
+      ...(broker.authorizer === null ? [] : checkAcls(broker.acls.all())),
       ...checkLiterals(literals()),
       ...checkFormerLogins(broker.node.id, formerLogins()),
       ...checkTables(source.topics()),

@@ -18,7 +18,10 @@ export function ruleOf(key: RouteKey, { slots }: AdminParts): Rule {
     auditedAs: 'Reading schemas',
     acl: ({ subject }: { subject: string }) => onSubject('read', subject),
   } as const
-  const toErase = { acl: ({ topic }: { topic: string }) => onTopic('DELETE', erasureResource(topic)), auditedAs: 'Erase' } as const
+  const toErase = {
+    acl: ({ topic }: { topic: string }) => ({ ...onTopic('DELETE', erasureResource(topic)), unlessDeniedOn: topic }),
+    auditedAs: 'Erase',
+  } as const
   const toSeeErasures = { acl: ({ topic }: { topic: string }) => onTopic('DESCRIBE', erasureResource(topic)), auditedAs: 'Erase' } as const
   const ofSchemas = { exposes: 'schemas', acl: 'each' } as const
   const ofLinks = { acl: () => onCluster('ALTER'), auditedAs: 'Link' } as const

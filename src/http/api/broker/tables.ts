@@ -32,6 +32,7 @@ import { invalid } from '../kafka/calls.ts'
 import type { Operations } from '../kafka/calls.ts'
 import { timeOf, topicOf } from '../kafka/partitions.ts'
 import type { BrokerContext } from './context.ts'
+import { pathsFor } from './file-paths.ts'
 import { previewOf } from './format-advice.ts'
 import { longTransactions, transactionWarnings } from './long-transactions.ts'
 import type { AdminParts } from './parts.ts'
@@ -84,13 +85,14 @@ export const tableOperations: Operations<Exclude<keyof typeof tableRoutes, 'POST
     return await vendor.vend(record, folder, context)
   }),
 
-  'GET /topics/:topic/table/files': withTopic(async ({ skip, limit }, record, { parts }) => {
+  'GET /topics/:topic/table/files': withTopic(async ({ skip, limit }, record, { parts, caller }) => {
     const { state } = await openTable(record, parts)
     const all = (state?.files ?? []).toSorted((a, b) => b.modifiedMs - a.modifiedMs)
     const shown = all.slice(skip, skip + limit)
+    const pathOf = pathsFor(caller, record, state)
     return {
       total: all.length,
-      files: shown.map(file => ({ path: file.key, bytes: file.objectBytes, rows: rowsOf(file), modifiedAt: file.modifiedMs })),
+      files: shown.map(file => ({ path: pathOf(file.key), bytes: file.objectBytes, rows: rowsOf(file), modifiedAt: file.modifiedMs })),
     }
   }),
 
