@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 // Runs Bayou on the Node version that it needs, whichever version runs this file. Uses only syntax that old versions understand.
 import { spawn } from 'node:child_process'
+import { existsSync, readFileSync } from 'node:fs'
 import module from 'node:module'
 import os from 'node:os'
 import { dirname, join } from 'node:path'
@@ -34,16 +35,22 @@ const allocatorIsSet =
   Object.keys(allocator).some(function (name) {
     return process.env[name] !== undefined
   })
+/**
+ * V8 reserves 8 GiB of address space for each WebAssembly memory, and a broker has several. With this flag it reserves only their size, and
+ * checks each access instead. That is slower, so it is only for a low `ulimit -v`.
+ */
+const smallMemories = '--disable-wasm-trap-handler'
+const addressFlags = addressSpaceBytes() < 64 * Math.pow(2, 30) && process.execArgv.indexOf(smallMemories) < 0 ? [smallMemories] : []
 /** How often the child of `runOn` checks that its launcher still runs. */
 const launcherCheckMs = 200
 
 if (nodeMajor >= majorMin) {
-  if (!allocatorIsSet && typeof process.execve === 'function') {
+  if ((!allocatorIsSet || addressFlags.length > 0) && typeof process.execve === 'function') {
     // Replaces this process with a new one that has these settings. Does not return.
     process.execve(
       process.execPath,
-      [process.execPath].concat(nodeFlags, process.execArgv, process.argv.slice(1)),
-      Object.assign({}, process.env, allocator),
+      [process.execPath].concat(allocatorIsSet ? [] : nodeFlags, addressFlags, process.execArgv, process.argv.slice(1)),
+      Object.assign({}, process.env, allocatorIsSet ? {} : allocator),
     )
   }
   endWithLauncher()
@@ -55,6 +62,11 @@ if (nodeMajor >= majorMin) {
       runOn(found.ownNode())
     })
     .catch(refuse)
+}
+
+function addressSpaceBytes() {
+  const limit = existsSync('/proc/self/limits') && /^Max address space +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))
+  return limit ? Number(limit[1]) : Infinity
 }
 
 /**

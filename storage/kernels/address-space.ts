@@ -1,8 +1,11 @@
 /** Under `ulimit -v`, the kernels leave the address space to the Parquet library, which has no fallback. */
 import { existsSync, readFileSync } from 'node:fs'
 
-/** V8 reserves 8 GiB for each WebAssembly memory, whatever its size. One more is for the rest of its thread. */
-const MEMORY_BYTES = 9 * 2 ** 30
+/**
+ * V8 reserves 8 GiB for each WebAssembly memory. With the flag, which `bin/bayou.js` sets under a low limit, it reserves the memory's
+ * size, at most 1 GiB. One more is for the rest of its thread.
+ */
+const MEMORY_BYTES = (process.execArgv.includes('--disable-wasm-trap-handler') ? 2 : 9) * 2 ** 30
 
 /** Throws unless so many further WebAssembly memories fit. Only Linux has such a limit. */
 export function assertSpaceFor(memories: number): void {

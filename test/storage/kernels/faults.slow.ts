@@ -1,6 +1,7 @@
 /** A kernel that is wrong, traps, runs out of memory or cannot start is reported, and the reference does its job. */
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { Kernel, MIB } from '../../../storage/kernels/kernel.ts'
 import { kernels } from '../../../storage/kernels/switch.ts'
@@ -154,6 +155,13 @@ for (const isLimited of [true, false])
     const faults = broker.log.flatMap(({ fault }) => fault?.split(':')[0] ?? [])
     assert.deepEqual(faults, isLimited ? ['the kernels cannot start'] : [])
   })
+
+test('under a low limit of virtual memory, the command has space for many memories', { skip: process.platform !== 'linux' }, () => {
+  const probe = 'data:text/javascript,process.on("exit",()=>[1,2,3,4].map(()=>new WebAssembly.Memory({initial:1,maximum:4096})))'
+  const command = [process.execPath, '--import', probe, join(import.meta.dirname, '../../../bin/bayou.js'), '--version']
+  const { status, stderr } = spawnSync('sh', ['-c', `ulimit -v ${16 * 2 ** 20} && exec "$@"`, 'sh', ...command], { encoding: 'utf8' })
+  assert.deepEqual([status, stderr], [0, ''])
+})
 
 test('under a limit of virtual memory, the kernels leave space for the Parquet library', { skip: process.platform !== 'linux' }, () => {
   const script = `
