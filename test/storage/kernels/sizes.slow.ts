@@ -52,8 +52,8 @@ class Rows {
   }
 
   get printer() {
-    const { columns } = this
-    return kernelPrinterOf({ ...columns, templateOf: columns.templateOf.slice(), generation: undefined })
+    const { leaves, templates, templateOf } = this.columns
+    return kernelPrinterOf({ hasTemplates: true, from: 0, leaves, templates, templateOf: templateOf.slice() })
   }
 }
 
@@ -89,7 +89,7 @@ test('the output of the printer may end at each byte of a document', t => {
       const start = (writer.used = OUTPUT_BYTES - left)
       const isPrinted = printer.print(rows.count - 1, rows.count, 2 * OUTPUT_BYTES, ends, 0) === rows.count
       // The reference, which prints unusual values for the kernel, reserves more than it needs.
-      if (left < document.length || left === 200) assert.equal(isPrinted, left === 200, `${document} in ${left} bytes`)
+      if (left < document.length || left === 200) assert.equal(isPrinted, left === 200, `${left} bytes`)
       assert.equal(textOf(writer, start).toString(), isPrinted ? document.toString() : '')
       exactFits += Number(isPrinted && left === document.length)
     }
