@@ -42,7 +42,7 @@ export async function doctorReport({ broker, source, storeMonitor, groupLags, li
       ...checkAdvertised(endpoints),
       ...checkCuts(broker.node.id, broker.peers.tunnels?.nodeIds ?? []),
       ...checkSecurity(config, name => (configOrigins[name] ?? 'default') !== 'default', clock.now()),
-      ...(broker.authorizer === null ? [] : checkAcls(broker.acls.all())),
+      ...(config['authorizer.class.name'] === '' ? [] : checkAcls(broker.acls.all())),
       ...checkLiterals(literals()),
       ...checkFormerLogins(broker.node.id, formerLogins()),
       ...checkTables(source.topics()),
