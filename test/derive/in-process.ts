@@ -10,6 +10,7 @@ import type { SizedSchema } from '../../storage/schemas/schema-layouts.ts'
 import { defaultConfig } from '../../src/config/settings.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { SCHEMA_COLUMNS_MAX } from '../../src/sql/derive/calls.ts'
+import { withDecodedFields } from '../../src/sql/derive/decoded-fields.ts'
 import { Evaluator } from '../../src/sql/derive/evaluator.ts'
 import { withNamedFields } from '../../src/sql/derive/named-fields.ts'
 import { planFormat, planOf, planText } from '../../src/sql/derive/plan.ts'
@@ -26,9 +27,9 @@ const layouts = {
 const typing = new TrialTyping({ env: realEnv, parquet: new InlineParquet(), layouts })
 
 /** Registers a schema, and returns the bytes in front of its values. */
-export function register(type: 'AVRO' | 'PROTOBUF' | 'JSON', text: string): Buffer {
+export function register(type: 'AVRO' | 'PROTOBUF' | 'JSON', text: string, dependencies = []): Buffer {
   const [id, prefix] = [FIRST_ID + schemas.length, Buffer.alloc(type === 'PROTOBUF' ? 6 : 5)]
-  schemas.push({ schema: layoutOf({ type, text, dependencies: [] }) ?? 'json', length: text.length, id })
+  schemas.push({ schema: layoutOf({ type, text, dependencies }) ?? 'json', length: text.length, id })
   prefix.writeInt32BE(id, 1)
   return prefix
 }
@@ -60,16 +61,17 @@ export async function compiled(
   const config = valuesConfigOf({}, defaultConfig())
   const names = [...new Set((await job.inspect(sql)).references.map(({ path }) => path.join('.')))]
   const sources = []
+  const idsOf = (topic: string) => samples[topic]!.flatMap(one => (Buffer.isBuffer(one) && one[0] === 0 ? one.readInt32BE(1) : []))
   const columnsOf = async (batch: Uint8Array, more = {}) =>
     valueFieldsOf(await typing.columnsOf({ topic: 't', config: { ...config, ...more }, table: null }, [batch]))
   for (const topic of names) {
     const batch = batchOf(samples[topic]!)
-    const fields = await columnsOf(batchOf([...older, ...samples[topic]!]))
+    const known = idsOf(topic).flatMap(id => schemas[id - FIRST_ID]?.schema ?? [])
+    const fields = withDecodedFields(await columnsOf(batchOf([...older, ...samples[topic]!])), known)
     const found = await withNamedFields(job, sql, fields, batch, named => columnsOf(named, { columnsMax: SCHEMA_COLUMNS_MAX }))
     sources.push({ paths: [[topic]], fields, ...found })
   }
   const shapes = await job.derive('compile', { sql, sources })
-  const idsOf = (topic: string) => samples[topic]!.flatMap(one => (Buffer.isBuffer(one) && one[0] === 0 ? one.readInt32BE(1) : []))
   const plans = shapes.sources.map((shape, at) => ({ ...shape, configs: {}, schemaIds: idsOf(names[at]!) }))
   const plan = read({ plan: planText({ v: planFormat, ...shapes, ...shapes.findings, sources: plans }) })
   /** Runs one step over partition 0 of a source. A step that takes long ends early, and names the `next` record. */

@@ -154,7 +154,7 @@ test('derived topics in one broker', async t => {
     assert.deepEqual(await derivedValues(broker, 'of-avro'), [...rows, '{"n":6,"name":"e"}'])
   })
 
-  await t.test('Avro: nanoseconds that have no column fail their record if the query passes them on', async () => {
+  await t.test('Avro: times keep their nanoseconds, also in a list, and those in a text fail their record', async () => {
     const nanos = { type: 'long', logicalType: 'timestamp-nanos' }
     const fields = [
       { name: 'one', type: nanos },
@@ -173,10 +173,11 @@ test('derived topics in one broker', async t => {
     await derive('of-times', 'SELECT one, list, text FROM times')
     assert.deepEqual(await derivedValues(broker, 'of-times'), [
       JSON.stringify({ one: '1970-01-01T00:00:00.000001001Z', list: [usual.text], text: usual.text }),
+      JSON.stringify({ one: '1970-01-01T00:00:00.000001001Z', list: [usual.text, '1970-01-01T00:00:00.000001001Z'], text: usual.text }),
     ])
     assert.deepEqual(
       (await api.call('GET /derived-topics/:topic/errors', { topic: 'of-times' })).failures.map(one => `${one.offset} ${one.field}`).sort(),
-      ['1 list', '2 text'],
+      ['2 text'],
     )
   })
 

@@ -2,6 +2,7 @@
  * Looks up the schemas of the records in one source topic of a derived topic. Each record is read with its writer's schema, under
  * the field names that were the newest when the query was set (ADR 146). A *step* is one run of the query over some records.
  */
+import { foreignRefs } from '../../../storage/flush/topic-schemas.ts'
 import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
 import type { ValuesConfig } from '../../../storage/partition/types.ts'
 import type { SizedSchema } from '../../../storage/schemas/schema-layouts.ts'
@@ -27,7 +28,8 @@ export class SourceSchemas {
   /** The schemas that the source had when the query was set, the newest first. */
   #known: { readonly id: number; readonly layout: Layout }[] | undefined
   readonly #readers = new WeakMap<SizedSchema, Layout>()
-  #latestId: number | undefined
+  #latest: SizedSchema | undefined
+  #foreign: ReadonlySet<SchemaRef> = new Set()
 
   constructor(plan: SourcePlan, layouts: Layouts, config: Config) {
     this.#plan = plan
@@ -50,7 +52,7 @@ export class SourceSchemas {
     return {
       ...this.#config,
       ...(found.length > 0 && { columnsMax: readers.size + schemas.connect.size > 0 ? SCHEMA_COLUMNS_MAX : this.#config.columnsMax }),
-      schemas: { ...schemas, ...(this.#latestId !== undefined && { latestId: this.#latestId }) },
+      schemas: { ...schemas, foreign: this.#foreign, ...(this.#latest?.id !== undefined && { latestId: this.#latest.id }) },
     }
   }
 
@@ -62,7 +64,8 @@ export class SourceSchemas {
     this.#known ??= (await Promise.all(this.#plan.schemaIds.map(byId))).flatMap(({ schema }, at) =>
       typeof schema === 'string' ? [] : [{ id: this.#plan.schemaIds[at]!, layout: withDeclaredTypes(schema) }],
     )
-    if (this.#config.subject !== undefined) this.#latestId = answered(await this.#layouts.latest(this.#config.subject)).id
+    if (this.#config.subject !== undefined) this.#latest = answered(await this.#layouts.latest(this.#config.subject))
+    await this.find([])
   }
 
   /** Rejects if the registry does not answer. */
@@ -73,6 +76,7 @@ export class SourceSchemas {
       this.#found.set(ref, found)
     }
     await Promise.all(refs.map(findOne))
+    this.#foreign = await foreignRefs(this.#layouts, this.#config.subject, this.#latest, [...this.#found])
   }
 
   /** A writer that is older than the query's schema also gets the defaults of the fields that were added since, as it does in a table. */

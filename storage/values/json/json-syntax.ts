@@ -17,7 +17,7 @@ export const braceClose = 0x7d
 const bracketClose = 0x5d
 export const letterN = 0x6e
 export const letterT = 0x74
-const nestingMax = 100
+export const nestingMax = 100
 
 /** The kind of a value by its first byte, 0 if no value begins with it. */
 export const kinds = new Uint8Array(256)

@@ -18,9 +18,10 @@ import { configsOf } from '../../../topics/topic-configs.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import { SCHEMA_COLUMNS_MAX } from '../../../sql/derive/calls.ts'
 import type { Findings, QuerySource } from '../../../sql/derive/calls.ts'
+import { hasDecodedFields, withDecodedFields } from '../../../sql/derive/decoded-fields.ts'
 import { formWarnings } from '../../../sql/derive/forms.ts'
 import { withNamedFields } from '../../../sql/derive/named-fields.ts'
-import { hasHadOtherKeys, planFormat, planText } from '../../../sql/derive/plan.ts'
+import { decodingFormat, hasHadOtherKeys, planFormat, planText } from '../../../sql/derive/plan.ts'
 import type { Plan, SourcePlan } from '../../../sql/derive/plan.ts'
 import { valuesConfigOf } from '../../../sql/derive/source-schemas.ts'
 import { SqlError } from '../../../sql/errors.ts'
@@ -87,7 +88,7 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
   })
   const { starred, inMicroseconds, declared, outlines } = findings
   const sources = compiled.sources.map((shape, at) => ({ ...shape, configs: typed[at]!.configs, schemaIds: typed[at]!.schemaIds }))
-  const needed: Plan = { v: planFormat, ...compiled, sources }
+  const needed: Plan = { v: sources.some(({ fields }) => hasDecodedFields(fields)) ? decodingFormat : planFormat, ...compiled, sources }
   const left = PLAN_LENGTH_MAX - planText(needed).length
   if (left < 0 && surveys) return await define(job, sql, context, false)
   if (left < 0) throw new SqlError('invalid', 'the query names too many fields', 'Name fewer.')
@@ -174,7 +175,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
     const fields = withColumnsOf(schema, table === null ? [] : valueFieldsOf(table), config)
     return {
       configs,
-      found: { fields },
+      found: { fields: withDecodedFields(fields, [schema]) },
       schemaIds: id === undefined ? [] : [id],
       sampled: null,
       lacksColumns: tableLacks,
@@ -192,7 +193,9 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
   const latest = refs.length === 0 ? [] : await Promise.all(Array.from(new Set(subjects), async name => (await layouts.latest(name)).id))
   const ids = [...latest, ...written.toSorted((a, b) => (b ?? 0) - (a ?? 0))].filter(id => id !== undefined)
   const unlimited = { topic: topic.name, config: { ...config, columnsMax: SCHEMA_COLUMNS_MAX }, table: null }
-  const fields = valueFieldsOf(metadata)
+  const schemaIds = [...new Set(ids)].slice(0, SCHEMAS_MAX)
+  const schemas = await Promise.all(schemaIds.map(async id => (await layouts.byRef(id)).schema))
+  const fields = withDecodedFields(valueFieldsOf(metadata), schemas)
   const held = sample.batch === null ? 0 : await heldBy(topic, context)
   // Typing whole messages takes long, but only what the query names is typed of the larger sample.
   const isCut = sql !== null && sample.records < Math.min(held, SAMPLE_RECORDS) && sample.formats.includes('JSON')
@@ -203,7 +206,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
   return {
     configs,
     found: found ?? { fields },
-    schemaIds: [...new Set(ids)].slice(0, SCHEMAS_MAX),
+    schemaIds,
     sampled: isAuto || isAll ? null : larger.records,
     lacksColumns:
       found?.isCut === false ? tableLacks && !isAll : tableLacks || values.missed.some(({ reason }) => WITHOUT_COLUMN.has(reason)),

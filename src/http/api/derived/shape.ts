@@ -141,7 +141,7 @@ function completed(
     losesChanges: lost.length > 0,
     ...(passesDeletes && { passesDeletes }),
     ...(skipsFiltered !== undefined && { skipsFiltered }),
-    ...(skipsFiltered === true && { v: skippingFormat }),
+    ...(skipsFiltered === true && { v: Math.max(plan.v, skippingFormat) }),
   }
   const droppedDeletes = dropsDeletes(shaped, topic, sources, config)
   const when = losesKeys(plan)

@@ -1,15 +1,19 @@
 /** The relations that stand for the sources in the statement of a derived topic. */
 import { topicSchemaString } from '../../../../storage/delta/schema.ts'
 import { withValueFields } from '../../../../storage/delta/value-columns.ts'
-import type { DeltaField } from '../../../../storage/parquet/foreign/json-text.ts'
+import type { DeltaField, DeltaType } from '../../../../storage/parquet/foreign/json-text.ts'
 import { templateColumn } from '../../../../storage/parquet/format/typed-chunks.ts'
+import { listStep, mapStep } from '../../../../storage/values/repeats.ts'
+import { pathName } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
+import { hasDecodedFields } from '../../derive/decoded-fields.ts'
 import { orderName, rowName, sourceName } from '../../derive/plan.ts'
-import type { SourceShape } from '../../derive/plan.ts'
+import type { SourceShape, UsedField } from '../../derive/plan.ts'
 import { messageColumns, withDescendants } from '../../fields/columns.ts'
 import type { Column } from '../../fields/columns.ts'
 import { identifier, literal, typeText } from '../../sql-text.ts'
 import { fieldsOf } from '../../tables.ts'
+import { itemOf } from './typed-fields.ts'
 
 const newTable = {
   id: '',
@@ -25,9 +29,21 @@ export const ownColumns: readonly DeltaField[] = fieldsOf(null)
 /** Cache for `tableFields`: one evaluation of a query asks for the same fields many times. */
 const tables = new WeakMap<readonly ValueField[], readonly DeltaField[]>()
 
-/** The columns of a table that has these typed ones. */
+/** The columns of a table that has these typed ones. Decoded fields have the type `json`. */
 export function tableFields(fields: readonly ValueField[]): readonly DeltaField[] {
-  return tables.get(fields) ?? tables.set(fields, fieldsOf(withValueFields(newTable, fields) ?? newTable)).get(fields)!
+  return tables.get(fields) ?? tables.set(fields, withJson(fieldsOf(withValueFields(newTable, fields) ?? newTable), fields)).get(fields)!
+}
+
+function withJson(columns: readonly DeltaField[], fields: readonly ValueField[]): readonly DeltaField[] {
+  const typeOf = (type: DeltaType, field: UsedField): DeltaType => {
+    if (typeof field.type === 'string')
+      return field.isDecoded === true && field.type === 'binary' ? { kind: 'primitive', name: 'json' } : type
+    if (type.kind === 'array') return { ...type, element: typeOf(type.element, itemOf(field.type)) }
+    if (type.kind === 'map') return { ...type, value: typeOf(type.value, itemOf(field.type)) }
+    return type.kind === 'struct' ? { ...type, fields: withJson(type.fields, field.type) } : type
+  }
+  const decoded = new Map(fields.filter(field => hasDecodedFields([field])).map(field => [field.name, field]))
+  return columns.map(column => (decoded.has(column.name) ? { ...column, type: typeOf(column.type, decoded.get(column.name)!) } : column))
 }
 
 /** Returns all columns of these fields, including the nested fields of structs. */
@@ -38,6 +54,13 @@ export function columnsOf(fields: readonly ValueField[]): Column[] {
 /** The name of a column's primitive type; empty for any other type. */
 export function leafTypeOf({ type }: Column): string {
   return type.kind === 'primitive' ? type.name : ''
+}
+
+/** The `pathName` of the leaf of a column that has no children. */
+export function leafPathOf({ steps }: Column): string {
+  return pathName(
+    steps.flatMap(step => (typeof step === 'string' ? [step] : step.into === 'map' ? [mapStep, 'value'] : [listStep, 'element'])),
+  )
 }
 
 /**

@@ -1,7 +1,8 @@
 /** Recognizes the names that a query uses among the members of JSON objects, without making a string of each name. */
-import { parsedString, quote, skipValue } from '../../../../../storage/values/json/json-syntax.ts'
+import { nestingMax, parsedString, quote, skipValue } from '../../../../../storage/values/json/json-syntax.ts'
 import { closingQuote, foundNumber } from '../../../../../storage/values/json/json-text.ts'
 import { KnownText } from '../../../../../storage/values/known-text.ts'
+import { valueLimits } from '../../../../../storage/values/layout/wire-input.ts'
 import { columnName } from '../../../../../storage/values/value-fields.ts'
 import type { Members } from '../../../derive/plan.ts'
 import { folded } from '../../../sql-text.ts'
@@ -62,6 +63,8 @@ export class Field {
 /** Comparing the bytes of so many names is faster than decoding one. */
 const FEW_MEMBERS = 16
 const OTHERS_MAX = 1000
+/** `skipValue` counts levels from here to `nestingMax`, so it accepts every document that was printed from Avro or Protobuf. */
+const FIRST_LEVEL = nestingMax - valueLimits.depth
 const BACKSLASH = 0x5c
 const number = foundNumber()
 
@@ -81,7 +84,7 @@ export class MemberFinder {
   /** As `skipValue`, but faster for the usual strings. */
   skip(start: number, end: number): number {
     const { bytes } = this
-    if (start >= end || bytes[start] !== quote) return skipValue(bytes, start, end, number, 0)
+    if (start >= end || bytes[start] !== quote) return skipValue(bytes, start, end, number, FIRST_LEVEL)
     const special = skipPlain(this.#view, start + 1, Math.min(end, bytes.length - plainSlack))
     const close = special < end && bytes[special] === quote ? special : closingQuote(bytes, special - 1, end)
     return close < 0 ? -1 : close + 1

@@ -2,143 +2,157 @@
  * Provides, for each source record of a derived topic, the JSON document from which fields are copied: the text of a field that the query
  * only passes on is copied (`Copy`). A *step* is one evaluation of the query over some records.
  *
- * A plain JSON value is used as it is. A value with a schema is printed as JSON: the encoder that flushes use types it together with only
- * the records of the same schema, so that records of other schemas cannot affect its types.
+ * A plain JSON value is used as it is. Avro and Protobuf are printed from their bytes (ADR 206), and JSON with a schema from its columns.
  */
-import type { DuckDBConnection } from '@duckdb/node-api'
-import type { SchemaRef } from '../../../../../storage/values/schema/schema-ids.ts'
-import { columnName, schemaOwner } from '../../../../../storage/values/value-fields.ts'
+import type { RecordCursor } from '../../../../../protocol/records/record.ts'
 import type { AsBytesReason } from '../../../../../storage/values/as-bytes-reasons.ts'
-import { rowName } from '../../../derive/plan.ts'
-import type { FieldPath } from '../../../derive/plan.ts'
-import { messageColumns } from '../../../fields/columns.ts'
-import type { Column } from '../../../fields/columns.ts'
-import { folded, identifier, literal } from '../../../sql-text.ts'
+import { readingOf, withDeclaredTypes } from '../../../../../storage/values/auto/readings.ts'
+import { AvroPrinter } from '../../../../../storage/values/documents/avro-printer.ts'
+import type { DocumentPrinter } from '../../../../../storage/values/documents/document-printer.ts'
+import { ProtobufPrinter } from '../../../../../storage/values/documents/protobuf-printer.ts'
+import { braceOpen, skipPrelude } from '../../../../../storage/values/json/json-syntax.ts'
+import type { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
+import { SchemaDispatch, wantedOf } from '../../../../../storage/values/schema/schema-dispatch.ts'
+import type { SchemaRef } from '../../../../../storage/values/schema/schema-ids.ts'
+import { columnName } from '../../../../../storage/values/value-fields.ts'
+import type { FieldPath, SourceShape } from '../../../derive/plan.ts'
+import { folded } from '../../../sql-text.ts'
 import { locate } from './locate.ts'
-import { isNanos, nanosOf, timeText } from '../nanoseconds.ts'
-import { leafTypeOf, relationOf, tableFields } from '../relations.ts'
 import type { StepRecords } from './step-records.ts'
-import { nextFile, typeWhole } from './typed-records.ts'
+import { typedDocumentsOf } from './typed-documents.ts'
+import type { TypedDocument } from './typed-documents.ts'
 import type { Typing } from './typed-records.ts'
 
 /** Why a record has no document, or the field that cannot be taken from it. */
 export type DocumentFailure = AsBytesReason | { readonly field: string }
 
-/** The documents of a step. Arrays and maps are indexed by the row number of the record. */
-export interface Documents {
-  readonly wanted: readonly SchemaRef[]
-  /** Where the JSON begins and ends in the bytes of its record; it begins at -1 if it is not there. */
-  readonly starts: Int32Array
-  readonly ends: Int32Array
-  readonly printed: ReadonlyMap<number, Uint8Array>
-  readonly failed: ReadonlyMap<number, DocumentFailure>
+interface Reader {
+  read(bytes: Uint8Array, start: number, end: number, hasRows: boolean): boolean
 }
 
-/** Finds the documents of a step. `rowCounts` is by record. It prints only records that yield rows, and none if `copies` is empty. */
-export async function documentsOf(
-  connection: DuckDBConnection,
-  records: StepRecords,
-  rowCounts: Int32Array,
-  copies: readonly FieldPath[],
-  options: Typing['options'],
-): Promise<Documents> {
-  const [starts, ends] = [new Int32Array(records.count).fill(-1), new Int32Array(records.count)]
-  const [printed, failed] = [new Map<number, Uint8Array>(), new Map<number, DocumentFailure>()]
-  const bySchema = new Map<string, number[]>()
-  const envelopes = new Map<string, boolean>()
-  records.forEach((record, row) => {
-    if (row >= records.count) return false
-    const found = record.valueStart < 0 ? -1 : locate(record, options, envelopes)
-    ends[row] = typeof found === 'object' ? found[1] : record.valueEnd
-    if (typeof found !== 'string') starts[row] = typeof found === 'object' ? found[0] : found
-    else if (copies.length > 0 && rowCounts[row]! > 0) (bySchema.get(found) ?? bySchema.set(found, []).get(found)!).push(row)
-    return true
-  })
-  const wanted = new Set<SchemaRef>()
-  const copied = new Set(copies.map(({ path }) => folded(columnName(path[0]!, true))))
-  for (const alike of bySchema.values()) {
-    const file = nextFile()
-    const typed = typeWhole({ records, rows: alike, options, file })
-    for (const ref of typed.wanted) wanted.add(ref)
-    if (wanted.size > 0) continue
-    for (const [at, reason] of typed.unread) failed.set(alike[at]!, reason)
-    for (const [at, missed] of typed.missed) {
-      const field = copies.map(({ path }) => path.join('.')).find(path => missed.some(other => areNested(path, other)))
-      if (field !== undefined) failed.set(alike[at]!, { field })
-    }
-    if (typed.unread.size === alike.length) continue
-    const roots = messageColumns(tableFields(typed.fields)).filter(({ fields }) => fields[0] !== schemaOwner)
-    const document = objectOf(roots, '', name => copied.has(folded(columnName(name, true))))
-    const sql = `SELECT ${document} FROM (${relationOf({ fields: typed.fields, own: [] }, literal(file))}) AS t ORDER BY ${rowName}`
-    for (const [at, [json]] of (await connection.runAndReadAll(sql)).getRows().entries())
-      printed.set(alike[at]!, Buffer.from(json as string))
+/** Printed documents are kept for a second reader until they have so many bytes together. */
+const KEPT_BYTES_MAX = 12 * 1024 * 1024
+
+export class Documents {
+  readonly #records: StepRecords
+  readonly #options: Typing['options']
+  readonly #out: PrintedBytes
+  readonly #isWanted: (name: string) => boolean
+  readonly #dispatch: SchemaDispatch
+  readonly #envelopes = new Map<string, boolean>()
+  /** By row: where its printed document lies in `#out`, and its printer. The end is 0 if there is none. */
+  readonly #starts: Int32Array
+  readonly #ends: Int32Array
+  readonly #printers: (DocumentPrinter | undefined)[]
+  /** By row: the dotted paths of the fields whose values its printed document lacks. */
+  readonly #lost = new Map<number, readonly string[]>()
+
+  constructor(records: StepRecords, { copies = [], texts = [] }: SourceShape, options: Typing['options'], out: PrintedBytes) {
+    const { schemas, subject, message } = options
+    const roots = new Set([...copies, ...texts].flatMap(field => (field === null ? [] : folded(columnName(field.path[0]!, true)))))
+    const isWanted = (name: string): boolean => roots.has(folded(columnName(name, true)))
+    this.#records = records
+    this.#options = options
+    this.#out = out
+    this.#isWanted = isWanted
+    this.#starts = new Int32Array(records.count)
+    this.#ends = new Int32Array(records.count)
+    this.#printers = Array.from({ length: records.count })
+    this.#dispatch = new SchemaDispatch('value', {
+      find(ref) {
+        const known = schemas?.byRef.get(ref)
+        return typeof known === 'string' ? () => (known === 'json' ? null : known) : known && withDeclaredTypes(known)
+      },
+      foreign: schemas?.foreign,
+      message,
+      decoderOf: (writer, ref) => {
+        const Printer = writer.format === 'avro' ? AvroPrinter : ProtobufPrinter
+        const printer = new Printer({ ...readingOf('value', ref!, writer, schemas?.newest), out, isWanted })
+        return (bytes, _start, body, end, row) => {
+          const fault = printer.print(bytes, body, end)
+          if (fault === null) this.#printers[row] = printer
+          return fault
+        }
+      },
+    })
+    this.#dispatch.assumed = subject === undefined ? null : (schemas?.latestId ?? null)
+    out.used = 0
   }
-  return { wanted: [...wanted], starts, ends, printed, failed }
-}
 
-/** Passes the document of a record to a reader. `bytes` are those that the record lies in. */
-export function readDocument(
-  { failed, printed, starts, ends }: Documents,
-  bytes: Uint8Array,
-  row: number,
-  reader: { read(bytes: Uint8Array, start: number, end: number, hasRows: boolean): boolean },
-  hasRows: boolean,
-): DocumentFailure | undefined {
-  if (failed.has(row)) return failed.get(row)
-  const json = printed.get(row)
-  const isRead =
-    json === undefined
-      ? starts[row]! >= 0 && reader.read(bytes, starts[row]!, ends[row]!, hasRows)
-      : reader.read(json, 0, json.length, hasRows)
-  return isRead ? undefined : 'malformed'
+  /** The schemas that the options lack. If there are any, the results so far do not count. */
+  get wanted(): SchemaRef[] {
+    return wantedOf(this.#dispatch.unknown)
+  }
+
+  /**
+   * Returns a function that passes the document of a record to `reader`, which takes the fields in `paths` from it. A value with a schema
+   * has a document only if `isPrinted` says so for its row.
+   */
+  readerOf(reader: Reader, paths: readonly FieldPath[], isPrinted: (row: number) => boolean) {
+    const [names, typed] = [paths.map(({ path }) => path.join('.')), new Map<number, TypedDocument>()]
+    let bySchema: Map<unknown, number[]> | undefined
+    const lostIn = (lost: readonly string[] | undefined): DocumentFailure | undefined => {
+      const field = lost && names.find(name => lost.some(other => areNested(name, other)))
+      return field === undefined ? undefined : { field }
+    }
+    const read = (bytes: Uint8Array, start: number, end: number, hasRows: boolean): DocumentFailure | undefined =>
+      reader.read(bytes, start, end, hasRows) ? undefined : 'malformed'
+    return (record: RecordCursor, row: number, hasRows: boolean): DocumentFailure | undefined => {
+      const found = locate(record, this.#options, this.#envelopes)
+      if (typeof found === 'number') return read(record.bytes, found, record.valueEnd, hasRows)
+      if (typeof found === 'object') return read(record.bytes, ...found, hasRows)
+      const printed = isPrinted(row) ? this.#print(record, row) : 'malformed'
+      if (printed === null) return lostIn(this.#lost.get(row)) ?? read(this.#out.bytes, this.#starts[row]!, this.#ends[row]!, hasRows)
+      if (printed !== 'json') return printed
+      if (!typed.has(row)) {
+        const rows = (bySchema ??= this.#bySchema(isPrinted)).get(found)!
+        for (const [at, one] of typedDocumentsOf(this.#records, rows, this.#options, this.#isWanted).entries()) typed.set(rows[at]!, one)
+      }
+      const document = typed.get(row)!
+      return typeof document === 'string' ? document : (lostIn(document.lost) ?? read(document.json, 0, document.json.length, hasRows))
+    }
+  }
+
+  /** Returns the printer of a record's schema, or undefined unless it is a valid value of Avro or Protobuf. */
+  printerOf(record: RecordCursor, row: number): DocumentPrinter | undefined {
+    if (this.#printers[row] === undefined && typeof locate(record, this.#options, this.#envelopes) === 'string') this.#print(record, row)
+    return this.#printers[row]
+  }
+
+  /** Returns null if the document is now in `#out`. It tells the formats apart as `AutoReader` does. */
+  #print(record: RecordCursor, row: number): AsBytesReason | 'json' | null {
+    const [out, dispatch] = [this.#out, this.#dispatch]
+    if (this.#ends[row]! > 0) return null
+    if (out.used > KEPT_BYTES_MAX) this.#ends.fill((out.used = 0))
+    this.#starts[row] = out.used
+    const reason = dispatch.read(record, row)
+    if (dispatch.unknown.size > 0) return 'unknown-schema'
+    const [printer, { bytes, valueEnd: end }] = [this.#printers[row], record]
+    if (reason === 'limit') return reason
+    if (reason !== null) return bytes[Math.min(skipPrelude(bytes, dispatch.body, end), end - 1)] === braceOpen ? 'json' : reason
+    if (printer === undefined) return 'json'
+    this.#ends[row] = out.used
+    if (printer.lost.length > 0)
+      this.#lost.set(
+        row,
+        printer.lost.map(path => path.join('.')),
+      )
+    return null
+  }
+
+  /** Groups the rows by their schemas, so that records of other schemas cannot affect their types. */
+  #bySchema(isPrinted: (row: number) => boolean): Map<unknown, number[]> {
+    const groups = new Map<unknown, number[]>()
+    this.#records.forEach((record, row) => {
+      const found = row < this.#records.count && record.valueStart >= 0 && isPrinted(row) && locate(record, this.#options, this.#envelopes)
+      if (typeof found === 'string') (groups.get(found) ?? groups.set(found, []).get(found)!).push(row)
+      return true
+    })
+    return groups
+  }
 }
 
 function areNested(path: string, missed: string): boolean {
   const other = missed.replaceAll('.*', '')
   return missed === '*' || `${path}.`.startsWith(`${other}.`) || other.startsWith(`${path}.`)
-}
-
-/**
- * Returns SQL for the JSON of the columns of a struct, or of the table `t`. A field that is not `isWanted` is printed only as `true` or
- * `null`.
- */
-function objectOf(columns: readonly Column[], struct: string, isWanted = (_name: string): boolean => true): string {
-  const valueOf = ({ names }: Column): string => (struct === '' ? `t.${identifier(names[0]!)}` : `${struct}[${literal(names.at(-1)!)}]`)
-  const byField = Map.groupBy(
-    columns.filter(column => !isNanos(column)),
-    ({ fields }) => fields.at(-1)!,
-  )
-  const members = Array.from(byField, ([name, twins], at) => {
-    const texts = twins.map(column => {
-      if (!isWanted(name)) return `CASE WHEN ${valueOf(column)} IS NOT NULL THEN 'true' END`
-      const nanos = nanosOf(column)
-      return jsonOf(column, valueOf(column), column.steps.findLastIndex(step => typeof step === 'string') + 1, nanos && valueOf(nanos))
-    })
-    return `${literal(`${at === 0 ? '' : ','}${JSON.stringify(name)}:`)}, coalesce(${texts.join(', ')}, 'null')`
-  })
-  return `concat(${["'{'", ...members, "'}'"].join(', ')})`
-}
-
-/**
- * Returns SQL for the JSON of a value, or NULL for NULL. It avoids `to_json` for nested JSON, which would parse it again and round its
- * numbers.
- */
-function jsonOf(column: Column, value: string, depth: number, nanos?: string): string {
-  const [step, item] = [column.steps[depth], `"item ${depth}"`]
-  const unlessNull = (json: string): string => `CASE WHEN ${value} IS NOT NULL THEN ${json} END`
-  const inner = (of: string): string => `coalesce(${jsonOf(column, of, depth + 1)}, 'null')`
-  const joined = (list: string, each: string): string => `array_to_string(list_transform(${list}, lambda ${item}: ${each}), ',')`
-  if (typeof step === 'object' && step.into === 'array') return unlessNull(`concat('[', ${joined(value, inner(item))}, ']')`)
-  if (typeof step === 'object') {
-    const entry = `concat(to_json(${item}['key']::VARCHAR), ':', ${inner(`${item}['value']`)})`
-    return unlessNull(`concat('{', ${joined(`map_entries(${value})`, entry)}, '}')`)
-  }
-  if (column.children.length > 0) return unlessNull(objectOf(column.children, value))
-  const type = leafTypeOf(column)
-  if (type === 'timestamp')
-    return `'"' || replace(replace(${nanos === undefined ? `${value}::VARCHAR` : timeText(value, nanos)}, ' ', 'T'), '+00', 'Z') || '"'`
-  if (type !== 'float' && type !== 'double') return `to_json(${type === 'binary' ? `to_base64(${value})` : value})::VARCHAR`
-  // JSON has no NaN and no infinities, so these are texts.
-  const word = `CASE WHEN isnan(${value}) THEN '"NaN"' WHEN ${value} > 0 THEN '"Infinity"' WHEN ${value} < 0 THEN '"-Infinity"' END`
-  return `CASE WHEN isfinite(${value}) THEN to_json(${value}::VARCHAR::DOUBLE)::VARCHAR ELSE ${word} END`
 }

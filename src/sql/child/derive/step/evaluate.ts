@@ -4,7 +4,7 @@ import { deserialize } from 'node:v8'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { noNotes } from '../../../derive/calls.ts'
 import type { Failure, DerivationStep, StepResult } from '../../../derive/calls.ts'
-import { documentsOf, readDocument } from './documents.ts'
+import { Documents } from './documents.ts'
 import { FieldCopier } from '../json/field-copier.ts'
 import { RowBatches } from './row-batches.ts'
 import { StepMemory } from './step-memory.ts'
@@ -38,15 +38,15 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
   const records = new StepRecords(memory.read(step.input), step.parts, step.recordsMax)
   const options = deserialize(Buffer.from(step.options, 'base64')) as Typing['options']
   const shape = step.plan.sources[step.source]!
-  const variants = new Variants(connection, step, options, records)
+  const documents = new Documents(records, shape, options, memory.documents)
+  const variants = new Variants(connection, step, options, records, documents)
   const [wanted, { outcome }] = [await variants.run(), variants]
   if (wanted.length > 0) return { ...nothing, wanted }
-  const documents =
+  const copier = new FieldCopier(step.plan, shape)
+  const read =
     (shape.copies ?? shape.stars ?? shape.bare) === undefined
       ? null
-      : await documentsOf(connection, records, outcome.rows.counts, shape.copies ?? [], options)
-  if (documents !== null && documents.wanted.length > 0) return { ...nothing, wanted: documents.wanted }
-  const copier = new FieldCopier(step.plan, shape)
+      : documents.readerOf(copier, shape.copies ?? [], row => shape.copies !== undefined && outcome.rows.counts[row]! > 0)
   const batches = new RowBatches(step, copier, memory, batch => writeFileSync(output, batch))
   const failures: Failure[] = []
   let result: StepResult = { ...nothing, failures }
@@ -59,11 +59,11 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
     // A record that yields no row is read only so that the copier can report its field names (`notes`). One such record per step is enough.
     const isCopied = hasRows && shape.copies !== undefined
     const isRead =
-      documents !== null &&
+      read !== null &&
       !isBeyond &&
       record.valueStart >= 0 &&
       ((hasRows && shape.stars !== undefined) || isCopied || row === records.count - 1)
-    const unread = isRead ? readDocument(documents, record.bytes, row, copier, hasRows) : undefined
+    const unread = isRead ? read(record, row, hasRows) : undefined
     if (unread !== undefined && isCopied) outcome.faults.set(row, unreadFault(unread, step.explains))
     const kind = isBeyond || outcome.faults.has(row) ? null : batches.add(record, partition, outcome.rows, row)
     const fault = isBeyond ? undefined : kind === null ? outcome.faults.get(row) : { kind }
@@ -79,5 +79,6 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
     done++
     return true
   })
+  if (documents.wanted.length > 0) return { ...nothing, wanted: documents.wanted }
   return { ...result, records: done, failuresInARow: inARow, notes: { ...copier.notes, examples }, batches: batches.finish() }
 }

@@ -9,7 +9,6 @@ import { elementName, elementSeparator, separator, textsName } from '../../../de
 import type { FieldText } from '../../../derive/plan.ts'
 import { literal } from '../../../sql-text.ts'
 import { FieldLocator, NoteTaker, append } from '../json/field-locator.ts'
-import { readDocument } from './documents.ts'
 import type { Documents, DocumentFailure } from './documents.ts'
 import { withLastValues } from '../../last-values.ts'
 import { Field } from '../json/member-finder.ts'
@@ -37,7 +36,8 @@ export class FieldTexts {
       if (other === null) append(out, copier, reader.bytes, start, end)
       else out.append(other, 0, other.length)
     }
-    const isRead = texts.some(text => text !== null)
+    const paths = texts.filter(text => text !== null)
+    const read = documents.readerOf(reader, paths, () => true)
     const print = (): DocumentFailure | undefined => {
       let failure: DocumentFailure | undefined
       for (let at = 0; at < fields.length; at++) {
@@ -57,10 +57,10 @@ export class FieldTexts {
       return failure
     }
     this.#bounds = new Int32Array(records.count + 1)
-    records.forEach(({ bytes, valueStart }, row) => {
+    records.forEach((record, row) => {
       if (row >= records.count) return false
       const start = out.used
-      const failure = isRead && valueStart >= 0 ? (readDocument(documents, bytes, row, reader, false) ?? print()) : undefined
+      const failure = paths.length > 0 && record.valueStart >= 0 ? (read(record, row, false) ?? print()) : undefined
       if (failure !== undefined) this.failed.set(row, failure)
       if (!isText(out.bytes, start, out.used)) {
         const repaired = wellFormed(out.bytes.subarray(start, out.used))

@@ -5,12 +5,11 @@
 import { hash } from 'node:crypto'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import type { LeafType } from '../../../../../storage/values/leaf-column.ts'
-import { listStep, mapStep } from '../../../../../storage/values/repeats.ts'
-import { pathName, withTypes } from '../../../../../storage/values/value-fields.ts'
+import { withTypes } from '../../../../../storage/values/value-fields.ts'
 import type { Column } from '../../../fields/columns.ts'
 import { haveSameOperations, stepsOf } from '../bound-plan.ts'
 import { relationWith } from '../readings.ts'
-import { leafTypeOf } from '../relations.ts'
+import { leafPathOf, leafTypeOf } from '../relations.ts'
 import { widerType } from './wider-numbers.ts'
 import type { Query } from './wider-numbers.ts'
 
@@ -39,7 +38,7 @@ export async function changesFor(
   const changes = [...before]
   for (const misfit of misfits) {
     const [[column], change] = [misfit, changeFor(misfit)]
-    if (change === null || changes.filter(one => pathOf(one.column) === pathOf(column)).length === CHANGES_MAX) return column
+    if (change === null || changes.filter(one => leafPathOf(one.column) === leafPathOf(column)).length === CHANGES_MAX) return column
     changes.push(change)
     if (!change.isWider && !(await isIndifferent(connection, query, changes))) return column
   }
@@ -48,7 +47,9 @@ export async function changesFor(
 
 /** Later changes of a column replace earlier ones. */
 export function withChanges({ shape }: Query, changes: readonly Change[]): Query['shape']['fields'] {
-  return changes.length === 0 ? shape.fields : withTypes(shape.fields, new Map(changes.map(({ column, type }) => [pathOf(column), type])))
+  return changes.length === 0
+    ? shape.fields
+    : withTypes(shape.fields, new Map(changes.map(({ column, type }) => [leafPathOf(column), type])))
 }
 
 function changeFor([column, other, isRounded = false]: Misfit): Change | null {
@@ -72,10 +73,4 @@ async function isIndifferent(connection: DuckDBConnection, query: Query, changes
   if (known.size >= KNOWN_MAX) known.delete(known.keys().next().value!)
   known.set(key, isSame)
   return isSame
-}
-
-function pathOf({ steps }: Column): string {
-  return pathName(
-    steps.flatMap(step => (typeof step === 'string' ? [step] : step.into === 'map' ? [mapStep, 'value'] : [listStep, 'element'])),
-  )
 }

@@ -4,6 +4,7 @@
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import { BatchBuilder } from '../../../../../protocol/records/encoder.ts'
+import { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
 
 const BYTES_KEPT = 32 * 1024 * 1024
 /** The input grows by at least this much, so that it seldom has to. */
@@ -13,6 +14,8 @@ const BUILDERS_KEPT = 16
 let spare: StepMemory | null = null
 
 export class StepMemory {
+  /** For the JSON of Avro and Protobuf messages. */
+  readonly documents = new PrintedBytes()
   #input = Buffer.alloc(0)
   readonly #builders: BatchBuilder[] = []
   #buildersInUse = 0
@@ -25,7 +28,10 @@ export class StepMemory {
       return await work(memory)
     } finally {
       while (memory.#buildersInUse > 0) memory.#builders[--memory.#buildersInUse]!.forgetSources()
-      if (memory.#builders.reduce((sum, { capacity }) => sum + capacity, memory.#input.length) <= BYTES_KEPT) spare = memory
+      if (
+        memory.#builders.reduce((sum, { capacity }) => sum + capacity, memory.#input.length + memory.documents.bytes.length) <= BYTES_KEPT
+      )
+        spare = memory
     }
   }
 

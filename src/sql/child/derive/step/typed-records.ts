@@ -12,20 +12,21 @@ import type { MissedField } from '../../../../../storage/values/missed-fields.ts
 import type { RecordParts, SchemaRef } from '../../../../../storage/values/schema/schema-ids.ts'
 import { ValueEncoder } from '../../../../../storage/values/value-encoder.ts'
 import type { ValueOptions } from '../../../../../storage/values/value-encoder.ts'
-import { joinedFields, schemaOwner } from '../../../../../storage/values/value-fields.ts'
+import { joinedFields, pathName, schemaOwner } from '../../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import { isUnread } from '../../../../../storage/values/as-bytes-reasons.ts'
 import type { AsBytesReason } from '../../../../../storage/values/as-bytes-reasons.ts'
 import { rowName } from '../../../derive/plan.ts'
 import type { SourceShape } from '../../../derive/plan.ts'
-import { SCHEMA_COLUMNS_MAX } from '../../../derive/calls.ts'
 import { messageColumns, valuesIn } from '../../../fields/columns.ts'
 import type { Column } from '../../../fields/columns.ts'
 import { literal } from '../../../sql-text.ts'
 import { FieldPicker } from '../json/field-picker.ts'
+import { decodeLeaf } from './decoded-leaves.ts'
+import type { Documents } from './documents.ts'
 import { locate } from './locate.ts'
 import { isTime } from '../nanoseconds.ts'
-import { columnsOf, relationOf, tableFields } from '../relations.ts'
+import { columnsOf, leafPathOf, leafTypeOf, relationOf, tableFields } from '../relations.ts'
 import { unspelledIn } from '../typed-fields.ts'
 import type { StepRecords } from './step-records.ts'
 
@@ -45,6 +46,7 @@ export interface Typing {
    * The records that go into the file, as ascending row numbers in `records`, which has those that the derived topic processes in one step.
    */
   readonly rows: readonly number[]
+  readonly documents: Documents
   readonly shape: SourceShape
   readonly options: Omit<ValueOptions, 'table' | 'added'>
   readonly file: string
@@ -52,37 +54,14 @@ export interface Typing {
   readonly wholeBytesMax?: number
 }
 
-/** The result of `typeWhole`. Its maps are keyed by the row number in the file. */
-export interface WholeRecords extends Pick<TypedRecords, 'wanted' | 'unread'> {
-  readonly fields: readonly ValueField[]
-  /** The fields of the record that have a value in no column. */
-  readonly missed: ReadonlyMap<number, readonly string[]>
-}
-
 type Encodable = RecordParts & { readonly timestamp: number }
 
-const ATTEMPTS_MAX = 4
 const memory = new RowColumns()
 let files = 0
 
 /** Returns a new file name each time, because DuckDB caches files by name. */
 export function nextFile(): string {
   return `typed ${files++}.parquet`
-}
-
-/** Types all fields as the records have them. */
-export function typeWhole({ options, ...typing }: Omit<Typing, 'shape'>): WholeRecords {
-  let found: Pick<ValueOptions, 'added' | 'maps'> = { added: [] }
-  for (let attempt = 1; ; attempt++) {
-    const encoder = new ValueEncoder({ ...options, columnsMax: SCHEMA_COLUMNS_MAX, table: [], ...found }, memory.takeSpare())
-    const [missed, missedSince] = [new Map<number, string[]>(), newMisses()]
-    const namesOf = (): string[] => missedSince(encoder).flatMap(({ field, reason }) => (reason === 'repeated' ? [] : field))
-    const { unread, write } = encode(typing, [], encoder, row => missed.set(row, namesOf()))
-    const { wanted, added, maps, isFinal } = encoder.result()
-    write()
-    if (isFinal || wanted.length > 0 || attempt === ATTEMPTS_MAX) return { wanted, unread, fields: added, missed }
-    found = { added, maps }
-  }
 }
 
 /** Types the records, and returns a function that writes the file. Calls `onMiss` for each row whose columns are not its whole value. */
@@ -130,7 +109,7 @@ export function writeValues(file: string, bytes: Uint8Array, bounds: Int32Array,
 }
 
 /** Returns a function that returns what the encoder has missed since its last call. */
-function newMisses(): (encoder: ValueEncoder) => MissedField[] {
+export function newMisses(): (encoder: ValueEncoder) => MissedField[] {
   const counts = new Map<string, number>()
   return encoder =>
     encoder.missed.filter(
@@ -165,6 +144,10 @@ export async function typeRecords(connection: DuckDBConnection, typing: Typing):
   // A value of another type goes into a column beside the named one.
   const fields = joinedFields(shape.fields, added)
   for (const name of unnamedOf(named, fields)) encoder!.columns.omitted.add(name)
+  for (const column of named.filter(one => leafTypeOf(one) === 'json')) {
+    const leaf = encoder!.columns.leaves.find(({ path }) => pathName(path) === leafPathOf(column))!
+    decodeLeaf(leaf, column, typing, (row, reason) => (reason === null ? misfit(row, column, null) : unread.set(row, reason)))
+  }
   write()
   for (const [column, sibling] of added.length === 0 ? [] : siblingsOf(named, fields, unspelledIn(shape.fields))) {
     const sql = `SELECT ${rowName} FROM (${relationOf({ fields, own: [] }, literal(file))}) AS t WHERE ${valuesIn([sibling], 't')} > 0`

@@ -4,12 +4,12 @@
  */
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { hintFor } from '../../../../../storage/values/json-forms/hints.ts'
+import { valueLimits } from '../../../../../storage/values/layout/wire-input.ts'
 import type { SchemaRef } from '../../../../../storage/values/schema/schema-ids.ts'
 import type { DerivationStep, Failure } from '../../../derive/calls.ts'
 import type { Column } from '../../../fields/columns.ts'
 import { literal } from '../../../sql-text.ts'
-import { documentsOf } from './documents.ts'
-import type { DocumentFailure } from './documents.ts'
+import type { DocumentFailure, Documents } from './documents.ts'
 import { FieldTexts } from './field-texts.ts'
 import { Rejections } from '../filters.ts'
 import { changesFor, withChanges } from './other-types.ts'
@@ -66,13 +66,14 @@ export class Variants {
   readonly #step: DerivationStep
   readonly #options: Typing['options']
   readonly #records: StepRecords
+  readonly #documents: Documents
   readonly #query: Query
   /** Makes a statement read the source of the step from a relation, and no rows of the other sources. */
   readonly #over: (relation: string, statement: string) => string
   readonly #waiting: Variant[] = []
   #texts: FieldTexts | undefined
 
-  constructor(connection: DuckDBConnection, step: DerivationStep, options: Typing['options'], records: StepRecords) {
+  constructor(connection: DuckDBConnection, step: DerivationStep, options: Typing['options'], records: StepRecords, documents: Documents) {
     const { plan, source } = step
     const empty = plan.sources.map((shape, index) => (index === source || plan.onlyCopies ? '' : relationWith(shape, null)))
     this.outcome = { rows: new RowsByRecord(records.count), faults: new Map(), end: records.count }
@@ -80,6 +81,7 @@ export class Variants {
     this.#step = step
     this.#options = options
     this.#records = records
+    this.#documents = documents
     this.#over = (relation, statement) => over(empty.with(source, relation), statement)
     this.#query = { shape: plan.sources[source]!, over: relation => this.#over(relation, plan.statement) }
   }
@@ -93,10 +95,8 @@ export class Variants {
     }
     const isParsed = /json_|->/i.test(plan.statement.replaceAll('json_object', ''))
     if (shape.texts !== undefined) {
-      const paths = shape.texts.filter(text => text !== null)
-      const documents = await documentsOf(this.#connection, records, new Int32Array(records.count).fill(1), paths, this.#options)
-      if (documents.wanted.length > 0) return documents.wanted
-      this.#texts = new FieldTexts(shape.texts, records, documents, isParsed)
+      this.#texts = new FieldTexts(shape.texts, records, this.#documents, isParsed)
+      if (this.#documents.wanted.length > 0) return this.#documents.wanted
       for (const [row, failure] of this.#texts.failed)
         if (typeof failure === 'string') outcome.faults.set(row, unreadFault(failure, explains))
     }
@@ -117,7 +117,7 @@ export class Variants {
     const [connection, { plan, explains }, { outcome }, { changes, rows }] = [this.#connection, this.#step, this, variant]
     const [shape, file] = [{ ...this.#query.shape, fields: withChanges(this.#query, changes) }, nextFile()]
     const options = withoutHints(this.#options, changes)
-    const found = await typeRecords(connection, { ...variant, records: this.#records, shape, options, file })
+    const found = await typeRecords(connection, { ...variant, records: this.#records, documents: this.#documents, shape, options, file })
     if (found.wanted.length > 0) return found.wanted
     this.#texts?.writeBeside(file, rows)
     const rejections = new Rejections(connection, shape, statement => this.#over(relationWith(shape, literal(file)), statement))
@@ -212,5 +212,5 @@ export function unreadFault(reason: DocumentFailure, explains: boolean): Fault {
 const unreadTexts: Readonly<Record<string, string>> = {
   'unknown-schema': 'The registry has no schema with its id.',
   'bad-schema': 'Its schema cannot be used.',
-  limit: 'It is nested too deeply, or has too many items.',
+  limit: `It is nested more than ${valueLimits.depth} levels deep, or has too many items.`,
 }

@@ -1,0 +1,198 @@
+/**
+ * Prints Avro or Protobuf values as JSON *documents* with the fields of their table, but with recursive parts decoded too (ADR 206). The
+ * subclass of a format walks its records and lists. Scalars are read by the same parts that fill the columns of a table.
+ */
+import { braceClose, braceOpen, comma } from '../json/json-syntax.ts'
+import { knownText } from '../known-text.ts'
+import type { KnownText } from '../known-text.ts'
+import { Site } from '../layout/codec.ts'
+import type { Part } from '../layout/codec.ts'
+import type { EnumType, InlineType, Layout, LayoutField, LayoutType } from '../layout/layout.ts'
+import { leafTypeOf } from '../layout/leaf-types.ts'
+import type { LeafKind } from '../layout/leaf-types.ts'
+import { faultOf, malformed, overLimit, valueLimits } from '../layout/wire-input.ts'
+import type { Fault, WireInput } from '../layout/wire-input.ts'
+import { LeafColumn } from '../leaf-column.ts'
+import type { LeafType } from '../leaf-column.ts'
+import { ValueTooLongError } from '../printed-bytes.ts'
+import type { PrintedBytes } from '../printed-bytes.ts'
+import type { ColumnPath } from '../value-fields.ts'
+import { joinedType } from '../wider-types.ts'
+import { fieldsIn, groupAt, isGroup, rootGroupOf, withoutNull } from './groups.ts'
+import type { Group } from './groups.ts'
+import { printLeaf } from './leaf-json.ts'
+
+/** Reads a value from the input, and prints it. `depth` counts the objects and lists around it. */
+export type Print = (depth: number) => void
+
+/** A member of an object. */
+export interface Member {
+  readonly name: string
+  /** Its name as JSON, with the comma in front and the colon. */
+  readonly head: KnownText
+  /** Absent if only the reader has it. */
+  readonly field: LayoutField | undefined
+  /** The type that the reader has for it. */
+  readonly read: LayoutType | undefined
+}
+
+export interface PrinterOptions {
+  /** The writer's layout, resolved against `reader`. */
+  readonly layout: Layout
+  /** Its fields come first, and the values get its types where these are wider, as in a table. */
+  readonly reader: Layout
+  readonly out: PrintedBytes
+  /** A top-level field that is not wanted is only validated, and printed as `true` or `null`. */
+  readonly isWanted: (name: string) => boolean
+}
+
+export const [nullText, trueText] = [knownText('null'), knownText('true')]
+export const [bracketOpen, bracketClose] = [0x5b, 0x5d]
+
+/** For each type, a column that holds one value between reading and printing. Its path is the name of the type. */
+const scratch = new Map<string, LeafColumn>()
+
+function scratchColumn(_: LeafType, path: ColumnPath): LeafColumn {
+  const type = path[0] as LeafType
+  return scratch.get(type) ?? scratch.set(type, new LeafColumn(type, path)).get(type)!
+}
+
+export abstract class DocumentPrinter {
+  /** The paths of the fields in the last value that their types cannot hold exactly. They are printed as null. */
+  readonly lost: string[][] = []
+  protected readonly layout: Layout
+  protected readonly site: Site
+  protected readonly input: WireInput
+  protected readonly out: PrintedBytes
+  readonly #options: PrinterOptions
+  readonly #groups = new Map<Group, Map<InlineType | undefined, Print>>()
+  #root: Print | undefined
+
+  constructor(options: PrinterOptions) {
+    this.#options = options
+    this.layout = options.layout
+    this.out = options.out
+    this.site = new Site(this.layout, { enums: this.layout.types as EnumType[] }, scratchColumn)
+    this.input = this.site.input
+  }
+
+  /** Appends the JSON of the value `bytes[start, end)`, or returns why it has none. */
+  print(bytes: Uint8Array, start: number, end: number): Fault | null {
+    const { input, out } = this
+    const before = out.used
+    if (this.lost.length > 0) this.lost.length = 0
+    input.open(bytes, start, end)
+    try {
+      ;(this.#root ??= this.#rootPrinter())(0)
+      if (input.at !== end) throw malformed
+      return null
+    } catch (error) {
+      out.used = before
+      return error instanceof ValueTooLongError ? 'limit' : faultOf(error)
+    }
+  }
+
+  /** Returns a printer for the bytes of the record or union at a path of field names, or null if there is none. */
+  partAt(path: readonly string[], out: PrintedBytes): DocumentPrinter | null {
+    const group = groupAt(this.layout, path)
+    if (!group) return null
+    const printer = new (this.constructor as new (options: PrinterOptions) => DocumentPrinter)({ ...this.#options, out })
+    printer.#root = printer.group(group, groupAt(this.#options.reader, path) ?? undefined)
+    return printer
+  }
+
+  /** Makes the printer of a record or union. `isWanted` is set only for the root. */
+  protected abstract object(group: Group, members: readonly Member[], isWanted?: (name: string) => boolean): Print
+
+  /** As `object`, but once for each pair of types, and only when a value needs it, because types can be recursive. */
+  protected group(group: Group, read: LayoutType | undefined): Print {
+    const other = this.readType(read)
+    const byReader = this.#groups.get(group) ?? this.#groups.set(group, new Map()).get(group)!
+    let print: Print | undefined
+    if (!byReader.has(other)) byReader.set(other, depth => (print ??= this.object(group, this.#membersOf(group, other)))(depth))
+    return byReader.get(other)!
+  }
+
+  /** Returns the reader's type for the items of a list or a map. */
+  protected itemOf(kind: 'array' | 'map', read: LayoutType | undefined): LayoutType | undefined {
+    const type = this.readType(read)
+    return type?.[0] === kind ? (type.at(-1) as LayoutType) : undefined
+  }
+
+  /** Makes the printer of a scalar from the part that reads it into a column. A second leaf of the part has the nanoseconds of a time. */
+  protected scalar(type: LeafKind, read: LayoutType | undefined, partOf: (path: ColumnPath) => Part): Print {
+    const [own, other] = [leafTypeOf(type), this.readType(read)]
+    const wider = other !== undefined && (typeof other === 'string' || other[0] === 'decimal') && joinedType(own, leafTypeOf(other))
+    const { read: readPart, leaves } = partOf([wider || own])
+    const [column, nanos] = [leaves[0]!.column, leaves[1]?.column]
+    const { site, input, out } = this
+    // An empty date or text is no time, so null loses nothing.
+    const mayBeEmpty = type === 'google-date' || type === 'iso-date' || type === 'iso-timestamp'
+    return () => {
+      const { at } = input
+      column.used = 0
+      readPart(0, 0)
+      if (site.lost.size === 0) return printLeaf(out, column, 0, nanos?.words[0])
+      site.lost.clear()
+      if (!mayBeEmpty || input.at > at + 1) this.lost.push([])
+      out.text(nullText)
+    }
+  }
+
+  /** Calls `print` for the value of a member. */
+  protected member(name: string, print: Print, depth: number): void {
+    const { lost } = this
+    const before = lost.length
+    print(depth)
+    for (let at = before; at < lost.length; at++) lost[at]!.unshift(name)
+  }
+
+  /** Begins an object or a list. */
+  protected open(depth: number, bracket: number = braceOpen): void {
+    if (depth >= valueLimits.depth) throw overLimit
+    this.out.byte(bracket)
+  }
+
+  /** Ends an object or a list. It drops a comma after the last item. */
+  protected close(bracket: number = braceClose): void {
+    const { out } = this
+    if (out.bytes[out.used - 1] === comma) out.used--
+    out.byte(bracket)
+  }
+
+  /** Calls `print` with other bytes as the input. */
+  protected printFrom(other: Uint8Array, print: Print, depth: number): void {
+    const { input } = this
+    const { bytes, at, end } = input
+    input.bytes = other
+    input.at = 0
+    input.end = other.length
+    print(depth)
+    input.bytes = bytes
+    input.at = at
+    input.end = end
+  }
+
+  protected readType(read: LayoutType | undefined): InlineType | undefined {
+    return read === undefined ? undefined : withoutNull(read, this.#options.reader)
+  }
+
+  #membersOf(group: Group, read: InlineType | undefined): Member[] {
+    const known = new Map(
+      read !== undefined && isGroup(read) ? fieldsIn(read, this.#options.reader).map(field => [field[0], field[1]]) : [],
+    )
+    const written = new Map(fieldsIn(group, this.layout).map(field => [field[0], field]))
+    return Array.from(new Set([...known.keys(), ...written.keys()]), (name, at) => ({
+      name,
+      head: knownText(`${at === 0 ? '' : ','}${JSON.stringify(name)}:`),
+      field: written.get(name),
+      read: known.get(name),
+    }))
+  }
+
+  #rootPrinter(): Print {
+    const { layout, reader, isWanted } = this.#options
+    const root = rootGroupOf(layout)
+    return this.object(root, this.#membersOf(root, rootGroupOf(reader)), isWanted)
+  }
+}
