@@ -19,7 +19,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { isBuiltin } from 'node:module'
-import { dirname, isAbsolute, join, relative, sep } from 'node:path'
+import { basename, dirname, isAbsolute, join, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import type { Plugin } from 'esbuild'
@@ -88,8 +88,9 @@ async function publish(folder: string, modules: readonly string[]): Promise<void
 async function filesOf(modules: readonly string[]): Promise<Map<string, string | Buffer>> {
   const { build } = await import('esbuild')
   const common = { absWorkingDir: root, format: 'esm', platform: 'node', write: false, logLevel: 'error' } as const
+  const plugins = [editedSources(modules), packages]
   const bundle = async (contents: string): Promise<string> => {
-    const options = { bundle: true, minifyWhitespace: true, lineLimit: 200, plugins: [sources, packages] }
+    const options = { bundle: true, minifyWhitespace: true, lineLimit: 200, plugins }
     const { outputFiles } = await build({ ...common, ...options, stdin: { contents, resolveDir: root } })
     return outputFiles[0]!.text
   }
@@ -116,15 +117,20 @@ function asLatin1(code: string): Buffer {
 }
 
 /** A module keeps its `import.meta.url`, from which it finds files and the programs of its threads. */
-const sources: Plugin = {
-  name: 'sources',
-  setup(build) {
-    build.onLoad({ filter: /\.ts$/ }, ({ path }) => {
-      const source = readFileSync(path, 'utf8')
-      const edited = edits[relative(root, path).replaceAll(sep, '/')]?.(source) ?? source
-      return { loader: 'ts', contents: edited.replaceAll('import.meta.url', JSON.stringify(pathToFileURL(path).href)) }
-    })
-  },
+function editedSources(modules: readonly string[]): Plugin {
+  const edited = new Map<string, string>()
+  for (const file of modules) {
+    const path = join(root, file)
+    const source = readFileSync(path, 'utf8')
+    const text = (edits[file]?.(source) ?? source).replaceAll('import.meta.url', JSON.stringify(pathToFileURL(path).href))
+    if (text !== source) edited.set(path, text)
+  }
+  // A call for each module would double the time of a build.
+  const filter = new RegExp(Array.from(edited.keys(), path => `${basename(path)}$`).join('|'))
+  return {
+    name: 'sources',
+    setup: build => build.onLoad({ filter }, ({ path }) => (edited.has(path) ? { loader: 'ts', contents: edited.get(path)! } : null)),
+  }
 }
 
 /** Other packages are loaded when their importer runs, from the file that an `import` would take. */
