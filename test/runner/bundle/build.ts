@@ -19,7 +19,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { isBuiltin } from 'node:module'
-import { basename, dirname, isAbsolute, join, sep } from 'node:path'
+import { basename, dirname, isAbsolute, join, relative, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import type { Plugin } from 'esbuild'
@@ -87,24 +87,29 @@ async function publish(folder: string, modules: readonly string[]): Promise<void
 
 async function filesOf(modules: readonly string[]): Promise<Map<string, string | Buffer>> {
   const { build } = await import('esbuild')
-  const common = { absWorkingDir: root, format: 'esm', platform: 'node', write: false, logLevel: 'error' } as const
-  const plugins = [editedSources(modules), packages]
-  const bundle = async (contents: string): Promise<string> => {
-    const options = { bundle: true, minifyWhitespace: true, lineLimit: 200, plugins }
-    const { outputFiles } = await build({ ...common, ...options, stdin: { contents, resolveDir: root } })
-    return outputFiles[0]!.text
-  }
+  const common = {
+    absWorkingDir: root,
+    outbase: root,
+    outdir: root,
+    format: 'esm',
+    platform: 'node',
+    write: false,
+    logLevel: 'error',
+  } as const
+  const bundled = { ...common, bundle: true, minifyWhitespace: true, lineLimit: 200, plugins: [editedSources(modules), packages] }
   const { own = [], shared = [] } = Object.groupBy(modules, file => (programs.test(file) ? 'own' : 'shared'))
-  const all = await bundle(`register({ ${shared.map(file => `'${file}': () => import('./${file}')`).join()} })`)
+  const contents = `register({ ${shared.map(file => `'${file}': () => import('./${file}')`).join()} })`
+  const [all] = (await build({ ...bundled, stdin: { contents, resolveDir: root } })).outputFiles
   const files = new Map<string, string | Buffer>([
-    ['program.js', asLatin1(`(function (register, require) { 'use strict'; ${all} })`)],
-    ['preload.cjs', readFileSync(join(import.meta.dirname, 'preload.cjs'), 'utf8')],
+    ['program.js', asLatin1(`(function (register, require) { 'use strict'; ${all!.text} })`)],
+    ['preload.cjs', readFileSync(join(import.meta.dirname, 'preload.cjs'))],
   ])
-  const { metafile } = await build({ ...common, entryPoints: shared, outdir: 'none', metafile: true })
+  const { metafile } = await build({ ...common, entryPoints: shared, metafile: true })
   for (const { entryPoint, exports } of Object.values(metafile.outputs))
     files.set(`${entryPoint}.mjs`, `export const { ${exports.join()} } = await process[Symbol.for('bundle')].load('${entryPoint}')`)
-  const defineRequire = "const require = process.getBuiltinModule('module').createRequire(import.meta.url)"
-  for (const file of own) files.set(`${file}.mjs`, `${defineRequire}\n${await bundle(`import './${file}'`)}`)
+  const banner = { js: "const require = process.getBuiltinModule('module').createRequire(import.meta.url);" }
+  const { outputFiles } = await build({ ...bundled, entryPoints: own, banner, outExtension: { '.js': '.ts.mjs' } })
+  for (const { path, text } of outputFiles) files.set(relative(root, path), text)
   return files
 }
 
