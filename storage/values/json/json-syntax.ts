@@ -8,13 +8,14 @@ export { isWord }
 /** Kinds of JSON values, as bits. */
 export const kind = { string: 1, number: 2, boolean: 4, null: 8, object: 16, array: 32 } as const
 
-const backslash = 0x5c
+export const backslash = 0x5c
 export const quote = 0x22
 export const comma = 0x2c
 export const colon = 0x3a
 export const braceOpen = 0x7b
 export const braceClose = 0x7d
-const bracketClose = 0x5d
+export const bracketOpen = 0x5b
+export const bracketClose = 0x5d
 export const letterN = 0x6e
 export const letterT = 0x74
 export const nestingMax = 100

@@ -1,6 +1,6 @@
 /** Finds fields in the JSON documents of a derived topic's source, and copies their text, without making an object for each document. */
 import { RangeCopier } from '../../../../../protocol/records/copy.ts'
-import { braceClose, braceOpen, colon, comma, kind, kinds, skipSpace } from '../../../../../storage/values/json/json-syntax.ts'
+import { braceOpen, comma, kind, kinds, skipSpace } from '../../../../../storage/values/json/json-syntax.ts'
 import type { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
 import { NOTED_FIELDS_MAX } from '../../../derive/calls.ts'
 import type { Notes } from '../../../derive/calls.ts'
@@ -99,36 +99,27 @@ export class FieldLocator {
     return true
   }
 
-  /** Returns the end of the object, or -1 if it is none. Of two members with one name the last counts. */
+  /** Returns the end of the object, or -1 if it is none. */
   #readObject(parent: Field, start: number, end: number): number {
     const { bytes } = this
-    let at = skipSpace(bytes, start + 1, end)
-    if (at < end && bytes[at] === braceClose) return at + 1
-    for (let place = 0; ; place++) {
-      const field = this.#finder.memberAt(parent, place, at, end)
-      const { nameEnd, isExact } = this.#finder
-      const colonAt = skipSpace(bytes, nameEnd, end)
-      if (nameEnd === 0 || colonAt >= end || bytes[colonAt] !== colon) return -1
-      const from = skipSpace(bytes, colonAt + 1, end)
-      const isRepeated = field?.document === this.document
-      const isTaken = field !== undefined && (!isRepeated || isExact || !field.isExact)
-      if (isTaken && isRepeated) forgetMembers(field)
-      const isEntered = isTaken && (field.members.size > 0 || field.isStarred) && from < end && bytes[from] === braceOpen
-      const to = isEntered ? this.#readObject(field, from, end) : this.#finder.skip(from, end)
+    const finder = this.#finder
+    for (let from = finder.first(parent, start, end), place = 1, to; from > 0; from = finder.next(parent, place++, to, end)) {
+      const { field: named, isExact } = finder
+      const field = finder.counted(this.document)
+      if (field?.document === this.document) forgetMembers(field)
+      const isEntered = field !== undefined && (field.members.size > 0 || field.isStarred) && from < end && bytes[from] === braceOpen
+      to = isEntered ? this.#readObject(field, from, end) : finder.skip(from, end)
       if (to < 0) return -1
-      if (isTaken) {
+      if (field !== undefined) {
         field.document = this.document
         field.isExact = isExact
         field.start = from
         field.end = to
       }
-      if (field === undefined && parent.isStarred && !isEmpty(bytes, from, to)) this.#noteLeftOut(parent, at, nameEnd)
-      if (field === undefined && parent === this.root) this.#noteHidden(at, nameEnd)
-      at = skipSpace(bytes, to, end)
-      if (at < end && bytes[at] === braceClose) return at + 1
-      if (at >= end || bytes[at] !== comma) return -1
-      at = skipSpace(bytes, at + 1, end)
+      if (named === undefined && parent.isStarred && !isEmpty(bytes, from, to)) this.#noteLeftOut(parent, finder.nameStart, finder.nameEnd)
+      if (named === undefined && parent === this.root) this.#noteHidden(finder.nameStart, finder.nameEnd)
     }
+    return finder.objectEnd
   }
 
   /** Adds a value without the members that `kept` lacks, and returns its end. It is known to be JSON. */
@@ -149,12 +140,11 @@ export class FieldLocator {
         return next + 1
       }
       const at = bytes[next] === comma ? skipSpace(bytes, next + 1, end) : next
-      const member = found === kind.array ? kept : (this.#finder.memberAt(kept, place, at, end) ?? kept.members.get(null))
-      const { nameEnd } = this.#finder
-      const value = found === kind.object ? skipSpace(bytes, skipSpace(bytes, nameEnd, end) + 1, end) : at
+      const value = found === kind.array ? at : this.#finder.read(kept, place, at, end)
+      const member = found === kind.array ? kept : (this.#finder.field ?? kept.members.get(null))
       if (member === undefined || (member.keeps === 'empty' && !isEmpty(bytes, value, this.#finder.skip(value, end)))) {
         from = this.#finder.skip(value, end)
-        if (!isEmpty(bytes, value, from)) this.#noteLeftOut(kept, at, nameEnd)
+        if (!isEmpty(bytes, value, from)) this.#noteLeftOut(kept, at, this.#finder.nameEnd)
         continue
       }
       this.#add(out, count++ === 0 && place > 0 ? at : from, value)

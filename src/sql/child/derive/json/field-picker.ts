@@ -3,7 +3,17 @@
  * a repeated field it takes the last value, and it writes an empty value in the form that the field's type needs.
  */
 import { RangeCopier } from '../../../../../protocol/records/copy.ts'
-import { braceClose, braceOpen, colon, comma, kind, kinds, skipSpace } from '../../../../../storage/values/json/json-syntax.ts'
+import {
+  braceClose,
+  braceOpen,
+  bracketClose,
+  bracketOpen,
+  colon,
+  comma,
+  kind,
+  kinds,
+  skipSpace,
+} from '../../../../../storage/values/json/json-syntax.ts'
 import { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
 import { groupKind } from '../../../../../storage/values/value-fields.ts'
 import type { UsedField } from '../../../derive/plan.ts'
@@ -20,7 +30,6 @@ type Form =
 type StructForm = Extract<Form, { kind: 'struct' }>
 
 const EMPTY = { scalar: 'null', map: '{}', struct: '{}', list: '[]' }
-const [BRACKET_OPEN, BRACKET_CLOSE] = [0x5b, 0x5d]
 
 export class FieldPicker {
   /** Has the last document from its start. */
@@ -74,15 +83,10 @@ export class FieldPicker {
     const finder = this.#finder
     const { out } = this
     const object = ++this.#objects
-    const { bytes } = finder
     out.byte(braceOpen)
-    let at = skipSpace(bytes, start + 1, end)
-    for (let place = 0, goesOn = at < end && bytes[at] !== braceClose; goesOn; place++) {
-      const field = finder.memberAt(form.field, place, at, end)
-      const colonAt = skipSpace(bytes, finder.nameEnd, end)
-      if (finder.nameEnd === 0 || colonAt >= end || bytes[colonAt] !== colon) return -1
-      const from = skipSpace(bytes, colonAt + 1, end)
-      if (field === undefined || (field.document === object && field.isExact && !finder.isExact)) at = finder.skip(from, end)
+    for (let at = finder.first(form.field, start, end), place = 1; at > 0; at = finder.next(form.field, place++, at, end)) {
+      const field = finder.counted(object)
+      if (field === undefined) at = finder.skip(at, end)
       else {
         if (field.document === object) this.#remove(field, form.field)
         field.document = object
@@ -90,25 +94,21 @@ export class FieldPicker {
         field.start = out.used
         out.text(field.name)
         out.byte(colon)
-        at = this.#value(form.forms.get(field)!, from, end)
+        at = this.#value(form.forms.get(field)!, at, end)
         out.byte(comma)
         field.end = out.used
       }
-      if (at < 0) return -1
-      at = skipSpace(bytes, at, end)
-      goesOn = at < end && bytes[at] === comma
-      if (goesOn) at = skipSpace(bytes, at + 1, end)
     }
     if (out.bytes[out.used - 1] === comma) out.used--
     out.byte(braceClose)
-    return at < end && bytes[at] === braceClose ? at + 1 : -1
+    return finder.objectEnd
   }
 
   #list(item: Form, start: number, end: number): number {
     const { bytes } = this.#finder
-    this.out.byte(BRACKET_OPEN)
+    this.out.byte(bracketOpen)
     let at = skipSpace(bytes, start + 1, end)
-    for (let goesOn = at < end && bytes[at] !== BRACKET_CLOSE; goesOn;) {
+    for (let goesOn = at < end && bytes[at] !== bracketClose; goesOn;) {
       at = this.#value(item, at, end)
       if (at < 0) return -1
       at = skipSpace(bytes, at, end)
@@ -117,8 +117,8 @@ export class FieldPicker {
       this.out.byte(comma)
       at = skipSpace(bytes, at + 1, end)
     }
-    this.out.byte(BRACKET_CLOSE)
-    return at < end && bytes[at] === BRACKET_CLOSE ? at + 1 : -1
+    this.out.byte(bracketClose)
+    return at < end && bytes[at] === bracketClose ? at + 1 : -1
   }
 
   /** Takes a member out of the object that is being written. */

@@ -1,5 +1,15 @@
-/** Recognizes the names that a query uses among the members of JSON objects, without making a string of each name. */
-import { nestingMax, parsedString, quote, skipValue } from '../../../../../storage/values/json/json-syntax.ts'
+/** Walks the members of JSON objects, and recognizes the names that a query uses without making a string of each name. */
+import {
+  backslash,
+  braceClose,
+  colon,
+  comma,
+  nestingMax,
+  parsedString,
+  quote,
+  skipSpace,
+  skipValue,
+} from '../../../../../storage/values/json/json-syntax.ts'
 import { closingQuote, foundNumber } from '../../../../../storage/values/json/json-text.ts'
 import { KnownText } from '../../../../../storage/values/known-text.ts'
 import { valueLimits } from '../../../../../storage/values/layout/wire-input.ts'
@@ -65,15 +75,17 @@ const FEW_MEMBERS = 16
 const OTHERS_MAX = 1000
 /** `skipValue` counts levels from here to `nestingMax`, so it accepts every document that was printed from Avro or Protobuf. */
 const FIRST_LEVEL = nestingMax - valueLimits.depth
-const BACKSLASH = 0x5c
 const number = foundNumber()
 
 export class MemberFinder {
   bytes: Uint8Array = new Uint8Array(0)
-  /** The end of the name that `memberAt` has read last; 0 if there was none. */
+  /** The field of the member that was read last, where its name begins and ends, and whether that is spelled as the field. */
+  field: Field | undefined
+  nameStart = 0
   nameEnd = 0
-  /** Whether that name is spelled as its field. */
   isExact = true
+  /** After a walk: the end of the object, or -1 if it is no JSON. */
+  objectEnd = -1
   #view: DataView = new DataView(this.bytes.buffer)
 
   use(bytes: Uint8Array): void {
@@ -90,8 +102,39 @@ export class MemberFinder {
     return close < 0 ? -1 : close + 1
   }
 
-  /** Reads the name at `start`, and returns the member with that name. `place` counts the members of the object before it. */
-  memberAt(parent: Field, place: number, start: number, end: number): Field | undefined {
+  /** Reads the first member of the object at `start`. Returns where its value begins, or 0 if the walk has ended. */
+  first(parent: Field, start: number, end: number): number {
+    const at = skipSpace(this.bytes, start + 1, end)
+    return at < end && this.bytes[at] === braceClose ? this.#ended(at + 1) : this.read(parent, 0, at, end)
+  }
+
+  /** As `first`, for the member after the value that ends at `to`. That is -1 if the value is no JSON. */
+  next(parent: Field, place: number, to: number, end: number): number {
+    const at = to < 0 ? end : skipSpace(this.bytes, to, end)
+    if (at < end && this.bytes[at] === comma) return this.read(parent, place, skipSpace(this.bytes, at + 1, end), end)
+    return this.#ended(at < end && this.bytes[at] === braceClose ? at + 1 : -1)
+  }
+
+  /** As `first`, for the member whose name is at `start`. `place` counts the members of the object before it. */
+  read(parent: Field, place: number, start: number, end: number): number {
+    this.nameStart = start
+    this.field = this.#fieldAt(parent, place, start, end)
+    const at = skipSpace(this.bytes, this.nameEnd, end)
+    return this.nameEnd > 0 && at < end && this.bytes[at] === colon ? skipSpace(this.bytes, at + 1, end) : this.#ended(-1)
+  }
+
+  /** Returns the field if the member counts. The last member of a field does, unless only an earlier one has the exact spelling. */
+  counted(document: number): Field | undefined {
+    const { field } = this
+    return field?.document === document && field.isExact && !this.isExact ? undefined : field
+  }
+
+  #ended(objectEnd: number): number {
+    this.objectEnd = objectEnd
+    return 0
+  }
+
+  #fieldAt(parent: Field, place: number, start: number, end: number): Field | undefined {
     const usual = parent.usual[place]
     const isUsual = usual !== undefined && usual.name.isAt(this.#view, start, end)
     const known = isUsual ? usual.name : parent.others[place]
@@ -122,6 +165,6 @@ export class MemberFinder {
 }
 
 function hasEscape(bytes: Uint8Array, start: number, end: number): boolean {
-  for (let at = start; at < end; at++) if (bytes[at] === BACKSLASH) return true
+  for (let at = start; at < end; at++) if (bytes[at] === backslash) return true
   return false
 }
