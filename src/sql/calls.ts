@@ -100,12 +100,19 @@ export type Ask = { readonly id: string } & (
   | { readonly kind: 'statistics'; readonly files: readonly number[]; readonly paths: readonly (readonly string[])[] }
 )
 
-/**
- * SQL functions of a JSON text, which are NULL unless it repeats a field. One returns it with only the last values, and the other the names
- * of these fields, with U+0000 between them.
- */
+/** SQL functions of a JSON text, which are NULL unless it repeats a field. `lastValues(text)` returns it with only the last values. */
 export const lastValues = '__bayou_last_values'
-export const repeatedNames = '__bayou_repeated_names'
+/**
+ * `repeatedPaths(text, names)` returns the `Column.key` of each field that is repeated, within a repeated one or around one, each in
+ * parentheses. Unless the JSON list `names` is empty, it may overlook the repeats outside these top-level fields.
+ */
+export const repeatedPaths = '__bayou_repeated_paths'
+/**
+ * `noteRepeats(text, names, view)` is always NULL. It notes which of the `names` are repeated, and looks at no further chunk once it has
+ * found one. `notedRepeats('{}', view)` returns them as a JSON list.
+ */
+export const noteRepeats = '__bayou_note_repeats'
+export const notedRepeats = '__bayou_noted_repeats'
 
 /** Up to this many files, reading their footers is quicker than reading the statistics in the Delta log. */
 export const footersMax = 32

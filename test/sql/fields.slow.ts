@@ -125,6 +125,15 @@ describe('fields of messages', { concurrency: 2 }, () => {
       /repeat "a"\. JSON functions take the first/,
     )
     await expect("SELECT count(*) FROM twice_bytes WHERE (decode(value) ->> 'b') = '5'", [[2]])
+    const [path, repeatsN] = ["decode(value) ->> '$.o.n'", /repeat "n"\./]
+    await expect(`SELECT min(${path}) FROM twice_bytes WHERE key IN ('0', 'a')`, [['1']], repeatsN)
+    await expect(`SELECT min(${path}), sum(b) FROM twice_bytes`, [['1', 10]], fromJson, repeatsN)
+    await expect(`SELECT min(${path}), '$${Array.from({ length: 300 }, (_, at) => `.name${at}`).join('')}' = '' FROM twice_bytes`, [['1', false]], repeatsN)
+    await expect(`SELECT min((decode(value) -> 'o').n::INT) /* it's JSON */ FROM twice_bytes WHERE 'b' IN ('a', 'b')`, [[1]], repeatsN)
+    await expect(`SELECT min(${path}) FROM twice_json`, [['1']], repeatsN, /is NULL in 1 row/)
+    await flushed('twice_bytes', '{"o":{"n":3},"n":4,"user-id":1,"user-id":2}')
+    await expect(`SELECT min(${path}) FROM twice_bytes WHERE "offset" > 0`, [['3']])
+    await expect("SELECT min(decode(value) ->> '/user-id') FROM twice_bytes", [['1']], /repeat "user-id"\./)
   })
 
   test('a cast of a key to text causes a warning if it escapes bytes', async () => {

@@ -1,125 +1,122 @@
-/** DuckDB's JSON functions take the first value of a repeated field, and consumers the last. So these functions get texts without repeats. */
+/** DuckDB's JSON functions take the first value of a repeated field, and consumers the last. These functions find and remove such repeats. */
 import type { DuckDBConnection } from '@duckdb/node-api'
-import { kind, kinds, parsedString, skipSpace, skipValue } from '../../../storage/values/json/json-syntax.ts'
-import { closingQuote, foundNumber } from '../../../storage/values/json/json-text.ts'
-import { lastValues, repeatedNames } from '../calls.ts'
+import { kind, skipSpace, skipValue } from '../../../storage/values/json/json-syntax.ts'
+import { foundNumber } from '../../../storage/values/json/json-text.ts'
+import { treeOf } from '../../../storage/values/json-forms/json-tree.ts'
+import type { JsonItem, JsonValue } from '../../../storage/values/json-forms/json-tree.ts'
+import { columnName } from '../../../storage/values/value-fields.ts'
+import { lastValues, noteRepeats, notedRepeats, repeatedPaths } from '../calls.ts'
 import { duckdb } from './duckdb.ts'
-import { ChunkStrings, StringColumn } from './string-column.ts'
+import { hashesOf, mayRepeat } from './may-repeat.ts'
+import { ChunkStrings } from './string-column.ts'
 
-const BRACE_OPEN = 0x7b
-const BRACE_CLOSE = 0x7d
-const COLON = 0x3a
-const QUOTE = 0x22
-const BACKSLASH = 0x5c
-const LETTER_U = 0x75
-const HASH_PRIME = 0x01000193
-/** With more names in the open objects, comparing each with those before it would take too long. */
-const NAMES_MAX = 512
+type Results = (bytes: Uint8Array, start: number, end: number) => string | null | undefined
+
 const number = foundNumber()
-/** The hashes of the names in the objects that are open, and where those of each object begin. */
-const [hashes, firsts] = [new Int32Array(NAMES_MAX), new Int32Array(NAMES_MAX)]
-/** The characters that short escapes stand for, by the letter after the backslash. */
-const unescaped = Uint8Array.from(
-  { length: 256 },
-  (_, letter) => '\b\f\n\r\t'.charCodeAt('bfnrt'.indexOf(String.fromCharCode(letter))) || letter,
-)
 
-/** Defines the SQL functions `lastValues` and `repeatedNames`. */
+/** Defines the SQL functions of repeated fields, which `calls.ts` describes. */
 export function defineLastValues(connection: DuckDBConnection): void {
-  for (const name of [lastValues, repeatedNames]) {
-    const defined = duckdb.DuckDBScalarFunction.create({
-      name,
-      parameterTypes: [duckdb.VARCHAR],
-      returnType: duckdb.VARCHAR,
-      mainFunction(_, input, output) {
-        const [texts, names] = [new StringColumn(), new Set<string>()]
-        texts.add(new ChunkStrings(input, 0), input.rowCount)
-        for (let row = 0, count = input.rowCount; row < count; row++) {
-          const mended = withLastValues(texts.bytes, texts.startOf(row), texts.endOf(row), names)
-          output.setItem(row, mended && (name === lastValues ? mended.toString() : [...names].join('\0')))
-          if (names.size > 0) names.clear()
-        }
-        output.flush()
-      },
-    })
-    connection.registerScalarFunction(defined)
+  /** The arguments after the first are constants. If `resultsFor` returns null for them, all results are NULL. */
+  const define = (name: string, constants: number, resultsFor: (...given: string[]) => Results | null): void =>
+    connection.registerScalarFunction(
+      duckdb.DuckDBScalarFunction.create({
+        name,
+        parameterTypes: Array.from({ length: 1 + constants }, () => duckdb.VARCHAR),
+        returnType: duckdb.VARCHAR,
+        // DuckDB would copy any other function into each filter that reads its result.
+        volatile: name === noteRepeats,
+        mainFunction(_, input, output) {
+          const [texts, count] = [new ChunkStrings(input, 0), input.rowCount]
+          const resultOf = resultsFor(...Array.from({ length: constants }, (__, at) => input.getColumnVector(1 + at).getItem(0) as string))
+          for (let row = 0; row < count; row++) output.setItem(row, null)
+          texts.forEachRun(resultOf === null ? 0 : count, (bytes, start, __, firstRow, endRow) => {
+            for (let row = firstRow, at = start; row < endRow; row++) {
+              const result = resultOf!(bytes, at, (at += texts.lengthAt(row)))
+              if (typeof result === 'string') output.setItem(row, result)
+            }
+          })
+          output.flush()
+        },
+      }),
+    )
+  const noted = new Map<string, Set<string>>()
+  define(lastValues, 0, () => (bytes, start, end) => withLastValues(bytes, start, end)?.toString())
+  define(repeatedPaths, 1, names => {
+    const only = names === '[]' ? undefined : hashesOf(JSON.parse(names) as string[])
+    return (bytes, start, end) => (mayRepeat(bytes, start, end, only) && pathsText(repeatsIn(bytes, start, end))) || null
+  })
+  define(noteRepeats, 2, (names, view) => {
+    if (noted.has(view)) return null
+    const wanted = new Set(JSON.parse(names) as string[])
+    return (bytes, start, end) => {
+      if (!mayRepeat(bytes, start, end)) return null
+      for (const { name } of repeatsIn(bytes, start, end)) if (wanted.has(name)) noted.set(view, (noted.get(view) ?? new Set()).add(name))
+      return null
+    }
+  })
+  define(notedRepeats, 1, view => () => JSON.stringify([...(noted.get(view) ?? [])]))
+}
+
+/** Returns JSON without the earlier values of its repeated fields, each at its first place. Returns null if it has none, or is no JSON. */
+export function withLastValues(bytes: Uint8Array, start: number, end: number): Buffer | null {
+  const parsed = mayRepeat(bytes, start, end) ? parse(bytes, start, end) : null
+  if (parsed === null) return null
+  const { text, tree } = parsed
+  let hasRepeats = false
+  const print = (value: JsonValue): string => {
+    if (value.kind !== kind.object && value.kind !== kind.array) return text.toString('latin1', value.start, value.end)
+    const items = Array.from(fieldsOf(text, value), same => same.at(-1)!)
+    hasRepeats ||= items.length < value.items.length
+    const printed = items.map(item => text.toString('latin1', item.start, item.value.start) + print(item.value)).join()
+    return value.kind === kind.object ? `{${printed}}` : `[${printed}]`
   }
+  const printed = print(tree)
+  return hasRepeats ? Buffer.from(printed, 'latin1') : null
 }
 
-/** Returns JSON without the earlier values of its repeated fields, and adds their names to `names`. Returns null if it has none, or is no JSON. */
-export function withLastValues(bytes: Uint8Array, start: number, end: number, names?: Set<string>): Buffer | null {
-  return mayRepeat(bytes, start, end) ? printedOnce(bytes, start, end, names) : null
-}
-
-function printedOnce(bytes: Uint8Array, start: number, end: number, names: Set<string> | undefined): Buffer | null {
+function parse(bytes: Uint8Array, start: number, end: number): { readonly text: Buffer; readonly tree: JsonValue } | null {
   const open = skipSpace(bytes, start, end)
   const close = skipValue(bytes, open, end, number, 0)
   if (close < 0 || skipSpace(bytes, close, end) !== end) return null
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, end)
-  let hasRepeats = false
-  const print = (from: number, to: number): string => {
-    const found = kinds[bytes[from]!]
-    if (found !== kind.object && found !== kind.array) return text.toString('latin1', from, to)
-    const items = new Map<string | number, string>()
-    for (let at = skipSpace(bytes, from + 1, to); at < to - 1;) {
-      const nameEnd = found === kind.object ? closingQuote(bytes, at, to) + 1 : at
-      const value = nameEnd === at ? at : skipSpace(bytes, skipSpace(bytes, nameEnd, to) + 1, to)
-      const [name, valueEnd] = [(nameEnd > at ? parsedString(text, at, nameEnd) : null) ?? at, skipValue(bytes, value, to, number, 0)]
-      hasRepeats ||= items.has(name)
-      if (items.has(name)) names?.add(String(name))
-      items.set(name, text.toString('latin1', at, value) + print(value, valueEnd))
-      at = skipSpace(bytes, skipSpace(bytes, valueEnd, to) + 1, to)
-    }
-    return found === kind.object ? `{${[...items.values()].join()}}` : `[${[...items.values()].join()}]`
-  }
-  const printed = print(open, close)
-  return hasRepeats ? Buffer.from(printed, 'latin1') : null
+  return { text, tree: treeOf(text, open, close, true) }
 }
 
-/** The quick test before the costly one. It is true for all JSON that repeats a field, and for little else. */
-export function mayRepeat(bytes: Uint8Array, start: number, end: number): boolean {
-  let count = 0
-  let depth = 0
-  /** Where the last string begins and ends. */
-  let open = 0
-  let close = 0
-  for (let at = start; at < end; at++) {
-    const byte = bytes[at]
-    if (byte === QUOTE) {
-      open = ++at
-      while (at < end && bytes[at] !== QUOTE) at += bytes[at] === BACKSLASH ? 2 : 1
-      close = at
-    } else if (byte === COLON) {
-      const hash = hashOf(bytes, open, close)
-      for (let index = firsts[depth]!; index < count; index++) if (hashes[index] === hash) return true
-      if (count === NAMES_MAX) return true
-      hashes[count++] = hash
-    } else if (byte === BRACE_OPEN) {
-      if (++depth === NAMES_MAX) return false
-      firsts[depth] = count
-    } else if (byte === BRACE_CLOSE && depth > 0) count = firsts[depth--]!
-  }
-  return false
+/** Groups the items of a value by their field. Each element of an array is alone, and so is a member whose name is no valid string. */
+function fieldsOf(text: Buffer, value: JsonValue): Iterable<readonly JsonItem[]> {
+  const hasName = ({ name, start }: JsonItem): boolean => name !== '' || (value.kind === kind.object && text[start] === text[start + 1])
+  return Map.groupBy(value.items, item => (hasName(item) ? item.name : item.start)).values()
 }
 
-/** Hashes the UTF-16 units of a name, so that all ways to escape it have one hash. */
-function hashOf(bytes: Uint8Array, start: number, end: number): number {
-  let hash = 0
-  for (let at = start; at < end;) {
-    let unit = bytes[at++]!
-    if (unit === BACKSLASH && bytes[at] !== LETTER_U) unit = unescaped[bytes[at++]!]!
-    else if (unit === BACKSLASH) {
-      unit = 0
-      for (const last = ++at + 4; at < last; at++) unit = (unit << 4) | ((bytes[at]! & 0xf) + 9 * (bytes[at]! >> 6))
-    } else if (unit >= 0xc0) {
-      unit &= unit >= 0xf0 ? 0x07 : unit >= 0xe0 ? 0x0f : 0x1f
-      while (at < end && bytes[at]! >> 6 === 2) unit = (unit << 6) | (bytes[at++]! & 0x3f)
-      if (unit > 0xffff) {
-        hash = Math.imul(hash ^ (0xd7c0 + (unit >> 10)), HASH_PRIME)
-        unit = 0xdc00 | (unit & 0x3ff)
-      }
+interface Repeat {
+  readonly name: string
+  /** The paths of the field, and of all that is within any of its values. */
+  readonly paths: (readonly string[])[]
+}
+
+function repeatsIn(bytes: Uint8Array, start: number, end: number): Repeat[] {
+  const [parsed, repeats]: [ReturnType<typeof parse>, Repeat[]] = [parse(bytes, start, end), []]
+  const visit = (value: JsonValue, outer: readonly string[], within?: Repeat): void => {
+    for (const same of value.items.length === 0 ? [] : fieldsOf(parsed!.text, value)) {
+      const { name } = same[0]!
+      const path = value.kind === kind.object ? [...outer, name] : outer
+      const repeat = same.length > 1 ? { name, paths: [] } : within
+      if (repeat !== within) repeats.push(repeat!)
+      repeat?.paths.push(path)
+      for (const item of same) visit(item.value, path, repeat)
     }
-    hash = Math.imul(hash ^ unit, HASH_PRIME)
   }
-  return hash
+  if (parsed !== null) visit(parsed.tree, [])
+  return repeats
+}
+
+/** The columns of a message in an envelope of Kafka Connect are the fields of its `payload`. */
+function pathsText(repeats: readonly Repeat[]): string {
+  const keys = new Set<string>()
+  for (const path of repeats.flatMap(({ paths }) => paths))
+    for (const fields of path[0] === 'payload' ? [path, path.slice(1)] : [path]) {
+      const names = fields.map((name, depth) => columnName(name, depth === 0).toLowerCase())
+      for (const depth of names.keys()) keys.add(names.slice(0, depth + 1).join(' '))
+    }
+  return [...keys].map(key => `(${key})`).join('')
 }

@@ -41,20 +41,20 @@ export class ChunkStrings {
     return this.#view.getUint32(row * ENTRY_BYTES, true)
   }
 
-  /** Appends the bytes of the first `count` values. Those that follow each other in DuckDB's memory are read with one call. */
-  appendTo(out: PrintedBytes, count: number): void {
+  /** Shows the bytes of the first `count` values without copying them. Those that follow each other in DuckDB's memory are one run. */
+  forEachRun(count: number, visit: (bytes: Uint8Array, start: number, end: number, firstRow: number, endRow: number) => void): void {
     if (count > this.#chunk.rowCount) throw new RangeError(`the chunk has fewer than ${count} rows`)
     for (let row = 0; row < count;) {
       const first = row++
       const at = first * ENTRY_BYTES
       let length = this.lengthAt(first)
       if (length <= INLINE_MAX) {
-        if (length > 0) out.append(this.#entries, at + INLINE_AT, at + INLINE_AT + length)
+        if (length > 0) visit(this.#entries, at + INLINE_AT, at + INLINE_AT + length, first, row)
         continue
       }
       for (; row < count && this.lengthAt(row) > INLINE_MAX && this.#distance(first, row) === length; row++) length += this.lengthAt(row)
       const { buffer, byteOffset } = this.#entries
-      out.append(bindings.get_data_from_pointer(buffer as ArrayBuffer, byteOffset + at + POINTER_AT, length), 0, length)
+      visit(bindings.get_data_from_pointer(buffer as ArrayBuffer, byteOffset + at + POINTER_AT, length), 0, length, first, row)
     }
   }
 
@@ -106,7 +106,7 @@ export class StringColumn {
     }
     this.isText = strings.isText
     this.#out.reserve(end - this.#out.used)
-    strings.appendTo(this.#out, count)
+    strings.forEachRun(count, (bytes, from, to) => this.#out.append(bytes, from, to))
   }
 
   truncate(length: number): void {

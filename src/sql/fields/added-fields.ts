@@ -1,7 +1,8 @@
 /** Adds the fields that a statement names to the view of a topic that has no columns for them. */
 import type { Trial } from '../../../storage/flush/trial-typing.ts'
 import { isUnread, asBytesReasons } from '../../../storage/values/as-bytes-reasons.ts'
-import { repeatedNames } from '../calls.ts'
+import { fieldName } from '../../../storage/values/value-fields.ts'
+import { repeatedPaths } from '../calls.ts'
 import type { Scope } from '../calls.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier, literal } from '../sql-text.ts'
@@ -35,7 +36,7 @@ export async function addFields(job: Job, view: TopicView, names: readonly strin
   const wanted = names.filter(name => !known.has(folded(name)) && !isOwnName(name))
   if (wanted.length === 0) return nothing
   const rows = `${view.rows} WHERE ${view.filter} AND ${HAS_VALUE}`
-  const all = await kindsOf(job, rows, view)
+  const all = await kindsOf(job, rows, view, wanted)
   // Until the topic has the format `auto`, plain JSON keeps the types that DuckDB finds: a time is text, for example.
   const isAuto = view.values?.format === 'auto' && all.objects > 0
   const ofSchemas = all.withId > 0 || isAuto ? await decodeRows(job, { from: rows }, asAuto(view), services) : null
@@ -85,12 +86,12 @@ function hasId({ auto }: TopicView): string {
   return auto.subject === undefined ? `(${HAS_PREFIX} OR ${idHeader} IS NOT NULL)` : 'true'
 }
 
-async function kindsOf(job: Job, rows: string, view: TopicView) {
+async function kindsOf(job: Job, rows: string, view: TopicView, names: readonly string[]) {
   const counts = [
     'count(*)',
     `count(*) FILTER (${hasId(view)})`,
-    "count(*) FILTER (json_type(document) = 'OBJECT')",
-    `count(${repeatedNames}(document::VARCHAR))`,
+    String.raw`count(*) FILTER (regexp_matches(document, '^\s*\{'))`,
+    `count(${repeatedPaths}(document::VARCHAR, ${literal(JSON.stringify([...names, ...names.map(fieldName)]))}))`,
     `count(*) FILTER (CASE WHEN contains(document, '"payload"') THEN json_exists(document, '/schema/type') END)`,
   ]
   const found = await job.select(`SELECT ${counts.join(', ')} FROM (SELECT "value", "headers", ${document} AS document FROM ${rows})`, 1)

@@ -16,7 +16,8 @@ import { leavesOf, messageColumns, namedColumns, pathText, startsWith, valuesIn,
 import type { Column, NamedColumn } from './columns.ts'
 import { limitHints } from './fields-beyond-limit.ts'
 import { columnNameHints, escapeWarnings, hiddenFieldWarnings, recordWarnings, siblingWarnings, spellingWarnings } from './other-columns.ts'
-import { hasFirstValues, parsedValueWarnings, withLastValues } from './repeated-fields.ts'
+import { parsedValueWarnings, watchValues } from './parsed-values.ts'
+import { hasFirstValues, withLastValues } from './repeated-fields.ts'
 import { changeWarnings, changesOf } from './schema-history.ts'
 import type { SchemaChange } from './schema-change.ts'
 import { textOrderWarnings } from './text-order.ts'
@@ -73,6 +74,7 @@ export async function withMessageFields<T>(parts: FieldParts, select: () => Prom
       return await run()
     }
   }
+  for (const view of ofBytes) if (parsesValueOf(view, inspection)) await watchValues(job, view, parts.sql)
   await add([...inspection.unsureNames, ...ofBytes.flatMap(({ uses }) => uses.flatMap(({ rowNames }) => rowNames))], unfiltered)
   const result = await run()
   for (const view of views) warnings.push(...(added.get(view)?.warnings ?? []), ...(await checked(parts, view, added.get(view))))
@@ -81,6 +83,10 @@ export async function withMessageFields<T>(parts: FieldParts, select: () => Prom
 
 function storesBytes({ hasRecords, table }: TopicView): boolean {
   return hasRecords && table.files.length > 0 && messageColumns(table.fields).length === 0
+}
+
+function parsesValueOf({ hasRecords, uses }: TopicView, { parsesValue }: Inspection): boolean {
+  return parsesValue && hasRecords && uses.some(({ decoded }) => decoded.map(folded).includes('value'))
 }
 
 function unknownNameHint({ views, inspection }: FieldParts, added: ReadonlyMap<TopicView, AddedFields>, message: string): string {
@@ -132,8 +138,9 @@ async function checked({ job, sql, inspection, services }: FieldParts, view: Top
   }
   if (view.filter === 'false' || view.table.files.length === 0) return []
   await check('The order of texts', () => textOrderWarnings(job, view, added?.columns ?? []))
-  if (inspection.parsesValue && view.hasRecords && view.uses.some(({ decoded }) => decoded.map(folded).includes('value')))
-    await check('The repeated fields', () => parsedValueWarnings(job, view, sql))
+  // Adding fields replaces the view that watches its values.
+  const isWatched = storesBytes(view) && (added?.columns.length ?? 0) === 0
+  if (parsesValueOf(view, inspection)) await check('The repeated fields', () => parsedValueWarnings(job, view, sql, isWatched))
   if (view.hasRecords && inspection.castToText.length > 0) await check('The bytes', () => escapeWarnings(job, view, inspection.castToText))
   if (view.roots.length === 0) return warnings
 

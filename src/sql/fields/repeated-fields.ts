@@ -1,24 +1,25 @@
 /**
- * Of a field that an object has twice, consumers take the last value. DuckDB's JSON functions take the first, and so did the columns that
- * releases before 0.8.0 wrote. This gives a statement the last value, or else warns.
+ * Of a field that an object has twice, consumers take the last value. The columns that releases before 0.8.0 wrote have the first. This
+ * gives a statement the last value, or else warns.
  */
 import { hasRepeatedFields } from '../../../storage/delta/column-flaws.ts'
 import type { TableFile } from '../../../storage/delta/table-file.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { parseMarks } from '../../../storage/values/auto/marks.ts'
 import { lackMark } from '../../../storage/values/lack-marks.ts'
-import { fileColumn, repeatedNames, rowColumn } from '../calls.ts'
+import { fileColumn, repeatedPaths, rowColumn } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import type { Job } from '../job.ts'
-import { folded, identifier, typeText } from '../sql-text.ts'
-import { messageColumns } from './columns.ts'
+import { identifier, literal, typeText } from '../sql-text.ts'
+import { messageColumns, valueAt, withDescendants } from './columns.ts'
+import type { Column } from './columns.ts'
 import { decodeRows, joinedWith } from './decoded-rows.ts'
-import { valueText } from './json-fields.ts'
-import { listText } from './topic-view.ts'
 import type { FieldServices, TopicView } from './topic-view.ts'
 import { checkedRowsMax, hasFullMarks, valuesOf } from './values-as-bytes.ts'
 
-const NAMES_MAX = 1000
+/** The text of a message without the id of its schema, and without a byte order mark. */
+const JSON_TEXT = String.raw`ltrim(decode("value"[CASE "value"[1:1] WHEN '\x00'::BLOB THEN 6 WHEN '\x01'::BLOB THEN 18 ELSE 1 END:], 'replace'), chr(65279))`
+const REPEATS = identifier('(repeats)')
 
 /** Both warnings have these words. */
 export const firstValueWords = 'the first value of a repeated field'
@@ -57,7 +58,10 @@ export async function withLastValues(job: Job, view: TopicView, services: FieldS
   }
 }
 
-/** Returns the rows of the view with new columns for the messages in `value` of some files, or undefined if these exceed `limit`. */
+/**
+ * Returns the rows of the view with new values for the fields that the messages in `value` of some files repeat, or undefined if these
+ * messages exceed `limit`. All else stays as it is stored, since another program may have written it.
+ */
 async function typedAgain(
   job: Job,
   view: TopicView,
@@ -71,36 +75,49 @@ async function typedAgain(
   const isSuspect = `${fileColumn} IN (${indexes.join(', ')}) AND ${filter} AND ${identifier(templateColumn)} IS NULL`
   const [[count]] = (await job.select(`SELECT count(*) FROM ${rows} WHERE ${isSuspect}`, 1)).rows as [[number]]
   if (count > limit) return undefined
-  const from = `${rows} WHERE ${isSuspect} AND "value" IS NOT NULL`
-  if (count === 0 || (await job.select(`SELECT 1 FROM ${from} LIMIT 1`, 1)).rowCount === 0) return rows
-  const config = values === undefined || values.format === 'bytes' ? view.auto : values
-  const decoded = await decodeRows(job, { from }, { topic, config, table: table.state!.metadata }, services)
-  const typed = new Set(messageColumns(table.fields).map(({ names }) => names[0]))
-  const columns = table.fields.map(({ name, type }) =>
-    typed.has(name)
-      ? `CASE WHEN d."offset" IS NULL THEN t.${identifier(name)} ELSE d.${identifier(name)}::${typeText(type)} END`
-      : `t.${identifier(name)}`,
+  if (count === 0) return rows
+  const suspects = `(SELECT *, ${repeatedPaths}(${JSON_TEXT}, '[]') AS ${REPEATS} FROM ${rows} WHERE ${isSuspect})`
+  const roots = messageColumns(table.fields)
+  const keys = [...new Set(roots.flatMap(withDescendants).flatMap(keysOf))].map(literal)
+  const found = `SELECT DISTINCT unnest(regexp_extract_all(${REPEATS}, '\\(.*?\\)')) AS key FROM ${suspects}`
+  const repeated = new Set(
+    (await job.select(`FROM (${found}) WHERE key IN (NULL, ${keys.join(', ')})`, keys.length + 1)).rows.flat() as string[],
   )
+  if (repeated.size === 0) return rows
+  const config = values === undefined || values.format === 'bytes' ? view.auto : values
+  const from = `${suspects} WHERE ${REPEATS} IS NOT NULL`
+  const decoded = await decodeRows(job, { from }, { topic, config, table: table.state!.metadata }, services)
+  const mended = new Map(roots.map(column => [column.names[0], lastValueOf(column, repeated)]))
+  const casts = table.fields
+    .filter(({ name }) => mended.has(name))
+    .map(({ name, type }) => `${identifier(name)}::${typeText(type)} AS ${identifier(name)}`)
+  const inStoredTypes = { ...decoded, rows: `(SELECT "timestamp", ${casts.join(', ')} FROM ${decoded.rows})` }
+  const columns = table.fields.map(({ name }) => mended.get(name) ?? `t.${identifier(name)}`)
   const place = `${fileColumn}, ${rowColumn}`
   const stored = `SELECT ${table.fields.map(({ name }) => identifier(name)).join(', ')}, ${place} FROM ${rows}`
-  const again = `SELECT ${columns.join(', ')}, ${place} FROM ${joinedWith(decoded, `${rows} WHERE ${isSuspect}`, 'LEFT')}`
+  const again = `SELECT ${columns.join(', ')}, ${place} FROM ${joinedWith(inStoredTypes, suspects, 'LEFT')}`
   return `(${stored} WHERE (${isSuspect}) IS NOT TRUE UNION ALL ${again})`
 }
 
-/** Warns a statement that applies JSON functions to `value` if messages repeat a field that it names. */
-export async function parsedValueWarnings(job: Job, { topic, rows, filter }: TopicView, sql: string): Promise<string[]> {
-  const names = `SELECT DISTINCT unnest(string_split(${repeatedNames}(${valueText}), chr(0))) FROM ${rows} WHERE ${filter}`
-  const found = (await job.select(names, NAMES_MAX, 'covered')).rows.flat() as string[]
-  const words = folded(sql).replaceAll(/[^\p{L}\p{N}_]+/gu, ' ')
-  const named = found.filter(name =>
-    `${words} `.includes(
-      ` ${folded(name)
-        .replaceAll(/[^\p{L}\p{N}_]+/gu, ' ')
-        .trim()} `,
-    ),
-  )
-  if (named.length === 0) return []
-  return [
-    `Messages of ${topic} repeat ${listText(named.map(identifier))}. JSON functions take ${firstValueWords}, and consumers the last. Name the field as a column instead.`,
-  ]
+/** How `repeatedPaths` names the field of a column. The nanoseconds of a time belong to its field. */
+function keysOf({ key }: Column): string[] {
+  return [`(${key})`, `(${key.replace(/:nanos$/, '')})`]
+}
+
+/** Returns SQL that takes a column from the decoded row `d` if the message repeats its field, and otherwise from the stored row `t`. */
+function lastValueOf(column: Column, repeated: ReadonlySet<string>): string {
+  const at = (row: string, { names }: Column): string => `${row}.${valueAt(names)}`
+  const isRepeated = (one: Column): string => {
+    const tests = [...new Set(keysOf(one))].filter(key => repeated.has(key)).map(key => `contains(t.${REPEATS}, ${literal(key)})`)
+    return tests.length === 0 ? 'false' : `(${tests.join(' OR ')}) IS TRUE`
+  }
+  const fieldsOf = ({ steps, children }: Column): readonly Column[] => (typeof steps.at(-1) === 'string' ? children : [])
+  const keepsValue = (one: Column): string => {
+    const inner = fieldsOf(one).map(keepsValue)
+    return `CASE WHEN ${isRepeated(one)} THEN list_contains([false, ${inner.join(', ')}], true) ELSE ${at('t', one)} IS NOT NULL END`
+  }
+  if (isRepeated(column) === 'false') return at('t', column)
+  const fields = fieldsOf(column).map(field => `${identifier(field.names.at(-1)!)} := ${lastValueOf(field, repeated)}`)
+  const packed = `CASE WHEN ${at('d', column)} IS NOT NULL OR ${keepsValue(column)} THEN struct_pack(${fields.join(', ')}) END`
+  return `CASE WHEN ${isRepeated(column)} THEN ${fields.length === 0 ? at('d', column) : packed} ELSE ${at('t', column)} END`
 }

@@ -1,4 +1,4 @@
-/** Parses a JSON value into a tree with the positions of all values. Only those that need new columns use it. */
+/** Parses a JSON value into a tree with the positions of all values. Only those that need new columns or repeat a field use it. */
 import { kind, kinds, parsedString, quote, skipSpace, skipValue } from '../json/json-syntax.ts'
 import { closingQuote, foundNumber } from '../json/json-text.ts'
 
@@ -6,7 +6,7 @@ export interface JsonValue {
   readonly kind: number
   readonly start: number
   readonly end: number
-  /** A name that an object has several times is only at its last place. */
+  /** A name that an object has several times is only at its last place, unless the tree keeps repeats. */
   readonly items: readonly JsonItem[]
   /** Whether the value is or contains a string, number or boolean. */
   readonly hasScalar: boolean
@@ -15,13 +15,14 @@ export interface JsonValue {
 /** A member of an object, or an element of an array. An element has an empty name. */
 export interface JsonItem {
   readonly name: string
+  readonly start: number
   readonly value: JsonValue
 }
 
 const number = foundNumber()
 
 /** The value at `start`, which is known to be JSON. */
-export function treeOf(bytes: Buffer, start: number, end: number): JsonValue {
+export function treeOf(bytes: Buffer, start: number, end: number, keepsRepeats = false): JsonValue {
   const found = kinds[bytes[start]!]!
   if (found !== kind.object && found !== kind.array)
     return { kind: found, start, end: skipValue(bytes, start, end, number, 0), items: [], hasScalar: found !== kind.null }
@@ -30,12 +31,12 @@ export function treeOf(bytes: Buffer, start: number, end: number): JsonValue {
   while (kinds[bytes[at]!] !== 0) {
     const nameEnd = found === kind.object ? closingQuote(bytes, at, end) + 1 : at
     const name = nameEnd === at ? '' : (parsedString(bytes, at, nameEnd) ?? '')
-    const value = treeOf(bytes, nameEnd === at ? at : skipSpace(bytes, skipSpace(bytes, nameEnd, end) + 1, end), end)
-    items.push({ name, value })
+    const value = treeOf(bytes, nameEnd === at ? at : skipSpace(bytes, skipSpace(bytes, nameEnd, end) + 1, end), end, keepsRepeats)
+    items.push({ name, start: at, value })
     at = skipSpace(bytes, value.end, end)
     if (bytes[at] === 0x2c) at = skipSpace(bytes, at + 1, end)
   }
-  if (found === kind.object && items.length > 1) {
+  if (found === kind.object && items.length > 1 && !keepsRepeats) {
     const last = new Map(items.map(item => [item.name, item]))
     if (last.size < items.length) items = items.filter(item => last.get(item.name) === item)
   }

@@ -1,0 +1,107 @@
+/** The search for repeated fields, and what a statement sees of the columns that have their first values. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import * as fc from 'fast-check'
+import { defaultConfig } from '../../src/config/settings.ts'
+import { realEnv } from '../../src/runtime/real-env.ts'
+import { fileColumn, rowColumn } from '../../src/sql/calls.ts'
+import { withLastValues as lastValuesIn } from '../../src/sql/child/last-values.ts'
+import { hashesOf, mayRepeat } from '../../src/sql/child/may-repeat.ts'
+import { valuesConfigOf } from '../../src/sql/derive/source-schemas.ts'
+import { repeatPattern } from '../../src/sql/fields/parsed-values.ts'
+import { withLastValues } from '../../src/sql/fields/repeated-fields.ts'
+import { identifier, literal, typeText } from '../../src/sql/sql-text.ts'
+import { fieldsOf } from '../../src/sql/tables.ts'
+import { encodeBatch } from '../../protocol/records/encoder.ts'
+import { TrialTyping } from '../../storage/flush/trial-typing.ts'
+import { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
+import { jobInProcess } from './in-process.ts'
+
+const repeats = (text: string, only?: string[]) => mayRepeat(Buffer.from(text), 0, Buffer.byteLength(text), only && hashesOf(only))
+
+test('the quick search tells objects of any width apart', () => {
+  for (const width of [1, 127, 128, 129, 511, 512, 513, 5000]) {
+    const members = Array.from({ length: width }, (_, at) => `"metric_${at}":{"id":1}`).join()
+    assert.deepEqual([repeats(`[{${members}},{${members}}]`), repeats(`{${members},"metric_0":1}`)], [false, true], `${width}`)
+  }
+  const text = '{"a":1,"a":2,"Req":{"ids":[{"n":1,"n":2}]},"b":{"a":1}}'
+  assert.deepEqual([repeats(text, ['A']), repeats(text, ['req']), repeats(text, ['b', 'n'])], [true, true, false])
+})
+
+test('a repeated name keeps its first place, and all else its spelling', () => {
+  const text = Buffer.from(String.raw`{"a":1,"\u00e9" : [1.0,1.0],"":1,"\x":1,"\y":2,"":2,"a":{"b":1,"b":2}}`)
+  assert.equal(lastValuesIn(text, 0, text.length)!.toString(), String.raw`{"a":{"b":2},"\u00e9" : [1.0,1.0],"":2,"\x":1,"\y":2}`)
+})
+
+test('the pattern matches the documents that repeat a name, and no others that are flat enough', async t => {
+  const job = await jobInProcess(t)
+  const [used, others] = [
+    ['id', 'a/b', 'é😀', 'x"y'],
+    ['Id', 'z', '}'],
+  ]
+  const escaped = (name: string) =>
+    `"${name.replaceAll(/[^]/g, unit => `\\u${unit.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`)}"`
+  const spelling = fc.constantFrom(JSON.stringify, escaped, (name: string) => `${JSON.stringify(name).replace('/', '\\/')}\n`)
+  const scalar = fc.constantFrom('1', '"id"', '"{"', '"\\\\"', '"\\"id\\":}"').map(text => ({ text, isRepeated: false }))
+  const objectOf = (depth: number) =>
+    fc
+      .array(fc.tuple(fc.constantFrom(...used, ...others), spelling, depth === 0 ? scalar : fc.oneof(scalar, objectOf(depth - 1))), {
+        maxLength: 3,
+      })
+      .map(members => ({
+        text: `[{${members.map(([name, spell, { text }]) => `${spell(name)}:${text}`).join()}}]`,
+        isRepeated: members.some(
+          ([name, , one], at) => one.isRepeated || (used.includes(name) && members.findIndex(([other]) => other === name) < at),
+        ),
+      }))
+  const deep = { text: `{"id":${'{"z":'.repeat(30)}1${'}'.repeat(30)},"id":2}`, isRepeated: true }
+  const documents = [deep, ...fc.sample(objectOf(5), { seed: 1, numRuns: 400 })]
+  const texts = documents.map(({ text }) => literal(text)).join()
+  const { rows } = await job.select(`SELECT regexp_matches(unnest([${texts}]), ${literal(repeatPattern(used))})`, 1000)
+  for (const [at, { text, isRepeated }] of documents.entries()) assert.equal(rows[at]![0], isRepeated, text)
+})
+
+test('only what a message repeats is taken from it, and what another program has written stays', async t => {
+  const job = await jobInProcess(t)
+  const typing = new TrialTyping({
+    env: realEnv,
+    parquet: new InlineParquet(),
+    layouts: {
+      byRef: async () => ({ schema: 'json', length: 1, id: 1 }),
+      latest: async () => ({ schema: 'unknown-schema', length: 0 }),
+      subjectsOf: async () => [],
+    },
+  })
+  const auto = valuesConfigOf({}, defaultConfig())
+  const sample = Buffer.from('{"id":1,"the user":"a","consent":true,"req":{"n":1,"region":"x"},"items":[{"n":1}]}')
+  const batch = encodeBatch({ baseOffset: 0, records: [{ timestamp: 1, key: null, value: sample }] })
+  const metadata = await typing.columnsOf({ topic: 't', config: auto, table: null }, [batch])
+  const fields = fieldsOf(metadata)
+  const stored = { id: 7, the_user: 'first', consent: true, req: { n: 1, region: 'eu' }, items: [{ n: 1 }] }
+  const connect = '{"type":"struct","fields":[{"field":"id","type":"int64"}]}'
+  const cases: [message: string, changes: object, before?: object][] = [
+    ['{ "id": 1 }', {}],
+    ['{"id":1,"the user":"first","the user":"last"}', { the_user: 'last' }],
+    ['{"the user":"first","the user":null}', { the_user: null }],
+    ['{"id":1,"req":{"n":1,"n":2,"id":1,"id":2}}', { req: { n: 2, region: 'eu' } }],
+    ['{"req":{"n":1},"req":null}', { req: { n: null, region: 'eu' } }],
+    ['{"req":{"n":1},"req":null}', { req: null }, { req: { n: 1, region: null } }],
+    ['{"req":null,"req":{"n":2}}', { req: { n: 2, region: null } }, { req: null }],
+    ['{"items":[{"n":1,"n":2,"more":1}]}', { items: [{ n: 2 }] }],
+    ['\ufeff{"id":7,"id":2}', { id: 2 }],
+    ['\0\0\0\0\u0001{"id":7,"id":2}', { id: 2 }],
+    [`{"schema":${connect},"payload":{"id":7,"id":2}}`, { id: 2 }],
+  ]
+  const types = `STRUCT(${fields.map(({ name, type }) => `${identifier(name)} ${typeText(type)}`).join()})`
+  const selects = cases.map(([message, , before], at) => {
+    const row = JSON.stringify({ ...Object.fromEntries(fields.map(({ name }) => [name, null])), ...stored, ...before, offset: at })
+    const columns = `(SELECT unnest(${literal(row)}::JSON::${types}))`
+    return `SELECT * REPLACE (encode(${literal(message)}) AS "value"), 0 AS ${fileColumn}, ${at} AS ${rowColumn} FROM ${columns}`
+  })
+  await job.execute(`CREATE TABLE stored AS ${selects.join(' UNION ALL ')}`)
+  const table = { fields, state: { metadata }, files: [{ marks: '', records: cases.length, objectBytes: 1000 }] }
+  const view = { topic: 't', name: 't', table, rows: 'stored', filter: 'true', auto, selectFrom: (rows: string) => `FROM ${rows}` }
+  assert.deepEqual((await withLastValues(job, view, { typing })).warnings, [])
+  const { rows } = await job.select(`SELECT ${Object.keys(stored).join()} FROM t ORDER BY "offset"`, 100)
+  for (const [at, [message, changes]] of cases.entries()) assert.deepEqual(rows[at], Object.values({ ...stored, ...changes }), message)
+})
