@@ -22,9 +22,10 @@ export function headerOf(first: Row, layout: CsvLayout, given: readonly string[]
     return { names: distinct(given, '--columns'), hasLabels: false, line: isInFile ? first.line : 0 }
   }
   const below = layout.rows.slice(layout.titles.length + 1)
-  const datum = datumIn(cells, below)
+  const figure = figureIn(cells, below)
+  const hasLabels = figure === undefined && isLabelled(cells, below, layout.isFromR)
+  const datum = figure ?? (hasLabels ? undefined : cellOfItsKind(cells, below))
   if (datum !== undefined) warn(`line ${first.line} is taken as the header, but looks like data because of ${datum}. ${COLUMNS_HINT}`)
-  const hasLabels = datum === undefined && isLabelled(cells, below, layout.isFromR)
   const names = hasLabels ? cells.with(0, unusedName('index', cells)) : cells
   return { names: distinct(names, `the header in line ${first.line}`), hasLabels, line: first.line }
 }
@@ -32,17 +33,45 @@ export function headerOf(first: Row, layout: CsvLayout, given: readonly string[]
 /** A number, a date or a time, also with the letters that programs write in them. */
 const isValue = (cell: string): boolean => isFigure(cell.trim().replace(/(?<=\d)(T(?=\d\d:)|e(?=[+-]\d)|Z$)/gi, ''))
 
-/**
- * Returns a cell that suggests a row of data, unless the row differs in kind from those below. Years, dates and sizes after a column of text
- * are common names, and suggest nothing.
- */
-function datumIn(cells: readonly string[], below: readonly Row[]): string | undefined {
-  const standsOut = (cell: string, at: number): boolean => {
-    const others = below.map(row => row.cells[at] ?? '').filter(isFilled)
-    return isFilled(cell) && others.length > 0 && others.every(other => isValue(other) !== isValue(cell))
-  }
-  if (cells.some(standsOut)) return undefined
-  return cells.find((cell, at) => isValue(cell) && (at === 0 || /^\W*\d+[.,]\d+$|\d:\d/.test(cell)))
+const KINDS = Object.entries({
+  boolean: /^(true|false)$/i,
+  id: /^(?=.*\d)[\da-f-]{24,}$/i,
+  mail: /^[^\s@]+@[^\s@]+$/,
+  url: /^\w+:\/\//,
+  year: /^(19|20)\d\d$/,
+  number: /^[^\w%]{0,2}\d+([.,']\d{3})*([.,]\d+)?(e[+-]?\d+)?[^\w%]{0,2}$/i,
+})
+
+/** Cells without a kind of their own, such as dates and codes, are of one kind if only their digits differ. */
+function kindOf(cell: string): string {
+  return KINDS.find(([, pattern]) => pattern.test(cell))?.[0] ?? `like ${cell.replaceAll(/\d+/g, '0')}`
+}
+
+function filledIn(rows: readonly Row[], at: number): string[] {
+  return rows.map(row => row.cells[at]?.trim() ?? '').filter(isFilled)
+}
+
+/** Whether a column has text above figures, or the reverse. Figures in the other columns are then names. */
+function standsOut(cells: readonly string[], below: readonly Row[]): boolean {
+  return cells.some((cell, at) => {
+    const others = filledIn(below, at)
+    return !/^(|null|nan|n\/?a|\\n)$/i.test(cell) && others.length > 0 && others.every(other => isValue(other) !== isValue(cell))
+  })
+}
+
+/** Returns a figure that suggests a row of data. Years, dates and sizes after a column of text are common names, and suggest nothing. */
+function figureIn(cells: readonly string[], below: readonly Row[]): string | undefined {
+  return standsOut(cells, below) ? undefined : cells.find((cell, at) => isValue(cell) && (at === 0 || /^\W*\d+[.,]\d+$|\d:\d/.test(cell)))
+}
+
+/** Returns a cell of the same kind as one below it. In a file of one row, any value will do. */
+function cellOfItsKind(cells: readonly string[], below: readonly Row[]): string | undefined {
+  const areFiguresNames = standsOut(cells, below)
+  return cells.find((cell, at) => {
+    const [kind, others] = [kindOf(cell), filledIn(below, at)]
+    if (areFiguresNames && isValue(cell)) return false
+    return below.length === 0 ? isValue(cell) || !kind.startsWith('like') : others.some(other => kindOf(other) === kind)
+  })
 }
 
 /**

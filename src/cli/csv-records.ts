@@ -22,13 +22,15 @@ export interface CsvRecord {
   readonly value: Buffer
 }
 
+type Say = (text: string) => void
+
 const SHOWN_LENGTH = 60
 
 /**
  * `input` is the whole file without a byte-order mark. It is read twice: the type of a column depends on all its cells, and no record is
  * yielded unless all rows can be read. Throws ApiError.
  */
-export async function* csvRecords(input: Buffer, options: CsvOptions, warn: (text: string) => void): AsyncGenerator<CsvRecord[]> {
+export async function* csvRecords(input: Buffer, options: CsvOptions, warn: Say, inform?: Say): AsyncGenerator<CsvRecord[]> {
   if (!isUtf8(input) || input.includes(0)) throw invalid('the input is not text in UTF-8', 'Save it as "CSV UTF-8".')
   const layout = await layoutOf(input, options.delimiter?.replace(String.raw`\t`, '\t'))
   const titlesEnd = options.columns === undefined ? (layout.titles.at(-1)?.line ?? 0) : 0
@@ -44,6 +46,8 @@ export async function* csvRecords(input: Buffer, options: CsvOptions, warn: (tex
   }
   if (header === undefined) throw invalid('the input has no header')
   const { hasLabels, line: headerLine } = header
+  const names = header.names.filter(isFilled).map(name => name.slice(0, SHOWN_LENGTH))
+  if (options.columns === undefined) inform?.(`line ${headerLine} is the header, with the names ${names.join(', ')}`)
   const hasCommas = layout.delimiter === ','
   const likelyMark = !hasLabels ? undefined : hasCommas ? '.' : layout.isFromR ? ',' : undefined
   for (const column of columns) column?.decide({ hasCommas, likelyMark }, warn)

@@ -89,7 +89,7 @@ async function run({ api, terminal, show }: Session, options: Options, topic: st
   const warn = (text: string): void => terminal.warn(text)
   const blanks = new BlankLines(warn)
   const schemas = options.encode === false ? null : await topicSchemasOf(api, topic, detail)
-  let input = inputOf(stdin, options, blanks, warn)
+  let input = inputOf(stdin, options, blanks, terminal)
   if (options.encode === true) input = encoded(input, api, requiredSchemas(topic, schemas!, options.message), unitOf(options))
   const schemaCheck = options.encode === undefined ? new SchemaCheck(topic, schemas!, warn) : null
   const sender = new Sender(api, topic, options, () => stdin.destroy())
@@ -124,9 +124,10 @@ function unitOf({ csv }: Options): string {
 }
 
 /** Reads the input in the format that the options name, and applies `--key`. */
-async function* inputOf(input: AsyncIterable<Buffer>, options: Options, blanks: BlankLines, warn: (text: string) => void): Entries {
+async function* inputOf(input: AsyncIterable<Buffer>, options: Options, blanks: BlankLines, terminal: Session['terminal']): Entries {
+  const warn = (text: string): void => terminal.warn(text)
   const { key, csv = false, records = false, keepPartitions = false } = options
-  const all = records ? recordsOf(input, keepPartitions) : csv ? rowsOf(input, options, warn) : entriesOf(input, options, blanks, warn)
+  const all = records ? recordsOf(input, keepPartitions) : csv ? rowsOf(input, options, terminal) : entriesOf(input, options, blanks, warn)
   for await (const entries of all) yield key === undefined ? entries : entries.map(entry => ({ ...entry, key: entry.key ?? key }))
 }
 
@@ -147,9 +148,10 @@ async function* entriesOf(
   for await (const lines of linesOf(input)) yield blanks.filter(lines.map(entryOf))
 }
 
-async function* rowsOf(input: AsyncIterable<Buffer>, options: Options, warn: (text: string) => void): AsyncGenerator<Entry[]> {
+async function* rowsOf(input: AsyncIterable<Buffer>, options: Options, terminal: Session['terminal']): AsyncGenerator<Entry[]> {
+  const whole = await wholeOf(input, CSV_BYTES_MAX)
   let line = 0
-  for await (const records of csvRecords(await wholeOf(input, CSV_BYTES_MAX), options, warn))
+  for await (const records of csvRecords(whole, options, terminal.warn.bind(terminal), terminal.inform.bind(terminal)))
     yield records.map(({ key, value }) => ({ key, value, bytes: value.length + Buffer.byteLength(key ?? ''), line: ++line }))
 }
 

@@ -166,6 +166,27 @@ test('a first row of data is not taken for the header in silence', async () => {
       assert.match((await read(rows.join('\n'))).at(-1)!, /^line 1 is taken as the header, but looks like data.*--columns/)
 })
 
+test('a name that is a value of the kind of its column causes a warning', async () => {
+  const rows = [
+    ['3fa85f64-5717-4562-b3fc-2c963f66afa1,red', 'aa115f64-0717-4562-b3fc-2c963f66afa2,blue'],
+    ['507f1f77bcf86cd799439011', '607f191e810c19729de860ea'],
+    ['ann,31', 'bob,4.5'],
+    ['ann,1987', 'bob,2001'],
+    ['ann,2026-03-01', 'bob,2026-04-11'],
+    ['ann,TRUE', 'bob,false'],
+    ['ann,ann@example.com', 'bob,b@example.org'],
+    ['ann,https://example.com/a', 'bob,http://example.org'],
+    ['ORD-1001,red', 'ORD-17,blue'],
+    ['ann,open', 'bob,closed', 'cy,open'],
+    ['ann,NULL,3', 'bob,5,4'],
+    ['ann,true'],
+  ]
+  for (const lines of rows)
+    assert.match((await read(lines.join('\n'))).join(), /line 1 is taken as the header, but looks like data/, lines[0])
+  for (const file of ['col1,col2\nval1,val2\n', 'id,mail,is true\nORD-1,a@example.com,true\n', 'name,@type\nann,x\n'])
+    assert.equal((await read(file)).length, 1, `no warning for ${file}`)
+})
+
 test('a header may have figures', async () => {
   for (const header of ['service,0.5,0.99', 'station,08:00,09:00', 'Kostenstelle;01.2024;02.2024', 'Modell;7,5;8,5'])
     assert.match((await read(`${header}\n${['a', 1, 2].join(header.includes(';') ? ';' : ',')}\n`))[0]!, /^\{"\w+":"a",".+":1,".+":2\}$/)

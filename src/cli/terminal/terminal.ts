@@ -130,10 +130,14 @@ export class Terminal {
     if (this.streams.stderr.isTTY === true) this.streams.stderr.write(`${withoutControls(text)}\n`)
   }
 
-  /** Prints a warning to the standard error, even if that is not a terminal. */
-  warn(text: string): void {
+  /** Prints a remark to the standard error, even if that is not a terminal. */
+  inform(text: string): void {
     this.#clearProgress()
-    this.streams.stderr.write(`bayou: warning: ${withoutControls(text)}\n`)
+    this.streams.stderr.write(`bayou: ${withoutControls(text)}\n`)
+  }
+
+  warn(text: string): void {
+    this.inform(`warning: ${text}`)
   }
 
   /** Shows a progress line on the standard error after a short delay. A later call replaces the text; null removes the line. */
