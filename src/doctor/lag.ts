@@ -1,15 +1,22 @@
 /** Reports the groups that are behind for a known reason, and those whose restart can skip records. */
+import { LAG_SERIES_MAX, exportedLags } from '../lag/exported-lags.ts'
 import type { Lag } from '../lag/group-lags.ts'
 import { partialCommits } from '../lag/partial-commits.ts'
 import type { Finding } from './finding.ts'
 
 /** Consumers that wait for commits are left out, because `checkHeldBack` reports each of them. */
 export function checkLags(lags: readonly Lag[]): Finding[] {
-  return lags.flatMap(({ group, cause }): Finding[] => {
+  const causes = lags.flatMap(({ group, cause }): Finding[] => {
     if (cause === null || cause.kind === 'waiting-for-commits') return []
     const severity = cause.isFault ? 'warning' : 'info'
     return [{ id: 'group.lag', severity, subject: `group ${group}`, message: cause.message, advice: cause.advice }]
   })
+  const { omitted } = exportedLags(lags)
+  if (omitted.length === 0) return causes
+  const active = omitted.filter(({ isActive }) => isActive).length
+  const message = `A broker has ${lags.length} pairs of group and topic, and exports the lag of ${LAG_SERIES_MAX}. No alert names the others, of which ${active} are active.`
+  const advice = 'Remove the groups that are no longer needed with bayou groups delete.'
+  return [{ id: 'group.series', severity: 'info', subject: 'metrics', message, advice }, ...causes]
 }
 
 export function checkCommits(lags: readonly Lag[]): Finding[] {

@@ -51,7 +51,8 @@ export interface Lag {
   readonly topic: string
   readonly records: number
   readonly members: number | null
-  /** Whether the group has had a member, or has committed in the topic, within `STALL_MS`. */
+  /** When the group was last seen with a member, or has last committed in the topic, and whether that is within `STALL_MS`. */
+  readonly activeMs: number
   readonly isActive: boolean
   /** The largest known age; null if the group is behind, and none is known. */
   readonly seconds: number | null
@@ -140,7 +141,7 @@ export class GroupLags {
       const cause = causeOf({ topic: topic.name, members, use, isDerived, positions, waiting: waiting.get(group) }, nowMs)
       const figures = figuresOf(positions, use === 'not-subscribed' ? -1 : topic.retentionMs, nowMs)
       const uncommitted = isDerived || use === 'not-subscribed' ? [] : uncommittedOf(topic, byPartition)
-      lags.push({ group, topic: topic.name, members, isActive: nowMs - activeMs < STALL_MS, cause, uncommitted, ...figures })
+      lags.push({ group, topic: topic.name, members, activeMs, isActive: nowMs - activeMs < STALL_MS, cause, uncommitted, ...figures })
       if (timeSlice.isOver) await timeSlice.next()
     }
     return lags
@@ -221,7 +222,7 @@ function figuresOf(
   positions: readonly Position[],
   retentionMs: number,
   nowMs: number,
-): Omit<Lag, 'group' | 'topic' | 'members' | 'isActive' | 'uncommitted' | 'cause'> {
+): Omit<Lag, 'group' | 'topic' | 'members' | 'activeMs' | 'isActive' | 'uncommitted' | 'cause'> {
   const oldestMs = (some: readonly Position[]): number => some.reduce((most, one) => Math.max(most, one.ageMs(nowMs) ?? 0), 0)
   const ageMs = oldestMs(positions)
   const isKnown = ageMs > 0 || positions.every(one => one.ageMs(nowMs) !== null)

@@ -3,11 +3,10 @@ import { Counter, Gauge } from 'prom-client'
 import type { Registry } from 'prom-client'
 import { SingleFlight } from '../../storage/tasks/single-flight.ts'
 import { printable } from '../config/printable.ts'
+import { exportedLags } from '../lag/exported-lags.ts'
 import type { GroupLags, Lag } from '../lag/group-lags.ts'
 import { OTHER } from './topic-traffic.ts'
 
-/** So many lags have series of their own: those with a cause, and then the largest. The records of the others are added up as `(other)`. */
-export const LAG_SERIES_MAX = 1000
 const GROUP_LABEL_LENGTH_MAX = 200
 /** A scrape waits this long for a measurement, and then shows the previous one. */
 const SCRAPE_WAIT_MS = 2000
@@ -28,15 +27,18 @@ export function watchGroupLag(registry: Registry, lags: GroupLags): void {
     cause: gauge('bayou_group_lag_cause', '1 for the reason why a group is behind', ['group', 'topic', 'cause']),
     members: gauge('bayou_group_members', 'Members of a group', ['group']),
     active: gauge('bayou_group_active', '1 if a group has had a member or a commit in the last five minutes', ['group']),
+    omitted: gauge('bayou_group_lag_omitted', 'Pairs of group and topic that have no series of their own', ['state']),
     deleted: new Counter({ ...common, name: 'bayou_group_deleted_unread_records_total', help: 'Records deleted before a group read them' }),
   }
 
   function fill(measured: readonly Lag[]): void {
     for (const metric of Object.values(metrics)) metric.reset()
-    const shown = measured.toSorted((a, b) => Number(b.cause !== null) - Number(a.cause !== null) || b.records - a.records)
-    const others = shown.splice(LAG_SERIES_MAX)
-    const otherRecords = others.reduce((sum, { records }) => sum + records, 0)
-    if (others.length > 0) metrics.records.set({ group: OTHER, topic: OTHER }, otherRecords)
+    const { shown, omitted } = exportedLags(measured)
+    const active = omitted.filter(({ isActive }) => isActive).length
+    metrics.omitted.set({ state: 'active' }, active)
+    metrics.omitted.set({ state: 'idle' }, omitted.length - active)
+    const otherRecords = omitted.reduce((sum, { records }) => sum + records, 0)
+    if (omitted.length > 0) metrics.records.set({ group: OTHER, topic: OTHER }, otherRecords)
     // Long ids of different groups can have the same label. Their counts are added up, and the oldest lag is set last.
     for (const lag of shown.sort((a, b) => (a.seconds ?? 0) - (b.seconds ?? 0))) {
       const labels = { group: printable(lag.group.slice(0, GROUP_LABEL_LENGTH_MAX).toWellFormed()), topic: lag.topic }

@@ -10,7 +10,7 @@ import { DeleteRecords } from '../../protocol/messages/21-delete-records.ts'
 import { DeleteGroups } from '../../protocol/messages/42-delete-groups.ts'
 import { ConsumerGroupHeartbeat } from '../../protocol/messages/68-consumer-group-heartbeat.ts'
 import { encodeAssignment } from '../../src/groups/classic/consumer-protocol.ts'
-import { LAG_SERIES_MAX } from '../../src/metrics/group-lag.ts'
+import { LAG_SERIES_MAX } from '../../src/lag/exported-lags.ts'
 import { Acknowledge } from '../../src/share/deliveries.ts'
 import { internalBundle } from '../../storage/journal/cluster-changes.ts'
 import { shardConfig, shardIdsOf } from '../../storage/journal/shards.ts'
@@ -164,4 +164,6 @@ test('the largest lags have series, and the sum of all stays right', async () =>
   assert.equal((await series()).length, LAG_SERIES_MAX + 1)
   await showsLag('many-0"', [lag(0, 'many-0', name, count)])
   await shows(`"many-${LAG_SERIES_MAX}"`, [])
+  const omitted = await linesWith('bayou_group_lag_omitted{state="active"}')
+  assert.ok(sum(omitted.map(line => Number(line.split(' ').at(-1)))) >= count - LAG_SERIES_MAX, omitted.join())
 })
