@@ -91,8 +91,8 @@ function SetUser({ name }: { name?: string }): ReactNode {
 
 function DeleteUser({ name }: { name: string }): ReactNode {
   const remove = async (): Promise<string> => {
-    await api.call('DELETE /users/:user', { user: name })
-    return `Deleted ${name}`
+    const { warnings } = await api.call('DELETE /users/:user', { user: name })
+    return [`Deleted ${name}`, ...warnings].join('. ')
   }
   const description = `${name} can no longer sign in. Its ACLs and quotas stay.`
   return <FormDialog title="Delete user" description={description} action="Delete user" isDestructive onSubmit={remove} />

@@ -102,7 +102,7 @@ test('a remembered password stops working when it is changed or its user is dele
   await admin().call('PUT /users/:user', { user, password: 'second' })
   await refused(as(user, 'first').call('GET /session', {}), 401, 'AUTHENTICATION_NEEDED')
   await as(user, 'second').call('GET /session', {})
-  await admin().call('DELETE /users/:user', { user })
+  assert.deepEqual(await admin().call('DELETE /users/:user', { user }), { warnings: [] })
   await refused(as(user, 'second').call('GET /session', {}), 401, 'AUTHENTICATION_NEEDED')
   await refused(admin().call('DELETE /users/:user', { user }), 404, 'RESOURCE_NOT_FOUND')
 })

@@ -6,6 +6,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { OffsetCommit } from '../../protocol/messages/08-offset-commit.ts'
 import { InitProducerId } from '../../protocol/messages/22-init-producer-id.ts'
 import { derivedIdOf } from '../../src/security/derived-clients.ts'
+import { writeReceipt } from '../../storage/erasure/documents.ts'
 import { apiAt, login, refused, urlOf } from '../admin/support.ts'
 import { apiOf, caughtUp, clusterOf, consumed, create, derivedValues, send, statusWhen, stopped } from './support.ts'
 
@@ -237,4 +238,55 @@ test('a derived topic has the rights of its owner, and its readers need none on 
   await admin.call('PATCH /derived-topics/:topic', { topic: 'masked', sql: definition.sql })
   assert.equal((await caughtUp(admin, 'masked')).owner, 'User:admin')
   assert.deepEqual(await rows(), texts(1, 2))
+
+  await t.test('no answer names an ancestor or a descendant that its caller may not describe', async () => {
+    await admin.call('POST /derived-topics', { name: 'published', sql: 'SELECT id FROM masked' })
+    await admin.call('PUT /users/:user', { user: 'cy', password: 'cy-secret' })
+    const cy = apiAt(urlOf(cluster.brokers[0]!), login('cy', 'cy-secret'))
+    for (const [operation, name] of [
+      ['ALL', 'team.'],
+      ['READ', 'published'],
+      ['READ', 'people'],
+      ['DELETE', '@erase:'],
+    ])
+      await admin.call('POST /acls', acl('cy', operation, name))
+    const query = { sql: 'SELECT id FROM published' }
+    const created = await cy.call('POST /derived-topics', { name: 'team.copy', ...query })
+    const altered = await cy.call('PATCH /derived-topics/:topic', { topic: 'team.copy', ...query })
+    for (const { warnings } of [created, altered]) assert.match(warnings.join(), /\(hidden\) lacks the rows of 1 failed record/)
+    const erasure = { topic: 'people', where: '"offset" = 0' }
+    const preview = await cy.call('POST /topics/:topic/erasures/preview', erasure)
+    assert.match(preview.sideEffects.join(), /versions of \(hidden\), published, team.copy\./)
+    assert.match((await admin.call('POST /topics/:topic/erasures/preview', erasure)).sideEffects.join(), /versions of masked, published/)
+    assert.doesNotMatch(JSON.stringify([created, altered, preview]), /masked/)
+
+    const [{ topicId }, id] = [
+      { topicId: cluster.brokers[0]!.services.topics.byName('people')!.id },
+      cluster.brokers[0]!.services.env.uuid(),
+    ]
+    await writeReceipt(cluster.brokers[0]!.services.engine.store, {
+      ...{ id, topicId, topic: 'people', condition: 'key', records: 1, warnings: 0, requestedBy: 'User:cy', requestedMs: 1, endedMs: 2 },
+      derived: ['masked', 'published'].map(topic => ({ topic, id, records: 1 })),
+      named: [{ topicId, topic: 'former' }],
+      notReached: ['Rows of former that are left. Erase in former too.'],
+    })
+    const receipt = await cy.call('GET /topics/:topic/erasures/:id', { topic: 'people', id })
+    assert.deepEqual(
+      receipt.derived.map(({ topic }) => topic),
+      ['(hidden)', 'published'],
+    )
+    assert.deepEqual(receipt.notReached, ['Rows of (hidden) that are left. Erase in (hidden) too.'])
+  })
+
+  await t.test('the deletion of a user and the doctor name the topics that go on under its name', async () => {
+    const findings = async () => (await admin.call('GET /doctor', {})).findings.filter(({ id }) => id === 'derived.owner')
+    assert.deepEqual(await findings(), [])
+    assert.match((await admin.call('DELETE /users/:user', { user: 'cy' })).warnings.join(), /rights of cy: team.copy\./)
+    assert.match(
+      (await findings()).map(({ severity, message }) => `${severity} ${message}`).join(),
+      /^warning .*rights of cy: team.copy\.$/,
+    )
+    await admin.call('PATCH /derived-topics/:topic', { topic: 'team.copy', sql: 'SELECT id FROM published' })
+    assert.deepEqual(await findings(), [])
+  })
 })

@@ -13,6 +13,7 @@ import { linkStatuses } from './links.ts'
 import { transactionFindings } from './long-transactions.ts'
 import { isServing, troublesOf } from './overview.ts'
 import { askAll } from './reports.ts'
+import { ownerFindings } from '../derived/owners.ts'
 import { problemsOf, visibleDerived } from '../derived/status.ts'
 
 export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
@@ -65,6 +66,7 @@ export async function findingsOf(context: BrokerContext): Promise<Finding[]> {
     ...credentials,
     ...(await catalogFindings(context)),
     ...(await derivedFindings(context)),
+    ...ownerFindings(context),
     ...checkLinks(parts.broker.journal.state.links.size === 0 ? [] : await linkStatuses(context)),
     ...orFine(clients, ok('client.usage', 'clients', 'No client of the last ten minutes wastes time or money.')),
   ])

@@ -33,6 +33,7 @@ import type { Operations } from '../kafka/calls.ts'
 import type { BrokerContext } from './context.ts'
 import { holdUpOf } from './erasure-progress.ts'
 import { selectRecords } from './erasure-selection.ts'
+import { hidingTopics } from '../derived/hidden-topics.ts'
 import { notesOf, unsearchedBy, unsearchedByOlder } from '../derived/unreached.ts'
 
 /** Limits the running erasures, because each has its own loop on the coordinator and rewrites files independently. */
@@ -61,13 +62,17 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
         context.clock.now(),
       )
       const ancestry = await readAncestry(tables.store, broker.journal.state)
+      const hide = hidingTopics(
+        ancestry.withDescendants([topic]).map(({ name }) => name),
+        context.caller,
+      )
       const told = {
         warnings: [...warnings, ...copyWarnings(topic, context)],
-        sideEffects: [...sideEffects, ...effects, ...derivedEffects(topic, ancestry, context)],
+        sideEffects: [...sideEffects, ...effects, ...derivedEffects(topic, ancestry, context).map(hide)],
         notReached: [
           ...gaps,
           ...copies.notReached,
-          ...notesOf([...unsearchedBy(topic.id, ancestry), ...unsearchedByOlder(topic.id, ancestry)]),
+          ...notesOf([...unsearchedBy(topic.id, ancestry), ...unsearchedByOlder(topic.id, ancestry)]).map(hide),
         ],
       }
       return { records: countOf(positions), partitions, quarantined, ...told }
@@ -113,7 +118,7 @@ export const erasureOperations: Operations<keyof typeof erasureRoutes, BrokerCon
       log.info({ topic: topic.name, id, principal, condition, records }, 'erasure begun')
       await announcer.announce([])
       const told = { warnings: [...warnings, ...copyWarnings(topic, context)], sideEffects: [...sideEffects, ...selection.sideEffects] }
-      return { ...shown(facts, followers), ...told }
+      return { ...shown(facts, followers, caller), ...told }
     }),
 
   'GET /topics/:topic/erasures': ({ topic: name, limit }, context) =>
@@ -204,20 +209,36 @@ function obstacleIn(state: JournalState, topic: TopicRecord): ApiError | null {
 async function describe(
   { topicId, id }: ErasureName,
   followers: readonly Follower[],
-  { parts, clock }: BrokerContext,
+  { parts, clock, caller }: BrokerContext,
 ): Promise<Erasure | null> {
   const { state } = parts.broker.journal
   const running = state.erasures.get(id)
   if (running?.topicId === topicId) {
     const waitsFor = holdUpOf(running, state, clock.now())
-    return { ...shown(factsOf(await readOrder(parts.tables.store, running)), followers), step: running.step, waitsFor }
+    return { ...shown(factsOf(await readOrder(parts.tables.store, running)), followers, caller), step: running.step, waitsFor }
   }
   const receipt = await readReceipt(parts.tables.store, { topicId, id })
-  return receipt && shown(receipt, followers)
+  return receipt && shown(receipt, followers, caller)
 }
 
-function shown(facts: ErasureFacts & Partial<ErasureReceipt>, followers: readonly Follower[]): Erasure {
-  const { id, topic, condition, records, warnings, requestedBy, requestedMs, endedMs = null, notReached = [] } = facts
+function shown(facts: ErasureFacts & Partial<ErasureReceipt>, followers: readonly Follower[], caller: BrokerContext['caller']): Erasure {
+  const {
+    id,
+    topic,
+    condition,
+    records,
+    warnings,
+    requestedBy,
+    requestedMs,
+    endedMs = null,
+    notReached = [],
+    derived = [],
+    named = [],
+  } = facts
+  const hide = hidingTopics(
+    [...derived, ...named].flatMap(one => (one.topic === topic ? [] : one.topic)),
+    caller,
+  )
   const step = endedMs === null ? 'rows' : 'done'
   const request = { id, topic, condition, records, queryWarnings: warnings, requestedBy, requestedAt: requestedMs }
   const { state = 'unknown', atMs: at = null } = facts.lastByte ?? {}
@@ -228,13 +249,13 @@ function shown(facts: ErasureFacts & Partial<ErasureReceipt>, followers: readonl
   return {
     ...request,
     mirrors,
-    derived: [...(facts.derived ?? [])],
+    derived: derived.map(one => ({ ...one, topic: hide(one.topic) })),
     step,
     waitsFor: null,
     endedAt: endedMs,
     lastByte,
     sideEffects,
-    notReached: [...notReached],
+    notReached: notReached.map(hide),
   }
 }
 

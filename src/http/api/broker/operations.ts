@@ -29,6 +29,7 @@ import { tableOperations } from './tables.ts'
 import { summarizeTopics } from './topic-summaries.ts'
 import { declarationOperations } from '../declarations/operations.ts'
 import { derivedOperations } from '../derived/operations.ts'
+import { ownerWarnings } from '../derived/owners.ts'
 
 const PAGE_TURN_MS = 2000
 
@@ -80,6 +81,11 @@ export const brokerOperations: Operations<RouteKey, BrokerContext> = {
       const obstacle = topic && obstacleTo('deleteRecords', topic, journal.state)
       throw obstacle === null ? error : failure(KafkaError.POLICY_VIOLATION, `topic ${input.topic}`, obstacle.reason)
     })
+  },
+
+  async 'DELETE /users/:user'(input, context) {
+    await kafkaOperations['DELETE /users/:user'](input, context)
+    return { warnings: await ownerWarnings(input.user, context) }
   },
 
   async 'GET /session'(_, { parts: { broker }, caller }) {

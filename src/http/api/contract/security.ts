@@ -50,7 +50,13 @@ export const securityRoutes = {
     input: user.extend({ password: z.string().min(1).max(1000) }),
     output: done,
   },
-  'DELETE /users/:user': { id: 'deleteUser', summary: 'Delete a user; its ACLs stay', exposes: 'change', input: user, output: done },
+  'DELETE /users/:user': {
+    id: 'deleteUser',
+    summary: 'Delete a user; its ACLs stay',
+    exposes: 'change',
+    input: user,
+    output: z.object({ warnings: z.array(z.string()).describe('They name the derived topics that go on with its rights.') }),
+  },
   'GET /acls': {
     id: 'listAcls',
     summary: 'The ACLs that have the given fields; the error SECURITY_DISABLED without an authorizer',

@@ -9,14 +9,12 @@ import type { TopicId } from '../../../../storage/types.ts'
 import type { Broker } from '../../../api/common/services.ts'
 import { haltedMirrorWarning } from '../../../link/halted-mirrors.ts'
 import { errorsTopicOf } from '../../../sql/derive/origin.ts'
-import { onTopic } from '../../gate/caller.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { ApiError } from '../contract/api-error.ts'
 import { hasDroppedDeletes, hasLostChanges } from './deletes.ts'
 import { outdatedSourcesOf } from './descendants.ts'
+import { hidingTopics } from './hidden-topics.ts'
 import { connectAs, positionsOf } from './progress.ts'
-
-const HIDDEN = '(hidden)'
 
 /** Returns the topics, and then their sources at all levels. */
 export function chainOf(topics: readonly TopicRecord[], { journal }: Pick<Broker, 'journal'>): TopicRecord[] {
@@ -26,17 +24,11 @@ export function chainOf(topics: readonly TopicRecord[], { journal }: Pick<Broker
   return [...chain.values()]
 }
 
-/**
- * Returns a function that replaces the names of sources, at all levels, that the caller may not describe. It works on finished texts,
- * because the reason for a stop is stored as one.
- */
+/** Returns a function that replaces the names of sources, at all levels, that the caller may not describe. */
 export function hidingSources(topics: readonly TopicRecord[], { caller, parts: { broker } }: BrokerContext): (text: string) => string {
   const sources = chainOf(topics, broker).flatMap(({ derivation }) => derivation?.sources ?? [])
   const names = sources.flatMap(({ id, name }) => [name, broker.topics.byId(id)?.name ?? name])
-  const hidden = new Set(names.filter(name => !caller.may(onTopic('DESCRIBE', name))))
-  const shown = (word: string): string =>
-    hidden.has(word) ? HIDDEN : word.endsWith('.') && hidden.has(word.slice(0, -1)) ? `${HIDDEN}.` : word
-  return text => text.replaceAll(/[\w.-]+/g, shown)
+  return hidingTopics(names, caller)
 }
 
 /**

@@ -205,7 +205,7 @@ function checkedAlteration(topic: TopicRecord, definition: Definition, skipFilte
 
 async function warningsOf({ warnings }: Shape, target: TopicRecord, context: BrokerContext): Promise<string[]> {
   const lacksIn = await lackWarnings([target], context)
-  return [...new Set([...warnings, ...lacksIn(target)])]
+  return [...new Set([...warnings, ...lacksIn(target)])].map(hidingSources([target], context))
 }
 
 function cycle(name: string): ApiError {

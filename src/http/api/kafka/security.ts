@@ -41,7 +41,8 @@ export const securityOperations: Operations<keyof typeof securityRoutes> = {
       const deletions = [{ name, mechanism: mechanismCodes[mechanism] }]
       check((await context.kafka.send(AlterUserScramCredentials, 0, { deletions, upsertions: [] })).results[0]!, `user ${name}`)
     }
-    return {}
+    // Kafka has no API for derived topics.
+    return { warnings: [`If ${name} has set derived topics, they go on with its rights. bayou doctor names them.`] }
   },
 
   async 'GET /acls'({ principal, resourceType, resourceName }, { kafka }) {
