@@ -128,7 +128,11 @@ describe('fields of messages', { concurrency: 2 }, () => {
     const [path, repeatsN] = ["decode(value) ->> '$.o.n'", /repeat "n"\./]
     await expect(`SELECT min(${path}) FROM twice_bytes WHERE key IN ('0', 'a')`, [['1']], repeatsN)
     await expect(`SELECT min(${path}), sum(b) FROM twice_bytes`, [['1', 10]], fromJson, repeatsN)
-    await expect(`SELECT min(${path}), '$${Array.from({ length: 300 }, (_, at) => `.name${at}`).join('')}' = '' FROM twice_bytes`, [['1', false]], repeatsN)
+    await expect(
+      `SELECT min(${path}), '$${Array.from({ length: 300 }, (_, at) => `.name${at}`).join('')}' = '' FROM twice_bytes`,
+      [['1', false]],
+      repeatsN,
+    )
     await expect(`SELECT min((decode(value) -> 'o').n::INT) /* it's JSON */ FROM twice_bytes WHERE 'b' IN ('a', 'b')`, [[1]], repeatsN)
     await expect(`SELECT min(${path}) FROM twice_json`, [['1']], repeatsN, /is NULL in 1 row/)
     await flushed('twice_bytes', '{"o":{"n":3},"n":4,"user-id":1,"user-id":2}')
