@@ -77,8 +77,7 @@ async function create(
 
 async function remove({ api, terminal, show, confirm }: Session, _: object, user: string): Promise<void> {
   await confirm(`Delete the user ${user}?`)
-  // Brokers before 0.9.0 send no warnings.
-  const { warnings = [] }: { warnings?: string[] } = await api.call('DELETE /users/:user', { user })
+  const { warnings = [] } = await api.call('DELETE /users/:user', { user })
   show({ deleted: [user] }, () => terminal.line(`Deleted the user ${user}.`))
   for (const warning of warnings) terminal.warn(warning)
 }

@@ -260,12 +260,12 @@ test('a derived topic has the rights of its owner, and its readers need none on 
     assert.match((await admin.call('POST /topics/:topic/erasures/preview', erasure)).sideEffects.join(), /versions of masked, published/)
     assert.doesNotMatch(JSON.stringify([created, altered, preview]), /masked/)
 
-    const [{ topicId }, id] = [
-      { topicId: cluster.brokers[0]!.services.topics.byName('people')!.id },
-      cluster.brokers[0]!.services.env.uuid(),
-    ]
-    await writeReceipt(cluster.brokers[0]!.services.engine.store, {
-      ...{ id, topicId, topic: 'people', condition: 'key', records: 1, warnings: 0, requestedBy: 'User:cy', requestedMs: 1, endedMs: 2 },
+    const { topics, env, engine } = cluster.brokers[0]!.services
+    const [topicId, id] = [topics.byName('people')!.id, env.uuid()]
+    const facts = { id, topicId, topic: 'people', condition: 'key', records: 1, warnings: 0, requestedBy: 'User:cy', requestedMs: 1 }
+    await writeReceipt(engine.store, {
+      ...facts,
+      endedMs: 2,
       derived: ['masked', 'published'].map(topic => ({ topic, id, records: 1 })),
       named: [{ topicId, topic: 'former' }],
       notReached: ['Rows of former that are left. Erase in former too.'],

@@ -55,7 +55,9 @@ export const securityRoutes = {
     summary: 'Delete a user; its ACLs stay',
     exposes: 'change',
     input: user,
-    output: z.object({ warnings: z.array(z.string()).describe('They name the derived topics that go on with its rights.') }),
+    output: z.object({
+      warnings: z.array(z.string()).optional().describe('They name the derived topics that go on with its rights. Absent before 0.9.0.'),
+    }),
   },
   'GET /acls': {
     id: 'listAcls',

@@ -31,7 +31,7 @@ export function ownerFindings(context: BrokerContext): Finding[] {
 }
 
 function byOwner({ parts }: BrokerContext): Map<string, TopicRecord[]> {
-  return Map.groupBy([...parts.broker.topics.all()].filter(isDerived), ({ derivation }) => derivation!.owner)
+  return Map.groupBy([...parts.broker.topics.all()].filter(isDerived), ({ derivation }) => derivation.owner)
 }
 
 function goOnText(user: string, owned: readonly TopicRecord[], { caller }: BrokerContext): string {
