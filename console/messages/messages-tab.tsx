@@ -107,12 +107,15 @@ function usePointing(): readonly [boolean, () => void] {
 
 function NoMessages({ topic, isLive }: { topic: TopicDetail; isLive: boolean }): ReactNode {
   const { listeners } = useSession()
+  const derived = useApi('GET /derived-topics', { topic: topic.name })
+  // Only its query writes a derived topic.
+  const takesProducers = !topic.isInternal && !derived.isPending && derived.data?.topics[0] === undefined
   return (
     <>
       <Empty icon={Inbox} title={topic.records === 0 ? 'No messages yet' : 'No messages here'}>
         {isLive ? 'New ones appear as they arrive.' : 'Choose another position or partition.'}
       </Empty>
-      {topic.records === 0 && !topic.isInternal && <Snippets label="Clients" snippets={producerSnippets(listeners, topic.name)} />}
+      {topic.records === 0 && takesProducers && <Snippets label="Clients" snippets={producerSnippets(listeners, topic.name)} />}
     </>
   )
 }

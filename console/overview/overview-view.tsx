@@ -22,16 +22,19 @@ const healths = {
 /** The doctor's checks make requests to the store, so they repeat rarely. */
 const DOCTOR_MS = 300_000
 
-/** With all brokers ready, the doctor's gravest finding decides. */
-function healthOf({ health }: Overview, findings: readonly Finding[] = []): keyof typeof healths {
-  if (health.status !== 'ok') return health.status
-  return (['error', 'warning'] as const).find(grave => findings.some(({ severity }) => severity === grave)) ?? 'ok'
+/** The errors, and then the warnings. */
+function graveOf(findings: readonly Finding[] = []): (Finding & { severity: 'error' | 'warning' })[] {
+  return (['error', 'warning'] as const).flatMap(severity =>
+    findings.flatMap(one => (one.severity === severity ? { ...one, severity } : [])),
+  )
 }
 
 export function OverviewView(): ReactNode {
   const query = useApi('GET /overview', {}, { everyMs: 2000 })
   const doctor = useApi('GET /doctor', {}, { freshMs: DOCTOR_MS, everyMs: DOCTOR_MS, enabled: query.data !== undefined })
-  const status = query.data && !query.error && healthOf(query.data, doctor.data?.findings)
+  const [gravest, ...others] = graveOf(doctor.data?.findings)
+  // With all brokers ready, the doctor's gravest finding decides.
+  const status = query.data && !query.error && (query.data.health.status === 'ok' ? (gravest?.severity ?? 'ok') : query.data.health.status)
   const health = status && !(status === 'ok' && doctor.isPending) && healths[status]
   const badge = health && (
     <Badge tone={health[0]} hasDot>
@@ -46,6 +49,11 @@ export function OverviewView(): ReactNode {
             {overview.health.reasons.map(reason => (
               <Notice key={reason} tone={overview.health.status === 'down' ? 'danger' : 'warning'} title={sentence(reason)} />
             ))}
+            {gravest !== undefined && status === gravest.severity && (
+              <Notice tone={healths[status][0]} title={`${gravest.subject}: ${sentence(gravest.message)}`}>
+                {gravest.advice} {others.length > 0 && `The doctor below has ${plural(others.length, 'more finding')}.`}
+              </Notice>
+            )}
             {overview.topics === 0 ? <FirstRecord /> : <Figures overview={overview} />}
             {overview.groups > 0 && <LargestLags />}
             <BackgroundWorkCard />

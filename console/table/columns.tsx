@@ -1,18 +1,34 @@
+import { Fragment } from 'react'
 import type { ReactNode } from 'react'
 import type { Table } from '../../src/http/api/contract/tables.ts'
 import { count } from '../lib/format.ts'
 import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
 import { Card } from '../ui/layout.tsx'
+import { TypeTree } from './type-tree.tsx'
 
 type Field = Table['fieldsWithoutColumn'][number]
 
 const fixed = new Set(['partition', 'offset', 'timestamp', 'timestampType', 'key', 'value', 'headers', 'valueTemplate'])
 
 const columns: readonly Column<Table['columns'][number]>[] = [
-  { title: 'Name', sortBy: ({ name }) => name, cell: ({ name }) => <span className="mono name">{name}</span> },
-  { title: 'Type', sortBy: ({ type }) => type, cell: ({ type }) => <span className="mono name token-number">{type}</span> },
+  { title: 'Name', sortBy: ({ name }) => name, cell: ({ name }) => <Path name={name} /> },
+  { title: 'Type', sortBy: ({ type }) => type, cell: ({ type }) => <TypeTree text={type} /> },
 ]
+
+/** A line may break only after a dot. */
+function Path({ name }: { name: string }): ReactNode {
+  return (
+    <span className="mono name path">
+      {name.split(/(?<=\.)/).map((step, at) => (
+        <Fragment key={at}>
+          {step}
+          <wbr />
+        </Fragment>
+      ))}
+    </span>
+  )
+}
 
 export function Columns({ table }: { table: Table }): ReactNode {
   // The fields of the messages tell more than the columns that every topic has.
@@ -39,7 +55,7 @@ const reasons: Readonly<Record<Field['reason'], string>> = {
 }
 
 const fieldColumns: readonly Column<Field>[] = [
-  { title: 'Field', cell: ({ field }) => <span className="mono name">{field}</span> },
+  { title: 'Field', cell: ({ field }) => <Path name={field} /> },
   { title: 'Why', cell: ({ reason }) => reasons[reason] },
   { title: 'Values', kind: 'number', sortBy: ({ values }) => values, cell: ({ values }) => count(values) },
 ]

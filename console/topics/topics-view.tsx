@@ -1,5 +1,6 @@
 import { Layers, Link2, Plus, Table2 } from 'lucide-react'
 import type { ReactNode } from 'react'
+import type { DerivedTopic } from '../../src/http/api/contract/derived.ts'
 import type { TopicSummary } from '../../src/http/api/contract/topics.ts'
 import { useApi } from '../lib/api.ts'
 import { bytes, compact, count, duration, plural } from '../lib/format.ts'
@@ -47,7 +48,9 @@ function TopicList({ topics }: { topics: readonly TopicSummary[] }): ReactNode {
   const isByFigure = /^-?(kind|records|size|records\/s|retention)$/.test(params.get('sort') ?? '')
   const page = usePaged({ rows, columns: columnsWith(undefined), isInUrl: true })
   const figures = useFigures((isByFigure ? listed : page.shown).map(({ name }) => name))
-  const columns = columnsWith(figures.data)
+  const hasDerived = figures.data?.values().some(({ kind }) => kind === 'derived') === true
+  const derived = useApi('GET /derived-topics', {}, { everyMs: 10_000, enabled: hasDerived })
+  const columns = columnsWith(figures.data, new Map(derived.data?.topics.map(({ name, state }) => [name, state])))
   const paged = usePaged({ rows, columns, isInUrl: true })
   const none = (
     <Empty icon={Layers} title="No topics yet" action={<a href="#/">Send a first record</a>}>
@@ -65,6 +68,7 @@ function TopicList({ topics }: { topics: readonly TopicSummary[] }): ReactNode {
         </span>
       </div>
       {figures.error && <Failure error={figures.error} retry={figures.refetch} />}
+      {derived.error && <Failure error={derived.error} retry={derived.refetch} />}
       <PagedTable
         label="Topics"
         rows={rows}
@@ -91,7 +95,10 @@ function retentionText(retention: Figures['retention'] | undefined): string {
   return [retention.isCompacted && 'Compacted', ...limits].filter(Boolean).join(', ') || 'Forever'
 }
 
-function columnsWith(figures: ReadonlyMap<string, Figures> | undefined): Column<TopicSummary>[] {
+function columnsWith(
+  figures: ReadonlyMap<string, Figures> | undefined,
+  states?: ReadonlyMap<string, DerivedTopic['state']>,
+): Column<TopicSummary>[] {
   const of = ({ name }: TopicSummary): Partial<Figures> => figures?.get(name) ?? {}
   const number = (title: string, key: 'records' | 'bytes' | 'recordsPerSecond', format: typeof count): Column<TopicSummary> => ({
     title,
@@ -114,6 +121,8 @@ function columnsWith(figures: ReadonlyMap<string, Figures> | undefined): Column<
       sortBy: topic => of(topic).kind ?? '',
       cell: topic => {
         const { kind } = of(topic)
+        const state = states?.get(topic.name) ?? 'running'
+        if (state !== 'running') return <Badge tone={state === 'stopped' ? 'danger' : 'warning'}>Derived, {state}</Badge>
         return kind && (kind === 'plain' ? <span className="muted">{kindNames[kind]}</span> : <Badge>{kindNames[kind]}</Badge>)
       },
     },

@@ -104,6 +104,17 @@ describe('SQL in the console', needsBrowser, () => {
 
     await link(page.getByRole('navigation', { name: 'Main' }), 'Topics').click()
     await sees(rowsOf(page, 'Topics'), 'Derived')
+    const row = rowsOf(page, 'Topics').filter({ has: link(page, 'ids') })
+    // Its offsets also count the marker of a transaction.
+    assert.equal(await row.getByRole('cell').nth(2).innerText(), '1')
+    await api.call('PATCH /derived-topics/:topic', { topic: 'ids', onError: 'stop' })
+    await api.call('POST /derived-topics', { name: 'none', sql: 'SELECT id FROM orders WHERE id < 0', from: 'latest', skipFiltered: true })
+    await api.call('POST /topics/:topic/records', { topic: 'orders', records: [{ value: 'bad' }] })
+    await sees(row, 'Derived, stopped')
+    await link(page, 'none').click()
+    await sees(page, 'It is derived from other topics.')
+    await sees(page, /^No messages/)
+    assert.equal(await page.getByRole('tabpanel').count(), 0)
     await link(page.getByRole('navigation', { name: 'Main' }), 'Groups').click()
     await field(page, 'Internal groups').waitFor()
     await sees(page, 'No groups yet')

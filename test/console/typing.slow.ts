@@ -15,8 +15,10 @@ describe('the format auto in the console', needsBrowser, () => {
     t.after(() => broker.kill())
     const api = httpClient({ url: broker.http })
     const placed = { name: 'placed', type: { type: 'long', logicalType: 'timestamp-millis' } }
-    const { id } = await new RestClient(broker.http).register('orders-value', record('Order', { name: 'amount', type: 'long' }, placed))
-    const records = [1, 2].map(n => ({ key: `{"id":${n}}`, value: base64(withId(id, avro(n, 0))) }))
+    const items = { name: 'items', type: { type: 'array', items: JSON.parse(record('Item', { name: 'sku', type: 'string' })) } }
+    const schema = record('Order', { name: 'amount', type: 'long' }, placed, items)
+    const { id } = await new RestClient(broker.http).register('orders-value', schema)
+    const records = [1, 2].map(n => ({ key: `{"id":${n}}`, value: base64(withId(id, avro(n, 0, 0))) }))
     // Without a budget, the older rows wait.
     await api.call('POST /topics', { name: 'orders', partitions: 1, configs: { 'bayou.table.retype.bytes.max': '0' } })
     await api.call('POST /topics/:topic/records', { topic: 'orders', records })
@@ -25,6 +27,8 @@ describe('the format auto in the console', needsBrowser, () => {
     const page = await open(t, `${broker.http}/#/topics/orders/table`)
     await sees(page, 'The messages are Avro')
     await sees(rowsOf(page, 'Columns with the format auto').filter({ hasText: 'placed' }), 'timestamp')
+    await button(rowsOf(page, 'Columns with the format auto'), 'array<struct> 1 field').click()
+    await sees(page, 'sku: string')
     await assertAccessible(page)
     await button(page, 'Use these columns').click()
     await sees(page, 'Still to do: 2 rows in 1 file')

@@ -81,6 +81,7 @@ describe('the console', needsBrowser, () => {
       await button(page, 'Check again').click()
       await sees(page, `One ${severity}.`)
       await sees(page, badge)
+      assert.equal(await page.getByText('topic a: One').count(), severity === 'warning' ? 1 : 0)
     }
   })
 

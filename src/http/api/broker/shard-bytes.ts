@@ -1,5 +1,10 @@
 /** The sizes of the shards that this broker leads. */
+import { isControl } from '../../../../protocol/records/batch.ts'
+import { isDerived } from '../../../../storage/journal/derivations.ts'
+import { isFirstShard } from '../../../../storage/journal/shards.ts'
+import type { LedShard } from '../../../../storage/shard/led-shard.ts'
 import { atOnce } from '../../../../storage/tasks/at-once.ts'
+import type { TableFile } from '../../../../storage/delta/snapshot.ts'
 import { DeltaError } from '../../../../storage/delta/errors.ts'
 import { isAttached } from '../../../../storage/journal/locations.ts'
 import { StoreError } from '../../../../storage/objects/object-store.ts'
@@ -9,22 +14,50 @@ import type { AdminParts } from './parts.ts'
 
 const TABLES_AT_ONCE = 16
 
+interface ShardSize {
+  readonly name: string
+  readonly bytes: number
+  /** Only of a derived topic, and not from a broker of an earlier release. */
+  readonly rows?: number | null
+}
+
 /**
  * `names` is a JSON array of topic names. A shard is left out if it moves away meanwhile, or if its table cannot be read or belongs to
  * another program.
  */
-export async function shardBytesReport({ broker }: AdminParts, names: string): Promise<{ name: string; bytes: number }[]> {
+export async function shardBytesReport({ broker }: AdminParts, names: string): Promise<ShardSize[]> {
   const wanted = new Set(JSON.parse(names) as string[])
   const shards = Array.from(broker.engine.shards()).filter(({ name, record }) => wanted.has(name) && !isAttached(record))
-  const sizes: { name: string; bytes: number }[] = []
+  const sizes: ShardSize[] = []
   await atOnce(TABLES_AT_ONCE, shards, async shard => {
     try {
       // `ensureTable` would create a table that does not exist yet.
       if (shard.hasFlushed) await shard.ensureTable()
-      sizes.push({ name: shard.name, bytes: tableSizeOf(shard).bytes + unflushedBytes(shard) })
+      sizes.push({
+        name: shard.name,
+        bytes: tableSizeOf(shard).bytes + unflushedBytes(shard),
+        ...(isDerived(shard.record) && { rows: rowsIn(shard) }),
+      })
     } catch (error) {
       if (!(error instanceof StoreError || error instanceof DeltaError || shard.scope.isClosed)) throw error
     }
   })
   return sizes
+}
+
+/** The records of a shard, without the markers of transactions. The first shard counts the table. */
+function rowsIn(shard: LedShard): number | null {
+  const rows = isFirstShard(shard) && shard.table.isLoaded ? Array.from(shard.table.snapshot.allFiles(), rowsOf) : []
+  for (const { batches, flushedOffset, lastStableOffset } of shard.logs)
+    for (let at = batches.firstAtOrAfter(flushedOffset); at < batches.end && batches.lastOffset(at) < lastStableOffset; at++)
+      if (!isControl(batches.attributes(at))) rows.push(batches.lastOffset(at) + 1 - Math.max(flushedOffset, batches.baseOffset(at)))
+  return sumOrNull(rows)
+}
+
+export function rowsOf({ records, deletionVector }: TableFile): number | null {
+  return records === undefined ? null : records - (deletionVector?.cardinality ?? 0)
+}
+
+export function sumOrNull(counts: readonly (number | null)[]): number | null {
+  return counts.reduce((sum, count) => (sum === null || count === null ? null : sum + count), 0)
 }

@@ -38,6 +38,7 @@ import { longTransactions, transactionWarnings } from './long-transactions.ts'
 import type { AdminParts } from './parts.ts'
 import { askBroker } from './reports.ts'
 import { columnsOf } from './table-columns.ts'
+import { rowsOf, sumOrNull } from './shard-bytes.ts'
 
 interface OpenTable extends TablePlace {
   /** Null if the table does not exist yet. */
@@ -222,12 +223,4 @@ async function commitOf({ store, location }: TablePlace, version: number, { cloc
     bytesAdded: commit.adds.reduce((sum, { size }) => sum + size, 0),
     rowsAdded: sumOrNull(rows),
   }
-}
-
-function rowsOf({ records, deletionVector }: TableFile): number | null {
-  return records === undefined ? null : records - (deletionVector?.cardinality ?? 0)
-}
-
-function sumOrNull(counts: readonly (number | null)[]): number | null {
-  return counts.reduce((sum, count) => (sum === null || count === null ? null : sum + count), 0)
 }

@@ -13,6 +13,7 @@ import type { TopicFigures } from '../contract/topics.ts'
 import { offsetSumsOf } from '../kafka/topics.ts'
 import type { BrokerContext } from './context.ts'
 import { askAll } from './reports.ts'
+import { sumOrNull } from './shard-bytes.ts'
 
 /** Topic names per `askAll` request to the brokers. Its argument is limited to 32,767 bytes, and a topic name has up to 249. */
 const NAMES_PER_REPORT = 128
@@ -33,8 +34,10 @@ export async function summarizeTopics({ topics: names }: Checked<Key>, context: 
     if (topic === null) return []
     const sizes = shards.get(name) ?? []
     const bytes = sizes.length === shardCount(topic) ? sizes.reduce((sum, shard) => sum + shard.bytes, 0) : null
+    const rows = bytes === null ? null : sumOrNull(sizes.map(shard => shard.rows ?? null))
+    const records = Math.min(end - start, rows ?? Infinity)
     const retention = caller.may(onTopic('DESCRIBE_CONFIGS', name)) ? retentionOf(topic, parts.broker.config) : null
-    return [{ name, kind: kindOf(topic), records: end - start, endOffsets: partitions === topic.partitions ? end : null, bytes, retention }]
+    return [{ name, kind: kindOf(topic), records, endOffsets: partitions === topic.partitions ? end : null, bytes, retention }]
   })
   return { topics }
 }

@@ -130,7 +130,7 @@ export const topicRoutes = {
 const topicFigures = z.object({
   name: z.string(),
   kind: z.enum(['plain', 'derived', 'mirror', 'attached', 'internal']),
-  records: z.int(),
+  records: z.int().describe('The sum of end offset less start offset. Of a derived topic, without the markers of its transactions.'),
   endOffsets: z.int().nullable().describe('Their sum, which grows with each record. Null while a partition has no leader.'),
   bytes: z.int().nullable().describe('Of its table and its unflushed records. Null for an attached table, or if a leader cannot tell.'),
   retention: z
