@@ -57,7 +57,7 @@ async function register(values: Values): Promise<string> {
     schemaType: values.text('schemaType'),
     schema: values.text('schema'),
     ...saved,
-    references: [...(saved?.references?.filter(({ name }) => !references.some(given => given.name === name)) ?? []), ...references],
+    references: [...(saved?.references.filter(({ name }) => !references.some(given => given.name === name)) ?? []), ...references],
   }
   const response = await fetchSignedIn(`./subjects/${encodeURIComponent(subject)}/versions`, {
     method: 'POST',

@@ -144,7 +144,7 @@ async function register({ api, terminal, show }: Session, options: RegisterOptio
     const [, other, version = -1] = /^(.*?)(?::(\d+))?$/s.exec(target)!
     return { name, subject: other, version: Number(version) }
   })
-  const kept = saved?.references?.filter(({ name }) => !references.some(given => given.name === name)) ?? []
+  const kept = saved?.references.filter(({ name }) => !references.some(given => given.name === name)) ?? []
   const body = { schema: text, ...saved, schemaType, references: [...kept, ...references] }
   const path = `${subjectPath(subject)}/versions?normalize=${options.normalize === true}`
   if (options.dryRun === true) {

@@ -1,21 +1,21 @@
 /** A schema in the wrapping of the registry's REST API, which is also what `bayou schemas show --json` prints. */
-import { z } from 'zod'
 import { jsonOrUndefined } from '../../../../storage/json/json-or-undefined.ts'
-import { schemaType } from './schemas.ts'
 
-const savedVersion = z.object({
-  schema: z.string(),
-  schemaType: schemaType.optional(),
-  references: z.array(z.object({ name: z.string(), subject: z.string(), version: z.int() })).nullish(),
-  metadata: z.unknown().optional(),
-  ruleSet: z.unknown().optional(),
-})
-/** What the API may state besides. An object with any other member is a schema itself. */
-const members = new Set([...Object.keys(savedVersion.shape), 'subject', 'version', 'id', 'guid', 'maxId', 'ts', 'deleted'])
+/** The registry checks these members. The console cannot, because it has no zod. */
+interface SavedVersion {
+  readonly schema: string
+  readonly schemaType?: string
+  readonly references: readonly { readonly name?: string }[]
+}
+
+const contents = new Set(['schema', 'schemaType', 'references', 'metadata', 'ruleSet'])
+/** These say where the schema was registered. An object with any further member is a schema itself. */
+const places = new Set(['subject', 'version', 'id', 'guid', 'maxId', 'ts', 'deleted'])
 
 /** Returns null if the text is no such wrapping. Taken for a JSON Schema, a wrapping would be valid, and accept anything. */
-export function savedVersionIn(text: string): z.infer<typeof savedVersion> | null {
-  const json = jsonOrUndefined(text)
-  const { data } = savedVersion.safeParse(json)
-  return data !== undefined && Object.keys(json as object).every(name => members.has(name)) ? data : null
+export function savedVersionIn(text: string): SavedVersion | null {
+  const members = Object.entries(jsonOrUndefined(text) ?? {}).filter(([name]) => !places.has(name))
+  const saved = Object.fromEntries(members) as Partial<SavedVersion>
+  if (typeof saved.schema !== 'string' || !members.every(([name]) => contents.has(name))) return null
+  return { ...saved, schema: saved.schema, references: Array.isArray(saved.references) ? saved.references.filter(Boolean) : [] }
 }
