@@ -80,7 +80,7 @@ export class AttachedTable {
   #warnedAt = -Infinity
   #trouble: string | null = null
   /** The last read that has failed, until its rows are read or the table is rewritten. */
-  #unreadable: { readonly offset: Offset; readonly rowsAsOf: number; readonly reason: string } | null = null
+  #unreadable: { readonly offset: Offset; readonly rowsAsOf: number; readonly files: string; readonly reason: string } | null = null
 
   /** `location`: the folder of the offset log in the store of the broker. */
   constructor(deps: AttachedTableDependencies, topic: { readonly id: TopicId; readonly name: string; readonly location: string }) {
@@ -270,14 +270,15 @@ export class AttachedTable {
 
   /** Logs why rows could not be read, and returns the reason as text. */
   readFailed(partition: number, fromOffset: Offset, error: unknown): string {
-    return this.#warn('rows of an attached table could not be read; the consumer tries again', { partition, fromOffset }, error)
+    const fields = { partition, fromOffset, files: this.#unreadable?.files }
+    return this.#warn('rows of an attached table could not be read; the consumer tries again', fields, error)
   }
 
   /** Records as the topic's `trouble` that the rows from `offset` on cannot be read from one of these files. */
   noteUnreadable(offset: Offset, files: readonly string[], error: unknown): void {
     const names = files.slice(0, FILES_NAMED).join(', ') + (files.length > FILES_NAMED ? ' …' : '')
     const reason = withoutPartitionValues(`offset ${offset} cannot be read from ${names}: ${messageOf(error)}`)
-    this.#unreadable = { offset, rowsAsOf: this.rowsAsOf, reason }
+    this.#unreadable = { offset, rowsAsOf: this.rowsAsOf, files: names, reason }
   }
 
   /** The rows with offsets [from, next) were read. */

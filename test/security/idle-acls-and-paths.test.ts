@@ -79,4 +79,5 @@ test('the paths of an attached table have partition values only for those who ma
   const trouble = await eventually('the trouble', async () => (await status()).freshness.trouble)
   assert.match(trouble, /customer=…\/part-0\.parquet/)
   assert.doesNotMatch(trouble, /acme/)
+  await eventually('the whole path in the log', () => subject.broker.log.some(({ files }) => files === whole), 20_000)
 })

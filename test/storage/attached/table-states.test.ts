@@ -101,7 +101,7 @@ for (const [damage, reason] of [
 
       await assert.rejects(read(3), reason)
       await Promise.all([read(0), read(4), table.tryPoll(1000)])
-      assert.ok(table.trouble?.startsWith(`offset 3 cannot be read from ${bad.add.path}: `), String(table.trouble))
+      assert.ok(table.trouble?.startsWith(`offset 3 cannot be read from ${bad.add.path.replace(/=.*\//, '=…/')}: `), String(table.trouble))
       await store.put(key, [bytes])
       await read(3)
       assert.equal(table.trouble, null)
