@@ -28,7 +28,8 @@ export interface PlanNode {
   readonly value?: { readonly type: BoundType; readonly value?: unknown }
 }
 
-export interface Step {
+/** A function or an operator of the plan, with what it is applied to. */
+export interface Application {
   readonly name: string
   readonly operands: readonly PlanNode[]
   readonly result?: BoundType | undefined
@@ -49,15 +50,15 @@ export async function planOfSql(connection: DuckDBConnection, statement: string)
 }
 
 /** Returns the nodes that have operands, except for those that make the relations of the sources. Returns null if it does not bind. */
-export async function stepsOf(connection: DuckDBConnection, statement: string): Promise<Step[] | null> {
+export async function applicationsOf(connection: DuckDBConnection, statement: string): Promise<Application[] | null> {
   const plans = await planOfSql(connection, statement)
-  return plans === undefined ? null : stepsIn(plans, !/NOT DISTINCT/i.test(statement))
+  return plans === undefined ? null : applicationsIn(plans, !/NOT DISTINCT/i.test(statement))
 }
 
 /** DuckDB joins and groups by the columns that a subquery takes from outside. `addsJoins` says that each join by NOT DISTINCT is of that kind. */
-function stepsIn(plans: readonly PlanNode[], addsJoins: boolean): Step[] {
-  return plans.flatMap(({ children = [], ...operator }): Step[] => {
-    if (operator.ctename?.startsWith(hiddenPrefix) === true) return stepsIn(children.slice(1), addsJoins)
+function applicationsIn(plans: readonly PlanNode[], addsJoins: boolean): Application[] {
+  return plans.flatMap(({ children = [], ...operator }): Application[] => {
+    if (operator.ctename?.startsWith(hiddenPrefix) === true) return applicationsIn(children.slice(1), addsJoins)
     const expressions = ([...nodesOf(operator)] as PlanNode[]).filter(node => node.expression_class !== undefined)
     const compared = [
       ...(COMPARING.test(operator.type!) ? expressions : []),
@@ -69,35 +70,35 @@ function stepsIn(plans: readonly PlanNode[], addsJoins: boolean): Step[] {
     const own = expressions.flatMap(({ children: operands, qname, type, return_type: result }) =>
       operands === undefined ? [] : { name: qname?.path.at(-1) ?? type!, operands, result },
     )
-    return [...own, { name: operator.type!, operands: compared }, ...stepsIn(children, addsJoins)]
+    return [...own, { name: operator.type!, operands: compared }, ...applicationsIn(children, addsJoins)]
   })
 }
 
-export function isOperation(step: Step): boolean {
-  const { name, operands } = step
-  return !(CARRIERS.test(name) || isExtraction(step) || (LIST_CARRIERS.test(name) && typeOf(operands[0]!).id === 'LIST'))
+export function isOperation(applied: Application): boolean {
+  const { name, operands } = applied
+  return !(CARRIERS.test(name) || isExtraction(applied) || (LIST_CARRIERS.test(name) && typeOf(operands[0]!).id === 'LIST'))
 }
 
 /** Whether it takes the member of a struct by its name. */
-export function isExtraction({ name, operands: [struct, member] }: Step): boolean {
+export function isExtraction({ name, operands: [struct, member] }: Application): boolean {
   return /^(struct|array)_extract$/.test(name) && typeOf(struct!).id === 'STRUCT' && typeof member?.value?.value === 'string'
 }
 
 /** Whether a list is asked for the element with a name, as in `headers['source']`, which fails for each record. */
-export function takesElementByName({ name, operands: [list, index] }: Step): boolean {
+export function takesElementByName({ name, operands: [list, index] }: Application): boolean {
   const given = index?.type === 'OPERATOR_CAST' ? index.children![0]!.value?.value : undefined
   return name === 'array_extract' && typeOf(list!).id === 'LIST' && typeof given === 'string' && Number.isNaN(Number(given))
 }
 
-export function isCast({ name }: Step): boolean {
+export function isCast({ name }: Application): boolean {
   return name === '__cast'
 }
 
 /** Whether two plans of a statement differ only in the types that they carry and cast. */
-export function haveSameOperations(...plans: readonly (readonly Step[])[]): boolean {
+export function haveSameOperations(...plans: readonly (readonly Application[])[]): boolean {
   const [first, second] = plans.map(plan =>
     plan
-      .filter(step => isOperation(step) && !isCast(step))
+      .filter(applied => isOperation(applied) && !isCast(applied))
       .map(({ name, operands }) =>
         JSON.stringify([name, operands.map(operand => typeOf(PRINT_TIMES.has(name) ? uncast(operand) : operand))]),
       ),
@@ -115,6 +116,6 @@ function uncast(node: PlanNode): PlanNode {
 }
 
 /** Whether a statement casts bytes to text, which escapes quotes and all that is not ASCII. */
-export function castsBytes(steps: readonly Step[]): boolean {
-  return steps.some(step => isCast(step) && typeOf(step.operands[0]!).id === 'BLOB' && step.result!.id === 'VARCHAR')
+export function castsBytes(applications: readonly Application[]): boolean {
+  return applications.some(applied => isCast(applied) && typeOf(applied.operands[0]!).id === 'BLOB' && applied.result!.id === 'VARCHAR')
 }

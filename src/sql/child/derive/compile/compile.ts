@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { withDoubles } from '../../../../../storage/values/value-fields.ts'
-import type { DeriveCalls, QuerySource } from '../../../derive/calls.ts'
+import type { DeriveCalls, Findings, QuerySource } from '../../../derive/calls.ts'
 import { unprovedOf } from '../../../derive/forms.ts'
 import {
   alternativeOf,
@@ -14,10 +14,10 @@ import {
   positionsName,
   separator,
 } from '../../../derive/plan.ts'
-import type { SourceShape } from '../../../derive/plan.ts'
+import type { Compiled, SourceShape } from '../../../derive/plan.ts'
 import { SqlError } from '../../../errors.ts'
 import { folded, literal } from '../../../sql-text.ts'
-import { castsBytes, stepsOf, takesElementByName } from '../bound-plan.ts'
+import { applicationsOf, castsBytes, takesElementByName } from '../bound-plan.ts'
 import { constructsIn } from './constructs.ts'
 import { Declarations } from './declarations.ts'
 import { filtersOf } from '../filters.ts'
@@ -40,6 +40,8 @@ import type { Node } from '../tree.ts'
 import { UsedMembers } from './used-members.ts'
 
 type Result = ReturnType<DeriveCalls['compile']>
+/** The rewritten query with the columns that DuckDB gives it, and functions that print and try further statements over its sources. */
+type Bound = Awaited<ReturnType<typeof bind>>
 
 const DECLARED_MAX = 200
 
@@ -115,10 +117,21 @@ async function compileTree(
   given: readonly QuerySource[],
   { declared }: Declarations,
 ): Promise<Result> {
-  const constructs = constructsIn(written)
-  const isOfOneTable = written.from_table?.type === 'BASE_TABLE' && written.cte_map?.map === undefined
+  const bound = await bind(connection, written, rewriter, given)
+  const statement = await statementOf(connection, bound)
+  const members = new UsedMembers(statement.applications)
+  const sources = await shapesOf(bound, members)
+  const findings = await findingsOf(bound, sources, declared)
+  const unproved = {
+    ...unprovedOf(findings.constructs, [...new Set([...rewriter.passed.converted, ...members.whole])]),
+    ...(castsBytes(statement.applications ?? []) && { castsBytes: true as const }),
+  }
+  return { ...statement.compiled, unproved, sources, findings }
+}
+
+async function bind(connection: DuckDBConnection, written: Node, rewriter: Rewriter, given: readonly QuerySource[]) {
   const tree = rewriter.rewrite()
-  const { uses, passed, bare, mayDrop, readsChanges, choosesDeletes, passesTruncates } = rewriter
+  const { uses, passed, bare } = rewriter
   for (const [item, former] of passed.unnamed) item.alias = (await printed(connection, selectOf([former]))).replace('SELECT ', '')
   const typed = uses.map((use, at): SourceShape => {
     const [{ fields: named, ...shape }, fields, stars] = [use.shape, passed.usedOf(at), passed.starsOf(at)]
@@ -165,6 +178,14 @@ async function compileTree(
       }
     }),
   )
+  const binds = (select: string): Promise<boolean> => connection.run(over(empty, select)).then(Boolean, () => false)
+  return { written, rewriter, given, tree, rewritten, typed, empty, outputs, parts, copies, sqlOf, outputsWith, binds }
+}
+
+/** Returns what each step runs, and the applications in DuckDB's plan of it. */
+async function statementOf(connection: DuckDBConnection, bound: Bound) {
+  const { written, rewriter, tree, rewritten, empty, outputs, parts, copies, sqlOf, binds } = bound
+  const { passed, mayDrop } = rewriter
   const computed = [...parts.members.keys()].filter(at => !copies.every(all => all.some(({ member }) => member === at)))
   const hasMembers = parts.members.length > 0 && copies.some(all => all.length > 0)
   const texts = computed.map(at => parts.members[at]!.json)
@@ -184,22 +205,37 @@ async function compileTree(
     `SELECT ${[rowName, message, ...others].map(part => part ?? 'NULL').join(', ')} FROM (${rewritten}) ORDER BY ${rowName}, ${orderName}`
   const statement = statementWith(value)
   await outputsOf(connection, over(empty, statement))
-  const bound = await stepsOf(connection, over(empty, statement))
-  const steps = bound ?? []
-  if (readsTodaysOffset(steps))
+  const applications = await applicationsOf(connection, over(empty, statement))
+  if (readsTodaysOffset(applications ?? []))
     throw refusal(
       'a time of day AT TIME ZONE, which takes the offset that the zone has today',
       'Convert the timestamp, and cast the result.',
     )
-  if (steps.some(takesElementByName))
+  if (applications?.some(takesElementByName) === true)
     throw refusal('a name as the index of a list', "For a header, write decode(list_filter(headers, lambda h: h.key = 'name')[-1].value).")
-  const binds = (select: string): Promise<boolean> => connection.run(over(empty, select)).then(Boolean, () => false)
   const probes: string[] = []
   for (const { select, around } of probesOf(tree)) {
     const probe = around(await sqlOf(select))
     if (await binds(probe)) probes.push(probe)
   }
-  const members = new UsedMembers(bound)
+  const isOfOneTable = written.from_table?.type === 'BASE_TABLE' && written.cte_map?.map === undefined
+  const onlyCopies = isOfOneTable && !mayDrop && !rewriter.multiplies && [value, ...others].every(part => part === null)
+  const compiled: Compiled = {
+    statement,
+    probe: probes.length === 0 ? null : probes.join(' UNION ALL '),
+    ...(hasMembers && { members: parts.members.map(({ field }) => field), computed }),
+    ...(value !== parts.value && { printing: statementWith(parts.value) }),
+    ...(onlyCopies && { onlyCopies }),
+    columns: outputs.map(({ name, type }) => ({ name, type: type.alias ?? type.toString() })),
+    sets: { key: key !== null, timestamp: parts.timestamp !== null, headers: parts.headers !== null },
+    ...(key !== null && mapsKeys(written, keyPlace) && { mapsKeys: true }),
+    multiplies: rewriter.multiplies,
+  }
+  return { compiled, applications }
+}
+
+/** Returns the fields, copies and filters of each source. */
+async function shapesOf({ tree, typed, copies, sqlOf, binds }: Bound, members: UsedMembers): Promise<SourceShape[]> {
   const shapes: SourceShape[] = []
   for (const [at, { named, ...shape }] of typed.entries()) {
     const [fields, filters]: [SourceShape['fields'], NonNullable<SourceShape['filters']>[number][]] = [members.narrowed(typed[at]!), []]
@@ -216,6 +252,12 @@ async function compileTree(
       ...(filters.length > 0 && { filters }),
     })
   }
+  return shapes
+}
+
+async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared: Declarations['declared']): Promise<Findings> {
+  const { written, given, outputs, parts, copies, outputsWith } = bound
+  const { uses, passed, mayDrop, readsChanges, choosesDeletes, passesTruncates } = bound.rewriter
   const used = new Set(shapes.flatMap(({ fields }) => columnsOf(fields).map(({ names }) => folded(names.join('.')))))
   // If a source has times with nanoseconds, a time that the query passes on unchanged becomes a text, which keeps them. So the computed
   // outputs that are still timestamps have only microseconds. They are collected for a warning.
@@ -226,42 +268,25 @@ async function compileTree(
   const widened = await outputsWith(at => relationWith({ ...shapes[at]!, fields: withDoubles(shapes[at]!.fields) }, null)).catch(
     () => outputs,
   )
-  const onlyCopies = isOfOneTable && !mayDrop && !rewriter.multiplies && [value, ...others].every(part => part === null)
   return {
-    statement,
-    probe: probes.length === 0 ? null : probes.join(' UNION ALL '),
-    ...(hasMembers && { members: parts.members.map(({ field }) => field), computed }),
-    ...(value !== parts.value && { printing: statementWith(parts.value) }),
-    ...(onlyCopies && { onlyCopies }),
-    columns: outputs.map(({ name, type }) => ({ name, type: type.alias ?? type.toString() })),
-    sets: { key: key !== null, timestamp: parts.timestamp !== null, headers: parts.headers !== null },
-    ...(key !== null && mapsKeys(written, keyPlace) && { mapsKeys: true }),
-    multiplies: rewriter.multiplies,
-    unproved: {
-      ...unprovedOf(constructs, [...new Set([...passed.converted, ...members.whole])]),
-      ...(castsBytes(steps) && { castsBytes: true }),
-    },
-    sources: shapes,
-    findings: {
-      starred: uses.map(use => use.inStars),
-      unlisted: uses.map(use => [...use.unlisted]),
-      constructs,
-      inMicroseconds: inMicroseconds.map(({ name }) => name),
-      leaves: leavesIn(
-        parts,
-        outputs,
-        widened,
-        given.map(({ fields }, at) => ({ fields, copies: copies[at]! })),
-      ),
-      outlines: given.map(({ fields }, at) => outlineOf(parts, copies[at]!, fields)),
-      declared: [...declared].flatMap(([path, { isSeen }]) => (!isSeen || used.has(folded(path)) ? path : [])),
-      mayDrop,
-      readsChanges,
-      choosesDeletes,
-      fillsAfter: fillsAfter(written),
-      impliedParts: impliedParts(written, outputs, shapes),
-      passesTruncates,
-    },
+    starred: uses.map(use => use.inStars),
+    unlisted: uses.map(use => [...use.unlisted]),
+    constructs: constructsIn(written),
+    inMicroseconds: inMicroseconds.map(({ name }) => name),
+    leaves: leavesIn(
+      parts,
+      outputs,
+      widened,
+      given.map(({ fields }, at) => ({ fields, copies: copies[at]! })),
+    ),
+    outlines: given.map(({ fields }, at) => outlineOf(parts, copies[at]!, fields)),
+    declared: [...declared].flatMap(([path, { isSeen }]) => (!isSeen || used.has(folded(path)) ? path : [])),
+    mayDrop,
+    readsChanges,
+    choosesDeletes,
+    fillsAfter: fillsAfter(written),
+    impliedParts: impliedParts(written, outputs, shapes),
+    passesTruncates,
   }
 }
 

@@ -1,6 +1,6 @@
 /** Finds the functions of DuckDB whose result does not follow from one record alone, for the checks of a derived topic's query. */
 import type { DuckDBConnection } from '@duckdb/node-api'
-import type { Step } from '../bound-plan.ts'
+import type { Application } from '../bound-plan.ts'
 
 export interface Functions {
   /** Clocks, random values and the state of the session. */
@@ -27,8 +27,8 @@ export function functionsOf(connection: DuckDBConnection): Promise<Functions> {
 }
 
 /** Whether a statement converts a time of day into a time zone, which uses the offset that the zone has today. */
-export function readsTodaysOffset(steps: readonly Step[]): boolean {
-  return steps.some(({ name, result }) => name === 'timezone' && /^TIME[ _]/.test(result!.id))
+export function readsTodaysOffset(applications: readonly Application[]): boolean {
+  return applications.some(({ name, result }) => name === 'timezone' && /^TIME[ _]/.test(result!.id))
 }
 
 async function listFunctions(connection: DuckDBConnection): Promise<Functions> {

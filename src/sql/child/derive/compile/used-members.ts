@@ -5,7 +5,7 @@ import { hiddenPrefix } from '../../../derive/plan.ts'
 import type { SourceShape, UsedField } from '../../../derive/plan.ts'
 import { folded } from '../../../sql-text.ts'
 import { isExtraction, isOperation, typeOf } from '../bound-plan.ts'
-import type { BoundType, Step } from '../bound-plan.ts'
+import type { BoundType, Application } from '../bound-plan.ts'
 import { isFurther, itemOf, withItem } from '../typed-fields.ts'
 import { nodesOf } from '../tree.ts'
 
@@ -21,14 +21,14 @@ export class UsedMembers {
 
   readonly #isKnown: boolean
 
-  /** Without `steps`, all members count as used. */
-  constructor(steps: readonly Step[] | null) {
-    this.#isKnown = steps !== null
-    for (const step of steps ?? []) {
-      const [struct, member] = step.operands
-      if (isExtraction(step)) this.#extracted.add(`${idOfType(typeOf(struct!))}\0${folded(member!.value!.value as string)}`)
-      if (!isOperation(step)) continue
-      for (const type of step.operands.flatMap(operand => [...nodesOf(typeOf(operand))] as Partial<BoundType>[]))
+  /** Without `applications`, all members count as used. */
+  constructor(applications: readonly Application[] | null) {
+    this.#isKnown = applications !== null
+    for (const applied of applications ?? []) {
+      const [struct, member] = applied.operands
+      if (isExtraction(applied)) this.#extracted.add(`${idOfType(typeOf(struct!))}\0${folded(member!.value!.value as string)}`)
+      if (!isOperation(applied)) continue
+      for (const type of applied.operands.flatMap(operand => [...nodesOf(typeOf(operand))] as Partial<BoundType>[]))
         if (type.id === 'STRUCT') this.#taken.add(idOfType(type))
     }
   }

@@ -7,7 +7,7 @@ import type { DuckDBConnection } from '@duckdb/node-api'
 import type { LeafType } from '../../../../../storage/values/leaf-column.ts'
 import { withTypes } from '../../../../../storage/values/value-fields.ts'
 import type { Column } from '../../../fields/columns.ts'
-import { haveSameOperations, stepsOf } from '../bound-plan.ts'
+import { applicationsOf, haveSameOperations } from '../bound-plan.ts'
 import { relationWith } from '../readings.ts'
 import { leafPathOf, leafTypeOf } from '../relations.ts'
 import { widerType } from './wider-numbers.ts'
@@ -68,7 +68,7 @@ async function isIndifferent(connection: DuckDBConnection, query: Query, changes
   const statements = [[], retyped].map(some => query.over(relationWith({ ...query.shape, fields: withChanges(query, some) }, null)))
   const key = hash('sha256', statements.join())
   if (known.has(key)) return known.get(key)!
-  const [usual, changed] = [await stepsOf(connection, statements[0]!), await stepsOf(connection, statements[1]!)]
+  const [usual, changed] = [await applicationsOf(connection, statements[0]!), await applicationsOf(connection, statements[1]!)]
   const isSame = usual !== null && changed !== null && haveSameOperations(usual, changed)
   if (known.size >= KNOWN_MAX) known.delete(known.keys().next().value!)
   known.set(key, isSame)
