@@ -7,6 +7,7 @@ import type { Inspection, TableReference } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import { folded } from '../sql-text.ts'
 import { asSelect } from './as-select.ts'
+import { namesakesIn } from './namesakes.ts'
 import { tableUsesOf } from './table-uses.ts'
 
 interface Node {
@@ -57,7 +58,8 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
   if (statements.length !== 1) throw new SqlError('invalid', `one statement is needed, but the text has ${statements.length}`)
 
   const references: TableReference[] = []
-  const castToText = new Set<string>()
+  const [castToText, namesakes] = [new Set<string>(), namesakesIn(statements[0]!)]
+  const isBytes = (node: Node | undefined): boolean => /^(key|value)$/i.test(node?.column_names?.at(-1) ?? '') && !namesakes.has(node!)
   let [readsBytesAsText, parsesValue] = [false, false]
   const visit = (node: Node, ctes: readonly string[]): void => {
     assertReading(node)
@@ -171,10 +173,6 @@ function textOperandOf(node: Node): Node | undefined {
 
 function firstArgumentOf(node: Node): Node | undefined {
   return (node['arguments'] as Node[] | undefined)?.[0]?.['expression'] as Node | undefined
-}
-
-function isBytes(node: Node | undefined): boolean {
-  return /^(key|value)$/i.test(node?.column_names?.at(-1) ?? '')
 }
 
 function isDecodedValue(node: Node | undefined): boolean {
