@@ -14,6 +14,7 @@ import { connectAs, positionsOf } from '../http/api/derived/progress.ts'
 import { keyConflict } from '../http/api/derived/rules.ts'
 import { joinedNotes, noNotes } from '../sql/derive/calls.ts'
 import type { Notes } from '../sql/derive/calls.ts'
+import { assertFaithful } from '../sql/derive/earlier-plans.ts'
 import { Evaluator, targetOf } from '../sql/derive/evaluator.ts'
 import type { Evaluated, FetchedPart, RunJob } from '../sql/derive/evaluator.ts'
 import { keepsPartitions, planOf, planText, decodingFormat } from '../sql/derive/plan.ts'
@@ -151,6 +152,7 @@ export class Follower implements Supervised {
       for (let [isIdle, nextMs] = [false, 0]; !signal.aborted;) {
         if (nextMs > clock.monotonic()) await clock.sleep(nextMs - clock.monotonic(), signal)
         const { parts, problem } = await reader.fetch(isIdle)
+        if (parts.size > 0) await assertFaithful(this.#derivation, run)
         if (parts.size > 0) await this.#noteDroppedDeletes(plan)
         isIdle = problem === null
         nextMs = parts.size === 0 ? 0 : clock.monotonic() + STEP_MS

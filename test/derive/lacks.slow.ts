@@ -131,7 +131,9 @@ test('what derived topics lack', async t => {
     const drive = () => send(api, 'events', [{ type: 'gps', lat: 52 }, { type: 'door' }], { key: 'van' })
     const [sql, row] = ["SELECT lat FROM events WHERE type = 'gps'", '{"lat":52}']
     await drive()
-    const { said } = await derive('deleting', sql, { configs: { 'cleanup.policy': 'compact' } })
+    const [ofKeys, ...others] = (await derive('deleting', sql, { configs: { 'cleanup.policy': 'compact' } })).warnings
+    const said = others.join('\n')
+    assert.match(ofKeys, /^Readers of deleting see the key/)
     assert.match(said, /^A record of events that yields no row becomes a tombstone[^\n]*$/)
     assert.equal(await inStatus('deleting'), said)
     await fails(bayou(env, 'derive alter deleting --skip-filtered'), 2, /pass a query/)

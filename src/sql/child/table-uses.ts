@@ -5,6 +5,8 @@
 import type { DuckDBConnection } from '@duckdb/node-api'
 import type { Operand, TableUse } from '../fields/table-use.ts'
 import { folded } from '../sql-text.ts'
+import { faithfulPrintOf } from './derive/print.ts'
+import { integer, selectOf } from './derive/tree.ts'
 
 interface Node {
   readonly [name: string]: unknown
@@ -326,20 +328,13 @@ function isOnPlace(part: unknown, alias: string): boolean {
  * because the broker runs the text without another inspection.
  */
 async function textOf(connection: DuckDBConnection, conditions: readonly Node[]): Promise<string | null> {
-  const call = async (sql: string, text: string): Promise<string> => (await connection.runAndReadAll(sql, [text])).value(0, 0) as string
-  const treeOf = async (sql: string): Promise<Node> =>
-    JSON.parse(await call('SELECT json_serialize_sql($1::VARCHAR, skip_null := true, skip_empty := true)', sql)) as Node
   const bare = (name: string, value: unknown): unknown =>
     name.startsWith('query_location') ? undefined : name === 'column_names' ? (value as string[]).slice(-1) : value
-  const [plain] = children(await treeOf('SELECT 1'), 'statements')
   const texts: string[] = []
   for (const condition of conditions) {
-    const tree = JSON.stringify({ error: false, statements: [{ node: { ...child(plain!, 'node'), where_clause: condition } }] }, bare)
-    const text = await call('SELECT json_deserialize_sql($1::VARCHAR)', tree)
-    const [again, more] = children(await treeOf(text), 'statements')
-    const isSame =
-      more === undefined && JSON.stringify(child(again ?? {}, 'node')['where_clause'], bare) === JSON.stringify(condition, bare)
-    if (isSame && text.startsWith(FILTER_HEAD)) texts.push(`(${text.slice(FILTER_HEAD.length)})`)
+    const where = JSON.parse(JSON.stringify(condition, bare)) as Node
+    const text = await faithfulPrintOf(connection, { ...selectOf([integer(1)]), where_clause: where })
+    if (text?.startsWith(FILTER_HEAD) === true) texts.push(`(${text.slice(FILTER_HEAD.length)})`)
   }
   return texts.length === 0 ? null : texts.join(' AND ')
 }

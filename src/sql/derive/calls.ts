@@ -119,6 +119,18 @@ export interface Leaf {
   readonly mayWiden: boolean
 }
 
+/** A part of the record, such as `key`, that a query sets without effect. `isMask`: it can only have been meant to replace that part. */
+export interface LostPart {
+  readonly part: string
+  readonly isMask: boolean
+}
+
+export interface Review {
+  /** Whether DuckDB's print of the query, from which its plan was made, means the same as the query. */
+  readonly isFaithful: boolean
+  readonly lostParts: readonly LostPart[]
+}
+
 /** What `compile` finds out besides the plan. */
 export interface Findings {
   /** For each source, the columns that `*` stands for; null if the query has no `*` for it. */
@@ -144,6 +156,7 @@ export interface Findings {
   readonly fillsAfter: boolean
   /** The parts of the record, such as `key`, that a nested field of that name sets without an AS. */
   readonly impliedParts: readonly string[]
+  readonly lostParts: readonly LostPart[]
   /** Whether the truncates of a database yield rows regardless of the query's conditions. */
   readonly passesTruncates: boolean
 }
@@ -174,6 +187,7 @@ export interface DeriveCalls {
     readonly sql: string
     readonly sources: readonly QuerySource[]
   }): Compiled & { readonly sources: readonly SourceShape[]; readonly findings: Findings }
+  review(input: { readonly sql: string } & Pick<Plan, 'columns' | 'sources'>): Review
   /** No error quotes a record. */
   evaluate(input: DerivationStep): StepResult
 }

@@ -133,6 +133,8 @@ export interface Compiled {
   readonly mapsKeys?: true
   /** Whether a record can yield several rows. */
   readonly multiplies: boolean
+  /** Absent in plans of releases before 0.9.0, which are checked before they run (`earlier-plans.ts`). */
+  readonly isChecked?: true
   /** Absent in plans of releases before 0.6.0. */
   readonly unproved?: Unproved
   /** Set if the statement reads `texts`: how releases before 0.6.0, which cannot provide them, evaluate the query. */

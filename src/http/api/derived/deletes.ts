@@ -91,7 +91,7 @@ export function dropsDeletes(plan: Plan, target: Configured, sources: readonly T
   return (mayDrop(plan) || losesKeys(plan)) && (readsStates(plan) || sources.some(source => hasStates(source, config)))
 }
 
-function makesTombstones(plan: Plan, target: Configured, config: Config): boolean {
+export function makesTombstones(plan: Plan, target: Configured, config: Config): boolean {
   return !plan.sets.key && plan.skipsFiltered !== true && (plan.passesDeletes === true || isCompacted(target, config))
 }
 

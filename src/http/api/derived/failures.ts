@@ -3,6 +3,7 @@ import type { Derivation } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { jsonOrUndefined } from '../../../../storage/json/json-or-undefined.ts'
 import type { TopicId } from '../../../../storage/types.ts'
+import { assertFaithful } from '../../../sql/derive/earlier-plans.ts'
 import { errorsTopicOf } from '../../../sql/derive/origin.ts'
 import type { ErrorEntry } from '../../../sql/derive/origin.ts'
 import { planOf } from '../../../sql/derive/plan.ts'
@@ -40,6 +41,7 @@ export async function lastFailures(
   if (explainable.length === 0 || !caller.may(onTopic('DESCRIBE_CONFIGS', topic.name))) return failures
   const plan = planOf(derivation)
   await inJob(context, async job => {
+    await assertFaithful(derivation, work => work(job))
     for (const { failure, index, source } of explainable) {
       const range = { partition: failure.partition, from: failure.offset, to: failure.offset + 1 }
       const [again] = (await tryRecords({ job, plan, target: topic }, index, source, [range], context)).failures

@@ -3,6 +3,9 @@ import type { Derivation } from '../../../../storage/journal/derivations.ts'
 import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { NOTED_FIELDS_MAX, noNotes } from '../../../sql/derive/calls.ts'
 import type { Notes } from '../../../sql/derive/calls.ts'
+import { assertFaithful, reviewOf } from '../../../sql/derive/earlier-plans.ts'
+import type { RunJob } from '../../../sql/derive/evaluator.ts'
+import { lostPartWarning } from '../../../sql/derive/forms.ts'
 import { passesBytes, planOf } from '../../../sql/derive/plan.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import { onTopic } from '../../gate/caller.ts'
@@ -13,8 +16,8 @@ import { EXAMPLES_MAX, presentNote } from './left-out.ts'
 import type { Position } from './progress.ts'
 import { tryRecords } from './trial.ts'
 
-/** A status waits this long for a process of SQL, and then goes without the names. */
-const NAMES_WAIT_MS = 5000
+/** A status waits this long for a process of SQL, and then goes without what that would find. */
+const SQL_WAIT_MS = 5000
 /** The names in the examples of a source, by their places. Each broker reads them once for a query. */
 const namesRead = new WeakMap<Derivation, Map<string, readonly string[]>>()
 
@@ -30,11 +33,14 @@ export async function fieldWarnings(
 ): Promise<string[]> {
   const { caller, parts, clock } = context
   const [plan, again] = [planOf(topic.derivation!), `Set the query again with bayou derive alter ${topic.name}`]
+  const mayLoseParts = plan.isChecked !== true && /\b(key|headers)\b/i.test(topic.derivation!.sql)
+  const review = mayLoseParts ? await ifPossible(context, run => reviewOf(topic.derivation!, run)) : undefined
+  const warnings = review?.lostParts.map(lostPartWarning) ?? []
   if (plan.v === 1 && !passesBytes(plan) && plan.sources.some(({ fields }) => fields.length > 0))
     return [
+      ...warnings,
       `Release 0.4.0 has set its query, so the fields that it passes on are typed and printed again: times are in UTC, objects lack their later members, and a value of another type fails its record. ${again}`,
     ]
-  const warnings: string[] = []
   for (const [at, { id, name }] of topic.derivation!.sources.entries()) {
     const [source, { leftOut, fields, hidden }] = [parts.broker.topics.byId(id), notes[id] ?? noNotes]
     const stored = positions[at]!.flatMap(one => presentNote(one.leftOut, plan.sources[at]!, topic, parts.broker.config, clock.now()) ?? [])
@@ -69,10 +75,10 @@ async function namesIn(
   const known = namesRead.get(derivation) ?? namesRead.set(derivation, new Map()).get(derivation)!
   const keyOf = (example: Notes['examples'][number]): string => [index, ...example].join()
   const unread = examples.filter(example => !known.has(keyOf(example)))
-  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(NAMES_WAIT_MS)])
-  try {
-    if (unread.length > 0)
-      await inJob({ ...context, signal }, async job => {
+  if (unread.length > 0)
+    await ifPossible(context, run =>
+      run(async job => {
+        await assertFaithful(derivation, work => work(job))
         for (const [partition, from] of unread) {
           const { notes } = await tryRecords(
             { job, plan: planOf(derivation), target: topic },
@@ -83,10 +89,18 @@ async function namesIn(
           )
           known.set(keyOf([partition, from]), notes.fields)
         }
-      })
-  } catch (error) {
-    // The warning holds without the names.
-    if (!(error instanceof SqlError || error instanceof ApiError || (signal.aborted && !context.signal.aborted))) throw error
-  }
+      }),
+    )
   return examples.flatMap(example => known.get(keyOf(example)) ?? [])
+}
+
+/** Returns undefined if the jobs fail or take too long. The next status tries again. */
+async function ifPossible<T>(context: BrokerContext, work: (run: RunJob) => Promise<T>): Promise<T | undefined> {
+  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(SQL_WAIT_MS)])
+  try {
+    return await work(job => inJob({ ...context, signal }, job))
+  } catch (error) {
+    if (!(error instanceof SqlError || error instanceof ApiError || (signal.aborted && !context.signal.aborted))) throw error
+    return undefined
+  }
 }

@@ -4,7 +4,9 @@ import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { fieldName, groupKind } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import type { Leaf } from '../../../sql/derive/calls.ts'
+import { planOf } from '../../../sql/derive/plan.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
+import { folded } from '../../../sql/sql-text.ts'
 import { HINTS, holdsDecimal, pairOf, widerDecimal } from './altered-hints.ts'
 import type { HintPair } from './altered-hints.ts'
 import type { Definition } from './define.ts'
@@ -144,6 +146,27 @@ export function hintsText(hints: readonly (readonly [string, string])[], text = 
   return [...(text.trim() === '' ? [] : [text]), ...added.slice(0, HINTS_MAX - (typeof own === 'string' ? HINTS_MAX : own.length))].join(
     ',',
   )
+}
+
+/** Warns of each field that the expressions of a new query read as another type than those of the topic's present query. */
+export function retypedWarnings({ derivation }: TopicRecord, { plan, sources }: Definition): string[] {
+  const typesIn = (fields: readonly ValueField[], parent = ''): [path: string, type: string][] =>
+    fields.flatMap(({ name, type }) =>
+      typeof type === 'string' ? [[parent + name, type]] : [[parent + name, groupKind(type)], ...typesIn(type, `${parent}${name}.`)],
+    )
+  const shapes = planOf(derivation!).sources
+  const warnings = sources.flatMap(({ id, name }, at) => {
+    const before = typesIn(shapes[derivation!.sources.findIndex(source => source.id === id)]?.fields ?? [])
+    const formerOf = new Map(before.map(([path, type]) => [folded(path), type]))
+    return typesIn(plan.sources[at]!.fields).flatMap(([column, type]) => {
+      const [former, path] = [formerOf.get(folded(column)) ?? type, column.replaceAll('.list.element', '[i]')]
+      const cure = type === 'timestamp' ? ` A cast takes its day and hour in UTC. For the producer's text, write (${path} ->> '$').` : ''
+      return former === type
+        ? []
+        : `Expressions now read ${path} of ${name} as ${type}, no longer as ${former}, so their results may change.${cure}`
+    })
+  })
+  return warnings.slice(0, LISTED_MAX)
 }
 
 export function typeWarnings({ name, configs }: Pick<TopicRecord, 'name' | 'configs'>, definition: Definition): string[] {

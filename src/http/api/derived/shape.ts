@@ -8,13 +8,15 @@ import { isAttached } from '../../../../storage/journal/locations.ts'
 import { withDefaults, topicRules } from '../../../topics/topic-defaults.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'
 import type { Config } from '../../../config/settings.ts'
+import { lostPartWarning } from '../../../sql/derive/forms.ts'
 import { keepsPartitions, passesBytes, planOf, skippingFormat } from '../../../sql/derive/plan.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import { HINTS, alteredHints } from './altered-hints.ts'
+import { limitWarnings, roomFor } from './column-limit.ts'
 import type { Definition } from './define.ts'
-import { dropsDeletes, filterWarnings, hasDeleteMark, losesKeys, writesDeleteMark, writesEnvelopes } from './deletes.ts'
-import { commonConfigs, hintsOf, hintsText, typeWarnings } from './query-types.ts'
+import { dropsDeletes, filterWarnings, hasDeleteMark, losesKeys, makesTombstones, writesDeleteMark, writesEnvelopes } from './deletes.ts'
+import { commonConfigs, hintsOf, hintsText, retypedWarnings, typeWarnings } from './query-types.ts'
 import { inheritedRetention } from './retention.ts'
 import { compactionWarnings, isCompacted } from './rules.ts'
 
@@ -71,7 +73,7 @@ export function shapeOf(name: string, definition: Definition, given: Given, conf
     // If the source's bytes are passed on unchanged, the topic needs the source's configs to decode them.
     ...(passesBytes(plan) && commonConfigs(plan)),
   }
-  const configs = { ...usual, ...chosen, ...(hints !== '' && { [HINTS]: hints }) }
+  const configs = { ...usual, ...chosen, ...roomFor(definition, { ...usual, ...chosen }, config), ...(hints !== '' && { [HINTS]: hints }) }
   const isChosen = chosen['cleanup.policy'] !== undefined
   const shape = completed({ name, partitions: given.partitions ?? most, configs }, definition, !isChosen, given.skipFiltered, config)
   if (plan.sets.timestamp && chosen['retention.ms'] === undefined)
@@ -87,7 +89,7 @@ export function alteredShapeOf(topic: TopicRecord, definition: Definition, skipF
   const configs = { ...topic.configs, ...(hints !== (topic.configs[HINTS] ?? '') && { [HINTS]: hints }) }
   return completed(
     { name: topic.name, partitions: topic.partitions, configs },
-    definition,
+    { ...definition, warnings: [...retypedWarnings(topic, definition), ...definition.warnings] },
     before.passesDeletes === true,
     skipFiltered ?? before.skipsFiltered,
     config,
@@ -124,6 +126,7 @@ function completed(
   const { plan, sources, deleting, findings } = definition
   const { name } = topic
   const warnings = [...definition.warnings, ...compactionWarnings(plan, topic, config), ...typeWarnings(topic, definition)]
+  warnings.push(...findings.lostParts.map(lostPartWarning), ...limitWarnings(definition, topic.configs, config))
   const { retention } = logConfigOf(topic.configs, config)
   if (plan.sets.timestamp && (retention?.ms ?? -1) >= 0)
     warnings.push(
@@ -150,6 +153,10 @@ function completed(
   if (passesDeletes)
     warnings.push(`A record of ${stateful.name} that yields no row becomes a tombstone, so that deleted keys leave ${name} too.`)
   else if (droppedDeletes) warnings.push(`The deletes of ${(stateful ?? deleting[0]!).name} do not reach ${name} ${when}.`)
+  if (findings.mayDrop && makesTombstones(shaped, topic, config))
+    warnings.push(
+      `Readers of ${name} see the key and timestamp of each record that yields no row, as a tombstone, even if that key never had a row. To hide them, set the query with --skip-filtered. Deleted keys, and those that stop matching, then stay.`,
+    )
   warnings.push(...lost, ...filterWarnings(shaped, topic, sources, config, deleting))
   return { ...topic, plan: { ...shaped, ...(droppedDeletes && { droppedDeletes }) }, warnings }
 }

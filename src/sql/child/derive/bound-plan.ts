@@ -37,7 +37,7 @@ export interface Application {
 
 /** These carry any value, and the next ones a list. Of a text, the latter would read the characters. */
 const CARRIERS = /^(struct_pack|list_value|OPERATOR_(IS_NULL|IS_NOT_NULL|COALESCE|TRY)|BOUND_UNNEST)$/
-const LIST_CARRIERS = /^((array|list)_(extract|element|slice|transform|apply|filter|concat|length)|len|length)$/
+const LIST_CARRIERS = /^((array|list)_(extract|element|slice|transform|apply|filter|concat|length)|len|(char_|character_)?length)$/
 /** With these, a statement prints times and sets the timestamp, after a cast that the query does not have (`outputs.ts`). */
 const PRINT_TIMES = new Set(['replace', 'isinf'])
 /** Operators that compare the values of their expressions. */

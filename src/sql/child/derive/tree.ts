@@ -37,19 +37,20 @@ export interface Node {
 
 /** Throws SqlError unless the statement is a SELECT. */
 export async function parsed(connection: DuckDBConnection, sql: string): Promise<Node> {
-  const serialized = await textOf(connection, 'json_serialize_sql($1::VARCHAR, skip_null := true, skip_empty := true)', sql)
-  // Drop source locations: the largest one does not fit a JavaScript number, and none is needed.
-  const withoutLocations = (name: string, value: unknown): unknown => (name.startsWith('query_location') ? undefined : value)
-  const query = (JSON.parse(serialized, withoutLocations) as { statements?: { node: Node }[] }).statements?.[0]?.node
+  const [query] = await statementsOf(connection, sql)
   if (query === undefined) throw refusal('this statement', 'It takes a SELECT.')
   return query
 }
 
-export function printed(connection: DuckDBConnection, node: Node): Promise<string> {
-  return textOf(connection, 'json_deserialize_sql($1::JSON)', JSON.stringify({ error: false, statements: [{ node }] }))
+/** Returns none unless all statements of the text are SELECTs. */
+export async function statementsOf(connection: DuckDBConnection, sql: string): Promise<Node[]> {
+  const serialized = await textOf(connection, 'json_serialize_sql($1::VARCHAR, skip_null := true, skip_empty := true)', sql)
+  // Drop source locations: the largest one does not fit a JavaScript number, and none is needed.
+  const withoutLocations = (name: string, value: unknown): unknown => (name.startsWith('query_location') ? undefined : value)
+  return (JSON.parse(serialized, withoutLocations) as { statements?: { node: Node }[] }).statements?.map(({ node }) => node) ?? []
 }
 
-async function textOf(connection: DuckDBConnection, expression: string, argument: string): Promise<string> {
+export async function textOf(connection: DuckDBConnection, expression: string, argument: string): Promise<string> {
   return (await connection.runAndReadAll(`SELECT ${expression}`, [argument])).value(0, 0) as string
 }
 

@@ -2,8 +2,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { withDoubles } from '../../../../../storage/values/value-fields.ts'
-import type { DeriveCalls, Findings, QuerySource } from '../../../derive/calls.ts'
-import { unprovedOf } from '../../../derive/forms.ts'
+import type { DeriveCalls, QuerySource, Review } from '../../../derive/calls.ts'
+import { lostPartCure, unprovedOf } from '../../../derive/forms.ts'
 import {
   alternativeOf,
   elementName,
@@ -23,11 +23,13 @@ import { Declarations } from './declarations.ts'
 import { filtersOf } from '../filters.ts'
 import { functionsOf, readsTodaysOffset } from './functions.ts'
 import { leavesIn } from './leaves.ts'
+import { lostPartsIn } from './lost-parts.ts'
 import { mentionsIn } from './mentions.ts'
 import { outlineOf } from './outlines.ts'
 import { partsOf } from './outputs.ts'
 import type { Output } from './outputs.ts'
 import type { Access } from './passed-fields.ts'
+import { faithfulPrintOf, printed } from '../print.ts'
 import { probesOf } from './probes.ts'
 import { relationWith } from '../readings.ts'
 import { impliedParts } from './record-names.ts'
@@ -35,7 +37,7 @@ import { columnsOf, over } from '../relations.ts'
 import { Rewriter, fillsAfter } from './rewrite.ts'
 import { typesOfTexts, withSourceTypes } from './source-types.ts'
 import { isFurther } from '../typed-fields.ts'
-import { aliasOf, namesIn, nodesOf, parsed, printed, refusal, selectOf } from '../tree.ts'
+import { aliasOf, namesIn, nodesOf, parsed, refusal, selectOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 import { UsedMembers } from './used-members.ts'
 
@@ -57,6 +59,11 @@ export async function compile(connection: DuckDBConnection, sql: string, given: 
   const used = plain.sources.flatMap(({ fields }, at) => typesOfTexts(fields, given[at]!))
   const usesText = used.some(([path]) => !comparedAsTimes.has(folded(path.at(-1)!)))
   return usesText ? plain : ((await withTypes().catch(undefinedIfInvalid)) ?? plain)
+}
+
+export async function review(connection: DuckDBConnection, stored: Parameters<DeriveCalls['review']>[0]): Promise<Review> {
+  const query = await parsed(connection, stored.sql)
+  return { isFaithful: (await faithfulPrintOf(connection, query)) !== null, lostParts: lostPartsIn(query, stored.columns, stored.sources) }
 }
 
 function undefinedIfInvalid(error: unknown): undefined {
@@ -121,12 +128,19 @@ async function compileTree(
   const statement = await statementOf(connection, bound)
   const members = new UsedMembers(statement.applications)
   const sources = await shapesOf(bound, members)
-  const findings = await findingsOf(bound, sources, declared)
+  const lostParts = lostPartsIn(written, statement.compiled.columns, sources)
+  const { part } = lostParts.find(({ isMask }) => isMask) ?? {}
+  if (part !== undefined)
+    throw refusal(
+      `a column ${part} that does not reach its result, because readers would get the ${part} of the source`,
+      lostPartCure(part),
+    )
+  const findings = { ...(await findingsOf(bound, sources, declared)), lostParts }
   const unproved = {
     ...unprovedOf(findings.constructs, [...new Set([...rewriter.passed.converted, ...members.whole])]),
     ...(castsBytes(statement.applications ?? []) && { castsBytes: true as const }),
   }
-  return { ...statement.compiled, unproved, sources, findings }
+  return { ...statement.compiled, isChecked: true, unproved, sources, findings }
 }
 
 async function bind(connection: DuckDBConnection, written: Node, rewriter: Rewriter, given: readonly QuerySource[]) {
@@ -255,7 +269,7 @@ async function shapesOf({ tree, typed, copies, sqlOf, binds }: Bound, members: U
   return shapes
 }
 
-async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared: Declarations['declared']): Promise<Findings> {
+async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared: Declarations['declared']) {
   const { written, given, outputs, parts, copies, outputsWith } = bound
   const { uses, passed, mayDrop, readsChanges, choosesDeletes, passesTruncates } = bound.rewriter
   const used = new Set(shapes.flatMap(({ fields }) => columnsOf(fields).map(({ names }) => folded(names.join('.')))))

@@ -11,7 +11,7 @@ const READS_JSON = /^(->>?|from_json\w*|json_(extract\w*|transform\w*|value|exis
 
 /** Functions whose first argument must be a text. The second kind also takes a list. */
 const READS_TEXT =
-  /^(!?~~[*~]?|\^@|substr(ing)?|left|right|[lr]?trim|[lr]pad|lower|upper|replace|translate|(starts|ends)_with|(pre|suf)fix|instr|strpos|position|strlen|regexp_\w+|split(_part)?|str(ing)?_(split\w*|to_array)|(try_)?strptime|md5\w*|sha(1|256)|encode|url_(en|de)code)$/
+  /^(!?~~[*~]?|\^@|substr(ing)?|left|right|[lr]?trim|[lr]pad|lower|upper|[lu]case|replace|translate|(starts|ends)_with|(pre|suf)fix|instr|strpos|position|strlen|regexp_\w+|split(_part)?|str(ing)?_(split\w*|to_array)|(try_)?strptime|md5\w*|sha(1|256)|encode|url_(en|de)code)$/
 const READS_TEXT_OR_LIST = /^(contains|reverse)$/
 
 /** A node whose value is read as JSON or as text, and the name of the column behind it. */
@@ -104,7 +104,7 @@ export function isLambda(node: Node): boolean {
 }
 
 export function isLength(node: Node): boolean {
-  return /^len(gth)?$/i.test(node.function_name ?? '')
+  return /^(len|((char|character)_)?length)$/i.test(node.function_name ?? '')
 }
 
 function withoutJsonCast(node: Node): Node {

@@ -1,0 +1,45 @@
+/** Only the result columns of a query set parts of the record. Finds those that it sets elsewhere, as in a subquery, and thus without effect. */
+import type { LostPart } from '../../../derive/calls.ts'
+import type { Compiled, SourceShape } from '../../../derive/plan.ts'
+import { recordAlias } from '../../../fields/columns.ts'
+import { folded } from '../../../sql-text.ts'
+import { namesIn, nodesOf } from '../tree.ts'
+import type { Node } from '../tree.ts'
+
+/** `query` is the tree as it was written. */
+export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: readonly SourceShape[]): LostPart[] {
+  const nodes = [...nodesOf(query)]
+  const readsTopic = (part: object | undefined): boolean => nodesOf(part).some(({ type }) => type === 'BASE_TABLE')
+  const lists = nodes.flatMap(({ select_list: items, from_table: from }) => (items !== undefined && readsTopic(from) ? [items] : []))
+  const items = lists.flat()
+  const has = (name: string): boolean => columns.some(column => folded(column.name) === name)
+  return ['key', 'headers', 'timestamp'].flatMap((part): LostPart | [] => {
+    const isPart = (name = ''): boolean => [part, `${recordAlias}.${part}`].includes(folded(name))
+    const passes = (item: Node): boolean => isPart(item.column_names?.at(-1)) && isPart(item.alias ?? part)
+    const sets = (item: Node): boolean => isPart(item.alias) && !passes(item)
+    if (has(part)) {
+      // If a star has a column of that name already, DuckDB renames the later one.
+      const isRenamed = has(`${part}_1`) && !folded(JSON.stringify([query, sources])).includes(`"${part}_1"`)
+      const isLater = lists.some(list => list.slice(0, Math.max(0, list.findIndex(sets))).some(item => item.class === 'STAR'))
+      return isRenamed && isLater ? { part, isMask: true } : []
+    }
+    const replaced = items.flatMap(({ replace_list: list = [] }) => list.filter(({ key }) => isPart(key)).map(({ value }) => value))
+    const values = [...items.filter(sets), ...replaced]
+    const renames = items.flatMap(({ rename_list: list = [] }) => list)
+    const isGiven =
+      renames.some(({ value }) => isPart(value)) ||
+      nodes.some(node => (node.column_name_alias ?? (node['aliases'] as string[] | undefined))?.some(isPart) === true && readsTopic(node))
+    const others = [...nodesOf(query, node => !values.includes(node))].filter(
+      node => !values.includes(node) && !(items.includes(node) && passes(node)),
+    )
+    const isRead = namesIn(others).flat().some(isPart) || renames.some(({ key }) => isPart(key.column))
+    if (values.some(isNull) || ((values.length > 0 || isGiven) && !isRead)) return { part, isMask: part !== 'timestamp' }
+    const isExcluded = items.some(star => star.relation_name === undefined && star.exclude_list?.some(isPart) === true)
+    const hides = (value: Node): boolean => value.column_names === undefined && folded(value.function_name ?? '') !== 'decode'
+    return isExcluded || (part !== 'timestamp' && values.some(hides)) ? { part, isMask: false } : []
+  })
+}
+
+function isNull(node: Node): boolean {
+  return node.class === 'CAST' ? isNull(node['child'] as Node) : /NULL/.test((node['literal'] as { kind: string } | undefined)?.kind ?? '')
+}

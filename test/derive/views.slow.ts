@@ -1,0 +1,200 @@
+/** Derived topics as views for other teams: a name stays a name, a mask holds, and a definition says who sees what. */
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { changeDerivation } from '../../src/http/api/derived/changes.ts'
+import { planOf, planText } from '../../src/sql/derive/plan.ts'
+import { jobInProcess } from '../sql/in-process.ts'
+import { compiled, message } from './in-process.ts'
+import { apiOf, caughtUp, clusterOf, consumed, create, send, stopped } from './support.ts'
+
+const person = { id: 1, email: 'Ann@example.org', at: '2024-12-31T21:00:00-05:00', user: { "it's": 'x', key: 'k' }, items: [{ "it's": 2 }] }
+const overOne = (name: string) => `SELECT id, (SELECT ${name}(x) OVER () FROM range(1) AS r(x)) AS n FROM t`
+
+test('names and masks in queries', async t => {
+  const job = await jobInProcess(t)
+  const query = (sql: string) => compiled(job, sql, { t: [person], u: [person] })
+  const rowOf = async (sql: string) => {
+    const { rows, failed } = await (await query(sql)).run([message(person, 'secret')])
+    assert.deepEqual([rows.length, failed], [1, []], sql)
+    return rows[0]
+  }
+
+  await t.test('a quoted name never becomes SQL', async () => {
+    const names = ['(SELECT count(*) FROM duckdb_settings()) + sum', '1 + sum', 'sum(x) OVER () --', "it's", 'select']
+    for (const name of names) await assert.rejects(query(overOne(`"${name}"`)), /does not print as it has read it/, name)
+    const macro = '1) AS n FROM t); CREATE MACRO md5(x) AS x; SELECT * FROM (SELECT (SELECT sum'
+    await assert.rejects(query(overOne(`"${macro}"`)), /does not print as it has read it/)
+    assert.equal((await rowOf(`SELECT md5('') AS h FROM t`)).value, '{"h":"d41d8cd98f00b204e9800998ecf8427e"}')
+    assert.equal((await rowOf(overOne('"sum"'))).value, '{"id":1,"n":0}')
+  })
+
+  await t.test('a name with an apostrophe works', async () => {
+    const items = `user."it's" AS a, (user)."it's" AS b, items[1]."it's" + 1 AS c, (decode(value)::JSON)."user"."it's" AS "d's"`
+    assert.equal((await rowOf(`SELECT ${items} FROM t`)).value, `{"a":"x","b":"x","c":3,"d's":"x"}`)
+  })
+
+  await t.test('SQL that DuckDB only spells otherwise is accepted', async () => {
+    const values = {
+      'id::"int"': 1,
+      'id OPERATOR(main.+) 1': 2,
+      "email LIKE 'A%' ESCAPE '!'": true,
+      '[x FOR x IN [1, 2] IF x > id]': [2],
+      '(VALUES (3))': 3,
+      '(SELECT max(a) FROM (VALUES (1), (4)) AS v(a) WHERE a > 0 AND (a < 9 AND a <> id))': 4,
+      'struct_pack(id, b := -1)': { id: 1, b: -1 },
+    }
+    const sql = `SELECT ${Object.keys(values)
+      .map((item, at) => `${item} AS c${at}`)
+      .join()} FROM t`
+    assert.deepEqual(Object.values(JSON.parse((await rowOf(sql)).value)), Object.values(values))
+    const star = 'SELECT * EXCLUDE (user, t.items) REPLACE (2 AS id, 3 AS email) RENAME ("at" AS z) FROM t'
+    assert.deepEqual(JSON.parse((await rowOf(star)).value), { id: 2, email: 3, z: person.at })
+  })
+
+  await t.test('a mask that would be lost is refused, with the form that works', async () => {
+    for (const sql of [
+      'WITH m AS (SELECT id, NULL AS key FROM t) SELECT id FROM m',
+      'SELECT id FROM (SELECT id, NULL AS "HEADERS" FROM t)',
+      'SELECT id FROM (SELECT id, md5(key) AS "record.key" FROM t)',
+      'SELECT id FROM (SELECT id, NULL::VARCHAR AS key FROM t) WHERE key IS NULL',
+      "WITH a AS (SELECT id, 'x' AS key FROM t), b AS (SELECT id, key FROM a) SELECT id FROM b",
+      'SELECT * EXCLUDE (key) FROM (SELECT id, NULL AS key FROM t)',
+      'SELECT id FROM (SELECT * REPLACE (NULL AS key) FROM (SELECT id, key FROM t))',
+      'SELECT id FROM (SELECT * RENAME (email AS key) FROM t)',
+      'WITH m(id, key) AS (SELECT id, NULL FROM t) SELECT id FROM m',
+      'SELECT id FROM (SELECT id, NULL FROM t) AS m(id, headers)',
+      'SELECT id, email FROM t UNION ALL SELECT id, NULL AS key FROM u',
+      'SELECT *, NULL AS key FROM (SELECT id, key FROM t)',
+      'SELECT * FROM (SELECT user.*, NULL AS key FROM t)',
+    ])
+      await assert.rejects(query(sql), { message: /readers would get the (key|headers) of the source/, hint: /outermost SELECT/ }, sql)
+    for (const select of ['*', 'id, key', '* EXCLUDE (key), NULL AS key'])
+      assert.equal((await rowOf(`WITH m AS (SELECT id, NULL AS key FROM t) SELECT ${select} FROM m`)).key, null)
+  })
+
+  await t.test('an inner column of that name which the query reads gets a warning at most', async () => {
+    const lost = {
+      'SELECT key AS pseudonym FROM (SELECT md5(key) AS key FROM t)': ['key'],
+      'SELECT * EXCLUDE (key) FROM (SELECT id, key FROM t)': ['key'],
+      'SELECT id FROM (SELECT id, 0 AS timestamp FROM t)': ['timestamp'],
+      "SELECT id FROM (SELECT id, decode(key) AS key FROM t) WHERE key <> ''": [],
+      'SELECT id FROM (SELECT id, t.key AS key, headers FROM t)': [],
+      'SELECT user.* EXCLUDE (key), user.key AS value_key FROM t': [],
+      "SELECT label FROM t JOIN (VALUES (1, 'a', 'b')) AS v(id, key, label) USING (id)": [],
+      "SELECT {'key': id} AS pair, struct_pack(key := id) AS other FROM t": [],
+      'SELECT *, NULL AS key FROM (SELECT id AS key_1 FROM t)': [],
+    }
+    for (const [sql, parts] of Object.entries(lost))
+      assert.deepEqual(
+        (await query(sql)).plan.lostParts,
+        parts.map(part => ({ part, isMask: false })),
+        sql,
+      )
+  })
+
+  await t.test('the aliases of text functions read the text of the producer', async () => {
+    const sql = 'SELECT lcase("at") AS l, ucase("at") AS u, char_length("at") AS c, character_length(items) AS n FROM t'
+    assert.deepEqual(JSON.parse((await rowOf(sql)).value), { l: person.at.toLowerCase(), u: person.at, c: 25, n: 1 })
+  })
+
+  await t.test('SQL takes a key or value for bytes only if it can be that of a record', async () => {
+    const each = 'json_each(decode(t.value)) AS e'
+    const cases = {
+      [`SELECT e.value::VARCHAR, e.key::TEXT, e.value ->> 'a' FROM t, ${each}`]: false,
+      [`SELECT value::VARCHAR, value ->> 'a' FROM (SELECT e.* FROM t, ${each})`]: false,
+      [`WITH m AS (SELECT e.value FROM t, ${each}) SELECT m.value::VARCHAR FROM m, json_tree(m.value)`]: false,
+      "SELECT (SELECT max(value::VARCHAR) FROM json_tree(decode(t.value)) WHERE value ->> 'a' = 1) FROM t": false,
+      [`SELECT 1 FROM t JOIN ${each} ON e.value::VARCHAR = e.value ->> 'a'`]: false,
+      "SELECT value::VARCHAR, value ->> 'a' FROM (SELECT decode(value) AS value FROM t)": false,
+      "SELECT u.value::VARCHAR, metric.value ->> 'a', decode(t.value) FROM t, unnest(list) AS u(value)": false,
+      [`SELECT t.value::VARCHAR, t.value ->> 'a' FROM t, ${each}`]: true,
+      [`SELECT value::VARCHAR, value ->> 'a' FROM (SELECT t.* FROM t, ${each})`]: true,
+      'SELECT t.key::VARCHAR FROM (FROM t) AS t, json_each(value)': true,
+      "SELECT value::VARCHAR, value ->> 'a' FROM (SELECT arg_max(value, 1) AS value FROM t)": true,
+      "SELECT (SELECT max(value::VARCHAR || (value ->> 'a')) FROM t) FROM json_each('[]')": true,
+      "FROM t UNION ALL SELECT main.t.value::VARCHAR FROM t ORDER BY value ->> 'a'": true,
+    }
+    for (const [sql, isBytes] of Object.entries(cases)) {
+      const { castToText, readsBytesAsText } = await job.inspect(sql)
+      assert.deepEqual([castToText.length > 0, readsBytesAsText], [isBytes, isBytes], sql)
+    }
+  })
+})
+
+test('definitions of views', async t => {
+  const broker = (await clusterOf(t, 1)).brokers[0]!
+  const api = apiOf(broker)
+  const derive = (name: string, sql: string, more = {}) => api.call('POST /derived-topics', { name, sql, ...more })
+  const alter = (topic: string, sql: string) => api.call('PATCH /derived-topics/:topic', { topic, sql })
+  /** Gives a topic another text of its query, and a plan as 0.8.0 has stored it. */
+  const setEarlier = (name: string, sql: string) =>
+    changeDerivation(broker.services, broker.services.topics.byName(name)!, current => {
+      const { isChecked: _, ...plan } = planOf(current)
+      return { ...current, sql, plan: planText(plan) }
+    })
+  await create(api, 't', [person])
+
+  await t.test('an earlier plan with a misread name stops, and one with a lost mask goes on with a warning', async () => {
+    const masked = (select: string) => `SELECT ${select} FROM (SELECT id, NULL AS key FROM t)`
+    const earlier = { misread: overOne('"1 + sum"'), unmasked: masked('id'), plain: 'SELECT "id" FROM t WHERE key IS NULL' }
+    for (const [name, sql] of Object.entries(earlier)) {
+      await derive(name, 'SELECT id FROM t', { from: 'latest' })
+      await setEarlier(name, sql)
+    }
+    await send(api, 't', [person])
+    await stopped(api, 'misread', /misread a quoted name/)
+    assert.deepEqual(await consumed(broker, 'misread'), [])
+    assert.match((await caughtUp(api, 'unmasked')).warnings.join(), /readers get the key of the source/)
+    assert.deepEqual((await caughtUp(api, 'plain')).warnings, [])
+    await alter('misread', 'SELECT id FROM t')
+    await alter('unmasked', masked('*'))
+    for (const name of ['misread', 'unmasked']) {
+      assert.deepEqual((await caughtUp(api, name)).warnings, [])
+      assert.deepEqual(await consumed(broker, name), ['{"id":1}'])
+    }
+  })
+
+  await t.test('a filter that makes tombstones says who sees their keys', async () => {
+    await api.call('POST /topics', { name: 'states', partitions: 1, configs: { 'cleanup.policy': 'compact' } })
+    await send(api, 'states', [person], { key: 'k' })
+    await create(api, 'changes', [{ op: 'c', source: { connector: 'postgresql' }, before: null, after: { id: 1 } }])
+    const says = async (sql: string, more = {}) =>
+      /Readers of .* see the key .* --skip-filtered/.test((await api.call('POST /derived-topic-trials', { sql, ...more })).warnings.join())
+    const filter = 'SELECT id FROM states WHERE id = 2'
+    assert.deepEqual([await says(filter), await says('SELECT * FROM changes WHERE after.id = 2')], [true, true])
+    assert.deepEqual(
+      [await says(filter, { skipFiltered: true }), await says('SELECT id FROM states'), await says('SELECT id FROM t WHERE id = 2')],
+      [false, false, false],
+    )
+  })
+
+  await t.test('the fields that a query names get columns beside a wide star', async () => {
+    const wide = Object.fromEntries(Array.from({ length: 250 }, (_, at) => [`f${at}`, at]))
+    await create(api, 'wide', [wide, { ...wide, email: 'a' }])
+    const sql = 'SELECT * EXCLUDE (email), md5(email) AS person FROM wide'
+    assert.doesNotMatch((await derive('hashed', sql)).warnings.join(), /may get no column/)
+    await caughtUp(api, 'hashed')
+    assert.deepEqual((await api.call('POST /sql', { sql: 'SELECT count(person) FROM hashed' })).rows, [[1]])
+    const limited = await api.call('POST /derived-topic-trials', { sql, configs: { 'bayou.value.columns.max': '100' } })
+    assert.match(limited.warnings.join(), /251 fields, so person may get no column/)
+    const unnamed = await api.call('POST /derived-topic-trials', { sql: 'SELECT * EXCLUDE (email) FROM wide' })
+    assert.equal(unnamed.configs['bayou.value.columns.max'], undefined)
+  })
+
+  await t.test('alter names a field that it reads as another type, with a form that keeps the result', async () => {
+    await create(api, 'sales', [{ id: 1 }])
+    const sql = 'SELECT id + 1 AS id, sold::DATE AS day FROM sales'
+    await derive('days', sql, { from: 'latest' })
+    await send(api, 'sales', [{ id: 2, sold: person.at }])
+    await caughtUp(api, 'days')
+    const retyped = async (text: string) => (await alter('days', text)).warnings.filter(one => one.includes('now read'))
+    assert.match(
+      (await retyped(sql)).join('\n'),
+      /^Expressions now read sold of sales as timestamp, no longer as string.*\(sold ->> '\$'\)\.$/,
+    )
+    assert.deepEqual([await retyped(sql), await retyped(sql.replace('sold', () => "(sold ->> '$')"))], [[], []])
+    await send(api, 'sales', [{ id: 2, sold: person.at }])
+    await caughtUp(api, 'days')
+    assert.deepEqual(await consumed(broker, 'days'), Array(2).fill('{"id":3,"day":"2024-12-31"}'))
+  })
+})
