@@ -6,7 +6,7 @@ import { decodeValues } from '../../src/http/api/display/decode-values.ts'
 import type { SchemaSource } from '../../storage/schemas/schema-lookup.ts'
 import { avro, protobuf } from '../schemas/messages.ts'
 import { record, sourceOf } from '../schemas/support.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 function shown(source: SchemaSource, bytes: Uint8Array, message: string | null = null): string {
   const [outcome] = decodeValues([{ bytes, attempts: [{ source, start: 0, indexes: 'prefix', message }] }], {}).outcomes

@@ -6,7 +6,7 @@ import { decodeValues } from '../../src/http/api/display/decode-values.ts'
 import { encodeValues } from '../../src/http/api/display/encode-values.ts'
 import type { SchemaSource } from '../../storage/schemas/schema-lookup.ts'
 import { record, sourceOf } from '../schemas/support.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 function encoded(source: SchemaSource, text: string, message: string | null = null): Buffer {
   const { values, error } = encodeValues({ ...source, id: 258, guid: null }, { texts: [text], message, withId: true })

@@ -6,7 +6,7 @@ import { jsonPieces } from '../../src/http/json-pieces.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { batchOf, produceOk } from '../api/support.ts'
 import { apiAt, newTopic, startCluster, urlOf, valuesOf } from './support.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 import { firstSeed } from '../support/seeds.ts'
 
 const broker = (await startCluster(1)).brokers[0]!

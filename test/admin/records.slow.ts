@@ -8,7 +8,7 @@ import { batchOf, produceOk } from '../api/support.ts'
 import { bayou } from '../cli/support.ts'
 import { eventually } from '../support/broker.ts'
 import { apiAt, newTopic, produce, refused, startCluster, urlOf, valuesOf } from './support.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 import { firstSeed } from '../support/seeds.ts'
 
 const { Kafka, Partitioners, logLevel } = kafkajs

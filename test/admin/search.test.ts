@@ -6,7 +6,7 @@ import { resolveEscapes } from '../../src/http/api/kafka/json-escapes.ts'
 import { SearchPace } from '../../src/http/api/kafka/search-pace.ts'
 import { filterOf, matcherOf } from '../../src/http/api/kafka/text-matcher.ts'
 import { writtenBy, writtenText } from '../support/json-writers.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 test('a text in ASCII is found where the lower case of the bytes has it, and only within the range', () => {
   const textOf = (units: string[], minLength: number, maxLength: number) =>

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BlankLines } from '../../src/cli/blank-lines.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 function read(...chunks: string[][]): { sent: string[]; warnings: string[] } {
   const warnings: string[] = []

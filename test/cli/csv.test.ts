@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { csvRecords } from '../../src/cli/csv-records.ts'
 import type { CsvOptions } from '../../src/cli/csv-records.ts'
 import { wholeOf } from '../../src/cli/lines.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 import { firstSeed } from '../support/seeds.ts'
 
 /** The values, and then the warnings. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { linesOf } from '../../src/cli/lines.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 test('the lines do not depend on where the chunks end', async () => {
   const pieces = fc.array(fc.constantFrom('\n', '\r', '\r\n', 'a', '\u00FF', '\u00EF\u00BB\u00BF'))

@@ -10,7 +10,7 @@ import { processFlags } from '../../src/config/process-flags.ts'
 import { parseProperties } from '../../src/config/properties.ts'
 import { formatAddress } from '../../src/config/setting.ts'
 import { folderWith } from '../support/certificates.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const load = (file: string, flags = {}, environment = {}) =>
   loadConfig({ flags: { '--config': 'server.properties', ...flags }, environment, readFile: () => file })

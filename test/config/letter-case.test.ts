@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { canonicalConfigs, topicConfigProblem, topicConfigs } from '../../src/topics/topic-configs.ts'
 import { defaultConfig, settingNames, settingOf } from '../../src/config/settings.ts'
 import { output } from '../cli/support.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const flips = fc.array(fc.boolean(), { minLength: 1 })
 const recased = (text: string, flip: boolean[]) =>

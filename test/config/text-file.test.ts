@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { TextError, decodeText, readFirstLine, readText } from '../../src/config/text-file.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const encodings = [
   (text: string) => Buffer.from(text),

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { ConfigError, loadConfig } from '../../src/config/load.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'bayou-yaml-'))
 after(() => rmSync(folder, { recursive: true }))

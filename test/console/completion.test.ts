@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { firstAxes, linesOf } from '../../console/sql/chart-data.ts'
 import { completionAt, fieldsOf } from '../../console/sql/completion.ts'
 import { nameOf, quoteName, tokensOf } from '../../console/sql/tokens.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const topics = [...Array.from({ length: 10_000 }, (_, at) => `t${at}`), 'order', 'orders', 'shop.web-clicks', '1st']
 const columns = Object.entries({

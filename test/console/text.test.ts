@@ -6,7 +6,7 @@ import { exportFormats } from '../../console/messages/export-formats.ts'
 import { csvCell } from '../../src/http/api/contract/csv.ts'
 import { quantileMs } from '../../src/http/api/contract/rates.ts'
 import { readerSnippets } from '../../console/table/reader-snippets.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 test('a cell of an export is one quoted text that starts no formula', () => {
   const unit = fc.constantFrom('=', '+', '-', '@', '\t', '\r', '\n', ' ', '"', ',', ';', 'a', '1', '＝', '\0')

@@ -1,7 +1,7 @@
 /** The types of columns, as the console parses them for its tree. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 import { parseType } from '../../console/table/types.ts'
 import type { Type } from '../../console/table/types.ts'
 

@@ -12,7 +12,7 @@ import { TARGET_UTILIZATION, flushOf, sizeCluster } from '../../src/cost/sizing.
 import { commitBytesMax } from '../../storage/flush/table-position.ts'
 import { SHARDS_MAX } from '../../storage/journal/shards.ts'
 import { bayou } from '../cli/support.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const cost = (line: string) => bayou({}, `cost ${line}`)
 const sized = async (line: string) => JSON.parse((await cost(`${line} --json`)).out)

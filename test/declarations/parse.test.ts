@@ -7,7 +7,7 @@ import { noDeclarations } from '../../src/declarations/declarations.ts'
 import { parseDeclarations } from '../../src/declarations/parse.ts'
 import { parseYamlFile } from '../../src/declarations/yaml-file.ts'
 import { literalWarnings } from '../../src/security/acl-warnings.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 import { firstSeed } from '../support/seeds.ts'
 
 const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'

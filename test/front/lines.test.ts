@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 import type { Broker } from '../../src/api/common/services.ts'
 import { Lines } from '../../src/front/lines.ts'
 import type { Job } from '../../src/front/lines.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 /** The bundle of each of four partitions. */
 const LAYOUTS = ['aaaa', 'aacc', 'abcd', 'abbb', 'eeee'] as const

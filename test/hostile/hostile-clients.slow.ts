@@ -11,7 +11,7 @@ import { Attack } from './attack.ts'
 import { bombs } from './bombs.ts'
 import { frameOf, mutations } from './mutations.ts'
 import { validRequests } from './valid-requests.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const SEED = 848
 

@@ -2,7 +2,7 @@
 import { lengthBytes, piecesOf, sized } from './pieces.ts'
 import type { Piece } from './pieces.ts'
 import type { ValidRequest } from './valid-requests.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 /** `at` and `choice` are taken modulo what there is. */
 export interface Mutation {

@@ -17,7 +17,7 @@ import type { FieldSpec } from '../../protocol/schema/field.ts'
 import { DECLARED_APIS, versionsOf } from '../protocol/declared-apis.ts'
 import type { UntypedApi } from '../protocol/declared-apis.ts'
 import { messageOf, withCrc } from '../support/message-sets.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 /** Names that the broker under attack knows. */
 export interface Vocabulary {

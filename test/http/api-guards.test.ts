@@ -11,7 +11,7 @@ import { defaultConfig } from '../../src/config/settings.ts'
 import { apiHostCheck } from '../../src/http/gate/host-names.ts'
 import { bodyValuesMax, parseBody } from '../../src/http/json-body.ts'
 import { apiAt, newTopic, refused, startCluster, urlOf } from '../admin/support.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 import { firstSeed } from '../support/seeds.ts'
 
 const url = urlOf((await startCluster(1)).brokers[0]!)

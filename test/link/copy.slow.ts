@@ -19,7 +19,7 @@ import { TimeSlice } from '../../storage/tasks/time-slices.ts'
 import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { Side } from './support.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 import { firstSeed } from '../support/seeds.ts'
 
 const producerIdBase = newProducerIdBase(0.5)

@@ -3,7 +3,9 @@ import { createRequire } from 'node:module'
 import { test } from 'node:test'
 import type * as Library from 're2js'
 import { compileRe2, programCost } from '../../src/patterns/re2.ts'
-import { array, assert as check, constantFrom, property } from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
+
+const { array, assert: check, constantFrom, property } = fc
 
 const { RE2JS } = createRequire(import.meta.url)('re2js') as typeof Library
 

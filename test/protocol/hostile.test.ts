@@ -9,7 +9,7 @@ import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
 import { CreateTopics } from '../../protocol/messages/19-create-topics.ts'
 import { ProtocolError } from '../../protocol/wire/protocol-error.ts'
 import { codecsOf, DECLARED_APIS, hex, versionsOf, type Codec, type UntypedApi } from './declared-apis.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 interface Sample {
   readonly what: string

@@ -6,7 +6,7 @@ import { ProtocolError } from '../../protocol/wire/protocol-error.ts'
 import { defaultBudgetBytes, Reader } from '../../protocol/wire/reader.ts'
 import { Writer } from '../../protocol/wire/writer.ts'
 import { hex } from './declared-apis.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 function written(write: (writer: Writer) => void): Buffer {
   const writer = new Writer()

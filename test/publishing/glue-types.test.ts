@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { glueType } from '../../src/publishing/glue.ts'
 import type { DeltaType } from '../../storage/delta/schema.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const structOf = (names: readonly string[], type: DeltaType = 'long'): DeltaType => ({
   type: 'struct',

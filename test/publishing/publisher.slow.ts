@@ -15,7 +15,7 @@ import { eventually } from '../support/broker.ts'
 import { TestCluster } from '../support/cluster.ts'
 import type { ClusterBroker } from '../support/cluster.ts'
 import { UnityMock } from './unity-mock.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const auto = { 'bayou.value.format': 'auto' }
 

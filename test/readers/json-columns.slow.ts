@@ -14,7 +14,7 @@ import { sectionedTable } from '../storage/values/sectioned-table.ts'
 import { JsonTable } from '../storage/values/support.ts'
 import { noDeltaReaders } from '../support/delta-reader.ts'
 import { writeTable } from './table-folder.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const runs = Number(process.env['FUZZ_RUNS'] ?? 20)
 const seed = Number(process.env['FUZZ_SEED'] ?? 1)

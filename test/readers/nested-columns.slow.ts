@@ -13,7 +13,7 @@ import { histories, rowsIn, rowsOf, tableOf, withoutNulls } from '../storage/val
 import { JsonTable } from '../storage/values/support.ts'
 import { noDeltaReaders } from '../support/delta-reader.ts'
 import { writeTable } from './table-folder.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const numRuns = Number(process.env['FUZZ_RUNS'] ?? 8)
 const seed = Number(process.env['FUZZ_SEED'] ?? 1)

@@ -1,11 +1,10 @@
-/** The report of `npm test`: that of Node, with a verdict at its end. Node's own would list the known faults (`todo`) as failing tests. */
-// oxlint-disable import/no-default-export -- Node asks this of a reporter.
+/** The report of `npm test`: that of Node, with a verdict at its end, which is also the exit code. Node's own would list the known faults (`todo`) as failing tests. */
 import { relative } from 'node:path'
 import { Readable } from 'node:stream'
 import { spec } from 'node:test/reporters'
 import type { TestEvent } from 'node:test/reporters'
 
-export default async function* report(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
+export async function* report(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
   const todos: string[] = []
   let verdict = ''
   async function* withoutTodos(): AsyncGenerator<TestEvent> {
@@ -13,6 +12,7 @@ export default async function* report(events: AsyncIterable<TestEvent>): AsyncGe
       if (event.type === 'test:summary' && event.data.file === undefined) {
         const { tests, passed, skipped, todo } = event.data.counts
         const failed = Math.max(tests - passed - skipped - todo, event.data.success ? 0 : 1)
+        if (failed > 0) process.exitCode = 1
         verdict = `${passed} passed, ${failed} failed, ${skipped} skipped`
       }
       if ((event.type === 'test:fail' || event.type === 'test:pass') && event.data.todo !== undefined) {

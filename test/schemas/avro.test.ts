@@ -5,7 +5,7 @@ import { operations } from '../../storage/schemas/formats/operations.ts'
 import { Refusal } from '../../storage/schemas/refusal.ts'
 import { avroSchema } from './avro-pairs.ts'
 import { record, sourceOf } from './support.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const parse = (schema: unknown) => operations.parse(sourceOf('AVRO', schema))
 const problems = (reader: unknown, writer: unknown) => operations.compare(sourceOf('AVRO', reader), sourceOf('AVRO', writer))

@@ -5,7 +5,7 @@ import { Ajv } from 'ajv'
 import { operations } from '../../storage/schemas/formats/operations.ts'
 import { Refusal } from '../../storage/schemas/refusal.ts'
 import { sourceOf } from './support.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const parse = (schema: unknown, others = {}) => operations.parse(sourceOf('JSON', schema, others))
 const problems = (reader: unknown, writer: unknown) => operations.compare(sourceOf('JSON', reader), sourceOf('JSON', writer)).join('\n')

@@ -7,7 +7,7 @@ import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import { operations } from '../../storage/schemas/formats/operations.ts'
 import { Refusal } from '../../storage/schemas/refusal.ts'
 import { sourceOf } from './support.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const files = ['legacy', 'modern', 'edition'].map(name => readFileSync(new URL(`protos/${name}.proto`, import.meta.url), 'utf8'))
 const parse = (text: string, imports = {}) => operations.parse(sourceOf('PROTOBUF', text, imports))

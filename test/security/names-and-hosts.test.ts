@@ -9,7 +9,7 @@ import { Authorizer } from '../../src/security/authorizer.ts'
 import { distinguishedName } from '../../src/security/distinguished-name.ts'
 import { parsePrincipalRules } from '../../src/security/principal-rules.ts'
 import { recordingLogger } from '../server/harness.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const aclsOf = (...entries: string[]) =>
   new Map([[{ type: 'TOPIC', pattern: 'LITERAL', name: 't' }, entries.map(entry => parseAcl(`TOPIC:LITERAL:t ${entry} User:*`))]])

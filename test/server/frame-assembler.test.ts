@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FrameAssembler, FrameLengthError } from '../../src/server/frame-assembler.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 function framed(body: Uint8Array): Buffer {
   const frame = Buffer.alloc(4 + body.length)

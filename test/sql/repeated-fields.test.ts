@@ -1,7 +1,7 @@
 /** The search for repeated fields, and what a statement sees of the columns that have their first values. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import * as fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import { defaultConfig } from '../../src/config/settings.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { fileColumn, rowColumn } from '../../src/sql/calls.ts'
@@ -55,7 +55,7 @@ test('the pattern matches the documents that repeat a name, and no others that a
         ),
       }))
   const deep = { text: `{"id":${'{"z":'.repeat(30)}1${'}'.repeat(30)},"id":2}`, isRepeated: true }
-  const documents = [deep, ...fc.sample(objectOf(5), { seed: 1, numRuns: 400 })]
+  const documents = [deep, ...fc.sample(objectOf(5), { numRuns: 400 })]
   const texts = documents.map(({ text }) => literal(text)).join()
   const { rows } = await job.select(`SELECT regexp_matches(unnest([${texts}]), ${literal(repeatPattern(used))})`, 1000)
   for (const [at, { text, isRepeated }] of documents.entries()) assert.equal(rows[at]![0], isRepeated, text)

@@ -8,7 +8,7 @@ import { jsonValue } from '../../src/sql/child/json-values.ts'
 import { withRenames } from '../../src/sql/renames.ts'
 import { identifier, literal } from '../../src/sql/sql-text.ts'
 import { connection } from './support.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 async function tablesOf(sql: string): Promise<string> {
   const { references } = await inspect(connection, sql).catch((error: Error) => assert.fail(`${sql}: ${error.message}`))

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { encodeChecked, parseChecked } from '../../storage/json/checked-json.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 test('a value is read as it was written, with a checksum or without', () => {
   fc.assert(

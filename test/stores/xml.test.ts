@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { elementsOf, escapeXml, rootOf, textOf } from '../../storage/objects/bucket/xml.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const parts = ['<', '>', '&', '/', '<Key>', '</Key>', '<Key/>', '<Key ', '&amp;', '&#x110000;', '&#', ';', '\r\n', ' ', 'é', '😀', 'a']
 const texts = fc.string({ unit: fc.constantFrom(...parts) })

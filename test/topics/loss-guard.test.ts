@@ -6,7 +6,7 @@ import { isEmpty, lossOf, proveEmpty, withLongerLife } from '../../src/topics/lo
 import { appendedAppId } from '../../storage/delta/app-ids.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { testEnv } from '../support/env.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 import { firstSeed } from '../support/seeds.ts'
 
 const { config } = loadConfig({ flags: {}, environment: {} })

@@ -6,7 +6,7 @@ import { DECLARATIONS_MAX, topicDeclarations } from '../../src/topics/topic-decl
 import { ConfigError } from '../../src/config/load.ts'
 import { defaultConfig } from '../../src/config/settings.ts'
 import { retentionRuleOf, lossBetween } from '../../storage/retention-rule.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const config = defaultConfig()
 const declared = (text: string) => topicDeclarations({ ...config, 'topic.declarations': text })

@@ -9,7 +9,7 @@ import { defaultConfig } from '../../src/config/settings.ts'
 import { explain } from '../../src/start/start-error.ts'
 import { createTopic } from '../api/support.ts'
 import { TestCluster } from '../support/cluster.ts'
-import * as fc from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
 
 const rulesOf = (text: string) => topicRules(defaultConfig({ 'topic.defaults': text }))
 const configsOf = (text: string, name: string, asked: Record<string, string> = {}) =>

@@ -12,7 +12,9 @@ import { encodeBatch } from '../../protocol/records/encoder.ts'
 import { errorName } from '../../protocol/errors.ts'
 import { transactionRecord } from '../../src/transactions/records.ts'
 import { World } from './support.ts'
-import { array, asyncProperty, boolean, assert as check, constant, constantFrom, oneof, record } from '../support/fast-check.ts'
+import { fc } from '../support/fast-check.ts'
+
+const { array, asyncProperty, boolean, assert: check, constant, constantFrom, oneof, record } = fc
 
 const EPOCH_MAX = 32_767
 const TIMEOUT_MS = 60_000

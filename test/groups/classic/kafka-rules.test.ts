@@ -17,7 +17,9 @@ import type {
 } from '../../../src/groups/classic/types.ts'
 import { KafkaGroup } from './kafka-rules.ts'
 import type { GroupRecord } from './kafka-rules.ts'
-import { array, assert as check, boolean, constant, constantFrom, integer, oneof, property, record } from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
+
+const { array, assert: check, boolean, constant, constantFrom, integer, oneof, property, record } = fc
 
 const DELAY_MS = 3_000
 const NEW_MEMBER_MS = 300_000

@@ -4,7 +4,7 @@ import { ASSIGNORS, assignUniformly } from '../../../src/groups/consumer/assigno
 import type { AssignableMember } from '../../../src/groups/consumer/assignors.ts'
 import type { Partitions } from '../../../src/groups/consumer/types.ts'
 import { cpuStopwatch } from '../../support/cpu-time.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const subscriptions = fc.array(fc.subarray(['t0', 't1', 't2', 't3'], { minLength: 1 }), { minLength: 1, maxLength: 12 })
 const counts = fc.tuple(...Array.from({ length: 4 }, () => fc.integer({ min: 1, max: 12 })))

@@ -8,7 +8,7 @@ import { writeInt32 } from '../../../protocol/records/integers.ts'
 import { RecordCursor, decodeRecords, recordsOf, textOrBytes } from '../../../protocol/records/record.ts'
 import type { DecodedRecord } from '../../../protocol/records/record.ts'
 import { validateProduceBatch } from '../../../protocol/records/validate.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const T0 = 1_700_000_000_000
 

@@ -9,7 +9,7 @@ import { frameOf, mutations } from '../../hostile/mutations.ts'
 import { validRequests } from '../../hostile/valid-requests.ts'
 import { mib } from '../support/process-watch.ts'
 import type { Scenario } from './scenario.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 import { firstSeed } from '../../support/seeds.ts'
 
 /** Resident memory beyond that of a broker that has seen one round. */

@@ -8,7 +8,7 @@ import { rowView } from '../../../storage/parquet/row-view.ts'
 import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { record } from '../support.ts'
 import { SchemaTable, avroOf, framed, guidHeader, keySchema, parquet, protoSchema, user, userSchema } from './support.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 import { firstSeed } from '../../support/seeds.ts'
 
 /** Also after a merge of all files. */

@@ -13,7 +13,7 @@ import {
 import { encodeStats, parseStats } from '../../../storage/delta/stats.ts'
 import { fileStats } from '../../../storage/flush/file-stats.ts'
 import { addOf, removeOf, topicId } from './support.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const parse = (text: string) => parseCommit(Buffer.from(text), 'test')
 function features(readerFeatures: string[], writerFeatures: string[]) {

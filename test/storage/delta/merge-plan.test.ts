@@ -6,7 +6,7 @@ import type { MergePlanOptions } from '../../../storage/delta/merge-plan.ts'
 import { tableProtocol, topicMetadata } from '../../../storage/delta/schema.ts'
 import { Snapshot } from '../../../storage/delta/snapshot.ts'
 import { addOf, mergeChange, topicId } from './support.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 /** A table in memory that is flushed and compacted without files. */
 class Model {

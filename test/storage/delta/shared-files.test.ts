@@ -12,7 +12,7 @@ import type { FileSlice } from '../../../storage/parquet/file-slices.ts'
 import { sharedFilePath } from '../../../storage/paths.ts'
 import { sharedLayout } from '../../../storage/table-layout.ts'
 import { topicId } from './support.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const MB = 1024 * 1024
 const empty = { adds: [], removes: [], txns: [], sidecars: [] }

@@ -6,7 +6,7 @@ import { tableProtocol, topicMetadata } from '../../../storage/delta/schema.ts'
 import { Snapshot, dataFileKey } from '../../../storage/delta/snapshot.ts'
 import { stalenessUnder, withTyping } from '../../../storage/delta/typing.ts'
 import { addOf, location, removeOf, topicId } from './support.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const empty = { adds: [], removes: [], txns: [], sidecars: [] }
 const genesis = { ...empty, protocol: tableProtocol, metadata: topicMetadata({ topicId }, 1) }

@@ -6,7 +6,7 @@ import { JournalFold, emptyJournalState } from '../../../storage/journal/state.t
 import { keyBytesMax } from '../../../storage/objects/keys.ts'
 import { partitionedLayout } from '../../../storage/old-formats/partitioned-tables.ts'
 import { deltaCommitKey } from '../../../storage/paths.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 /** Creates topics of these names one after the other, deleting each first if it exists, and returns their locations. */
 function locationsOf(names: readonly string[]): string[] {

@@ -9,7 +9,7 @@ import { pagesOf } from '../../../storage/parquet/format/page-codec.ts'
 import { readTypedRows, typedSchemaOf } from '../../../storage/parquet/format/typed-reader.ts'
 import { parseHints } from '../../../storage/values/json-forms/hints.ts'
 import { asLatin1, byKernel, byReference, fileOf, fuzzOf, printedByBoth, valuesIn } from './both.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const fuzz = fuzzOf(400)
 const ROWS = 150

@@ -6,7 +6,7 @@ import { realJson } from '../../support/real-json.ts'
 import { debeziumChange, debeziumHints, otlpHints, otlpTraces } from '../values/json-samples.ts'
 import { rowsIn } from '../values/nested-table.ts'
 import { assertSameFiles, byKernel, fileOf, fuzzOf } from './both.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const fuzz = fuzzOf(60)
 /** The format `auto`, and the format `json` with and without lists. */

@@ -5,7 +5,7 @@ import { templateOf } from '../../../storage/values/json-forms/form.ts'
 import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { byKernel, fuzzOf, printedByBoth } from './both.ts'
 import { doubles } from './samples.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const fuzz = fuzzOf(10)
 const many = values => fc.array(values, { minLength: 100, maxLength: 100 })

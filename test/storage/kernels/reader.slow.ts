@@ -11,7 +11,7 @@ import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { ValueWriter } from '../../../storage/values/value-writer.ts'
 import { byKernel, fuzzOf, printedByBoth } from './both.ts'
 import { doubleTexts } from './samples.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const fuzz = fuzzOf(15)
 const hints = parseHints('**.ms:epoch-millis,**.ns:epoch-nanos,**.days:epoch-days,**.money:decimal(12,2),**.id:bigint,**.map:map')

@@ -1,5 +1,5 @@
 /** Doubles whose shortest digits are hard to find, and their texts. */
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const digits = fc.integer({ min: 1, max: 19 }).chain(length => fc.bigInt(-(10n ** BigInt(length)), 10n ** BigInt(length)))
 const decimals = fc.tuple(digits, fc.integer({ min: -25, max: 6 })).map(([all, exponent]) => Number(`${all}e${exponent}`))

@@ -6,7 +6,7 @@ import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import { laneSegmentKey } from '../../../storage/paths.ts'
 import { lane, topicB } from './support.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const key = (seq: number): string => laneSegmentKey(lane.brokerId, lane.incarnation, seq)
 const nothing = (): boolean => false

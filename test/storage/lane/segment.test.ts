@@ -15,7 +15,7 @@ import {
 } from '../../../storage/lane/segment.ts'
 import type { GuardHead, SegmentContent, SegmentIndex } from '../../../storage/lane/segment.ts'
 import { lane, TestEntry, topicA, topicB } from './support.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const commitId = 'EBESExQVFhcYGRobHB0eHw'
 const fence: GuardHead = { kind: 'fence', lane, seq: 9, commitId, createdAtMs: 1_700_000_000_456, fencedBy: 43, endSeq: 8 }

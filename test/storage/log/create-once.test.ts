@@ -9,7 +9,7 @@ import type { PutOutcome } from '../../../storage/objects/object-store.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
 import { SimulatedEnv } from '../../support/env.ts'
 import { bytes, text } from '../objects/contract.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 function create(
   store: MemoryStore | FaultyStore,

@@ -9,7 +9,7 @@ import { StoreError } from '../../../storage/objects/object-store.ts'
 import { digits20 } from '../../../storage/paths.ts'
 import { SimulatedEnv } from '../../support/env.ts'
 import { bytes } from '../objects/contract.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 interface Note extends LogEntry {
   readonly text: string

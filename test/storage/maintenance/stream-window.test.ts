@@ -11,7 +11,7 @@ import { giveUpWindows } from '../../../storage/maintenance/keeping.ts'
 import { removalOf } from '../../../storage/maintenance/rewriting.ts'
 import { deltaCommitKey, windowIndexKey } from '../../../storage/paths.ts'
 import { DAY, FollowedTopic, HOUR, location } from './followed-topic.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 async function commitAsOther({ store, shard: { table }, env }: FollowedTopic, operation: string, commit: Partial<Commit>): Promise<void> {
   const commitInfo = { operation, timestamp: Math.floor(env.clock.now()) }

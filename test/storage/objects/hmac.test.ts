@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { createHmac } from 'node:crypto'
 import { test } from 'node:test'
 import { Hmac } from '../../../storage/objects/s3/hmac.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 test('it agrees for keys and texts of any length, one text after the other', () => {
   const texts = fc.array(fc.string({ unit: 'binary', maxLength: 200, size: 'max' }))

@@ -4,7 +4,7 @@ import { request } from 'node:http'
 import { Duplex } from 'node:stream'
 import { workerData } from 'node:worker_threads'
 import { ResponseReader } from '../../../storage/objects/http/http-response.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const BODY_BYTES_MAX = 100_000
 const OK = 'HTTP/1.1 200 OK\r\n'

@@ -4,7 +4,7 @@ import { inflateSync } from 'node:zlib'
 import { DeletedRows } from '../../../storage/parquet/deleted-rows.ts'
 import { ParquetFormatError } from '../../../storage/parquet/errors.ts'
 import { deletionVectorOf } from '../delta/support.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const golden = (text: string): Uint8Array => inflateSync(Buffer.from(text, 'base64'))
 

@@ -25,7 +25,7 @@ import { NotMergeableError } from '../../../storage/parquet/errors.ts'
 import { readTable } from '../../../storage/parquet/parquet-library.ts'
 import { libraryFile } from './library-files.ts'
 import { anyBatches, plainBatches, plainFile, plainRecords, utf8 } from './sample-records.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const parquet = new InlineParquet()
 const all = { fromOffset: 0, endOffset: Number.MAX_SAFE_INTEGER, compression: 'snappy' } as const

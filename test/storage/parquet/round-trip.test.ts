@@ -7,7 +7,7 @@ import { footerOf } from '../../../storage/parquet/format/footer.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import { anyBatches, plainBatches, plainFile, plainRecords, utf8 } from './sample-records.ts'
 import type { PlainRecord } from './sample-records.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const parquet = new InlineParquet()
 const all = { fromOffset: 0, endOffset: Number.MAX_SAFE_INTEGER }

@@ -4,7 +4,7 @@ import type { TimestampType } from '../../../protocol/records/batch.ts'
 import { encodeBatch } from '../../../protocol/records/encoder.ts'
 import { RecordCursor } from '../../../protocol/records/record.ts'
 import type { DecodedFile } from '../../../storage/parquet/decode.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 /** A record as P6 compares it: bytes as hexadecimal, null apart from empty. */
 export interface PlainRecord {

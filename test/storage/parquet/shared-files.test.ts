@@ -9,7 +9,7 @@ import { footerOf, keyValueOf } from '../../../storage/parquet/format/footer.ts'
 import { InlineParquet } from '../../../storage/parquet/inline-parquet.ts'
 import type { EncodeOptions } from '../../../storage/parquet/encode.ts'
 import { anyBatches, plainBatches, plainFile, plainRecords } from './sample-records.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const parquet = new InlineParquet()
 const compression = 'zstd'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { UnflushedSince } from '../../../storage/partition/unflushed-since.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 test('the time of the oldest unflushed batch is never too late, and too early by a small part of the backlog at most', () => {
   const step = fc.record({ batches: fc.nat(200), gapMs: fc.nat(3000), flushed: fc.nat(200) })

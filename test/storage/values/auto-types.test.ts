@@ -14,7 +14,7 @@ import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { ValueWriter } from '../../../storage/values/value-writer.ts'
 import { assembled, avroLayout, bytesOf, protoLayout, record, Rows } from './layouts/support.ts'
 import { JsonTable } from './support.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const fuzz = { numRuns: Number(process.env['FUZZ_RUNS'] ?? 15) }
 

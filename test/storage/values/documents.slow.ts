@@ -7,7 +7,7 @@ import { ValueSchema } from '../../../storage/values/schema-growth.ts'
 import type { ValueField } from '../../../storage/values/schema-growth.ts'
 import { ValueWriter } from '../../../storage/values/value-writer.ts'
 import { TypedColumns } from '../../../storage/values/typed-columns.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 interface Taken {
   readonly schema: ValueSchema

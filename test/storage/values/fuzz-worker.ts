@@ -7,7 +7,7 @@ import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { ownerOf } from '../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../storage/values/value-fields.ts'
 import { JsonTable } from './support.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const { target, runs, seed } = workerData as { target: string; runs: number; seed: number }
 /** Limits of one run, far above what a healthy one takes. Buffers do not count for the heap of the thread. */

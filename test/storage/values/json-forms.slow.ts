@@ -13,7 +13,7 @@ import { ValueWriter } from '../../../storage/values/value-writer.ts'
 import { debeziumChange, debeziumHints, otlpHints, otlpTraces } from './json-samples.ts'
 import { rowsIn, withoutNulls } from './nested-table.ts'
 import { column, JsonTable, rowGroupsOf } from './support.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const fuzz = { numRuns: Number(process.env['FUZZ_RUNS'] ?? 30) }
 

@@ -9,7 +9,7 @@ import { LeafColumn } from '../../../storage/values/leaf-column.ts'
 import { PrintedBytes } from '../../../storage/values/printed-bytes.ts'
 import { writtenBy, writtenText } from '../../support/json-writers.ts'
 import { JsonTable } from './support.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 for (const [types, jsonHints] of Object.entries({ basic: undefined, full: [] })) {
   const columnsOf = async (documents: readonly string[]) => {

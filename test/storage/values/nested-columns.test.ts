@@ -11,7 +11,7 @@ import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { fitsInto, joinedFields } from '../../../storage/values/value-fields.ts'
 import { histories, rowsIn, rowsOf, tableOf } from './nested-table.ts'
 import { column, JsonTable } from './support.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const array = (elementType: unknown, containsNull = true) => ({ type: 'array', elementType, containsNull })
 const map = (keyType: unknown, valueType: unknown) => ({ type: 'map', keyType, valueType, valueContainsNull: true })

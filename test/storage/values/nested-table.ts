@@ -14,7 +14,7 @@ import { continuesList, firstEntry, repetitionOf } from '../../../storage/values
 import { ValueSchema } from '../../../storage/values/schema-growth.ts'
 import { TypedColumns } from '../../../storage/values/typed-columns.ts'
 import { JsonTable, rowGroupsOf } from './support.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 export type Type = LeafType | { element: Type } | { key: 'string' | 'long'; value: Type } | Struct
 interface Struct {

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import { dictionaryOf } from '../../../storage/parquet/format/dictionary.ts'
 import { plainSlack, skipPlain } from '../../../src/sql/child/derive/json/plain-text.ts'
 import { KnownText } from '../../../storage/values/known-text.ts'
-import * as fc from '../../support/fast-check.ts'
+import { fc } from '../../support/fast-check.ts'
 
 const fuzz = { numRuns: Number(process.env['FUZZ_RUNS'] ?? 300) }
 const viewOf = bytes => new DataView(bytes.buffer, bytes.byteOffset, bytes.length)

@@ -16,7 +16,7 @@ import { topicColumns } from '../../../../storage/parquet/topic-schema.ts'
 import { readTable } from '../../../../storage/parquet/parquet-library.ts'
 import { libraryFile } from '../library-files.ts'
 import { plainBatches, plainFile, plainRecords, utf8 } from '../sample-records.ts'
-import * as fc from '../../../support/fast-check.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 const parquet = new InlineParquet()
 

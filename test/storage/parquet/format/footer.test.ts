@@ -17,7 +17,7 @@ import type { ThriftStruct } from '../../../../storage/parquet/format/thrift-com
 import { readTable } from '../../../../storage/parquet/parquet-library.ts'
 import { libraryFile } from '../library-files.ts'
 import { plainBatches, plainFile, plainRecords } from '../sample-records.ts'
-import * as fc from '../../../support/fast-check.ts'
+import { fc } from '../../../support/fast-check.ts'
 
 const parquet = new InlineParquet()
 const batches = plainBatches(20, 10)
