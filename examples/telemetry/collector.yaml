@@ -8,9 +8,9 @@ receivers:
 exporters:
   kafka:
     brokers: [127.0.0.1:9092]
-    # The default encoding is Protobuf without a schema id, which gets no columns.
-    traces: { topic: otlp_spans, encoding: otlp_json }
-    logs: { topic: otlp_logs, encoding: otlp_json }
+    # The topics and the encoding are the defaults. otlp_json works too.
+    traces: { topic: otlp_spans, encoding: otlp_proto }
+    logs: { topic: otlp_logs, encoding: otlp_proto }
     producer: { compression: zstd }
 
 service:

@@ -1,11 +1,11 @@
 // Sets up OpenTelemetry for a service. Load it before kafkajs, which it instruments.
 //
-// Spans and logs go straight to the topics of the collector's Kafka exporter, in its encoding otlp_json.
+// Spans and logs go straight to the topics of the collector's Kafka exporter, each in one of its encodings: otlp_proto and otlp_json.
 // With OTEL_EXPORTER_OTLP_ENDPOINT, they go to that collector instead.
 const { context } = require('@opentelemetry/api')
 const { ExportResultCode, suppressTracing } = require('@opentelemetry/core')
 const { KafkaJsInstrumentation } = require('@opentelemetry/instrumentation-kafkajs')
-const { JsonLogsSerializer, JsonTraceSerializer } = require('@opentelemetry/otlp-transformer')
+const { JsonLogsSerializer, ProtobufTraceSerializer } = require('@opentelemetry/otlp-transformer')
 const { BatchLogRecordProcessor } = require('@opentelemetry/sdk-logs')
 const { NodeSDK } = require('@opentelemetry/sdk-node')
 const { BatchSpanProcessor } = require('@opentelemetry/sdk-trace')
@@ -31,7 +31,7 @@ exports.startService = async function (serviceName) {
     instrumentations: [new KafkaJsInstrumentation()],
     metricReaders: [],
     ...(process.env.OTEL_EXPORTER_OTLP_ENDPOINT === undefined && {
-      spanProcessors: [new BatchSpanProcessor({ exporter: exporterTo('otlp_spans', JsonTraceSerializer) })],
+      spanProcessors: [new BatchSpanProcessor({ exporter: exporterTo('otlp_spans', ProtobufTraceSerializer) })],
       logRecordProcessors: [new BatchLogRecordProcessor({ exporter: exporterTo('otlp_logs', JsonLogsSerializer) })],
     }),
   })

@@ -1,4 +1,4 @@
-# Turns OTLP in JSON into two tables: spans and logs. Apply it with: bayou apply -f telemetry.yaml
+# Turns OTLP, as Protobuf or JSON, into two tables: spans and logs. Apply it with: bayou apply -f telemetry.yaml
 schemas:
   # The fields and numbers of OTLP. Names and enums are as in its JSON, so that one query fits both encodings.
   - subject: otlp
@@ -42,60 +42,104 @@ schemas:
       }
 
 topics:
-  # Each message is a batch: resources, their scopes, and their spans or log records.
+  # Each message is a batch: resources, their scopes, and their spans or log records. Protobuf has no schema id here, and JSON needs none.
   - name: otlp_spans
-    configs: &otlp
-      bayou.value.format: auto
-      bayou.value.json.hints: '**.*UnixNano:epoch-nanos,**.intValue:bigint,**.doubleValue:double'
+    configs:
+      <<: &otlp
+        bayou.value.format: auto
+        bayou.value.subject: otlp
+        bayou.value.json.hints: '**.*UnixNano:epoch-nanos,**.intValue:bigint,**.doubleValue:double'
+      bayou.value.message: TracesData
   - name: otlp_logs
-    configs: *otlp
+    configs:
+      <<: *otlp
+      bayou.value.message: LogsData
 
 # The queries use JSON paths, because OTLP leaves out empty fields: a path needs no earlier message that has its field.
-# If a key of the attributes repeats, its last value counts.
+# - ids: bytes of Protobuf arrive as Base64, and JSON has hex in any letter case.
+# - texts: an array or a map becomes plain JSON. Each round of list_reduce unwraps one level of it.
+# - timestamp: a topic refuses a row from the future, which would fail the whole batch. Such a row gets the time of its message.
+# - attributes: if a key repeats, its last value counts.
 derived:
   - name: spans
     # Without it, a query that sets the timestamp keeps its rows forever.
     configs: &week { retention.ms: 604800000 }
     sql: |
-      WITH resources AS (SELECT unnest(json_extract(resourceSpans::JSON, '$[*]')) AS r FROM otlp_spans),
+      WITH resources AS (SELECT epoch_ms(timestamp) AS sent, unnest(json_extract(resourceSpans::JSON, '$[*]')) AS r FROM otlp_spans),
       services AS (
         SELECT
+          sent,
           [a ->> '$.value.stringValue' FOR a IN json_extract(r, '$.resource.attributes[*]') IF (a ->> 'key') = 'service.name'][1] AS service,
           json_extract(r, '$.scopeSpans[*].spans[*]') AS items
         FROM resources),
-      items AS (SELECT *, s ->> '$.attributes[*].key' AS keys FROM (SELECT service, unnest(items) AS s FROM services))
+      items AS (
+        SELECT
+          *,
+          (item ->> 'startTimeUnixNano')::HUGEINT AS nanos,
+          [nullif(lower(if(id LIKE '%=', hex(from_base64(id)), id)), '')
+            FOR id IN json_extract_string(item, ['traceId', 'spanId', 'parentSpanId'])] AS ids,
+          [coalesce(a ->> 'key', '') FOR a IN json_extract(item, '$.attributes[*]')] AS keys,
+          [CASE WHEN coalesce(v ->> 'arrayValue', v ->> 'kvlistValue') IS NULL
+            THEN coalesce(v ->> 'stringValue', v ->> 'intValue', v ->> 'doubleValue', v ->> 'boolValue', v ->> 'bytesValue')
+            ELSE array_to_string(list_reduce([[v::VARCHAR] FOR level IN range(18)], lambda pieces, _: flatten([CASE
+              WHEN p NOT LIKE '{_%' THEN [p]
+              WHEN (p ->> 'arrayValue') IS NOT NULL THEN
+                ['['] || flatten([[',', e::VARCHAR] FOR e IN json_extract(p, '$.arrayValue.values[*]')])[2:] || [']']
+              WHEN (p ->> 'kvlistValue') IS NOT NULL THEN
+                ['{'] || flatten([[',', to_json(coalesce(e ->> 'key', '')) || ':', coalesce(e ->> 'value', 'null')]
+                  FOR e IN json_extract(p, '$.kvlistValue.values[*]')])[2:] || ['}']
+              ELSE [coalesce(p ->> 'intValue', [x::VARCHAR FOR x IN json_extract(p, '$.*') IF x::VARCHAR <> 'null'][1], 'null')]
+            END FOR p IN pieces])), '')
+          END FOR v IN [json_extract(a, 'value') FOR a IN json_extract(item, '$.attributes[*]')]] AS texts
+        FROM (SELECT sent, service, unnest(items) AS item FROM services))
       SELECT
-        (s ->> 'startTimeUnixNano')::BIGINT // 1000000 AS timestamp,
+        if(nanos // 1000000 BETWEEN 1 AND sent + 600000, nanos // 1000000, sent)::BIGINT AS timestamp,
         service,
-        s ->> 'name' AS name,
-        ((s ->> 'endTimeUnixNano')::BIGINT - (s ->> 'startTimeUnixNano')::BIGINT) / 1e6 AS durationMs,
-        (s ->> '$.status.code') IS NOT DISTINCT FROM '2' AS isError,
-        s ->> 'traceId' AS traceId,
-        s ->> 'spanId' AS spanId,
-        nullif(s ->> 'parentSpanId', '') AS parentSpanId,
-        map_from_entries([
-          (a ->> 'key', (a ->> '$.value.*')[1]) FOR a, i IN json_extract(s, '$.attributes[*]') IF NOT list_contains(keys[i + 1:], a ->> 'key')
-        ]) AS attributes
+        item ->> 'name' AS name,
+        ((item ->> 'endTimeUnixNano')::HUGEINT - nanos) / 1e6 AS durationMs,
+        (item ->> '$.status.code') IS NOT DISTINCT FROM '2' AS isError,
+        ids[1] AS traceId,
+        ids[2] AS spanId,
+        ids[3] AS parentSpanId,
+        map_from_entries([(k, texts[i]) FOR k, i IN keys IF NOT list_contains(keys[i + 1:], k)]) AS attributes
       FROM items
   - name: logs
     configs: *week
     sql: |
-      WITH resources AS (SELECT unnest(json_extract(resourceLogs::JSON, '$[*]')) AS r FROM otlp_logs),
+      WITH resources AS (SELECT epoch_ms(timestamp) AS sent, unnest(json_extract(resourceLogs::JSON, '$[*]')) AS r FROM otlp_logs),
       services AS (
         SELECT
+          sent,
           [a ->> '$.value.stringValue' FOR a IN json_extract(r, '$.resource.attributes[*]') IF (a ->> 'key') = 'service.name'][1] AS service,
           json_extract(r, '$.scopeLogs[*].logRecords[*]') AS items
         FROM resources),
-      items AS (SELECT *, l ->> '$.attributes[*].key' AS keys FROM (SELECT service, unnest(items) AS l FROM services))
+      items AS (
+        SELECT
+          *,
+          coalesce(nullif(item ->> 'timeUnixNano', '0'), item ->> 'observedTimeUnixNano')::HUGEINT AS nanos,
+          [nullif(lower(if(id LIKE '%=', hex(from_base64(id)), id)), '')
+            FOR id IN json_extract_string(item, ['traceId', 'spanId'])] AS ids,
+          [coalesce(a ->> 'key', '') FOR a IN json_extract(item, '$.attributes[*]')] AS keys,
+          [CASE WHEN coalesce(v ->> 'arrayValue', v ->> 'kvlistValue') IS NULL
+            THEN coalesce(v ->> 'stringValue', v ->> 'intValue', v ->> 'doubleValue', v ->> 'boolValue', v ->> 'bytesValue')
+            ELSE array_to_string(list_reduce([[v::VARCHAR] FOR level IN range(18)], lambda pieces, _: flatten([CASE
+              WHEN p NOT LIKE '{_%' THEN [p]
+              WHEN (p ->> 'arrayValue') IS NOT NULL THEN
+                ['['] || flatten([[',', e::VARCHAR] FOR e IN json_extract(p, '$.arrayValue.values[*]')])[2:] || [']']
+              WHEN (p ->> 'kvlistValue') IS NOT NULL THEN
+                ['{'] || flatten([[',', to_json(coalesce(e ->> 'key', '')) || ':', coalesce(e ->> 'value', 'null')]
+                  FOR e IN json_extract(p, '$.kvlistValue.values[*]')])[2:] || ['}']
+              ELSE [coalesce(p ->> 'intValue', [x::VARCHAR FOR x IN json_extract(p, '$.*') IF x::VARCHAR <> 'null'][1], 'null')]
+            END FOR p IN pieces])), '')
+          END FOR v IN [json_extract(a, 'value') FOR a IN json_extract(item, '$.attributes[*]')] || [json_extract(item, 'body')]] AS texts
+        FROM (SELECT sent, service, unnest(items) AS item FROM services))
       SELECT
-        coalesce(nullif(l ->> 'timeUnixNano', '0'), l ->> 'observedTimeUnixNano')::BIGINT // 1000000 AS timestamp,
+        if(nanos // 1000000 BETWEEN 1 AND sent + 600000, nanos // 1000000, sent)::BIGINT AS timestamp,
         service,
-        l ->> 'severityText' AS severity,
-        (l ->> 'severityNumber')::INTEGER AS severityNumber,
-        (l ->> '$.body.*')[1] AS body,
-        nullif(l ->> 'traceId', '') AS traceId,
-        nullif(l ->> 'spanId', '') AS spanId,
-        map_from_entries([
-          (a ->> 'key', (a ->> '$.value.*')[1]) FOR a, i IN json_extract(l, '$.attributes[*]') IF NOT list_contains(keys[i + 1:], a ->> 'key')
-        ]) AS attributes
+        nullif(item ->> 'severityText', '') AS severity,
+        nullif((item ->> 'severityNumber')::INTEGER, 0) AS severityNumber,
+        texts[-1] AS body,
+        ids[1] AS traceId,
+        ids[2] AS spanId,
+        map_from_entries([(k, texts[i]) FOR k, i IN keys IF NOT list_contains(keys[i + 1:], k)]) AS attributes
       FROM items
