@@ -36,7 +36,16 @@ export interface Inspection {
   readonly parsesValue: boolean
   /** Which of the names `key` and `value` the statement casts to text. */
   readonly castToText: readonly string[]
+  readonly namedValues: readonly NamedValue[]
   readonly tableUses: readonly TableUse[]
+}
+
+/** A dotted name in a statement. */
+export interface NamedValue {
+  /** The first name is empty if an expression stands there. */
+  readonly path: readonly string[]
+  /** Whether it is tested for NULL at this place, or has a fallback in `coalesce`. */
+  readonly handlesNull: boolean
 }
 
 export interface MountedFile {

@@ -7,6 +7,7 @@ import type { Scope } from '../calls.ts'
 import type { Job } from '../job.ts'
 import { folded, identifier, literal } from '../sql-text.ts'
 import { isOwnName, messageColumns, namedColumns, pathText, withDescendants } from './columns.ts'
+import type { Column } from './columns.ts'
 import { decodeRows, idHeader, joinedWith } from './decoded-rows.ts'
 import type { DecodedRows } from './decoded-rows.ts'
 import { JsonFields, document, pointerTo } from './json-fields.ts'
@@ -18,6 +19,8 @@ import { checkedRowsMax, missWarnings, unreadWarnings } from './values-as-bytes.
 export interface AddedFields {
   readonly columns: readonly string[]
   readonly warnings: readonly string[]
+  /** Set if the values were decoded: the columns that the statement names, and the marks that say by which schemas. */
+  readonly decoded?: { readonly named: readonly Column[]; readonly marks: readonly string[] }
   /** Describes the topic's messages and their fields. It is added to the error if no field has the wanted name. */
   readonly hint?: string
 }
@@ -155,6 +158,7 @@ async function addDecoded(job: Job, view: TopicView, names: readonly string[], d
   const own = { ...view, rows: decoded.rows, filter: 'true' }
   return {
     columns: added,
+    decoded: { named: named.map(({ column }) => column), marks: decoded.marks },
     warnings: [
       `${view.topic} stores bytes, so ${added.map(identifier).join(', ')} came from decoding each value. ${adviceOf(view)}`,
       ...unreadWarnings(view, decoded, added.map(identifier)),

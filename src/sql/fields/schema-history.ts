@@ -2,10 +2,12 @@
  * Warns of what the schemas of a topic's rows say and its columns do not: a renamed field, a default that older rows lack, another unit, or
  * types of events that look alike. The templates of the rows name their schemas.
  */
+import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { lookUp } from '../../../storage/schemas/schema-lookup.ts'
 import type { ResolvedSchema, SchemaLookup } from '../../../storage/schemas/schema-lookup.ts'
-import type { LayoutFormat } from '../../../storage/values/layout/layout.ts'
+import { messageLayout } from '../../../storage/values/layout/layout.ts'
+import type { Layout, LayoutFormat } from '../../../storage/values/layout/layout.ts'
 import { idEnd, readIndexes, refAt } from '../../../storage/values/schema/schema-ids.ts'
 import type { SchemaRef } from '../../../storage/values/schema/schema-ids.ts'
 import { SqlError } from '../errors.ts'
@@ -32,8 +34,13 @@ const LOOKUPS_AT_ONCE = 25
  * Returns the changes between the schemas of a topic's rows. `all`: the columns of the table, at any depth. Throws SqlError if the registry
  * fails.
  */
-export async function changesOf(job: Job, view: TopicView, all: readonly Column[], lookup: SchemaLookup): Promise<SchemaChange[]> {
-  const groups = await groupsOf(job, view)
+export async function changesOf(
+  job: Job,
+  view: TopicView,
+  groups: readonly Group[],
+  all: readonly Column[],
+  lookup: SchemaLookup,
+): Promise<SchemaChange[]> {
   if (groups.length === 0) return []
   const { subject, message = [] } = view.auto
   const { byRef, latest, ofSubject } = await job.unlessEnded(schemasOf(groups, subject, lookup))
@@ -47,7 +54,23 @@ export async function changesOf(job: Job, view: TopicView, all: readonly Column[
   return await job.compareSchemas({ schemas, written, owners })
 }
 
-async function groupsOf(job: Job, { rows, filter, uses }: TopicView): Promise<Group[]> {
+/** Returns the Protobuf messages of the groups, each as the root of its layout. */
+export async function messagesOf(
+  groups: readonly Group[],
+  { auto: { subject, message = [] } }: TopicView,
+  layouts: Layouts,
+): Promise<Layout[]> {
+  const found = groups
+    .filter(({ ref, template }) => template.format === 'protobuf' && (ref ?? subject) !== undefined)
+    .map(async ({ ref, indexes }) => {
+      const { schema } = await (ref === null ? layouts.latest(subject!) : layouts.byRef(ref))
+      return (typeof schema === 'string' ? null : messageLayout(schema, indexes.length > 0 ? indexes : message)) ?? []
+    })
+  return (await Promise.all(found)).flat()
+}
+
+/** Counts the rows of a view by their schemas. */
+export async function groupsOf(job: Job, { rows, filter, uses }: TopicView): Promise<Group[]> {
   const scope = uses.some(({ isCompared }) => isCompared) ? 'all' : 'covered'
   const template = identifier(templateColumn)
   const read = async (id: string): Promise<[string, string, string, number][]> => {

@@ -6,6 +6,7 @@ import { typingProgress } from '../../../storage/delta/typing-progress.ts'
 import type { TypingProgress } from '../../../storage/delta/typing-progress.ts'
 import type { TopicRecord } from '../../../storage/journal/entries.ts'
 import { isAttached } from '../../../storage/journal/locations.ts'
+import type { Layouts } from '../../../storage/flush/topic-schemas.ts'
 import type { TrialTyping } from '../../../storage/flush/trial-typing.ts'
 import type { DeltaField } from '../../../storage/parquet/foreign/json-text.ts'
 import type { ValuesConfig } from '../../../storage/partition/types.ts'
@@ -55,6 +56,7 @@ export interface FieldServices {
   formatsOf(topic: TopicRecord): Formats
   readonly typing: TrialTyping
   readonly schemas: SchemaLookup
+  readonly layouts: Layouts
 }
 
 /** `path`: the name in the statement. `rows`: the relation that `select` is made of. */

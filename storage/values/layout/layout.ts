@@ -52,7 +52,7 @@ export interface Layout {
   readonly root: LayoutType
   /** Records and enums. They can refer to each other in cycles. */
   readonly types: readonly (RecordType | EnumType)[]
-  /** The defaults of Avro's fields as JSON, except null, by `<index in types> <name of the field>`. */
+  /** The declared defaults of fields as JSON, except null, by `<index in types> <name of the field>`. */
   readonly defaults?: Readonly<Record<string, string>>
   /** The aliases of Avro's fields, by the same keys. */
   readonly aliases?: Readonly<Record<string, readonly string[]>>

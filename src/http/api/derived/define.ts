@@ -11,8 +11,8 @@ import { addColumns, withDeclaredTypes } from '../../../../storage/values/auto/r
 import { parsedLack } from '../../../../storage/values/lack-marks.ts'
 import type { LackReason } from '../../../../storage/values/lack-marks.ts'
 import { messageLayout } from '../../../../storage/values/layout/layout.ts'
+import type { Layout } from '../../../../storage/values/layout/layout.ts'
 import { ValueSchema } from '../../../../storage/values/schema-growth.ts'
-import type { KnownSchema } from '../../../../storage/values/schema/schema-readers.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import { configsOf } from '../../../topics/topic-configs.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
@@ -25,7 +25,10 @@ import { decodingFormat, hasHadOtherKeys, planFormat, planText } from '../../../
 import type { Plan, SourcePlan } from '../../../sql/derive/plan.ts'
 import { valuesConfigOf } from '../../../sql/derive/source-schemas.ts'
 import { SqlError } from '../../../sql/errors.ts'
+import { messageColumns } from '../../../sql/fields/columns.ts'
+import { defaultWarnings, messagesIn } from '../../../sql/fields/declared-defaults.ts'
 import type { Job } from '../../../sql/job.ts'
+import { tableFields } from '../../../sql/child/derive/relations.ts'
 import { records, viewOf } from '../../../sql/views.ts'
 import type { BrokerContext } from '../broker/context.ts'
 import { sampleOf } from '../broker/message-sample.ts'
@@ -54,6 +57,8 @@ interface TypedSource extends Pick<SourcePlan, 'configs' | 'schemaIds'> {
   readonly lacksColumns: boolean
   /** Whether SQL reads the source's fields from schemaless JSON, in which times are strings. */
   readonly isTextInSql: boolean
+  /** The Protobuf messages of its records, each as the root of its layout. */
+  readonly messages: readonly Layout[]
 }
 
 const SOURCES_MAX = 20
@@ -73,7 +78,8 @@ export function inJob<T>({ parts, signal, caller }: BrokerContext, work: (job: J
 /** Without `surveys`, the query sees only the columns of whole messages. Throws ApiError, SqlError, and the errors of the store and of tables. */
 export async function define(job: Job, sql: string, context: BrokerContext, surveys = true): Promise<Definition> {
   const paths = new Map<TopicRecord['id'], { topic: TopicRecord; paths: (readonly string[])[] }>()
-  for (const { path } of (await job.inspect(sql)).references) {
+  const { references, namedValues } = await job.inspect(sql)
+  for (const { path } of references) {
     const topic = await sourceAt(path, context)
     paths.set(topic.id, { topic, paths: [...(paths.get(topic.id)?.paths ?? []), path] })
     if (paths.size > SOURCES_MAX) throw new SqlError('invalid', `a derived topic has at most ${SOURCES_MAX} sources`)
@@ -110,6 +116,8 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
       warnings.push(
         `Some fields of ${topic.name} have no column, for example beyond bayou.value.columns.max, so stars, and structs in expressions, leave them out. Take them from value, or pass whole messages on with a bare SELECT *.`,
       )
+    const used = messageColumns(tableFields(sources[at]!.named ?? sources[at]!.fields))
+    warnings.push(...defaultWarnings(topic.name, used, namedValues, typed[at]!.messages))
     const times = typed[at]!.isTextInSql ? timesIn(sources[at]!.fields) : []
     if (times.length > 0)
       warnings.push(
@@ -172,7 +180,8 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
   // Without records, use the newest registered schema. Records with a schema would get the columns of that version anyway.
   if (batch === null) {
     const { id, schema } = await layouts.latest(config.subject ?? `${topic.name}-value`)
-    const fields = withColumnsOf(schema, table === null ? [] : valueFieldsOf(table), config)
+    const layout = typeof schema === 'string' ? null : messageLayout(withDeclaredTypes(schema), config.message ?? [])
+    const fields = withColumnsOf(layout, table === null ? [] : valueFieldsOf(table), config)
     return {
       configs,
       found: { fields: withDecodedFields(fields, [schema]) },
@@ -180,6 +189,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
       sampled: null,
       lacksColumns: tableLacks,
       isTextInSql: false,
+      messages: layout === null ? [] : [layout],
     }
   }
   const { metadata, values } = await typing.typed({ topic: topic.name, config, table }, [batch])
@@ -211,14 +221,14 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
     lacksColumns:
       found?.isCut === false ? tableLacks && !isAll : tableLacks || values.missed.some(({ reason }) => WITHOUT_COLUMN.has(reason)),
     isTextInSql: !isAuto && refs.length === 0,
+    messages: await messagesIn([...marksIn(state?.files ?? []), ...values.marks], layouts),
   }
 }
 
-function withColumnsOf(schema: KnownSchema, fields: readonly ValueField[], config: ValuesConfig): readonly ValueField[] {
-  if (typeof schema === 'string') return fields
-  const layout = schema.format === 'protobuf' ? messageLayout(withDeclaredTypes(schema), config.message ?? []) : withDeclaredTypes(schema)
+function withColumnsOf(layout: Layout | null, fields: readonly ValueField[], config: ValuesConfig): readonly ValueField[] {
+  if (layout === null) return fields
   const columns = new ValueSchema(fields, [], { ...config, widens: true })
-  if (layout !== null) addColumns(layout, columns, columns.root)
+  addColumns(layout, columns, columns.root)
   return columns.fields()
 }
 

@@ -56,7 +56,21 @@ export function protoLayout({ file, registry }: ProtoSchema, isDeclared = false)
     if (type.kind === 'message') types.push(['record', type.fields.map(fieldOf)])
     else types.push(['enum', type.values.map(({ name }) => name), type.values.map(({ number }) => number)])
   }
-  return { format: 'protobuf', root, types, messages }
+  const defaults = [...indexes].flatMap(([type, index]) =>
+    type.kind === 'message' ? type.fields.flatMap(field => defaultOf(field).map(json => [`${index} ${field.name}`, json] as const)) : [],
+  )
+  return { format: 'protobuf', root, types, messages, ...(defaults.length > 0 && { defaults: Object.fromEntries(defaults) }) }
+}
+
+/** Returns the JSON of a declared default: a symbol by its name, bytes in Base64, NaN and infinities as texts. A required field needs none. */
+function defaultOf(field: DescField): string[] {
+  const value = 'getDefaultValue' in field && field.presence === Presence.EXPLICIT ? field.getDefaultValue() : undefined
+  if (value === undefined) return []
+  if (field.enum !== undefined) return [JSON.stringify(field.enum.values.find(({ number }) => number === value)!.name)]
+  if (value instanceof Uint8Array) return [`"${Buffer.from(value).toString('base64')}"`]
+  return [
+    typeof value === 'string' || (typeof value === 'number' && !Number.isFinite(value)) ? JSON.stringify(String(value)) : String(value),
+  ]
 }
 
 function modeOf(field: DescField): FieldMode {
