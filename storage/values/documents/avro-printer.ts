@@ -9,7 +9,7 @@ import type { LayoutField, LayoutType } from '../layout/layout.ts'
 import type { LeafKind } from '../layout/leaf-types.ts'
 import { overLimit, valueLimits } from '../layout/wire-input.ts'
 import { DocumentPrinter, bracketClose, bracketOpen, nullText, trueText } from './document-printer.ts'
-import type { Member, Print } from './document-printer.ts'
+import type { Member, Print, Read } from './document-printer.ts'
 import { filledIn, isGroup, nullBranchOf } from './groups.ts'
 import type { Group } from './groups.ts'
 import { printBase64, printText } from './leaf-json.ts'
@@ -17,11 +17,11 @@ import { printBase64, printText } from './leaf-json.ts'
 export class AvroPrinter extends DocumentPrinter {
   readonly #null: Print = () => this.out.text(nullText)
 
-  protected object(group: Group, members: readonly Member[], isWanted?: (name: string) => boolean): Print {
+  protected object(group: Group, members: readonly Member[], isRoot: boolean): Print {
     const { input, out } = this
     const defaults = new Map(filledIn(group, this.layout).map(([name, , hex]) => [name, Buffer.from(hex, 'hex')]))
-    const prints = members.map(({ name, field, read }): Print => {
-      const print = field === undefined ? this.#null : isWanted?.(name) === false ? this.#presence(field[1]) : this.#value(field[1], read)
+    const prints = members.map(({ name, field, isWanted, read }): Print => {
+      const print = field === undefined ? this.#null : !isWanted ? this.#presence(field[1]) : this.#value(field[1], read)
       const bytes = defaults.get(name)
       return bytes === undefined ? print : depth => this.printFrom(bytes, print, depth)
     })
@@ -38,7 +38,7 @@ export class AvroPrinter extends DocumentPrinter {
     if (group[0] === 'union') {
       return depth => {
         const branch = readIndex(input, group[1].length)
-        if (isWanted === undefined && group[1][branch]![1] === 'null') out.text(nullText)
+        if (!isRoot && group[1][branch]![1] === 'null') out.text(nullText)
         else printMembers(depth, branch)
       }
     }
@@ -62,7 +62,7 @@ export class AvroPrinter extends DocumentPrinter {
     }
   }
 
-  #value(reference: LayoutType, read: LayoutType | undefined): Print {
+  #value(reference: LayoutType, read: Read): Print {
     const { input, out, site } = this
     const type = resolved(reference, this.layout)
     if (type === 'null') return this.#null
@@ -77,7 +77,7 @@ export class AvroPrinter extends DocumentPrinter {
     if (typeof type !== 'string' && type[0] === 'fixed') return () => printBase64(out, input.bytes, input.take(type[1]), input.at)
     if (typeof type !== 'string' && type[0] === 'array') return this.#items(null, this.#value(type[1], this.itemOf('array', read)))
     if (typeof type !== 'string' && type[0] === 'map')
-      return this.#items(this.#value('string', undefined), this.#value(type[2], this.itemOf('map', read)))
+      return this.#items(this.#value('string', {}), this.#value(type[2], this.itemOf('map', read)))
     const leaf = (type[0] === 'enum' ? ['enum', reference] : type) as ColumnType & LeafKind
     return this.scalar(leaf, read, path => avroLeaf(site, leaf, path))
   }

@@ -32,8 +32,17 @@ export interface Member {
   readonly head: KnownText
   /** Absent if only the reader has it. */
   readonly field: LayoutField | undefined
-  /** The type that the reader has for it. */
-  readonly read: LayoutType | undefined
+  readonly isWanted: boolean
+  readonly read: Read
+}
+
+/** Returns what is wanted of the member with a name: all of it, nothing, or some of its members. */
+export type Selection = (name: string) => boolean | Selection
+
+/** How a value is read: the type that the reader has for it, and which of its members are wanted, if not all. */
+export interface Read {
+  readonly type?: LayoutType | undefined
+  readonly selection?: Selection | undefined
 }
 
 export interface PrinterOptions {
@@ -42,8 +51,8 @@ export interface PrinterOptions {
   /** Its fields come first, and the values get its types where these are wider, as in a table. */
   readonly reader: Layout
   readonly out: PrintedBytes
-  /** A top-level field that is not wanted is only validated, and printed as `true` or `null`. */
-  readonly isWanted: (name: string) => boolean
+  /** A field that is not wanted is printed only as `true` or `null`. Below the top level it may be left out. */
+  readonly selection: Selection
 }
 
 export const [nullText, trueText] = [knownText('null'), knownText('true')]
@@ -97,31 +106,32 @@ export abstract class DocumentPrinter {
     const group = groupAt(this.layout, path)
     if (!group) return null
     const printer = new (this.constructor as new (options: PrinterOptions) => DocumentPrinter)({ ...this.#options, out })
-    printer.#root = printer.group(group, groupAt(this.#options.reader, path) ?? undefined)
+    printer.#root = printer.group(group, { type: groupAt(this.#options.reader, path) ?? undefined })
     return printer
   }
 
-  /** Makes the printer of a record or union. `isWanted` is set only for the root. */
-  protected abstract object(group: Group, members: readonly Member[], isWanted?: (name: string) => boolean): Print
+  /** Makes the printer of a record or union. */
+  protected abstract object(group: Group, members: readonly Member[], isRoot: boolean): Print
 
   /** As `object`, but once for each pair of types, and only when a value needs it, because types can be recursive. */
-  protected group(group: Group, read: LayoutType | undefined): Print {
-    const other = this.readType(read)
+  protected group(group: Group, read: Read): Print {
+    const other = this.#typeOf(read)
+    if (read.selection !== undefined) return this.object(group, this.#membersOf(group, other, read.selection), false)
     const byReader = this.#groups.get(group) ?? this.#groups.set(group, new Map()).get(group)!
     let print: Print | undefined
-    if (!byReader.has(other)) byReader.set(other, depth => (print ??= this.object(group, this.#membersOf(group, other)))(depth))
+    if (!byReader.has(other)) byReader.set(other, depth => (print ??= this.object(group, this.#membersOf(group, other), false))(depth))
     return byReader.get(other)!
   }
 
-  /** Returns the reader's type for the items of a list or a map. */
-  protected itemOf(kind: 'array' | 'map', read: LayoutType | undefined): LayoutType | undefined {
-    const type = this.readType(read)
-    return type?.[0] === kind ? (type.at(-1) as LayoutType) : undefined
+  /** Returns how the items of a list or a map are read. The names below a map are its keys, so its values are wanted whole. */
+  protected itemOf(kind: 'array' | 'map', read: Read): Read {
+    const type = this.#typeOf(read)
+    return { type: type?.[0] === kind ? (type.at(-1) as LayoutType) : undefined, selection: kind === 'map' ? undefined : read.selection }
   }
 
   /** Makes the printer of a scalar from the part that reads it into a column. A second leaf of the part has the nanoseconds of a time. */
-  protected scalar(type: LeafKind, read: LayoutType | undefined, partOf: (path: ColumnPath) => Part): Print {
-    const [own, other] = [leafTypeOf(type), this.readType(read)]
+  protected scalar(type: LeafKind, read: Read, partOf: (path: ColumnPath) => Part): Print {
+    const [own, other] = [leafTypeOf(type), this.#typeOf(read)]
     const wider = other !== undefined && (typeof other === 'string' || other[0] === 'decimal') && joinedType(own, leafTypeOf(other))
     const { read: readPart, leaves } = partOf([wider || own])
     const [column, nanos] = [leaves[0]!.column, leaves[1]?.column]
@@ -173,26 +183,25 @@ export abstract class DocumentPrinter {
     input.end = end
   }
 
-  protected readType(read: LayoutType | undefined): InlineType | undefined {
-    return read === undefined ? undefined : withoutNull(read, this.#options.reader)
+  #typeOf({ type }: Read): InlineType | undefined {
+    return type === undefined ? undefined : withoutNull(type, this.#options.reader)
   }
 
-  #membersOf(group: Group, read: InlineType | undefined): Member[] {
+  #membersOf(group: Group, read: InlineType | undefined, selection: Selection = () => true): Member[] {
     const known = new Map(
       read !== undefined && isGroup(read) ? fieldsIn(read, this.#options.reader).map(field => [field[0], field[1]]) : [],
     )
     const written = new Map(fieldsIn(group, this.layout).map(field => [field[0], field]))
-    return Array.from(new Set([...known.keys(), ...written.keys()]), (name, at) => ({
-      name,
-      head: knownText(`${at === 0 ? '' : ','}${JSON.stringify(name)}:`),
-      field: written.get(name),
-      read: known.get(name),
-    }))
+    return Array.from(new Set([...known.keys(), ...written.keys()]), (name, at) => {
+      const [head, wanted] = [knownText(`${at === 0 ? '' : ','}${JSON.stringify(name)}:`), selection(name)]
+      const below = typeof wanted === 'boolean' ? undefined : wanted
+      return { name, head, field: written.get(name), isWanted: wanted !== false, read: { type: known.get(name), selection: below } }
+    })
   }
 
   #rootPrinter(): Print {
-    const { layout, reader, isWanted } = this.#options
+    const { layout, reader, selection } = this.#options
     const root = rootGroupOf(layout)
-    return this.object(root, this.#membersOf(root, rootGroupOf(reader)), isWanted)
+    return this.object(root, this.#membersOf(root, rootGroupOf(reader), selection), true)
   }
 }

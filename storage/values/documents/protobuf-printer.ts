@@ -17,7 +17,7 @@ import { mergedMessage } from '../protobuf/proto-merge.ts'
 import { enter, fieldsOf, readLength, readTag, skipMessage, skipValue, wire } from '../protobuf/proto-skip.ts'
 import type { ColumnPath } from '../value-fields.ts'
 import { DocumentPrinter, bracketClose, bracketOpen, trueText } from './document-printer.ts'
-import type { Member, Print } from './document-printer.ts'
+import type { Member, Print, Read } from './document-printer.ts'
 import type { Group } from './groups.ts'
 import { printBase64, printText } from './leaf-json.ts'
 
@@ -45,10 +45,11 @@ const [noText, colonText, timeHead] = [knownText(''), knownText(':'), knownText(
 const frames: number[][] = []
 
 export class ProtobufPrinter extends DocumentPrinter {
-  protected object(group: Group, members: readonly Member[], isWanted = (_name: string): boolean => true): Print {
+  protected object(group: Group, members: readonly Member[], isRoot: boolean): Print {
     const { input, layout, out } = this
-    const fields = this.#fields(group as RecordType, this.#slots(group as RecordType, members, isWanted))
-    const others: RecordType = ['record', group[1].filter(([name]) => !isWanted(name))]
+    const fields = this.#fields(group as RecordType, this.#slots(group as RecordType, members, isRoot))
+    // Top-level fields are validated even if they are not wanted, so that a message of another type does not pass for this one.
+    const others: RecordType = ['record', members.flatMap(({ field, isWanted }) => (isRoot && !isWanted && field ? [field] : []))]
     return depth => {
       const { at } = input
       if (others[1].length > 0) skipMessage(input, layout, others)
@@ -59,17 +60,20 @@ export class ProtobufPrinter extends DocumentPrinter {
     }
   }
 
-  #slots(message: RecordType, members: readonly Member[], isWanted: (name: string) => boolean): Slot[] {
+  #slots(message: RecordType, members: readonly Member[], isRoot: boolean): Slot[] {
+    let shown = 0
     const { byNumber } = fieldsOf(this.layout, message)
     const places = new Map<number, number>()
-    return members.map(({ name, head, field = [name, 'null', 0], read }): Slot => {
+    return members.map(({ name, field = [name, 'null', 0], isWanted, read }): Slot => {
       const [, type, number = 0, mode, oneof] = field
       const { wire: kind = wire.length, isRepeated = false } = byNumber.get(number) ?? {}
       const isPackable = isRepeated && kind !== wire.length && kind !== wire.group
       const key = oneof === undefined ? number : ~oneof
       const place = places.get(key) ?? places.set(key, 3 * places.size).get(key)!
-      const withHead = (text: string): KnownText => knownText(Buffer.from(head.bytes).toString() + text)
-      const isPrinted = number > 0 && isWanted(name)
+      const wireOnly = { name, number, wire: kind, isRepeated, isPackable, place }
+      if (!isWanted && !isRoot) return { ...wireOnly, head: noText, print: () => {}, absent: noText }
+      const withHead = (text: string): KnownText => knownText(`${shown === 0 ? '' : ','}${JSON.stringify(name)}:${text}`)
+      const isPrinted = number > 0 && isWanted
       const present: Print = () => this.out.text(trueText)
       const print = !isPrinted ? present : isRepeated ? this.#items(message, field, read) : this.#value(field, type, read)
       let absent: Slot['absent'] = withHead(
@@ -80,7 +84,9 @@ export class ProtobufPrinter extends DocumentPrinter {
         absent = () => {
           throw malformed
         }
-      return { name, head, number, wire: kind, isRepeated, isPackable, place, print, absent }
+      const head = withHead('')
+      shown++
+      return { ...wireOnly, head, print, absent }
     })
   }
 
@@ -130,7 +136,7 @@ export class ProtobufPrinter extends DocumentPrinter {
   }
 
   /** Makes the printer of a list or a map. */
-  #items(message: RecordType, field: LayoutField, read: LayoutType | undefined): Print {
+  #items(message: RecordType, field: LayoutField, read: Read): Print {
     const { input, out } = this
     const type = field[1] as Extract<LayoutType, readonly ['array' | 'map', ...unknown[]]>
     const { wire: kind, type: entry } = fieldsOf(this.layout, message).byNumber.get(field[2]!)!
@@ -157,9 +163,9 @@ export class ProtobufPrinter extends DocumentPrinter {
   }
 
   /** Makes the printer of an entry of a map, as a member of an object. */
-  #entry(entry: RecordType, type: LayoutType, read: LayoutType | undefined): Print {
+  #entry(entry: RecordType, type: LayoutType, read: Read): Print {
     const [key, value] = entry[1] as [LayoutField, LayoutField]
-    const plain = this.#value(key, key[1], undefined)
+    const plain = this.#value(key, key[1], {})
     const quoted: Print = depth => {
       this.out.byte(quote)
       plain(depth)
@@ -176,7 +182,7 @@ export class ProtobufPrinter extends DocumentPrinter {
   }
 
   /** Makes the printer of one value after its tag. */
-  #value([, , number, mode]: LayoutField, reference: LayoutType, read: LayoutType | undefined, isItem = false): Print {
+  #value([, , number, mode]: LayoutField, reference: LayoutType, read: Read, isItem = false): Print {
     const { input, out, site } = this
     const type = resolved(reference, this.layout)
     if (type === 'string') return () => printText(out, input.bytes, input.take(readLength(input)), input.at)

@@ -8,7 +8,7 @@ import type { RecordCursor } from '../../../../../protocol/records/record.ts'
 import type { AsBytesReason } from '../../../../../storage/values/as-bytes-reasons.ts'
 import { readingOf, withDeclaredTypes } from '../../../../../storage/values/auto/readings.ts'
 import { AvroPrinter } from '../../../../../storage/values/documents/avro-printer.ts'
-import type { DocumentPrinter } from '../../../../../storage/values/documents/document-printer.ts'
+import type { DocumentPrinter, Selection } from '../../../../../storage/values/documents/document-printer.ts'
 import { ProtobufPrinter } from '../../../../../storage/values/documents/protobuf-printer.ts'
 import { braceOpen, skipPrelude } from '../../../../../storage/values/json/json-syntax.ts'
 import type { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
@@ -47,14 +47,16 @@ export class Documents {
   /** By row: the dotted paths of the fields whose values its printed document lacks. */
   readonly #lost = new Map<number, readonly string[]>()
 
-  constructor(records: StepRecords, { copies = [], texts = [] }: SourceShape, options: Typing['options'], out: PrintedBytes) {
-    const { schemas, subject, message } = options
-    const roots = new Set([...copies, ...texts].flatMap(field => (field === null ? [] : folded(columnName(field.path[0]!, true)))))
-    const isWanted = (name: string): boolean => roots.has(folded(columnName(name, true)))
+  /** `isParsed`: whether the statement has JSON functions. Without them, it reads nothing from the elements of the lists that it unnests. */
+  constructor(records: StepRecords, shape: SourceShape, isParsed: boolean, options: Typing['options'], out: PrintedBytes) {
+    const [{ schemas, subject, message }, { copies = [], stars = [] }] = [options, shape]
+    const texts = (shape.texts ?? []).filter(text => text !== null)
+    const whole = [...copies, ...stars.filter(({ path }) => path.length > 0), ...texts.filter(({ form }) => isParsed || form === 'json')]
+    const selection = selectionOf(whole, texts, 0)
     this.#records = records
     this.#options = options
     this.#out = out
-    this.#isWanted = isWanted
+    this.#isWanted = name => selection(name) !== false
     this.#starts = new Int32Array(records.count)
     this.#ends = new Int32Array(records.count)
     this.#printers = Array.from({ length: records.count })
@@ -67,7 +69,7 @@ export class Documents {
       message,
       decoderOf: (writer, ref) => {
         const Printer = writer.format === 'avro' ? AvroPrinter : ProtobufPrinter
-        const printer = new Printer({ ...readingOf('value', ref!, writer, schemas?.newest), out, isWanted })
+        const printer = new Printer({ ...readingOf('value', ref!, writer, schemas?.newest), out, selection })
         return (bytes, _start, body, end, row) => {
           const fault = printer.print(bytes, body, end)
           if (fault === null) this.#printers[row] = printer
@@ -149,6 +151,22 @@ export class Documents {
       return true
     })
     return groups
+  }
+}
+
+/** Selects the fields `whole` with all their members, and the fields `lists` without any. They have the same first `depth` names. */
+function selectionOf(whole: readonly FieldPath[], lists: readonly FieldPath[], depth: number): Selection {
+  const keyOf = (name: string): string => folded(columnName(name, depth === 0))
+  const byName = (fields: readonly FieldPath[]) =>
+    Map.groupBy(
+      fields.filter(({ path }) => path.length > depth),
+      ({ path }) => keyOf(path[depth]!),
+    )
+  const [wholeByName, listsByName] = [byName(whole), byName(lists)]
+  return name => {
+    const [inWhole, inLists] = [wholeByName.get(keyOf(name)) ?? [], listsByName.get(keyOf(name)) ?? []]
+    if (inWhole.length + inLists.length === 0) return false
+    return inWhole.some(({ path }) => path.length === depth + 1) || selectionOf(inWhole, inLists, depth + 1)
   }
 }
 

@@ -10,7 +10,7 @@ import { RowBatches } from './row-batches.ts'
 import { StepMemory } from './step-memory.ts'
 import { StepRecords } from './step-records.ts'
 import type { Typing } from './typed-records.ts'
-import { Variants, unreadFault } from './variants.ts'
+import { Variants, parsesJson, unreadFault } from './variants.ts'
 
 /** Limit on the output batches of a step. It is above the limit of `Rows`, which does not count tombstones and headers. */
 const OUTPUT_BYTES_MAX = 32 * 1024 * 1024
@@ -38,7 +38,7 @@ async function evaluateInto(output: number, connection: DuckDBConnection, step: 
   const records = new StepRecords(memory.read(step.input), step.parts, step.recordsMax)
   const options = deserialize(Buffer.from(step.options, 'base64')) as Typing['options']
   const shape = step.plan.sources[step.source]!
-  const documents = new Documents(records, shape, options, memory.documents)
+  const documents = new Documents(records, shape, parsesJson(step.plan), options, memory.documents)
   const variants = new Variants(connection, step, options, records, documents)
   const [wanted, { outcome }] = [await variants.run(), variants]
   if (wanted.length > 0) return { ...nothing, wanted }

@@ -93,7 +93,7 @@ export class Variants {
       outcome.rows.counts.fill(1)
       return []
     }
-    const isParsed = /json_|->/i.test(plan.statement.replaceAll('json_object', ''))
+    const isParsed = parsesJson(plan)
     if (shape.texts !== undefined) {
       this.#texts = new FieldTexts(shape.texts, records, this.#documents, isParsed)
       if (this.#documents.wanted.length > 0) return this.#documents.wanted
@@ -194,6 +194,10 @@ export class Variants {
     for (const at of await rejections.without(some, [...columns, ...changes.map(({ column }) => column)]))
       this.outcome.faults.set(rows[at]!, { kind: 'type', field })
   }
+}
+
+export function parsesJson({ statement }: DerivationStep['plan']): boolean {
+  return /json_|->/i.test(statement.replaceAll('json_object', ''))
 }
 
 /** A field that is read as text loses its hint. */
