@@ -3,7 +3,6 @@ import type { StepLimits } from '../../storage/current/backlog.ts'
 import type { TableFile } from '../../storage/delta/table-file.ts'
 import type { TableState } from '../../storage/delta/table-state.ts'
 import type { CurrentRows } from '../../storage/current/current-rows.ts'
-import type { Layouts } from '../../storage/current/source-schema.ts'
 import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { FileGoneError } from '../../storage/partition/fetch-ahead.ts'
 import { eachInSteps, runInSlices, sortInSteps } from '../../storage/tasks/time-slices.ts'
@@ -36,7 +35,6 @@ export interface Query {
 export interface Topics extends FieldServices {
   readonly currentRows: CurrentRows
   readonly stepLimits: StepLimits
-  readonly layouts: Layouts
   /** Null unless the topic keeps a current-state table. The function returns its newest version, or null if there is none yet. */
   openCurrent(topic: TopicRecord, isStaleOk: boolean): (() => Promise<TableState | null>) | null
   /** Rejects if there is no such topic, if the user may not read it, or if it cannot be seen in this view. */

@@ -55,16 +55,12 @@ export async function changesOf(
 }
 
 /** Returns the Protobuf messages of the groups, each as the root of its layout. */
-export async function messagesOf(
-  groups: readonly Group[],
-  { auto: { subject, message = [] } }: TopicView,
-  layouts: Layouts,
-): Promise<Layout[]> {
+export async function messagesOf(groups: readonly Group[], { auto: { subject, message } }: TopicView, layouts: Layouts): Promise<Layout[]> {
   const found = groups
     .filter(({ ref, template }) => template.format === 'protobuf' && (ref ?? subject) !== undefined)
     .map(async ({ ref, indexes }) => {
       const { schema } = await (ref === null ? layouts.latest(subject!) : layouts.byRef(ref))
-      return (typeof schema === 'string' ? null : messageLayout(schema, indexes.length > 0 ? indexes : message)) ?? []
+      return (typeof schema === 'string' ? null : messageLayout(schema, indexes.length > 0 ? indexes : (message ?? []))) ?? []
     })
   return (await Promise.all(found)).flat()
 }

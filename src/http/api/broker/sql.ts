@@ -106,7 +106,6 @@ export async function answerQuery(query: Query, context: BrokerContext, checked?
     },
     typing: broker.engine.typing,
     layouts: broker.engine.layouts,
-    layouts: broker.engine.layouts,
     schemas: broker.schemas,
     formatsOf: topic => formatsOf(topic, broker.config),
     async find(name, view) {

@@ -3,10 +3,10 @@ import type { DuckDBType } from '@duckdb/node-api'
 import { digitsOf, isDecimal } from '../../../../../storage/values/decimal-type.ts'
 import { groupKind } from '../../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../../storage/values/value-fields.ts'
-import type { Copy, Outline } from '../../../derive/plan.ts'
+import type { Copy, Outline, UsedField } from '../../../derive/plan.ts'
 import { duckdb } from '../../duckdb.ts'
 import type { RecordParts } from './outputs.ts'
-import { isFurther, writtenName } from '../typed-fields.ts'
+import { isFurther, itemOf, writtenName } from '../typed-fields.ts'
 
 const { DuckDBTypeId: ids } = duckdb
 const all = (outline: Outline, ...types: number[]) => types.map(type => [type, outline] as const)
@@ -66,10 +66,15 @@ function copied(type: ValueField['type'], path: readonly string[], isTopLevel = 
     return type === 'integer' ? 'long' : type === 'float' ? 'double' : type === 'binary' ? 'string' : type
   }
   const kind = groupKind(type)
-  if (kind !== 'struct') return groupOf(kind, copied((type[0]!.type as readonly ValueField[]).at(-1)!.type, path))
-  const members = type.filter(field => !isFurther(field)).map(field => [writtenName(field, isTopLevel), field.type] as const)
+  if (kind !== 'struct') return groupOf(kind, copied(typeOf(itemOf(type)), path))
+  const members = type.filter(field => !isFurther(field)).map(field => [writtenName(field, isTopLevel), typeOf(field)] as const)
   if (path.length === 0) return objectOf(members.map(([name, inner]) => [name, copied(inner, path)]))
   return copied(members.find(([name]) => name === path[0])?.[1] ?? 'other', path.slice(1))
+}
+
+/** A recursive part has no outline. */
+function typeOf({ type, isDecoded }: UsedField): ValueField['type'] {
+  return isDecoded === true ? 'other' : type
 }
 
 function groupOf(kind: 'list' | 'map', of: Outline | null): Outline | null {
