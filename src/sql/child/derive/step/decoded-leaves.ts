@@ -7,13 +7,14 @@ import type { LeafColumn } from '../../../../../storage/values/leaf-column.ts'
 import { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
 import { firstEntry } from '../../../../../storage/values/repeats.ts'
 import type { Column } from '../../../fields/columns.ts'
-import type { Typing } from './typed-records.ts'
+import type { Documents } from './documents.ts'
+import type { StepRecords } from './step-records.ts'
 
 /** Calls `fail` for each row of the file that has no JSON for a value of the leaf, with null if only a number or time in it is to blame. */
 export function decodeLeaf(
   leaf: LeafColumn,
   { fields }: Column,
-  { records, rows, documents }: Typing,
+  { records, rows, documents }: { readonly records: StepRecords; readonly rows: readonly number[]; readonly documents: Documents },
   fail: (row: number, reason: AsBytesReason | null) => void,
 ): void {
   const [bytes, out, parts] = [

@@ -21,7 +21,7 @@ import { locate } from './locate.ts'
 import type { StepRecords } from './step-records.ts'
 import { typedDocumentsOf } from './typed-documents.ts'
 import type { TypedDocument } from './typed-documents.ts'
-import type { Typing } from './typed-records.ts'
+import type { SourceOptions } from './encoding.ts'
 
 /** Why a record has no document, or the field that cannot be taken from it. */
 export type DocumentFailure = AsBytesReason | { readonly field: string }
@@ -35,7 +35,7 @@ const KEPT_BYTES_MAX = 12 * 1024 * 1024
 
 export class Documents {
   readonly #records: StepRecords
-  readonly #options: Typing['options']
+  readonly #options: SourceOptions
   readonly #out: PrintedBytes
   readonly #isWanted: (name: string) => boolean
   readonly #dispatch: SchemaDispatch
@@ -48,7 +48,7 @@ export class Documents {
   readonly #lost = new Map<number, readonly string[]>()
 
   /** `isParsed`: whether the statement has JSON functions. Without them, it reads nothing from the elements of the lists that it unnests. */
-  constructor(records: StepRecords, shape: SourceShape, isParsed: boolean, options: Typing['options'], out: PrintedBytes) {
+  constructor(records: StepRecords, shape: SourceShape, isParsed: boolean, options: SourceOptions, out: PrintedBytes) {
     const [{ schemas, subject, message }, { copies = [], stars = [] }] = [options, shape]
     const texts = (shape.texts ?? []).filter(text => text !== null)
     const whole = [...copies, ...stars.filter(({ path }) => path.length > 0), ...texts.filter(({ form }) => isParsed || form === 'json')]

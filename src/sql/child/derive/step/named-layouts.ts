@@ -6,10 +6,10 @@ import type { Layout, LayoutField } from '../../../../../storage/values/layout/l
 import { columnName } from '../../../../../storage/values/value-fields.ts'
 import type { Column } from '../../../fields/columns.ts'
 import { folded } from '../../../sql-text.ts'
-import type { Typing } from './typed-records.ts'
+import type { SourceOptions } from './encoding.ts'
 
 /** A schema that differs from the query's stays whole, because its fields may have other names. */
-export function withNamedLayouts(options: Typing['options'], named: readonly Column[]): Typing['options'] {
+export function withNamedLayouts(options: SourceOptions, named: readonly Column[]): SourceOptions {
   const { schemas } = options
   if (schemas === undefined) return options
   const keyOf = (name: string): string => folded(columnName(name, false))

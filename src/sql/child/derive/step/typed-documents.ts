@@ -20,8 +20,8 @@ import type { Column } from '../../../fields/columns.ts'
 import { isNanos, nanosOf } from '../nanoseconds.ts'
 import { tableFields } from '../relations.ts'
 import type { StepRecords } from './step-records.ts'
-import { newMisses } from './typed-records.ts'
-import type { Typing } from './typed-records.ts'
+import { newMisses } from './encoding.ts'
+import type { SourceOptions } from './encoding.ts'
 
 /** `lost` has the dotted paths of the fields whose values are in no column. */
 export type TypedDocument = AsBytesReason | { readonly json: Uint8Array; readonly lost: readonly string[] | undefined }
@@ -38,7 +38,7 @@ const ATTEMPTS_MAX = 4
 export function typedDocumentsOf(
   records: StepRecords,
   rows: readonly number[],
-  options: Typing['options'],
+  options: SourceOptions,
   isWanted: (name: string) => boolean,
 ): TypedDocument[] {
   let found: Pick<ValueOptions, 'added' | 'maps'> = { added: [] }

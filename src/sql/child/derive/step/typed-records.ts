@@ -8,10 +8,8 @@ import type { RecordCursor } from '../../../../../protocol/records/record.ts'
 import { RowColumns } from '../../../../../storage/parquet/row-columns.ts'
 import { TopicFileWriter } from '../../../../../storage/parquet/topic-file-writer.ts'
 import { ColumnKernel } from '../../../../../storage/values/kernel/column-kernel.ts'
-import type { MissedField } from '../../../../../storage/values/missed-fields.ts'
 import type { RecordParts, SchemaRef } from '../../../../../storage/values/schema/schema-ids.ts'
 import { ValueEncoder } from '../../../../../storage/values/value-encoder.ts'
-import type { ValueOptions } from '../../../../../storage/values/value-encoder.ts'
 import { joinedFields, pathName, schemaOwner } from '../../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import { isUnread } from '../../../../../storage/values/as-bytes-reasons.ts'
@@ -24,6 +22,8 @@ import { literal } from '../../../sql-text.ts'
 import { FieldPicker } from '../json/field-picker.ts'
 import { decodeLeaf } from './decoded-leaves.ts'
 import type { Documents } from './documents.ts'
+import { newMisses } from './encoding.ts'
+import type { SourceOptions } from './encoding.ts'
 import { locate } from './locate.ts'
 import { withNamedLayouts } from './named-layouts.ts'
 import { isTime } from '../nanoseconds.ts'
@@ -49,7 +49,7 @@ export interface Typing {
   readonly rows: readonly number[]
   readonly documents: Documents
   readonly shape: SourceShape
-  readonly options: Omit<ValueOptions, 'table' | 'added'>
+  readonly options: SourceOptions
   readonly file: string
   /** A message of at most so many bytes is typed whole. Its misfits may then be the fault of other fields. */
   readonly wholeBytesMax?: number
@@ -107,15 +107,6 @@ export function writeValues(file: string, bytes: Uint8Array, bounds: Int32Array,
   }
   writeFileSync(file, Buffer.concat(writer.finish().parquet!))
   memory.retire()
-}
-
-/** Returns a function that returns what the encoder has missed since its last call. */
-export function newMisses(): (encoder: ValueEncoder) => MissedField[] {
-  const counts = new Map<string, number>()
-  return encoder =>
-    encoder.missed.filter(
-      ({ field, reason, values }) => counts.get(`${reason} ${field}`) !== values && counts.set(`${reason} ${field}`, values),
-    )
 }
 
 /**
