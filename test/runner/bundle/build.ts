@@ -28,7 +28,7 @@ const root = join(import.meta.dirname, '..', '..', '..')
 const bundles = join(root, 'node_modules', '.cache', 'bundles')
 
 /** Packages of many modules that each broker loads. Tests get their own copy of these. */
-const bundledPackages = /^(zod|commander|prom-client|fastify|pino|@bufbuild\/protobuf)(\/|$)/
+const bundledPackages = /^(zod|prom-client|fastify|pino|@bufbuild\/protobuf)(\/|$)/
 /** Fastify loads these only for routes that have schemas, or to inject a request. */
 const unusedPackages = /^(@fastify\/(ajv-compiler|fast-json-stringify-compiler)|light-my-request)$/
 
