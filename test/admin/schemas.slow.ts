@@ -107,6 +107,21 @@ for (const [title, broker] of Object.entries({ 'the built-in registry': own, 'an
   })
 }
 
+test("a value that fits both ways is shown with the topic's subject", async () => {
+  const broker = await start({})
+  const [api, schemas] = [apiAt(urlOf(broker)), new RestClient(urlOf(broker))]
+  await schemas.register(
+    'updates',
+    record('Update', ...['a', 'b', 'c', 'd', 'email'].map(field => ({ name: field, type: ['null', 'string'] }))),
+  )
+  const other = await schemas.register('other', '"string"')
+  const topic = await filled(api, [{ value: base64(withId(other.id, avro('ok'))) }], { 'bayou.value.subject': 'updates' })
+  const { decodedValue } = (await api.call('GET /topics/:topic/records', { topic, decode: true })).records[0]!
+  assert.deepEqual([decodedValue!.subject, /"email":.*"ok"/.test(decodedValue!.json!)], ['updates', true])
+  const target = { BAYOU_URL: urlOf(broker), BAYOU_BROKER: broker.address }
+  assert.equal(await output(target, `consume ${topic} --until-end --decode`), `${decodedValue!.json}\n`)
+})
+
 test('consume decodes on a terminal or with --decode, over Kafka and over HTTP; scripts get the bytes', async () => {
   const [broker, api] = [outer, apiAt(urlOf(outer))]
   const bytes = withId(user.id, avro(big, '\u009b'))

@@ -30,6 +30,8 @@ export function clientOf(target: Target): Client {
   const thread = new DisplayThread(realEnv.clock)
   const sources: SchemaSources = {
     subjectOf: topic => httpClient(overHttp()).call('GET /topics/:topic/subject', { topic }),
+    subjectsOf: async ({ id, guid }) =>
+      (await httpClient(overHttp()).call('GET /schemas/:schema', { schema: String(id ?? guid) })).uses.map(({ subject }) => subject),
     schemaOf: schema =>
       httpClient(overHttp())
         .call('GET /schemas/:schema/source', { schema })

@@ -46,7 +46,11 @@ export function isId(key: string): boolean {
 export function decodingOf(parts: AdminParts, { holder }: Caller, signal: AbortSignal): Decoding {
   return {
     thread: { run: (name, ...input) => parts.slots.display.run(holder, () => parts.display.run(name, ...input), signal) },
-    sources: { schemaOf: key => resolve(parts, key), subjectOf: topic => subjectOf(parts, topic) },
+    sources: {
+      schemaOf: key => resolve(parts, key),
+      subjectOf: topic => subjectOf(parts, topic),
+      subjectsOf: schema => answered(parts.broker.schemas.subjectsOf(schema)),
+    },
   }
 }
 

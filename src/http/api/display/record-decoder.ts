@@ -34,8 +34,8 @@ interface Prepared {
   readonly part: Part
   readonly bytes: Uint8Array
   readonly attempts: readonly (Attempt & { readonly source: ResolvedSchema })[]
-  /** Whether the last attempt uses the schema of the topic's subject. */
-  readonly hasSubject: boolean
+  /** The attempt that uses the schema of the topic's subject, or -1. */
+  readonly ofSubject: number
 }
 
 type TopicSubject = Output<'GET /topics/:topic/subject'>
@@ -57,6 +57,8 @@ export class RecordDecoder {
   /** The finders are separate, so that keys that only look like schema ids do not use up the lookups for the values. */
   readonly #finders: Readonly<Record<Side | 'subject', SchemaFinder>>
   readonly #parts = new WeakMap<TopicRecord, readonly Part[]>()
+  /** Whether a schema is not a version of the topic's subject. */
+  readonly #isForeign = new WeakMap<ResolvedSchema, boolean>()
   #subject: TopicSubject
   #subjectReadMs: number
 
@@ -101,10 +103,10 @@ export class RecordDecoder {
         signal.throwIfAborted()
         const decodings = await this.#run(waiting.slice(0, jobLengthOf(waiting)), options)
         work += decodings.work
-        for (const [index, { part, attempts, hasSubject }] of waiting.splice(0, decodings.outcomes.length).entries()) {
+        for (const [index, { part, attempts, ofSubject }] of waiting.splice(0, decodings.outcomes.length).entries()) {
           const outcome = decodings.outcomes[index]!
           const attempt = 'error' in outcome ? 0 : outcome.attempt
-          const subject = hasSubject && attempt === attempts.length - 1 ? this.#subject.subject : null
+          const subject = attempt === ofSubject ? this.#subject.subject : null
           this.#set(part, attempts[attempt]!.source, subject, outcome)
           if ('error' in outcome) continue
           part.record.isTruncated ||= outcome.isCut
@@ -126,6 +128,7 @@ export class RecordDecoder {
       this.#latest(),
     ])
     const { subject, message } = this.#subject
+    if (isSchema(latest) && latest.type === 'AVRO') await this.#findForeign([...value.values()].filter(isSchema), subject!)
     return parts.flatMap(part => {
       const { side, name, bytes } = part
       const named = name === null ? null : { key, value }[side].get(name.key)!
@@ -137,7 +140,11 @@ export class RecordDecoder {
           : []),
         ...(hasSubject ? [{ source: fallback, start: 0, indexes: null, message }] : []),
       ]
-      if (attempts.length > 0 && bytes !== null) return [{ part, bytes, attempts, hasSubject }]
+      // An Avro value without an id can begin like one. If it fits both ways, the topic's subject wins, as in the table.
+      const isFirst = hasSubject && isSchema(named) && name!.start > 0 && this.#isForeign.get(named) === true
+      if (isFirst) attempts.reverse()
+      const ofSubject = !hasSubject ? -1 : isFirst ? 0 : attempts.length - 1
+      if (attempts.length > 0 && bytes !== null) return [{ part, bytes, attempts, ofSubject }]
       const failure = named ?? fallback
       if (attempts.length > 0) this.#set(part, attempts[0]!.source, null, { error: 'it has more than 8 MiB' })
       else if (failure !== null && 'error' in failure) this.#set(part, null, name === null ? subject : null, failure)
@@ -146,6 +153,16 @@ export class RecordDecoder {
         part.record[fields[side]] = decodedOf(name, null, null, { error: 'the registry has no such schema' })
       return []
     })
+  }
+
+  async #findForeign(schemas: readonly ResolvedSchema[], subject: string): Promise<void> {
+    for (const schema of schemas.filter(one => !this.#isForeign.has(one))) {
+      const subjects = await this.#decoding.sources.subjectsOf(schema).catch((error: unknown) => {
+        if (error instanceof ApiError) return []
+        throw error
+      })
+      this.#isForeign.set(schema, !subjects.includes(subject))
+    }
   }
 
   /** Returns the latest schema of the subject in the topic's configs. */

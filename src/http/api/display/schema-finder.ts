@@ -4,11 +4,13 @@ import type { ResolvedSchema } from '../../../../storage/schemas/schema-lookup.t
 import { ApiError } from '../contract/api-error.ts'
 import type { Output } from '../contract/routes.ts'
 
-/** Both functions throw ApiError if the registry fails. */
+/** All functions throw ApiError if the registry fails. */
 export interface SchemaSources {
   /** `key` is an id or a GUID. */
   schemaOf(key: string): Promise<ResolvedSchema | null>
   subjectOf(topic: string): Promise<Output<'GET /topics/:topic/subject'>>
+  /** The subjects of which a schema is a version. */
+  subjectsOf(schema: ResolvedSchema): Promise<readonly string[]>
 }
 
 /** Null if there is no such schema. */
