@@ -31,7 +31,8 @@ test('both encodings give the same rows', async t => {
   await api.call('POST /declarations', { text })
   const rowsOf = async (topic: string) => {
     const rows = (await derivedValues(broker, topic)).map(value => JSON.parse(value!))
-    assert.equal((await caughtUp(api, topic)).failed, 0)
+    const { failed, warnings } = await caughtUp(api, topic)
+    assert.deepEqual({ failed, warnings }, { failed: 0, warnings: [] })
     assert.deepEqual(rows.slice(rows.length / 2), rows.slice(0, rows.length / 2))
     return rows.slice(rows.length / 2)
   }

@@ -18,6 +18,7 @@ export const provedForms: Readonly<Record<string, readonly string[]>> = {
   Text: listOf(
     '||, concat, concat_ws, printf, format, lower, upper, trim, ltrim, rtrim, lpad, rpad, length, replace, reverse, substr',
     'left, right, split_part, string_split, strpos, starts_with, ends_with, contains, url_decode, md5, sha1, sha256',
+    'hex, from_base64',
   ),
   Patterns: listOf('regexp_matches, regexp_full_match, regexp_extract, regexp_extract_all, regexp_replace'),
   Times: listOf(
@@ -31,7 +32,7 @@ export const provedForms: Readonly<Record<string, readonly string[]>> = {
   'JSON paths': listOf('->, ->>, json_extract, json_extract_string, json_keys, json_each, json_type, json_array_length, ::JSON'),
   Lists: listOf(
     'unnest, WITH ORDINALITY, […], list[i], list[i:j], (…).field, len, list_contains, array_to_string, list_transform',
-    'list_filter, lambda, list_sort, list_sum, list_min, list_max',
+    'list_filter, lambda, list_sort, list_sum, list_min, list_max, list_reduce, flatten, range',
   ),
   'Keys and values': listOf('decode, {…}, to_json, json_object, map_from_entries'),
   Lookups: listOf('JOIN, LEFT JOIN, VALUES'),

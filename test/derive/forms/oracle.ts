@@ -65,7 +65,10 @@ export const expressions: Meanings = {
   "replace(email, 'n', 'm')": of('email', email => email.replaceAll('n', 'm')),
   'substr(email, 2, 3)': of('email', email => Array.from(email).slice(1, 4).join('')),
   "split_part(email, '@', 2)": of('email', email => email.split('@')[1] ?? ''),
-  'md5(email) || sha256(email)': of('email', email => hash('md5', email) + hash('sha256', email)),
+  'hex(from_base64(md5(email))) || sha256(email)': of(
+    'email',
+    email => Buffer.from(hash('md5', email), 'base64').toString('hex').toUpperCase() + hash('sha256', email),
+  ),
   'epoch_ms(created)': ofTime(Number),
   "date_trunc('hour', created)": ofTime(time => `${time.toISOString().slice(0, 13)}:00:00Z`),
   'year(created) * 100 + month(created)': ofTime(time => time.getUTCFullYear() * 100 + time.getUTCMonth() + 1),
@@ -144,7 +147,8 @@ export const expressions: Meanings = {
       of('items', items => items.reduce((all, item) => (isNull(item?.n) ? all : all === null ? item.n : join(all, item.n)), null)),
     ]),
   ),
-  "json_object('state', to_json(status))": ({ status }) => ({ state: status }),
+  "json_object('state', to_json(status), 'twice', flatten([tags, tags]), 'qty', list_reduce([qty FOR step IN range(3)], lambda a, b: least(a, b)))":
+    ({ status, tags, qty }) => ({ state: status, twice: [...(tags ?? []), ...(tags ?? [])], qty }),
 }
 
 const each = (list: Order[] | undefined, rowOf: (element: Order | null, at: number) => Order): Order[] => (list ?? []).map(rowOf)
