@@ -1,13 +1,13 @@
 // Is copied into the folder of a bundle (build.ts), and loaded before each process and thread of a test. Sends imports of the source there.
 const { existsSync, readFileSync, writeFileSync } = require('node:fs')
 const { registerHooks } = require('node:module')
-const { join } = require('node:path')
+const path = require('node:path')
 const { pathToFileURL } = require('node:url')
 const { Script } = require('node:vm')
 
-const root = pathToFileURL(join(__dirname, '../../../../')).href
-const folder = pathToFileURL(join(__dirname, '/')).href
-const codeFile = join(__dirname, 'program.code')
+const root = pathToFileURL(path.join(__dirname, '../../../../')).href
+const folder = pathToFileURL(path.join(__dirname, '/')).href
+const codeFile = path.join(__dirname, 'program.code')
 
 /** Returns the URL that stands in for a module of the source, or null for other modules. */
 function bundledUrl(url) {
@@ -35,7 +35,7 @@ function runProgram() {
   const { fork } = children
   children.fork = (program, ...rest) => fork(program instanceof URL ? new URL(bundledUrl(program.href) ?? program) : program, ...rest)
 
-  const filename = join(__dirname, 'program.js')
+  const filename = path.join(__dirname, 'program.js')
   script = new Script(readFileSync(filename).latin1Slice(), { filename, cachedData: savedCode() })
   if (script.cachedDataRejected) throw new Error(`V8 has refused ${codeFile}: see savedCode in ${__filename}`)
   let all
