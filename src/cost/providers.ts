@@ -37,7 +37,7 @@ const knownHosts: readonly (Provider & { readonly host: RegExp })[] = [
     host: /\.blob\.(core\.(windows\.net|chinacloudapi\.cn|usgovcloudapi\.net)|storage\.azure\.net)$/,
   },
   { name: 'R2', prices: r2, host: /\.r2\.cloudflarestorage\.com$/ },
-  { name: 'Tigris', prices: standard, host: /(^|\.)(storage\.dev|tigris\.dev)$/ },
+  { name: 'Tigris', prices: standard, host: /(^|\.)(storage|storageapi|tigris)\.dev$/ },
 ]
 
 /** Applies the defaults that depend on the stores. Sends no request. */

@@ -33,6 +33,7 @@ test('balanced is the default on stores that charge for requests, and only there
     ['Azure Blob', { store: 'az://container' }, azure],
     ['R2', at('https://0123.r2.cloudflarestorage.com')],
     ['Tigris', at('https://t3.storage.dev')],
+    ['Tigris', at('https://t3.storageapi.dev')],
     [null, {}],
     [null, { store: 'memory:' }],
     [null, at('http://127.0.0.1:9000')],

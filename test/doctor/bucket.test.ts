@@ -76,6 +76,17 @@ test('what Ceph announces for a version may be a rule for old versions', async t
   }
 })
 
+test('Scaleway, whose request ids also begin with tx, is not taken for Ceph', async t => {
+  const { mock, found } = await open(t)
+  mock.ownHeaders = {
+    'x-amz-request-id': 'txg0a1b2c3d4e5f60718293-006b390083',
+    'x-amz-expiration': 'expiry-date="Sun, 01 Feb 2026 00:00:00 GMT", rule-id="tidy"',
+    'x-amz-version-id': 'v',
+  }
+  mock.rule = ({ query }) => (query.has('lifecycle') ? s3Error(403, 'AccessDenied') : undefined)
+  assert.match(await found(), /^store.expiry error: /)
+})
+
 test('the version ids of R2 are no versions, but a refusal to list real ones is a warning', async t => {
   for (const feignsVersions of [true, false]) {
     const { mock, store, found } = await open(t, { feignsVersions })

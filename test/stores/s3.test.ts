@@ -112,6 +112,7 @@ test('the bucket is in the host at AWS and Tigris, and wherever the setting says
     ['bucket', { addressing: 'path' }, 'https://s3.us-east-1.amazonaws.com/bucket'],
     [express, {}, `https://${express}.s3express-use1-az4.us-east-1.amazonaws.com`],
     ['bucket', { endpoint: 'https://t3.storage.dev' }, 'https://bucket.t3.storage.dev'],
+    ['bucket', { endpoint: 'https://t3.storageapi.dev' }, 'https://bucket.t3.storageapi.dev'],
     ['bucket', { endpoint: 'https://fly.storage.tigris.dev' }, 'https://bucket.fly.storage.tigris.dev'],
     ['bucket', { endpoint: 'https://s3.example.com:9000/base' }, 'https://s3.example.com:9000/base/bucket'],
     ['bucket', { endpoint: 'https://s3.example.com', addressing: 'virtual' }, 'https://bucket.s3.example.com'],

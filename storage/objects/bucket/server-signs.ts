@@ -20,9 +20,9 @@ export function versionIdOf(response: HttpResponse): string | null {
   return id === 'null' ? null : id
 }
 
-/** Ceph's gateway need not name itself, but its request ids have a form of their own. */
+/** Ceph's gateway need not name itself, but its request ids have a form of their own. Those of Scaleway begin with `txg`. */
 export function isCephRequestId(id: string | undefined): boolean {
-  return id?.startsWith('tx') === true
+  return /^tx[0-9a-f]{21}-/.test(id ?? '')
 }
 
 export class ServerSigns {

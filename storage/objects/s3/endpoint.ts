@@ -55,7 +55,7 @@ export function isAwsServer({ hostname }: URL): boolean {
 }
 
 export function isTigrisServer({ hostname }: URL): boolean {
-  return /(^|\.)(storage\.dev|tigris\.dev)$/.test(hostname)
+  return /(^|\.)(storage|storageapi|tigris)\.dev$/.test(hostname)
 }
 
 /** Returns the server's URL with the path that precedes the bucket, if it has one. */

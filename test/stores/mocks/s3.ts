@@ -145,7 +145,7 @@ export async function startS3Mock(options: S3MockOptions = {}): Promise<S3Mock> 
       return get(key, call)
     },
     tls,
-    lacksRequestIds === true ? {} : { 'x-amz-request-id': isCeph === true ? 'tx000001-1-default' : '1' },
+    lacksRequestIds === true ? {} : { 'x-amz-request-id': isCeph === true ? 'tx00000feb1a72807e7e298-006b390083-100f-default' : '1' },
   )
   const mock = Object.assign(server, { bucket, objects, sessions, isVersioned: false })
   return mock
