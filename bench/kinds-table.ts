@@ -5,7 +5,17 @@ import type { Report } from './results.ts'
 import { schemaKindTitles, schemaKinds } from './schema-kinds.ts'
 import { round } from './stats.ts'
 
-const heads = ['Into the table, MB/s', 'Over Kafka', 'Replay, MB/s', 'Over Kafka', 'CPU s/GB: in', 'merge', 'replay', 'Also as bytes, %']
+const besideKafka = ['Kafka, MB/s', 'Bayou / Kafka']
+const heads = [
+  'Into the table, MB/s',
+  ...besideKafka,
+  'Replay, MB/s',
+  ...besideKafka,
+  'CPU s/GB: in',
+  'merge',
+  'replay',
+  'Also as bytes, %',
+]
 
 /** Returns null if the run has no kind. */
 export function renderKinds(report: Report): string | null {
@@ -14,6 +24,7 @@ export function renderKinds(report: Report): string | null {
     const name = `kinds-${kind}`
     const rates = ['megabytesPerSecond', 'replayMegabytesPerSecond'].flatMap(key => [
       run.get(name, key),
+      run.get(name, key, 'kafka'),
       run.ratios(name, key, 'kafka')?.median,
     ])
     const costs = ['cpuSecondsPerGb', 'mergeSecondsPerGb', 'replaySecondsPerGb', 'asBytesPercent'].map(key => run.get(name, key))
@@ -30,7 +41,7 @@ export function renderSchemaKinds(report: Report): string | null {
     return figures[0] === undefined ? [] : [`| ${schemaKindTitles[kind]} | ${figures.map(round).join(' | ')} |`]
   })
   const head = [
-    '| Messages | Into the table, CPU µs a message | Over JSON | Replay, CPU µs a message | Over JSON |',
+    '| Messages | Into the table, CPU µs a message | Schema / JSON | Replay, CPU µs a message | Schema / JSON |',
     '|---|--:|--:|--:|--:|',
   ]
   return rows.length === 0 ? null : [...head, ...rows].join('\n')

@@ -50,7 +50,7 @@ export async function writeKeyFigures(files: readonly string[], root = checkout)
     run: isWhole ? head(report) : null,
     ...Object.fromEntries(tables.map(([name, table]) => [name, isWhole ? table : withHead(table)])),
     'schema kinds': withHead(renderSchemaKinds(report)),
-    bills: renderPublishedBills(report),
+    bills: withHead(renderPublishedBills(report)),
   })
   await writeParts(join(root, 'bench', 'README.md'), { details: withHead(renderPublishedDetails(report)) })
 }
@@ -103,7 +103,7 @@ function head({ startedAt, commit, seconds, quick, machine, node, results }: Rep
   const repeats = Math.max(...results.map(result => result.repeats.length))
   return (
     `Run of ${startedAt.slice(0, 10)}${commit === undefined ? '' : ` at commit ${commit}`}, ${Math.round(seconds / 60)} minutes: ${machine.cores} cores (${machine.cpu}), ${machine.memoryGb} GB, Linux ${machine.kernel}, Node ${node};\n` +
-    `load average at the start ${machine.loadAverage.map(round).join(', ')}. ` +
+    `load average at the start ${round(machine.loadAverage[0])}. ` +
     (repeats === 1 ? 'No repeats.' : `Medians of ${repeats} repeats, in parentheses the least and the most.`) +
     (quick ? ' **A quick run: short, without repeats, no figures to quote.**' : '')
   )

@@ -154,7 +154,7 @@ describe('report of the bench', () => {
     await writeKeyFigures([json], root)
     const text = await readFile(page, 'utf8')
     assert.equal(text.match(/^Run of /gm)?.length, 1)
-    assert.match(text, /^\| 120 fields \| 50 \| 0.5 \| 200 \| 0.5 \|/m)
+    assert.match(text, /^\| 120 fields \| 50 \| 100 \| 0.5 \| 200 \| 400 \| 0.5 \|/m)
   })
 
   it('shows a broker that was given by its address', () => {
