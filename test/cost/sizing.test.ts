@@ -22,6 +22,7 @@ test('a load gets brokers, a bill, its first limit and the assumptions', async (
   assert.equal(code, 0)
   assert.match(out, /It needs 6 brokers, with 12 cores and 6 GiB of memory in all, and 3 shards/)
   assert.match(out, /^First limit, at [\d.]+ GB\/s in: [^]*^total +\d+\.[^]*assumes:[^]*lacks:/m)
+  assert.match(out, /^- flat JSON events .* five times the CPU$/m)
 })
 
 test('10 GB/s into one table meet the limits that the page names', async () => {

@@ -8,7 +8,9 @@ import { root } from '../support/source-scan.ts'
 import { assertRestartSkipsNothing } from './restarted-consumer.ts'
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
-const guides = ['GETTING-STARTED', 'MINIO', 'BUCKET', 'KUBERNETES', 'KAFKAJS', 'EMBEDDING'].map(name => `docs/${name}.md`)
+const guides = ['GETTING-STARTED', 'MINIO', 'BUCKET', 'KUBERNETES', 'KAFKAJS', 'EMBEDDING', 'PRODUCTION', 'CLUSTERS'].map(
+  name => `docs/${name}.md`,
+)
 const START =
   /^(?:\w+=\S+ )*(?:npm start|bayou serve (?!--config)|bayou serve  |docker run|helm (?:install|template|upgrade --install)) ?.*|npm run minio -- --serve.*|\bstart\(\{.*/gm
 
