@@ -40,7 +40,7 @@ const REFUSED = /not the correct coordinator|not the leader/
 const GIVEN_UP = `(timed out|not the correct coordinator|coordinator is not available|concurrent operation).* ${LATE}$`
 /** As in Kafka, a member is stored only when its group is stable, so the next coordinator does not know it. franz-go reports that, and joins again. */
 const JOINS_AGAIN = /unable to join group session: UNKNOWN_MEMBER_ID/
-/** franz-go gives a transaction up if it picks a broker that refuses connections twice in a row (docs/KNOWN-FAULTS.md). */
+/** franz-go gives a transaction up if it picks a broker that refuses connections twice in a row (docs/CLIENTS.md). */
 const PICKS_THE_DEAD = /^copier .*unable to dial: .*connection refused/
 
 export const clients: readonly Client[] = [
