@@ -157,7 +157,7 @@ export class RecordDecoder {
 
   async #findForeign(schemas: readonly ResolvedSchema[], subject: string): Promise<void> {
     for (const schema of schemas.filter(one => !this.#isForeign.has(one))) {
-      const subjects = await this.#decoding.sources.subjectsOf(schema).catch((error: unknown) => {
+      const subjects = await this.#decoding.sources.subjectsOf(schema).catch((error: unknown): readonly string[] => {
         if (error instanceof ApiError) return []
         throw error
       })
