@@ -65,6 +65,8 @@ test('names and masks in queries', async t => {
       'SELECT id FROM (SELECT id, NULL FROM t) AS m(id, headers)',
       'SELECT id, email FROM t UNION ALL SELECT id, NULL AS key FROM u',
       'SELECT *, NULL AS key FROM (SELECT id, key FROM t)',
+      'WITH a AS (FROM t), m AS (SELECT id, NULL AS key FROM a) SELECT id FROM m',
+      "SELECT id FROM (SELECT id, email || 'key' AS key FROM t)",
       'SELECT * FROM (SELECT user.*, NULL AS key FROM t)',
     ])
       await assert.rejects(query(sql), { message: /readers would get the (key|headers) of the source/, hint: /outermost SELECT/ }, sql)
@@ -79,6 +81,11 @@ test('names and masks in queries', async t => {
       'SELECT id FROM (SELECT id, 0 AS timestamp FROM t)': ['timestamp'],
       "SELECT id FROM (SELECT id, decode(key) AS key FROM t) WHERE key <> ''": [],
       'SELECT id FROM (SELECT id, t.key AS key, headers FROM t)': [],
+      'SELECT id FROM (SELECT id, decode(key) AS key FROM t)': [],
+      'SELECT id FROM (SELECT id, [user][1].key AS key FROM t)': [],
+      "SELECT headers ->> 'host' AS host FROM (SELECT decode(value) -> 'headers' AS headers FROM t)": [],
+      'WITH c(code) AS (VALUES (1)), l AS (SELECT code + 1 AS key, code FROM c) SELECT id FROM t JOIN l ON code = id': [],
+      "SELECT key AS attr FROM (SELECT 'name' AS key FROM t UNION ALL SELECT NULL AS key FROM u)": ['key'],
       'SELECT user.* EXCLUDE (key), user.key AS value_key FROM t': [],
       "SELECT label FROM t JOIN (VALUES (1, 'a', 'b')) AS v(id, key, label) USING (id)": [],
       "SELECT {'key': id} AS pair, struct_pack(key := id) AS other FROM t": [],
@@ -166,6 +173,7 @@ test('definitions of views', async t => {
       [await says(filter, { skipFiltered: true }), await says('SELECT id FROM states'), await says('SELECT id FROM t WHERE id = 2')],
       [false, false, false],
     )
+    assert.equal(await says(filter, { skipFiltered: false }), false)
   })
 
   await t.test('the fields that a query names get columns beside a wide star', async () => {

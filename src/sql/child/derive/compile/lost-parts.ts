@@ -3,19 +3,25 @@ import type { LostPart } from '../../../derive/calls.ts'
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
 import { recordAlias } from '../../../fields/columns.ts'
 import { folded } from '../../../sql-text.ts'
-import { namesIn, nodesOf } from '../tree.ts'
+import { argumentsOf, namesIn, nodesOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 /** `query` is the tree as it was written. */
 export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: readonly SourceShape[]): LostPart[] {
   const nodes = [...nodesOf(query)]
-  const readsTopic = (part: object | undefined): boolean => nodesOf(part).some(({ type }) => type === 'BASE_TABLE')
+  const named = nodes.flatMap(({ cte_map: all }) => all?.map ?? [])
+  const readsTopic = (part: object | undefined, unseen = named): boolean =>
+    nodesOf(part).some(({ type, qualified_name: name }) => {
+      if (type !== 'BASE_TABLE') return false
+      const { true: same = [], false: rest = [] } = Object.groupBy(unseen, ({ key }) => `${folded(key) === folded(name!.path!.join('.'))}`)
+      return same.length === 0 || same.some(({ value }) => readsTopic(value, rest))
+    })
   const lists = nodes.flatMap(({ select_list: items, from_table: from }) => (items !== undefined && readsTopic(from) ? [items] : []))
   const items = lists.flat()
   const has = (name: string): boolean => columns.some(column => folded(column.name) === name)
   return ['key', 'headers', 'timestamp'].flatMap((part): LostPart | [] => {
     const isPart = (name = ''): boolean => [part, `${recordAlias}.${part}`].includes(folded(name))
-    const passes = (item: Node): boolean => isPart(item.column_names?.at(-1)) && isPart(item.alias ?? part)
+    const passes = (item: Node): boolean => isPart(ownNameOf(item)) && isPart(item.alias ?? item.column_names?.at(-1))
     const sets = (item: Node): boolean => isPart(item.alias) && !passes(item)
     if (has(part)) {
       // If a star has a column of that name already, DuckDB renames the later one.
@@ -33,11 +39,20 @@ export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: 
       node => !values.includes(node) && !(items.includes(node) && passes(node)),
     )
     const isRead = namesIn(others).flat().some(isPart) || renames.some(({ key }) => isPart(key.column))
-    if (values.some(isNull) || ((values.length > 0 || isGiven) && !isRead)) return { part, isMask: part !== 'timestamp' }
+    if ((values.length > 0 && values.every(isNull)) || ((values.length > 0 || isGiven) && !isRead))
+      return { part, isMask: part !== 'timestamp' }
     const isExcluded = items.some(star => star.relation_name === undefined && star.exclude_list?.some(isPart) === true)
-    const hides = (value: Node): boolean => value.column_names === undefined && folded(value.function_name ?? '') !== 'decode'
-    return isExcluded || (part !== 'timestamp' && values.some(hides)) ? { part, isMask: false } : []
+    return isExcluded || (part !== 'timestamp' && values.some(value => ownNameOf(value) === undefined)) ? { part, isMask: false } : []
   })
+}
+
+/** The name of the column or member that an expression only takes or decodes. */
+function ownNameOf(node: Node): string | undefined {
+  const last = (node['expr'] as Node | undefined) ?? (node.children ?? argumentsOf(node)).at(-1)
+  if (folded(node.function_name ?? '') === 'decode') return ownNameOf(argumentsOf(node)[0] ?? {})
+  // The parser takes `->` for a lambda.
+  const takesMember = /^(LAMBDA|(STRUCT|ARRAY|JSON)_EXTRACT\w*|->>)$/i.test(node.function_name ?? node.type ?? '')
+  return takesMember ? (last?.['literal'] as { text?: string } | undefined)?.text : node.column_names?.at(-1)
 }
 
 function isNull(node: Node): boolean {
