@@ -52,10 +52,10 @@ function filledIn(rows: readonly Row[], at: number): string[] {
 }
 
 /** Whether a column has text above figures, or the reverse. Figures in the other columns are then names. */
-function standsOut(cells: readonly string[], below: readonly Row[]): boolean {
+function standsOut(cells: readonly string[], below: readonly Row[], empty = /^$/): boolean {
   return cells.some((cell, at) => {
     const others = filledIn(below, at)
-    return !/^(|null|nan|n\/?a|\\n)$/i.test(cell) && others.length > 0 && others.every(other => isValue(other) !== isValue(cell))
+    return !empty.test(cell) && others.length > 0 && others.every(other => isValue(other) !== isValue(cell))
   })
 }
 
@@ -66,7 +66,7 @@ function figureIn(cells: readonly string[], below: readonly Row[]): string | und
 
 /** Returns a cell of the same kind as one below it. In a file of one row, any value will do. */
 function cellOfItsKind(cells: readonly string[], below: readonly Row[]): string | undefined {
-  const areFiguresNames = standsOut(cells, below)
+  const areFiguresNames = standsOut(cells, below, /^(|null|nan|n\/?a|\\n)$/i)
   return cells.find((cell, at) => {
     const [kind, others] = [kindOf(cell), filledIn(below, at)]
     if (areFiguresNames && isValue(cell)) return false

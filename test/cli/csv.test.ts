@@ -193,6 +193,7 @@ test('a header may have figures', async () => {
   assert.equal((await read('0,1,label\n0.5,0.25,cat\n'))[0], '{"0":0.5,"1":0.25,"label":"cat"}')
   for (const file of ['land,2021,2022\nfr,1,3\n', 'land,2021-01-01\nfr,1\n', 'metric,50%,99.9%\nms,3,9\n', 'id,0.5\n1,2\n', 'a,b\nx,y\n'])
     assert.equal((await read(file)).length, 1, `no warning for ${file}`)
+  assert.equal((await read(',NA,1.5\n0,3,2.5\n'))[0], '{"index":0,"NA":3,"1.5":2.5}')
 })
 
 test('times and exponents do not decide which row is the header', async () => {
