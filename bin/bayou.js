@@ -40,7 +40,7 @@ const allocatorIsSet =
  * checks each access instead. That is slower, so it is only for a low `ulimit -v`.
  */
 const smallMemories = '--disable-wasm-trap-handler'
-const addressFlags = addressSpaceBytes() < 64 * Math.pow(2, 30) && process.execArgv.indexOf(smallMemories) < 0 ? [smallMemories] : []
+const addressFlags = addressSpaceBytes() < 256 * Math.pow(2, 30) && process.execArgv.indexOf(smallMemories) < 0 ? [smallMemories] : []
 /** How often the child of `runOn` checks that its launcher still runs. */
 const launcherCheckMs = 200
 
