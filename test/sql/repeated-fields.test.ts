@@ -74,10 +74,13 @@ test('only what a message repeats is taken from it, and what another program has
   })
   const auto = valuesConfigOf({}, defaultConfig())
   const sample = Buffer.from('{"id":1,"the user":"a","consent":true,"req":{"n":1,"region":"x"},"items":[{"n":1}]}')
-  const batch = encodeBatch({ baseOffset: 0, records: [{ timestamp: 1, key: null, value: sample }] })
+  const time = (nanos: number) => `"2020-01-01T00:00:00.000000${nanos}Z"`
+  const times = Buffer.from(`{"timestamp":${time(111)},"ts":${time(111)}}`)
+  const batch = encodeBatch({ baseOffset: 0, records: [sample, times].map(value => ({ timestamp: 1, key: null, value })) })
   const metadata = await typing.columnsOf({ topic: 't', config: auto, table: null }, [batch])
   const fields = fieldsOf(metadata)
-  const stored = { id: 7, the_user: 'first', consent: true, req: { n: 1, region: 'eu' }, items: [{ n: 1 }] }
+  const nanos = { value_timestamp_nanos: 111, ts_nanos: 111 }
+  const stored = { ...nanos, id: 7, the_user: 'first', consent: true, req: { n: 1, region: 'eu' }, items: [{ n: 1 }] }
   const connect = '{"type":"struct","fields":[{"field":"id","type":"int64"}]}'
   const cases: [message: string, changes: object, before?: object][] = [
     ['{ "id": 1 }', {}],
@@ -88,6 +91,8 @@ test('only what a message repeats is taken from it, and what another program has
     ['{"req":{"n":1},"req":null}', { req: null }, { req: { n: 1, region: null } }],
     ['{"req":null,"req":{"n":2}}', { req: { n: 2, region: null } }, { req: null }],
     ['{"items":[{"n":1,"n":2,"more":1}]}', { items: [{ n: 2 }] }],
+    [`{"timestamp":${time(111)},"timestamp":${time(222)}}`, { value_timestamp_nanos: 222 }],
+    [`{"ts":${time(111)},"ts":${time(222)}}`, { ts_nanos: 222 }],
     ['\ufeff{"id":7,"id":2}', { id: 2 }],
     ['\0\0\0\0\u0001{"id":7,"id":2}', { id: 2 }],
     [`{"schema":${connect},"payload":{"id":7,"id":2}}`, { id: 2 }],

@@ -4,8 +4,8 @@ import { kind, skipSpace, skipValue } from '../../../storage/values/json/json-sy
 import { foundNumber } from '../../../storage/values/json/json-text.ts'
 import { treeOf } from '../../../storage/values/json-forms/json-tree.ts'
 import type { JsonItem, JsonValue } from '../../../storage/values/json-forms/json-tree.ts'
-import { columnName } from '../../../storage/values/value-fields.ts'
 import { lastValues, noteRepeats, notedRepeats, repeatedPaths } from '../calls.ts'
+import { keyOfFields } from '../fields/columns.ts'
 import { duckdb } from './duckdb.ts'
 import { hashesOf, mayRepeat } from './may-repeat.ts'
 import { ChunkStrings } from './string-column.ts'
@@ -114,9 +114,7 @@ function repeatsIn(bytes: Uint8Array, start: number, end: number): Repeat[] {
 function pathsText(repeats: readonly Repeat[]): string {
   const keys = new Set<string>()
   for (const path of repeats.flatMap(({ paths }) => paths))
-    for (const fields of path[0] === 'payload' ? [path, path.slice(1)] : [path]) {
-      const names = fields.map((name, depth) => columnName(name, depth === 0).toLowerCase())
-      for (const depth of names.keys()) keys.add(names.slice(0, depth + 1).join(' '))
-    }
+    for (const fields of path[0] === 'payload' ? [path, path.slice(1)] : [path])
+      for (const depth of fields.keys()) keys.add(keyOfFields(fields.slice(0, depth + 1)))
   return [...keys].map(key => `(${key})`).join('')
 }

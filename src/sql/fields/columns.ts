@@ -62,6 +62,11 @@ export function messageColumns(fields: readonly DeltaField[]): Column[] {
   return fields.some(({ name }) => name === templateColumn) ? columnsIn(typed, { names: [], fields: [], steps: [] }) : []
 }
 
+/** Returns the `key` of the columns for a path of fields. */
+export function keyOfFields(fields: readonly string[]): string {
+  return fields.map((name, depth) => columnName(name, depth === 0).toLowerCase()).join(' ')
+}
+
 function columnsIn(fields: readonly DeltaField[], parent: Pick<Column, 'names' | 'fields' | 'steps'>): Column[] {
   const around: Column[] = []
   for (const field of fields) {
@@ -70,8 +75,13 @@ function columnsIn(fields: readonly DeltaField[], parent: Pick<Column, 'names' |
     for (; type.kind === 'array' || type.kind === 'map'; type = type.kind === 'array' ? type.element : type.value)
       steps.push({ into: type.kind })
     const place = { names: [...parent.names, field.name], fields: [...parent.fields, fieldOf(field, parent.names.length === 0)], steps }
-    const key = place.fields.map((name, depth) => columnName(name, depth === 0).toLowerCase()).join(' ')
-    around.push({ ...place, key, type, around, children: type.kind === 'struct' ? columnsIn(type.fields, place) : [] })
+    around.push({
+      ...place,
+      key: keyOfFields(place.fields),
+      type,
+      around,
+      children: type.kind === 'struct' ? columnsIn(type.fields, place) : [],
+    })
   }
   return around
 }

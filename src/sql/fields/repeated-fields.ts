@@ -11,7 +11,7 @@ import { fileColumn, repeatedPaths, rowColumn } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import type { Job } from '../job.ts'
 import { identifier, literal, typeText } from '../sql-text.ts'
-import { messageColumns, valueAt, withDescendants } from './columns.ts'
+import { keyOfFields, messageColumns, valueAt, withDescendants } from './columns.ts'
 import type { Column } from './columns.ts'
 import { decodeRows, joinedWith } from './decoded-rows.ts'
 import type { FieldServices, TopicView } from './topic-view.ts'
@@ -100,8 +100,8 @@ async function typedAgain(
 }
 
 /** How `repeatedPaths` names the field of a column. The nanoseconds of a time belong to its field. */
-function keysOf({ key }: Column): string[] {
-  return [`(${key})`, `(${key.replace(/:nanos$/, '')})`]
+function keysOf({ fields }: Column): string[] {
+  return [/$/, /:nanos$/, /:timestamp:nanos$/].map(suffix => `(${keyOfFields(fields.with(-1, fields.at(-1)!.replace(suffix, '')))})`)
 }
 
 /** Returns SQL that takes a column from the decoded row `d` if the message repeats its field, and otherwise from the stored row `t`. */
