@@ -34,6 +34,8 @@ export interface Inspection {
   readonly readsBytesAsText: boolean
   /** Whether a JSON function reads `decode(value)`. */
   readonly parsesValue: boolean
+  /** All names that it then takes from JSON. Null if they are not known. */
+  readonly jsonNames: readonly string[] | null
   /** Which of the names `key` and `value` the statement casts to text. */
   readonly castToText: readonly string[]
   readonly namedValues: readonly NamedValue[]
@@ -116,12 +118,8 @@ export const lastValues = '__bayou_last_values'
  * parentheses. Unless the JSON list `names` is empty, it may overlook the repeats outside these top-level fields.
  */
 export const repeatedPaths = '__bayou_repeated_paths'
-/**
- * `noteRepeats(text, names, view)` is always NULL. It notes which of the `names` are repeated, and looks at no further chunk once it has
- * found one. `notedRepeats('{}', view)` returns them as a JSON list.
- */
-export const noteRepeats = '__bayou_note_repeats'
-export const notedRepeats = '__bayou_noted_repeats'
+/** `repeatedNames(bytes)` returns the repeated names, with U+0000 between them. It may leave out those that it has for an earlier row. */
+export const repeatedNames = '__bayou_repeated_names'
 
 /** Up to this many files, reading their footers is quicker than reading the statistics in the Delta log. */
 export const footersMax = 32

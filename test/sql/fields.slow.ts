@@ -111,6 +111,55 @@ describe('fields of messages', { concurrency: 2 }, () => {
     await expect('SELECT year(until), paid FROM endless', [[9999, null]])
   })
 
+  test('the search for repeated fields changes no statement, and knows each way to name one', async () => {
+    await create('guarded', 'bytes')
+    await flushed('guarded', '{"a":"x"}', '', null, '{"a":"x"}')
+    await expect("SELECT count(*) FROM guarded WHERE (decode(value) ->> 'a') = 'x' AND value <> ''", [[2]])
+    await create('spelled', 'bytes')
+    await flushed(
+      'spelled',
+      `{"a":1,"a":2,"it's":1,"it's":2,"x/y":1,"x/y":2,"@":1,"@":2}`,
+      String.raw`{"_a__b":1,"_\u0061__b":2}`,
+      '{"c_d":1,"c_d":2}',
+    )
+    for (const name of ['_a__b', 'c_d'])
+      await expect(`SELECT min(decode(value) ->> '${name}') AS a FROM spelled`, [['1']], new RegExp(`repeat "${name}"\\.`))
+    await expect("SELECT max(from_json(decode(value), {a: 'INT'}::JSON).a) FROM spelled", [[1]], /repeat "a"\./)
+    await expect("SELECT unnest(from_json(decode(value), {a: 'INT'}::JSON)) FROM spelled LIMIT 1", [[1]], /repeat "a"\./)
+    const paths = { "E'it\\'s'": /repeat "it's"\./, "'/x~1y'": /repeat "x\/y"\./, "'@'": /repeat "@"\./ }
+    for (const [path, warning] of Object.entries(paths))
+      await expect(`SELECT max(decode(value) ->> ${path}) FROM spelled`, [['1']], warning)
+  })
+
+  test('a key or value counts as bytes by its type, wherever it comes from', async () => {
+    await create('namesakes', 'bytes')
+    await flushed('namesakes', '{"a":{"b":1}}')
+    const [each, asJson, asText] = ['json_each(decode(t.value)) AS e', /JSON functions need decode/, /A cast of "value"/]
+    const cases = {
+      [`SELECT t.key::VARCHAR, e.value::VARCHAR, e.value ->> 'b', 1e999 FROM namesakes t, ${each}`]: [],
+      [`WITH m AS (SELECT e.* FROM namesakes t, ${each}) SELECT value::VARCHAR, key::TEXT FROM m`]: [],
+      "SELECT value::VARCHAR, value ->> 'a' FROM (SELECT decode(value) AS value FROM namesakes)": [],
+      "SELECT m.value::VARCHAR FROM (SELECT {'value': decode(value)} AS m FROM namesakes)": [],
+      [`SELECT t.value::VARCHAR, 1e999 FROM namesakes t, ${each}`]: [asText],
+      "SELECT m.value ->> 'a' FROM (SELECT arg_max(t, 1) AS m FROM namesakes t)": [asJson],
+      "SELECT m.value::VARCHAR FROM (SELECT {'value': value} AS m FROM namesakes)": [asText],
+      'SELECT value::VARCHAR FROM (SELECT payload AS value FROM (SELECT value AS payload FROM namesakes))': [asText],
+      'SELECT value::VARCHAR FROM (SELECT key, value FROM namesakes) AS t(key, value)': [asText],
+      'SELECT (SELECT max(t.value::VARCHAR) FROM range(1)) FROM namesakes t': [asText],
+      'SELECT json_array(value) FROM namesakes': [asJson],
+      'SELECT json_group_array(value) FROM namesakes': [asJson],
+      'PIVOT (SELECT value::VARCHAR AS text FROM namesakes) ON text': [asText],
+    }
+    for (const [sql, expected] of Object.entries(cases)) {
+      const { warnings } = await api.call('POST /sql', { sql })
+      assert.deepEqual(
+        warnings.map((warning, at) => expected[at]?.test(warning) || warning),
+        expected.map(() => true),
+        sql,
+      )
+    }
+  })
+
   test('a field that an object has twice has its last value', async () => {
     for (const format of ['auto', 'json', 'bytes']) {
       const [topic, usual] = [`twice_${format}`, format === 'bytes' ? [fromJson] : []]
@@ -133,7 +182,7 @@ describe('fields of messages', { concurrency: 2 }, () => {
       [['1', false]],
       repeatsN,
     )
-    await expect(`SELECT min((decode(value) -> 'o').n::INT) /* it's JSON */ FROM twice_bytes WHERE 'b' IN ('a', 'b')`, [[1]], repeatsN)
+    await expect(`SELECT min((decode(value) -> 'o').n::INT) /* it's JSON */ FROM twice_bytes WHERE 'b' IN ('c', 'b')`, [[1]], repeatsN)
     await expect(`SELECT min(${path}) FROM twice_json`, [['1']], repeatsN, /is NULL in 1 row/)
     await flushed('twice_bytes', '{"o":{"n":3},"n":4,"user-id":1,"user-id":2}')
     await expect(`SELECT min(${path}) FROM twice_bytes WHERE "offset" > 0`, [['3']])

@@ -4,11 +4,10 @@ import { test } from 'node:test'
 import { fc } from '../support/fast-check.ts'
 import { defaultConfig } from '../../src/config/settings.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
-import { fileColumn, rowColumn } from '../../src/sql/calls.ts'
+import { fileColumn, repeatedNames, rowColumn } from '../../src/sql/calls.ts'
 import { withLastValues as lastValuesIn } from '../../src/sql/child/last-values.ts'
 import { hashesOf, mayRepeat } from '../../src/sql/child/may-repeat.ts'
 import { valuesConfigOf } from '../../src/sql/derive/source-schemas.ts'
-import { repeatPattern } from '../../src/sql/fields/parsed-values.ts'
 import { withLastValues } from '../../src/sql/fields/repeated-fields.ts'
 import { identifier, literal, typeText } from '../../src/sql/sql-text.ts'
 import { fieldsOf } from '../../src/sql/tables.ts'
@@ -33,32 +32,54 @@ test('a repeated name keeps its first place, and all else its spelling', () => {
   assert.equal(lastValuesIn(text, 0, text.length)!.toString(), String.raw`{"a":{"b":2},"\u00e9" : [1.0,1.0],"":2,"\x":1,"\y":2}`)
 })
 
-test('the pattern matches the documents that repeat a name, and no others that are flat enough', async t => {
+test('the search finds each name that an object repeats, however it is spelled, and no other', async t => {
   const job = await jobInProcess(t)
-  const [used, others] = [
-    ['id', 'a/b', 'é😀', 'x"y'],
-    ['Id', 'z', '}'],
-  ]
+  const names = ['id', 'a/b', 'é😀', 'x"y', 'Id', 'z', '}']
   const escaped = (name: string) =>
     `"${name.replaceAll(/[^]/g, unit => `\\u${unit.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`)}"`
   const spelling = fc.constantFrom(JSON.stringify, escaped, (name: string) => `${JSON.stringify(name).replace('/', '\\/')}\n`)
-  const scalar = fc.constantFrom('1', '"id"', '"{"', '"\\\\"', '"\\"id\\":}"').map(text => ({ text, isRepeated: false }))
+  const scalar = fc.constantFrom('1', '"id"', '"{"', '"\\\\"', '"\\"id\\":}"').map(text => ({ text, repeated: [] }))
   const objectOf = (depth: number) =>
     fc
-      .array(fc.tuple(fc.constantFrom(...used, ...others), spelling, depth === 0 ? scalar : fc.oneof(scalar, objectOf(depth - 1))), {
+      .array(fc.tuple(fc.constantFrom(...names), spelling, depth === 0 ? scalar : fc.oneof(scalar, objectOf(depth - 1))), {
         maxLength: 3,
       })
       .map(members => ({
         text: `[{${members.map(([name, spell, { text }]) => `${spell(name)}:${text}`).join()}}]`,
-        isRepeated: members.some(
-          ([name, , one], at) => one.isRepeated || (used.includes(name) && members.findIndex(([other]) => other === name) < at),
+        repeated: members.flatMap(([name, , one], at) =>
+          one.repeated.concat(members.findIndex(([other]) => other === name) < at ? name : []),
         ),
       }))
-  const deep = { text: `{"id":${'{"z":'.repeat(30)}1${'}'.repeat(30)},"id":2}`, isRepeated: true }
-  const documents = [deep, ...fc.sample(objectOf(5), { numRuns: 400 })]
-  const texts = documents.map(({ text }) => literal(text)).join()
-  const { rows } = await job.select(`SELECT regexp_matches(unnest([${texts}]), ${literal(repeatPattern(used))})`, 1000)
-  for (const [at, { text, isRepeated }] of documents.entries()) assert.equal(rows[at]![0], isRepeated, text)
+  const deep = { text: `\ufeff{"id":${'{"z":'.repeat(30)}1${'}'.repeat(30)},"id":2}`, repeated: ['id'] }
+  const namesIn = async (documents: { text: string }[]) => {
+    const values = `unnest([${documents.map(({ text }) => literal(text)).join()}]) AS t(text)`
+    return new Set(
+      (await job.select(`SELECT unnest(string_split(${repeatedNames}(encode(text)), chr(0))) FROM ${values}`, 1000)).rows.flat(),
+    )
+  }
+  for (const documents of [[deep], ...fc.sample(fc.array(objectOf(5), { minLength: 1, maxLength: 5 }), { numRuns: 80 })])
+    assert.deepEqual(await namesIn(documents), new Set(documents.flatMap(({ repeated }) => repeated)), JSON.stringify(documents))
+})
+
+test('the names of a statement are known only if it takes texts at plain paths', async t => {
+  const job = await jobInProcess(t)
+  const cases = {
+    "(decode(value) ->> 'id')::INT AS other, json_valid(decode(value))": ['id'],
+    "decode(value)::JSON -> 'a' ->> '$.b.c', json_extract_string(decode(value), '/d/e-f')": ['a', 'b', 'c', 'd', 'e-f'],
+    "decode(value) -> 'a' -> 'b' ->> 'c', (decode(value) -> 'd') ->> 'e'": ['a', 'b', 'c', 'd', 'e'],
+    "(decode(value) -> 'a').b": null,
+    "((decode(value) ->> 'a')::JSON).b": null,
+    "(decode(value) ->> 'a')::STRUCT(b INT)[]": null,
+    "(decode(value) ->> 'a')::MAP(TEXT, INT)": null,
+    "decode(value) ->> 'a', from_json(decode(value), '{}')": null,
+    "decode(value) ->> 'a', (FROM json_each(decode(value)))": null,
+    'decode(value) ->> decode(key)': null,
+    "decode(value) ->> ['a', 'b']": null,
+    "decode(value) ->> '$.*'": null,
+    "decode(value) ->> 'é'": null,
+  }
+  for (const [items, names] of Object.entries(cases))
+    assert.deepEqual((await job.inspect(`SELECT ${items} FROM t`)).jsonNames?.toSorted() ?? null, names, items)
 })
 
 test('only what a message repeats is taken from it, and what another program has written stays', async t => {

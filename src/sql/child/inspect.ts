@@ -8,6 +8,7 @@ import { SqlError } from '../errors.ts'
 import { folded } from '../sql-text.ts'
 import { asSelect } from './as-select.ts'
 import { namesakesIn } from './namesakes.ts'
+import { jsonNamesIn } from './json-names.ts'
 import { namedValuesIn } from './named-values.ts'
 import { tableUsesOf } from './table-uses.ts'
 
@@ -94,6 +95,7 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
     ...columnNamesOf(statements[0]!),
     readsBytesAsText,
     parsesValue,
+    jsonNames: parsesValue ? jsonNamesIn(statements[0]!) : null,
     castToText: [...castToText],
     namedValues: namedValuesIn(statements[0]!),
     tableUses: await tableUsesOf(connection, statements[0]!),

@@ -1,37 +1,37 @@
 /** DuckDB's JSON functions take the first value of a repeated field, and consumers the last. These functions find and remove such repeats. */
-import type { DuckDBConnection } from '@duckdb/node-api'
+import type { DuckDBConnection, DuckDBType } from '@duckdb/node-api'
 import { kind, skipSpace, skipValue } from '../../../storage/values/json/json-syntax.ts'
 import { foundNumber } from '../../../storage/values/json/json-text.ts'
 import { treeOf } from '../../../storage/values/json-forms/json-tree.ts'
 import type { JsonItem, JsonValue } from '../../../storage/values/json-forms/json-tree.ts'
-import { lastValues, noteRepeats, notedRepeats, repeatedPaths } from '../calls.ts'
+import { lastValues, repeatedNames, repeatedPaths } from '../calls.ts'
 import { keyOfFields } from '../fields/columns.ts'
 import { duckdb } from './duckdb.ts'
-import { hashesOf, mayRepeat } from './may-repeat.ts'
+import { hashOfName, hashesOf, mayRepeat } from './may-repeat.ts'
 import { ChunkStrings } from './string-column.ts'
 
 type Results = (bytes: Uint8Array, start: number, end: number) => string | null | undefined
 
 const number = foundNumber()
+const utf8 = new TextDecoder()
 
 /** Defines the SQL functions of repeated fields, which `calls.ts` describes. */
 export function defineLastValues(connection: DuckDBConnection): void {
-  /** The arguments after the first are constants. If `resultsFor` returns null for them, all results are NULL. */
-  const define = (name: string, constants: number, resultsFor: (...given: string[]) => Results | null): void =>
+  const { BLOB, VARCHAR } = duckdb
+  /** The arguments after the first are constants, which `resultsFor` gets for each chunk. */
+  const define = (name: string, parameterTypes: DuckDBType[], resultsFor: (...given: string[]) => Results): void =>
     connection.registerScalarFunction(
       duckdb.DuckDBScalarFunction.create({
         name,
-        parameterTypes: Array.from({ length: 1 + constants }, () => duckdb.VARCHAR),
-        returnType: duckdb.VARCHAR,
-        // DuckDB would copy any other function into each filter that reads its result.
-        volatile: name === noteRepeats,
+        parameterTypes,
+        returnType: VARCHAR,
         mainFunction(_, input, output) {
           const [texts, count] = [new ChunkStrings(input, 0), input.rowCount]
-          const resultOf = resultsFor(...Array.from({ length: constants }, (__, at) => input.getColumnVector(1 + at).getItem(0) as string))
+          const resultOf = resultsFor(...parameterTypes.slice(1).map((__, at) => input.getColumnVector(1 + at).getItem(0) as string))
           for (let row = 0; row < count; row++) output.setItem(row, null)
-          texts.forEachRun(resultOf === null ? 0 : count, (bytes, start, __, firstRow, endRow) => {
+          texts.forEachRun(count, (bytes, start, __, firstRow, endRow) => {
             for (let row = firstRow, at = start; row < endRow; row++) {
-              const result = resultOf!(bytes, at, (at += texts.lengthAt(row)))
+              const result = resultOf(bytes, at, (at += texts.lengthAt(row)))
               if (typeof result === 'string') output.setItem(row, result)
             }
           })
@@ -39,22 +39,22 @@ export function defineLastValues(connection: DuckDBConnection): void {
         },
       }),
     )
-  const noted = new Map<string, Set<string>>()
-  define(lastValues, 0, () => (bytes, start, end) => withLastValues(bytes, start, end)?.toString())
-  define(repeatedPaths, 1, names => {
+  define(lastValues, [VARCHAR], () => (bytes, start, end) => withLastValues(bytes, start, end)?.toString())
+  define(repeatedPaths, [VARCHAR, VARCHAR], names => {
     const only = names === '[]' ? undefined : hashesOf(JSON.parse(names) as string[])
     return (bytes, start, end) => (mayRepeat(bytes, start, end, only) && pathsText(repeatsIn(bytes, start, end))) || null
   })
-  define(noteRepeats, 2, (names, view) => {
-    if (noted.has(view)) return null
-    const wanted = new Set(JSON.parse(names) as string[])
+  define(repeatedNames, [BLOB], () => {
+    const known = new Set<number>()
     return (bytes, start, end) => {
-      if (!mayRepeat(bytes, start, end)) return null
-      for (const { name } of repeatsIn(bytes, start, end)) if (wanted.has(name)) noted.set(view, (noted.get(view) ?? new Set()).add(name))
-      return null
+      if (!mayRepeat(bytes, start, end, undefined, known)) return null
+      // This drops a byte order mark, and replaces what is no UTF-8.
+      const text = Buffer.from(utf8.decode(bytes.subarray(start, end)))
+      const names = repeatsIn(text, 0, text.length).map(({ name }) => name)
+      for (const name of names) known.add(hashOfName(name))
+      return names.length === 0 ? null : names.join('\0')
     }
   })
-  define(notedRepeats, 1, view => () => JSON.stringify([...(noted.get(view) ?? [])]))
 }
 
 /** Returns JSON without the earlier values of its repeated fields, each at its first place. Returns null if it has none, or is no JSON. */

@@ -19,11 +19,19 @@ const outerObjects = new Float64Array(512)
 
 /** Hashes names for `mayRepeat`, which then ignores the case of their ASCII letters. */
 export function hashesOf(names: readonly string[]): Set<number> {
-  return new Set(names.map(name => Buffer.from(JSON.stringify(name))).map(text => hashOf(text, 1, text.length - 1, CASE_BIT)))
+  return new Set(names.map(name => hashOfName(name, CASE_BIT)))
 }
 
-/** True for all JSON that repeats a field, and for little else. With `only`, just these top-level fields and all within them count. */
-export function mayRepeat(bytes: Uint8Array, start: number, end: number, only?: ReadonlySet<number>): boolean {
+export function hashOfName(name: string, setBits = 0): number {
+  const text = Buffer.from(JSON.stringify(name))
+  return hashOf(text, 1, text.length - 1, setBits)
+}
+
+/**
+ * True for all JSON that repeats a field, and for little else. With `only`, just these top-level fields and all within them count. The
+ * names in `known` do not count.
+ */
+export function mayRepeat(bytes: Uint8Array, start: number, end: number, only?: ReadonlySet<number>, known?: ReadonlySet<number>): boolean {
   const table = entries
   const mask = table.length - 2
   const first = ++objects
@@ -45,12 +53,13 @@ export function mayRepeat(bytes: Uint8Array, start: number, end: number, only?: 
       if (!counts) continue
       const hash = hashOf(bytes, open, close)
       let slot = Math.imul(hash ^ (object - first), GOLDEN_RATIO) >>> Math.clz32(mask)
-      for (; table[(slot &= mask)]! >= first; slot += 2) if (table[slot] === object && table[slot + 1] === hash) return true
+      for (; table[(slot &= mask)]! >= first; slot += 2) if (table[slot] === object && table[slot + 1] === hash) break
+      if (table[slot]! >= first && known?.has(hash) !== true) return true
       table[slot] = object
       table[slot + 1] = hash
       if (4 * ++count < table.length) continue
       entries = new Float64Array(2 * table.length)
-      return mayRepeat(bytes, start, end, only)
+      return mayRepeat(bytes, start, end, only, known)
     } else if (byte === braceOpen) {
       if (++depth === outerObjects.length) return false
       outerObjects[depth] = object

@@ -18,8 +18,7 @@ import type { Column, NamedColumn } from './columns.ts'
 import { defaultWarnings, messagesIn } from './declared-defaults.ts'
 import { limitHints } from './fields-beyond-limit.ts'
 import { columnNameHints, escapeWarnings, hiddenFieldWarnings, recordWarnings, siblingWarnings, spellingWarnings } from './other-columns.ts'
-import { parsedValueWarnings, watchValues } from './parsed-values.ts'
-import { hasFirstValues, withLastValues } from './repeated-fields.ts'
+import { hasFirstValues, parsedValueWarnings, withLastValues } from './repeated-fields.ts'
 import { changeWarnings, changesOf, groupsOf, messagesOf } from './schema-history.ts'
 import type { SchemaChange } from './schema-change.ts'
 import { textOrderWarnings } from './text-order.ts'
@@ -76,7 +75,6 @@ export async function withMessageFields<T>(parts: FieldParts, select: () => Prom
       return await run()
     }
   }
-  for (const view of ofBytes) if (parsesValueOf(view, inspection)) await watchValues(job, view, parts.sql)
   await add([...inspection.unsureNames, ...ofBytes.flatMap(({ uses }) => uses.flatMap(({ rowNames }) => rowNames))], unfiltered)
   const result = await run()
   for (const view of views) warnings.push(...(added.get(view)?.warnings ?? []), ...(await checked(parts, view, added.get(view))))
@@ -85,10 +83,6 @@ export async function withMessageFields<T>(parts: FieldParts, select: () => Prom
 
 function storesBytes({ hasRecords, table }: TopicView): boolean {
   return hasRecords && table.files.length > 0 && messageColumns(table.fields).length === 0
-}
-
-function parsesValueOf({ hasRecords, uses }: TopicView, { parsesValue }: Inspection): boolean {
-  return parsesValue && hasRecords && uses.some(({ decoded }) => decoded.map(folded).includes('value'))
 }
 
 function unknownNameHint({ views, inspection }: FieldParts, added: ReadonlyMap<TopicView, AddedFields>, message: string): string {
@@ -140,9 +134,8 @@ async function checked({ job, sql, inspection, services }: FieldParts, view: Top
   }
   if (view.filter === 'false' || view.table.files.length === 0) return []
   await check('The order of texts', () => textOrderWarnings(job, view, added?.columns ?? []))
-  // Adding fields replaces the view that watches its values.
-  const isWatched = storesBytes(view) && (added?.columns.length ?? 0) === 0
-  if (parsesValueOf(view, inspection)) await check('The repeated fields', () => parsedValueWarnings(job, view, sql, isWatched))
+  if (inspection.parsesValue && view.hasRecords && view.uses.some(({ decoded }) => decoded.map(folded).includes('value')))
+    await check('The repeated fields', () => parsedValueWarnings(job, view, sql, inspection.jsonNames))
   if (view.hasRecords && inspection.castToText.length > 0) await check('The bytes', () => escapeWarnings(job, view, inspection.castToText))
   if (view.roots.length === 0) return warnings
 

@@ -1,24 +1,28 @@
 /**
- * Of a field that an object has twice, consumers take the last value. The columns that releases before 0.8.0 wrote have the first. This
- * gives a statement the last value, or else warns.
+ * Of a field that an object has twice, consumers take the last value. DuckDB's JSON functions take the first, and so did the columns that
+ * releases before 0.8.0 wrote. This gives a statement the last value, or else warns.
  */
 import { hasRepeatedFields } from '../../../storage/delta/column-flaws.ts'
 import type { TableFile } from '../../../storage/delta/table-file.ts'
 import { templateColumn } from '../../../storage/parquet/format/typed-chunks.ts'
 import { parseMarks } from '../../../storage/values/auto/marks.ts'
 import { lackMark } from '../../../storage/values/lack-marks.ts'
-import { fileColumn, repeatedPaths, rowColumn } from '../calls.ts'
+import { fileColumn, repeatedNames, repeatedPaths, rowColumn } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import type { Job } from '../job.ts'
-import { identifier, literal, typeText } from '../sql-text.ts'
+import { folded, identifier, literal, typeText } from '../sql-text.ts'
 import { keyOfFields, messageColumns, valueAt, withDescendants } from './columns.ts'
 import type { Column } from './columns.ts'
 import { decodeRows, joinedWith } from './decoded-rows.ts'
+import { listText } from './topic-view.ts'
 import type { FieldServices, TopicView } from './topic-view.ts'
 import { checkedRowsMax, hasFullMarks, valuesOf } from './values-as-bytes.ts'
 
 /** The text of a message without the id of its schema, and without a byte order mark. */
 const JSON_TEXT = String.raw`ltrim(decode("value"[CASE "value"[1:1] WHEN '\x00'::BLOB THEN 6 WHEN '\x01'::BLOB THEN 18 ELSE 1 END:], 'replace'), chr(65279))`
+const NAMES_MAX = 1000
+/** Up to this many names, a search for each in DuckDB is faster than one for all in JavaScript. */
+const FEW_NAMES = 4
 const REPEATS = identifier('(repeats)')
 
 /** Both warnings have these words. */
@@ -120,4 +124,27 @@ function lastValueOf(column: Column, repeated: ReadonlySet<string>): string {
   const fields = fieldsOf(column).map(field => `${identifier(field.names.at(-1)!)} := ${lastValueOf(field, repeated)}`)
   const packed = `CASE WHEN ${at('d', column)} IS NOT NULL OR ${keepsValue(column)} THEN struct_pack(${fields.join(', ')}) END`
   return `CASE WHEN ${isRepeated(column)} THEN ${fields.length === 0 ? at('d', column) : packed} ELSE ${at('t', column)} END`
+}
+
+/**
+ * Warns a statement that applies JSON functions to `value` if messages repeat one of its `names`. If these are not known, each name counts
+ * whose words the statement has (ADR 204).
+ */
+export async function parsedValueWarnings(job: Job, view: TopicView, sql: string, names: readonly string[] | null): Promise<string[]> {
+  const { topic, rows, filter } = view
+  const texts = `(SELECT "value", decode("value", 'replace') AS text FROM ${rows} WHERE ${filter})`
+  // LIKE is fast only without the wildcard `_`.
+  const isTwice = (name: string): string => `text LIKE ${literal(`%"${name}"%"${name}"%`.replaceAll('_', '%'))}`
+  const isSuspect =
+    names === null || names.length > FEW_NAMES ? 'true' : [String.raw`contains(text, '\u00')`, ...names.map(isTwice)].join(' OR ')
+  const repeated = `string_split(CASE WHEN ${isSuspect} THEN ${repeatedNames}("value") END, chr(0))`
+  const found = (await job.select(`SELECT DISTINCT unnest(${repeated}) FROM ${texts}`, NAMES_MAX, 'covered')).rows.flat() as string[]
+  const wordsOf = (text: string): string => ` ${folded(text)} `.replaceAll(/(~[01]|[^\p{L}\p{N}_])+/gu, ' ')
+  const words = wordsOf(sql)
+  const isWritten = (name: string): boolean => (wordsOf(name) === ' ' ? sql.includes(name || "''") : words.includes(wordsOf(name)))
+  const named = found.filter(name => names?.includes(name) ?? isWritten(name))
+  if (named.length === 0) return []
+  return [
+    `Messages of ${topic} repeat ${listText(named.map(identifier))}. JSON functions take ${firstValueWords}, and consumers the last. Name the field as a column instead.`,
+  ]
 }
