@@ -30,8 +30,8 @@ export interface Inspection {
   readonly columnNames: readonly string[]
   /** Names that are no error if their table lacks them: a subquery may use a column of the outer query, and `user` is also a function. */
   readonly unsureNames: readonly string[]
-  /** Whether the statement applies a JSON function to `key` or `value`, which returns null for a BLOB. */
-  readonly readsBytesAsText: boolean
+  /** Which of the names `key` and `value` the statement passes to a JSON function. */
+  readonly readAsJson: readonly string[]
   /** Whether a JSON function reads `decode(value)`. */
   readonly parsesValue: boolean
   /** All names that it then takes from JSON. Null if they are not known. */
@@ -194,6 +194,7 @@ export interface Calls {
   reset(input: null): boolean
   /** Throws unless the text is one query that reads only tables. */
   inspect(input: { readonly sql: string }): Inspection
+  bytesAsText(input: { readonly sql: string }): string[]
   /** Creates the view of a table, without its deleted rows. Only `select` can read it. */
   mount(input: MountedTable): null
   /** Adds files to the table that was mounted last. One message with all files of a large table would block the broker. */

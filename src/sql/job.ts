@@ -138,6 +138,12 @@ export class Job {
     return this.unlessEnded(this.#parts.child.call('inspect', { sql }))
   }
 
+  /** Returns those of the `names` (`key` and `value`) that may be bytes where an inspected statement makes text or JSON of them. */
+  async bytesAmong(names: readonly string[], sql: string): Promise<string[]> {
+    const bytes = names.length === 0 ? [] : await this.unlessEnded(this.#parts.child.call('bytesAsText', { sql }))
+    return names.filter(name => bytes.includes(name))
+  }
+
   /** For statements of the broker only: they may write into the folder, and cannot read the rows of tables. */
   async execute(sql: string): Promise<void> {
     await this.unlessEnded(this.#parts.child.call('execute', { sql }))

@@ -134,13 +134,14 @@ async function answer(
   }
   if (definitions.length > 0) await job.execute(definitions.join(';\n'))
 
-  const select = () => job.selectJson(withRenames(sql, renames), limit)
+  const renamed = withRenames(sql, renames)
+  const select = () => job.selectJson(renamed, limit)
   const { columns, rows, rowCount, cutAt } = await withMessageFields(
-    { job, sql, views, inspection, services: topics, warnings, keepsFirstValues },
+    { job, sql, renamed, views, inspection, services: topics, warnings, keepsFirstValues },
     select,
   )
   if (cutAt === 'bytes') warnings.push(`The result ends after ${rowCount} rows, because it may have at most 16 MiB.`)
-  if (inspection.readsBytesAsText && views.some(({ hasRecords }) => hasRecords))
+  if (views.some(({ hasRecords }) => hasRecords) && (await job.bytesAmong(inspection.readAsJson, renamed)).length > 0)
     warnings.push('The key and the value of a record are bytes: JSON functions need decode(value).')
   const tables = Array.from(sources.values(), ({ topic, table, current }) => ({
     name: topic.name,

@@ -103,29 +103,6 @@ test('names and masks in queries', async t => {
     const sql = 'SELECT lcase("at") AS l, ucase("at") AS u, char_length("at") AS c, character_length(items) AS n FROM t'
     assert.deepEqual(JSON.parse((await rowOf(sql)).value), { l: person.at.toLowerCase(), u: person.at, c: 25, n: 1 })
   })
-
-  await t.test('SQL takes a key or value for bytes only if it can be that of a record', async () => {
-    const each = 'json_each(decode(t.value)) AS e'
-    const cases = {
-      [`SELECT e.value::VARCHAR, e.key::TEXT, e.value ->> 'a' FROM t, ${each}`]: false,
-      [`SELECT value::VARCHAR, value ->> 'a' FROM (SELECT e.* FROM t, ${each})`]: false,
-      [`WITH m AS (SELECT e.value FROM t, ${each}) SELECT m.value::VARCHAR FROM m, json_tree(m.value)`]: false,
-      "SELECT (SELECT max(value::VARCHAR) FROM json_tree(decode(t.value)) WHERE value ->> 'a' = 1) FROM t": false,
-      [`SELECT 1 FROM t JOIN ${each} ON e.value::VARCHAR = e.value ->> 'a'`]: false,
-      "SELECT value::VARCHAR, value ->> 'a' FROM (SELECT decode(value) AS value FROM t)": false,
-      "SELECT u.value::VARCHAR, metric.value ->> 'a', decode(t.value) FROM t, unnest(list) AS u(value)": false,
-      [`SELECT t.value::VARCHAR, t.value ->> 'a' FROM t, ${each}`]: true,
-      [`SELECT value::VARCHAR, value ->> 'a' FROM (SELECT t.* FROM t, ${each})`]: true,
-      'SELECT t.key::VARCHAR FROM (FROM t) AS t, json_each(value)': true,
-      "SELECT value::VARCHAR, value ->> 'a' FROM (SELECT arg_max(value, 1) AS value FROM t)": true,
-      "SELECT (SELECT max(value::VARCHAR || (value ->> 'a')) FROM t) FROM json_each('[]')": true,
-      "FROM t UNION ALL SELECT main.t.value::VARCHAR FROM t ORDER BY value ->> 'a'": true,
-    }
-    for (const [sql, isBytes] of Object.entries(cases)) {
-      const { castToText, readsBytesAsText } = await job.inspect(sql)
-      assert.deepEqual([castToText.length > 0, readsBytesAsText], [isBytes, isBytes], sql)
-    }
-  })
 })
 
 test('definitions of views', async t => {

@@ -6,7 +6,7 @@ import { SqlError, pastLimit, pastMemory } from '../errors.ts'
 import { literal } from '../sql-text.ts'
 import { duckdb } from './duckdb.ts'
 import { hintFor } from './hints.ts'
-import { inspect } from './inspect.ts'
+import { bytesAsText, inspect } from './inspect.ts'
 import { defineLastValues } from './last-values.ts'
 import { jsonValue } from './json-values.ts'
 import { disabledOptimizers } from './mount.ts'
@@ -82,6 +82,7 @@ export class Database {
       if (!this.#hasTime) await fixTime(this.#connection)
       this.#hasTime = true
       if (name === 'inspect') return await inspect(this.#connection, input.sql)
+      if (name === 'bytesAsText') return await bytesAsText(this.#connection, input.sql)
       if (name === 'encodeRows') {
         const { encodeRows } = await import('./encode-rows.ts')
         return await this.#tables.select(input, () => encodeRows(this.#connection, input))

@@ -7,9 +7,11 @@ import type { Inspection, TableReference } from '../calls.ts'
 import { SqlError } from '../errors.ts'
 import { folded } from '../sql-text.ts'
 import { asSelect } from './as-select.ts'
-import { namesakesIn } from './namesakes.ts'
+import type { PlanNode } from './derive/bound-plan.ts'
+import { nodesOf } from './derive/tree.ts'
 import { jsonNamesIn } from './json-names.ts'
 import { namedValuesIn } from './named-values.ts'
+import { planOf } from './scan/plan.ts'
 import { tableUsesOf } from './table-uses.ts'
 
 interface Node {
@@ -43,6 +45,7 @@ const TABLE_FUNCTIONS = new Set([
 /** These would reveal values that views hide: the first plans a text as SQL, and the second returns bounds that include deleted rows. */
 const REFUSED_FUNCTIONS = new Set(['json_serialize_plan', 'stats'])
 const FUNCTION_SCHEMAS = new Set(['system', 'main', 'pg_catalog'])
+const BYTES = ['key', 'value']
 const ONLY_QUERIES = 'SELECT, WITH, FROM, VALUES, DESCRIBE, SUMMARIZE, PIVOT, UNPIVOT and EXPLAIN are possible.'
 
 /** Rejects with SqlError, or with DuckDB's error for wrong syntax. */
@@ -60,13 +63,12 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
   if (statements.length !== 1) throw new SqlError('invalid', `one statement is needed, but the text has ${statements.length}`)
 
   const references: TableReference[] = []
-  const [castToText, namesakes] = [new Set<string>(), namesakesIn(statements[0]!)]
-  const isBytes = (node: Node | undefined): boolean => /^(key|value)$/i.test(node?.column_names?.at(-1) ?? '') && !namesakes.has(node!)
-  let [readsBytesAsText, parsesValue] = [false, false]
+  const [readAsJson, castToText] = [new Set<string>(), new Set<string>()]
+  let parsesValue = false
   const visit = (node: Node, ctes: readonly string[]): void => {
     assertReading(node)
-    readsBytesAsText ||= node.type === 'FUNCTION' && isBytes(jsonOperandOf(node))
-    if (isBytes(textOperandOf(node))) castToText.add(textOperandOf(node)!.column_names!.at(-1)!.toLowerCase())
+    if (node.type === 'FUNCTION') readAsJson.add(columnOf(jsonOperandOf(node)))
+    castToText.add(columnOf(textOperandOf(node)))
     parsesValue ||= isDecodedValue(jsonOperandOf(node))
     const path = node.qualified_name?.path ?? []
     if (node.type === 'BASE_TABLE' && !namesCte(path, ctes)) {
@@ -93,13 +95,26 @@ export async function inspect(connection: DuckDBConnection, sql: string): Promis
   return {
     references,
     ...columnNamesOf(statements[0]!),
-    readsBytesAsText,
+    readAsJson: BYTES.filter(name => readAsJson.has(name)),
     parsesValue,
     jsonNames: parsesValue ? jsonNamesIn(statements[0]!) : null,
-    castToText: [...castToText],
+    castToText: BYTES.filter(name => castToText.has(name)),
     namedValues: namedValuesIn(statements[0]!),
     tableUses: await tableUsesOf(connection, statements[0]!),
   }
+}
+
+/**
+ * Returns which of `key` and `value` may be bytes where a statement makes text or JSON of them. Others of these names, such as the columns
+ * of `json_each`, differ by their type. The statement must have passed `inspect`, and its views must exist.
+ */
+export async function bytesAsText(connection: DuckDBConnection, sql: string): Promise<string[]> {
+  const plan = await planOf(connection, sql, false)
+  if (plan === null) return BYTES
+  const conversions = ([...nodesOf(plan)] as PlanNode[]).filter(({ qname }) => /json|cast/.test(qname?.path.at(-1) ?? ''))
+  const bytes = conversions.flatMap(({ children = [] }) => children).filter(({ return_type: type }) => type?.id === 'BLOB')
+  const names = bytes.map(({ alias = '' }) => folded(alias))
+  return names.every(name => BYTES.includes(name)) ? names : BYTES
 }
 
 function columnNamesOf(statement: Node): Pick<Inspection, 'columnNames' | 'unsureNames'> {
@@ -179,7 +194,11 @@ function firstArgumentOf(node: Node): Node | undefined {
   return (node['arguments'] as Node[] | undefined)?.[0]?.['expression'] as Node | undefined
 }
 
+function columnOf(node: Node | undefined): string {
+  return folded(node?.column_names?.at(-1) ?? '')
+}
+
 function isDecodedValue(node: Node | undefined): boolean {
   if (node?.['class'] === 'CAST') return isDecodedValue(node['child'] as Node)
-  return node?.type === 'FUNCTION' && functionOf(node) === 'decode' && /^value$/i.test(firstArgumentOf(node)?.column_names?.at(-1) ?? '')
+  return node?.type === 'FUNCTION' && functionOf(node) === 'decode' && columnOf(firstArgumentOf(node)) === 'value'
 }

@@ -29,6 +29,8 @@ import { asBytesWarnings } from './values-as-bytes.ts'
 export interface FieldParts {
   readonly job: Job
   readonly sql: string
+  /** The statement as it runs, with the names of its views. */
+  readonly renamed: string
   readonly keepsFirstValues: boolean
   readonly views: readonly TopicView[]
   readonly inspection: Inspection
@@ -121,7 +123,8 @@ function namedIn({ table, roots, uses }: TopicView, all = messageColumns(table.f
 }
 
 /** Runs the checks of a view and returns their warnings. A check that fails becomes a warning, and does not fail the query. */
-async function checked({ job, sql, inspection, services }: FieldParts, view: TopicView, added: AddedFields | undefined): Promise<string[]> {
+async function checked(parts: FieldParts, view: TopicView, added: AddedFields | undefined): Promise<string[]> {
+  const { job, sql, renamed, inspection, services } = parts
   const warnings: string[] = []
   const check = async (what: string, find: () => Promise<string[]>): Promise<void> => {
     await job.pauseFor(view.table)
@@ -136,7 +139,8 @@ async function checked({ job, sql, inspection, services }: FieldParts, view: Top
   await check('The order of texts', () => textOrderWarnings(job, view, added?.columns ?? []))
   if (inspection.parsesValue && view.hasRecords && view.uses.some(({ decoded }) => decoded.map(folded).includes('value')))
     await check('The repeated fields', () => parsedValueWarnings(job, view, sql, inspection.jsonNames))
-  if (view.hasRecords && inspection.castToText.length > 0) await check('The bytes', () => escapeWarnings(job, view, inspection.castToText))
+  if (view.hasRecords && inspection.castToText.length > 0)
+    await check('The bytes', async () => escapeWarnings(job, view, await job.bytesAmong(inspection.castToText, renamed)))
   if (view.roots.length === 0) return warnings
 
   const top = messageColumns(view.table.fields)

@@ -110,7 +110,7 @@ export async function scansOf(connection: DuckDBConnection, sql: string, limit: 
   })
 }
 
-async function planOf(connection: DuckDBConnection, sql: string): Promise<Operator | null> {
+export async function planOf(connection: DuckDBConnection, sql: string, isOptimized = true): Promise<Operator | null> {
   const settings = await connection.runAndReadAll(
     `SELECT current_setting('disabled_optimizers'), string_agg(name, ',') FROM duckdb_optimizers() WHERE name NOT IN string_split($1, ' ')`,
     [OPTIMIZERS],
@@ -118,7 +118,7 @@ async function planOf(connection: DuckDBConnection, sql: string): Promise<Operat
   const [usual, others] = settings.getRows()[0] as [string, string]
   // Without the verification, DuckDB 2.0.0 leaves stale types in the plan, and then fails to serialize it.
   await connection.run(`SET disabled_optimizers = '${others}'; SET debug_verify_column_bindings = true`)
-  const serialized = await connection.runAndReadAll('SELECT json_serialize_plan($1::VARCHAR, optimize := true)', [sql])
+  const serialized = await connection.runAndReadAll(`SELECT json_serialize_plan($1::VARCHAR, optimize := ${isOptimized})`, [sql])
   await connection.run(`SET disabled_optimizers = '${usual}'; SET debug_verify_column_bindings = false`)
   const text = (serialized.value(0, 0) as string).replace(TOKEN, token => (token.startsWith('"') ? token : `"${token}"`))
   const { plans = [] } = JSON.parse(text) as { plans?: Operator[] }
