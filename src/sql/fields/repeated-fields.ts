@@ -105,7 +105,8 @@ async function typedAgain(
 
 /** How `repeatedPaths` names the field of a column. The nanoseconds of a time belong to its field. */
 function keysOf({ fields }: Column): string[] {
-  return [/$/, /:nanos$/, /:timestamp:nanos$/].map(suffix => `(${keyOfFields(fields.with(-1, fields.at(-1)!.replace(suffix, '')))})`)
+  const names = [/$/, /:nanos$/, /:timestamp:nanos$/].map(suffix => fields.at(-1)!.replace(suffix, ''))
+  return names.map(name => `(${keyOfFields([...fields.slice(0, -1), name])})`)
 }
 
 /** Returns SQL that takes a column from the decoded row `d` if the message repeats its field, and otherwise from the stored row `t`. */
