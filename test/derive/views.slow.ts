@@ -151,6 +151,11 @@ test('definitions of views', async t => {
       [false, false, false],
     )
     assert.equal(await says(filter, { skipFiltered: false }), false)
+    const joined = (kind: string) =>
+      says(`SELECT id, label FROM states ${kind} JOIN (VALUES (1, 'a')) AS v(code, label) ON code = id`, {
+        configs: { 'cleanup.policy': 'compact' },
+      })
+    assert.deepEqual([await joined('LEFT'), await joined('INNER')], [false, true])
   })
 
   await t.test('the fields that a query names get columns beside a wide star', async () => {

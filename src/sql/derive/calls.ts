@@ -148,6 +148,8 @@ export interface Findings {
   readonly outlines: readonly (Outline | null)[]
   /** Whether a record can yield no row. */
   readonly mayDrop: boolean
+  /** The same, but an outer join does not count. */
+  readonly filters: boolean
   /** Whether the query has a single source, and that source has the changes of a database. */
   readonly readsChanges: boolean
   /** Whether one of the query's own conditions tells deletes from other records. */

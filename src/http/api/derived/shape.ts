@@ -153,7 +153,7 @@ function completed(
   if (passesDeletes)
     warnings.push(`A record of ${stateful.name} that yields no row becomes a tombstone, so that deleted keys leave ${name} too.`)
   else if (droppedDeletes) warnings.push(`The deletes of ${(stateful ?? deleting[0]!).name} do not reach ${name} ${when}.`)
-  if (findings.mayDrop && skipsFiltered === undefined && makesTombstones(shaped, topic, config))
+  if (findings.filters && skipsFiltered === undefined && makesTombstones(shaped, topic, config))
     warnings.push(
       `Readers of ${name} see the key and timestamp of each record that yields no row, as a tombstone, even if that key never had a row. To hide them, set the query with --skip-filtered. Deleted keys, and those that stop matching, then stay.`,
     )

@@ -271,7 +271,7 @@ async function shapesOf({ tree, typed, copies, sqlOf, binds }: Bound, members: U
 
 async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared: Declarations['declared']) {
   const { written, given, outputs, parts, copies, outputsWith } = bound
-  const { uses, passed, mayDrop, readsChanges, choosesDeletes, passesTruncates } = bound.rewriter
+  const { uses, passed, mayDrop, filters, readsChanges, choosesDeletes, passesTruncates } = bound.rewriter
   const used = new Set(shapes.flatMap(({ fields }) => columnsOf(fields).map(({ names }) => folded(names.join('.')))))
   // If a source has times with nanoseconds, a time that the query passes on unchanged becomes a text, which keeps them. So the computed
   // outputs that are still timestamps have only microseconds. They are collected for a warning.
@@ -296,6 +296,7 @@ async function findingsOf(bound: Bound, shapes: readonly SourceShape[], declared
     outlines: given.map(({ fields }, at) => outlineOf(parts, copies[at]!, fields)),
     declared: [...declared].flatMap(([path, { isSeen }]) => (!isSeen || used.has(folded(path)) ? path : [])),
     mayDrop,
+    filters,
     readsChanges,
     choosesDeletes,
     fillsAfter: fillsAfter(written),

@@ -41,6 +41,8 @@ export class Rewriter {
   multiplies = false
   /** Whether a record can yield no row. */
   mayDrop = false
+  /** The same, but an outer join does not count. */
+  filters = false
   readonly passed: PassedFields
   /** Parts of the record that the query names without a qualifier, which would be refused if messages had such a field. */
   readonly bare: readonly string[]
@@ -196,7 +198,8 @@ export class Rewriter {
     this.#noteKey(select, tables, branches.length > 0)
     if (selectsOf(this.#root).includes(select) && use !== undefined)
       for (const item of items) if (!this.passed.items.has(item)) passItem(item, alias, use, names)
-    this.mayDrop ||= where !== undefined || from!.type === 'JOIN'
+    this.filters ||= where !== undefined
+    this.mayDrop ||= this.filters || from!.type === 'JOIN'
     const order = [...branches.map(integer), ...tables.positions].reduce((list, next) => call('list_append', list, next), column(orderName))
     select.select_list = [...items, { ...column(rowName), alias: rowName }, { ...order, alias: orderName }]
     if (this.passed.hasTexts)
@@ -206,7 +209,7 @@ export class Rewriter {
       select.select_list.push({ ...call('concat', ...positions), alias: positionsName })
     }
     if (!expressions.some(node => this.#unnests(node))) return select
-    this.multiplies = this.mayDrop = true
+    this.multiplies = this.mayDrop = this.filters = true
     // The rows of one list leave a SELECT in their order, but a later join may shuffle them.
     return replacing(select, orderName, call('list_append', column(orderName), rowNumber))
   }
@@ -322,6 +325,7 @@ export class Rewriter {
     const keepsOthers = (left && !['INNER', 'LEFT', 'SEMI', 'ANTI'].includes(kind)) || (right && !['INNER', 'RIGHT'].includes(kind))
     if (keepsOthers) throw refusal('a join that yields rows without a record', 'Put the topic on the left of an inner or a LEFT JOIN.')
     this.multiplies ||= matched === tables
+    this.filters ||= (left && kind !== 'LEFT') || (right && kind !== 'RIGHT')
     return left || right
   }
 
