@@ -25,7 +25,6 @@ import type { Documents } from './documents.ts'
 import { newMisses } from './encoding.ts'
 import type { SourceOptions } from './encoding.ts'
 import { locate } from './locate.ts'
-import { withNamedLayouts } from './named-layouts.ts'
 import { isTime } from '../nanoseconds.ts'
 import { columnsOf, leafPathOf, leafTypeOf, relationOf, tableFields } from '../relations.ts'
 import { unspelledIn } from '../typed-fields.ts'
@@ -120,11 +119,7 @@ export async function typeRecords(connection: DuckDBConnection, typing: Typing):
   const encoder =
     named.length === 0
       ? null
-      : new ValueEncoder(
-          { ...withNamedLayouts(options, named), columnsMax, table: shape.fields, added: [] },
-          memory.takeSpare(),
-          new ColumnKernel(),
-        )
+      : new ValueEncoder({ ...options, columnsMax, table: shape.fields, added: [] }, memory.takeSpare(), new ColumnKernel())
   const [misfits, missedSince] = [new Map<number, Map<Column, Column | null>>(), missesOf(named, shape.exact ?? [])]
   const misfit = (row: number, column: Column, other: Column | null): unknown =>
     misfits.set(row, (misfits.get(row) ?? new Map<Column, Column | null>()).set(column, other))
