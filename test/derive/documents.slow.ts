@@ -2,12 +2,18 @@
 import assert from 'node:assert/strict'
 import { hash } from 'node:crypto'
 import { test } from 'node:test'
+import { planOf } from '../../src/sql/derive/plan.ts'
 import { jobInProcess } from '../sql/in-process.ts'
-import { record } from '../storage/values/layouts/support.ts'
+import { bytesOf, record } from '../storage/values/layouts/support.ts'
 import { avroCase, connectCase, outputOf, protobufCase } from './documents/generated.ts'
 import * as release from './in-process.ts'
 
-const { compiled, register } = release
+const { compiled, register, subjects } = release
+/** Registers a schema, and returns a function that puts its id in front of bytes, which may be given in hex. */
+const writerOf = (schema: string | object) => {
+  const prefix = typeof schema === 'string' ? register('PROTOBUF', schema) : register('AVRO', JSON.stringify(schema))
+  return (...parts: (string | Buffer)[]) => Buffer.concat([prefix, ...parts.map(part => (typeof part === 'string' ? bytesOf(part) : part))])
+}
 const field = (number: number, content: Buffer) => {
   const length = content.length < 128 ? [content.length] : [(content.length % 128) + 128, content.length >> 7]
   return Buffer.concat([Buffer.of(8 * number + 2, ...length), content])
@@ -38,12 +44,12 @@ test('documents of messages with a schema', async t => {
       links => Array.from({ length: links - 1 }).reduce(inner => Buffer.concat([Buffer.of(8, 1), field(2, inner)]), Buffer.of(8, 1)),
     ],
   }
-  for (const [type, [schema, bytesOf]] of Object.entries(chains))
+  for (const [type, [schema, chainOf]] of Object.entries(chains))
     await t.test(`${type}: a message of 500 levels is decoded, and a deeper one fails with the reason`, async () => {
       const prefix = register(type, type === 'AVRO' ? JSON.stringify(schema) : schema)
       // The short chains come first, so that the encoder has seen many values without the field.
       const lengths = [...Array.from({ length: 40 }, () => 1), 3, 500, 501]
-      const values = lengths.map(links => Buffer.concat([prefix, bytesOf(links)]))
+      const values = lengths.map(links => Buffer.concat([prefix, chainOf(links)]))
       const chain = (links: number) => `${'{"id":1,"next":'.repeat(links)}null${'}'.repeat(links)}`
       for (const list of ['id, next', '* REPLACE (1 AS id)', 'id, coalesce(next, NULL) AS next']) {
         const { run } = await compiled(job, `SELECT ${list} FROM t WHERE id > 0`, { t: [values[40]] })
@@ -69,5 +75,104 @@ test('documents of messages with a schema', async t => {
     )
     const { values: rows, failed } = await (await compiled(job, 'SELECT ping, part, days FROM t', { t: values })).run()
     assert.deepEqual([rows, failed], [['{"ping":{},"part":[{"n":7},{"n":null}],"days":[null]}'], ['1 type days']])
+  })
+
+  const resultOf = async (sql: string, values: Buffer[], read = planOf) => {
+    const { values: rows, failed, notes } = await (await compiled(job, sql, { t: values.slice(0, 1) }, read)).run(values)
+    return { rows, failed, leftOut: notes.fields }
+  }
+
+  await t.test('a value that begins like a negative id fails alone', async () => {
+    const avro = writerOf(record('Small', { id: 'int' }))
+    const { rows, failed } = await resultOf('SELECT id FROM t', [avro('02'), bytesOf('00 ff010203 0405'), avro('04')])
+    assert.deepEqual([rows, failed], [['{"id":1}', '{"id":2}'], ['1 schema']])
+  })
+
+  await t.test("the topic's subject wins over the id of another subject, which counts if only it fits", async () => {
+    const own = writerOf(record('Own', { head: { type: 'fixed', name: 'Head', size: 6 }, id: 'int' }))
+    const foreign = writerOf(record('Foreign', { id: 'int', text: 'string' }))
+    subjects.set('own', own().readInt32BE(1))
+    const withSubject = (stored: { plan: string }) => {
+      const plan = planOf(stored)
+      return { ...plan, sources: [{ ...plan.sources[0], configs: { 'bayou.value.subject': 'own' } }] }
+    }
+    const values = [own('000000000000 02'), foreign('04 00'), foreign('06 02 78')]
+    for (const list of ['id', 'id + 0 AS id']) {
+      const { rows, failed } = await resultOf(`SELECT ${list} FROM t`, values, withSubject)
+      assert.deepEqual([rows, failed], [['{"id":1}', '{"id":0}', '{"id":3}'], []], list)
+    }
+  })
+
+  await t.test('a star leaves out the fields that are added to an empty or recursive part, or that replace bytes', async () => {
+    const schemaOf = (more: string, blob: string) => `syntax = "proto3";
+      message M { int32 id = 1; Login login = 2; ${blob} blob = 3; Node node = 4; } message Login { ${more} }
+      message Node { map<string, Node> named = 1; repeated Node kids = 2; ${more} }`
+    const [before, after] = [writerOf(schemaOf('', 'bytes')), writerOf(schemaOf('string email = 9;', 'Login'))]
+    const email = field(9, Buffer.from('secret'))
+    const node = field(2, field(2, field(1, Buffer.concat([field(1, Buffer.from('k')), field(2, email)]))))
+    const later = after(field(2, email), field(3, email), field(4, node))
+    const { rows, leftOut } = await resultOf('SELECT * EXCLUDE (id) FROM t', [before('1200'), later])
+    const tree = { named: {}, kids: [{ named: {}, kids: [{ named: { k: { named: {}, kids: [] } }, kids: [] }] }] }
+    assert.deepEqual(rows.map(JSON.parse), [
+      { login: {}, blob: '', node: null },
+      { login: {}, blob: {}, node: tree },
+    ])
+    assert.deepEqual(leftOut.slice(0, 2), ['login.email', 'blob.email'])
+
+    const linkOf = (more: object) => record('Chain', { id: 'int', meta: record('Meta', more), next: ['null', 'int', 'Chain'] })
+    const avro = [writerOf(linkOf({}))('02 00'), writerOf(linkOf({ email: 'string' }))('02 0278 04 04 0278 02 06')]
+    const linked = await resultOf('SELECT * EXCLUDE (id) FROM t', avro)
+    assert.equal(linked.rows[1], '{"meta":{},"next":{"int":null,"Chain":{"id":2,"meta":{},"next":{"int":3,"Chain":null}}}}')
+  })
+
+  await t.test('Protobuf that is not valid for its schema fails, whichever fields the query takes', async () => {
+    const proto = writerOf(`syntax = "proto2"; message M { optional int32 id = 1; optional Part part = 2; required int32 must = 3; }
+      message Part { optional int32 n = 1; optional Part2 inner = 2; } message Part2 { required int32 must = 1; }`)
+    // A text in place of a message, and messages without their required fields.
+    const values = [proto('0801 1800'), proto('1800', field(2, Buffer.from('heartbeat'))), proto('0801'), proto('1800 1202 1200')]
+    for (const sql of ['SELECT id + 0 AS id FROM t', 'SELECT * FROM t WHERE id > 0', 'SELECT id FROM t', 'SELECT part.n FROM t'])
+      assert.deepEqual((await resultOf(sql, values)).failed, ['1 unreadable', '2 unreadable', '3 unreadable'], sql)
+  })
+
+  await t.test('a time that no column can hold fails its record if an expression reads it from an unnested list', async () => {
+    const proto = writerOf(`syntax = "proto3"; import "google/protobuf/timestamp.proto";
+      message M { repeated Item items = 1; } message Item { int32 n = 1; google.protobuf.Timestamp at = 2; }`)
+    const values = ['0801', '08 8080f9c0c1c48203'].map(seconds => proto(field(1, field(2, bytesOf(seconds)))))
+    const of = (list: string) => resultOf(`SELECT ${list} FROM t, unnest(items) u(i)`, values)
+    assert.deepEqual(await of('year(i.at) AS y'), { rows: ['{"y":1970}'], failed: ['1 type items'], leftOut: [] })
+    assert.deepEqual((await of('i.n + 1 AS n')).failed, [])
+  })
+
+  await t.test('the lists of Protobuf and the unions of Avro add no level, as in a table', async () => {
+    const proto = writerOf('syntax = "proto3"; message Tree { repeated Tree kids = 1; repeated int32 n = 2; }')
+    const avro = writerOf(record('Either', { kids: ['int', 'Either'] }))
+    const treeOf = (levels: number) => proto(Array.from({ length: levels - 1 }).reduce(inner => field(1, inner), bytesOf('1001')))
+    for (const valueOf of [treeOf, (levels: number) => avro(`${'02'.repeat(levels - 1)}0002`)])
+      for (const list of ['kids', "kids, kids ->> '$.x' AS x", '*, 1 AS one']) {
+        const { rows, failed } = await resultOf(`SELECT ${list} FROM t`, [2, 500, 502].map(valueOf))
+        assert.deepEqual([rows[1].split('"kids"').length - 1, failed], [500, ['2 unreadable']], list)
+      }
+  })
+
+  await t.test('a plan of release 0.8.0 copies recursive and empty parts as Base64, as the readers of its rows expect', async () => {
+    const ofRelease080 = (stored: { plan: string }) => ({ ...planOf(stored), isChecked: undefined })
+    const proto = writerOf(`syntax = "proto3"; message M { int32 id = 1; Ping ping = 2; M child = 3; Node node = 4; }
+      message Ping {} message Node { repeated Node kids = 1; map<string, M> named = 2; }`)
+    const avro = writerOf(record('Old', { id: 'int', ping: record('Ping', {}), child: ['null', 'Old'], node: ['int', 'Old'] }))
+    for (const [value, row] of [
+      [proto('1200 1a020802 220b 0a020a00 1205 0a016b 1200'), '{"ping":"","child":"CAI=","node":{"kids":["CgA="],"named":{"k":""}}}'],
+      [avro('02 02 04000002 02 06000002'), '{"ping":"","child":"BAAAAg==","node":{"int":null,"Old":"BgAAAg=="}}'],
+    ])
+      for (const list of ['ping, child, node', '* EXCLUDE (id)'])
+        assert.deepEqual((await resultOf(`SELECT ${list} FROM t`, [value], ofRelease080)).rows, [row])
+  })
+
+  await t.test('a small message whose absent fields would fill the memory fails alone', async () => {
+    const kinds = Array.from({ length: 100 }, (_, at) => `int32 ${'kind'.repeat(50)}${at} = ${at + 2};`)
+    const proto = writerOf(`syntax = "proto3"; message Wide { repeated Wide kids = 1; oneof kind { ${kinds.join(' ')} } }`)
+    const values = [1, 1000, 2].map(kids => proto('0a00'.repeat(kids)))
+    const { rows, failed } = await resultOf('SELECT kids FROM t', values)
+    assert.deepEqual([rows.map(row => JSON.parse(row).kids.length), failed], [[1, 2], ['1 unreadable']])
+    assert.deepEqual((await resultOf('SELECT len(kids) AS n FROM t', values)).rows, ['{"n":1}', '{"n":1000}', '{"n":2}'])
   })
 })

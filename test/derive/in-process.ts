@@ -19,10 +19,12 @@ import type { Job } from '../../src/sql/job.ts'
 
 const FIRST_ID = 1000
 const schemas: SizedSchema[] = []
+/** By subject: the id of its only version. */
+export const subjects = new Map<string, number>()
 const layouts = {
   byRef: async (id: number) => schemas[id - FIRST_ID] ?? { schema: 'unknown-schema', length: 0 },
-  latest: async () => ({ schema: 'unknown-schema', length: 0 }),
-  subjectsOf: async () => [],
+  latest: async (subject: string) => await layouts.byRef(subjects.get(subject) ?? 0),
+  subjectsOf: async (id: number) => [...subjects.keys()].filter(subject => subjects.get(subject) === id),
 }
 const typing = new TrialTyping({ env: realEnv, parquet: new InlineParquet(), layouts })
 

@@ -31,7 +31,7 @@ export function hasDecodedFields(fields: readonly UsedField[]): boolean {
 }
 
 /** Any message of a Protobuf file can be the root of a value. */
-function rootsOf(layout: Layout): Layout[] {
+export function rootsOf(layout: Layout): Layout[] {
   if (layout.messages === undefined) return [layout]
   return allMessages(layout.messages).flatMap(({ type }) => (type === null ? [] : { ...layout, root: type }))
 }

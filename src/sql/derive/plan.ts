@@ -133,7 +133,7 @@ export interface Compiled {
   readonly mapsKeys?: true
   /** Whether a record can yield several rows. */
   readonly multiplies: boolean
-  /** Absent in plans of releases before 0.9.0, which are checked before they run (`earlier-plans.ts`). */
+  /** Absent in plans of releases before 0.9.0, which are checked before they run (`earlier-plans.ts`), and copy recursive parts as bytes. */
   readonly isChecked?: true
   /** Absent in plans of releases before 0.6.0. */
   readonly unproved?: Unproved

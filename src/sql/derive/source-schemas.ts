@@ -42,7 +42,8 @@ export class SourceSchemas {
     return [...this.#found].flatMap(([ref, { schema }]) => (schema === 'unknown-schema' ? [ref] : []))
   }
 
-  get options(): Omit<ValueOptions, 'table' | 'added'> {
+  /** `known` are the schemas that say what a star stands for. */
+  get options(): Omit<ValueOptions, 'table' | 'added'> & { readonly known: readonly Layout[] } {
     const found = [...this.#found]
     const mapOf = <T>(valueOf: (one: SizedSchema) => T | undefined): Map<SchemaRef, T> =>
       new Map(found.flatMap(([ref, one]) => (valueOf(one) === undefined ? [] : [[ref, valueOf(one)!] as const])))
@@ -51,6 +52,7 @@ export class SourceSchemas {
     const schemas = { byRef: mapOf(one => one.schema), ids: mapOf(one => one.id), connect: mapOf(one => one.connect), newest }
     return {
       ...this.#config,
+      known: this.#plan.stars === undefined ? [] : (this.#known ?? []).map(({ layout }) => layout),
       ...(found.length > 0 && { columnsMax: readers.size + schemas.connect.size > 0 ? SCHEMA_COLUMNS_MAX : this.#config.columnsMax }),
       schemas: { ...schemas, foreign: this.#foreign, ...(this.#latest?.id !== undefined && { latestId: this.#latest.id }) },
     }

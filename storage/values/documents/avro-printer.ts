@@ -4,14 +4,12 @@ import { avroLeaf } from '../avro/avro-leaves.ts'
 import { readBlock, readIndex, readInt, skipAvro } from '../avro/avro-skip.ts'
 import { braceClose, braceOpen, colon, comma } from '../json/json-syntax.ts'
 import type { ColumnType } from '../layout/column-layout.ts'
-import { resolved } from '../layout/layout.ts'
-import type { LayoutField, LayoutType } from '../layout/layout.ts'
+import { filledIn, isGroup, nullBranchOf, resolved } from '../layout/layout.ts'
+import type { Group, LayoutField, LayoutType } from '../layout/layout.ts'
 import type { LeafKind } from '../layout/leaf-types.ts'
 import { overLimit, valueLimits } from '../layout/wire-input.ts'
 import { DocumentPrinter, bracketClose, bracketOpen, nullText, trueText } from './document-printer.ts'
 import type { Member, Print, Read } from './document-printer.ts'
-import { filledIn, isGroup, nullBranchOf } from './groups.ts'
-import type { Group } from './groups.ts'
 import { printBase64, printText } from './leaf-json.ts'
 
 export class AvroPrinter extends DocumentPrinter {
@@ -28,10 +26,11 @@ export class AvroPrinter extends DocumentPrinter {
     const positions = new Map<LayoutField | undefined, number>(group[1].map((field, at) => [field, at]))
     const places = members.map(({ field }) => positions.get(field) ?? -1)
     const printMembers = (depth: number, branch: number | null): void => {
-      this.open(depth)
+      if (branch === null) this.open(depth++)
+      else out.byte(braceOpen)
       for (let at = 0; at < members.length; at++) {
         out.text(members[at]!.head)
-        this.member(members[at]!.name, branch === null || branch === places[at] ? prints[at]! : this.#null, depth + 1)
+        this.member(members[at]!.name, branch === null || branch === places[at] ? prints[at]! : this.#null, depth)
       }
       out.byte(braceClose)
     }
@@ -60,6 +59,10 @@ export class AvroPrinter extends DocumentPrinter {
       texts[depth] = own
       printMembers(depth, null)
     }
+  }
+
+  protected skip(group: Group): void {
+    skipAvro(this.input, this.layout, group)
   }
 
   #value(reference: LayoutType, read: Read): Print {

@@ -7,7 +7,8 @@ import { knownText } from '../known-text.ts'
 import type { KnownText } from '../known-text.ts'
 import { Site } from '../layout/codec.ts'
 import type { Part } from '../layout/codec.ts'
-import type { EnumType, InlineType, Layout, LayoutField, LayoutType } from '../layout/layout.ts'
+import { isGroup, rootGroupOf, withoutNull } from '../layout/layout.ts'
+import type { EnumType, Group, InlineType, Layout, LayoutField, LayoutType } from '../layout/layout.ts'
 import { leafTypeOf } from '../layout/leaf-types.ts'
 import type { LeafKind } from '../layout/leaf-types.ts'
 import { faultOf, malformed, overLimit, valueLimits } from '../layout/wire-input.ts'
@@ -18,11 +19,10 @@ import { ValueTooLongError } from '../printed-bytes.ts'
 import type { PrintedBytes } from '../printed-bytes.ts'
 import type { ColumnPath } from '../value-fields.ts'
 import { joinedType } from '../wider-types.ts'
-import { fieldsIn, groupAt, isGroup, rootGroupOf, withoutNull } from './groups.ts'
-import type { Group } from './groups.ts'
-import { printLeaf } from './leaf-json.ts'
+import { fieldsIn, groupAt } from './groups.ts'
+import { printBase64, printLeaf } from './leaf-json.ts'
 
-/** Reads a value from the input, and prints it. `depth` counts the objects and lists around it. */
+/** Reads a value from the input, and prints it. `depth` counts the levels around it as a flush does: Protobuf's lists and Avro's unions are none. */
 export type Print = (depth: number) => void
 
 /** A member of an object. */
@@ -43,6 +43,8 @@ export type Selection = (name: string) => boolean | Selection
 export interface Read {
   readonly type?: LayoutType | undefined
   readonly selection?: Selection | undefined
+  /** With `keepsBytes`: the records and unions around the value. */
+  readonly outer?: readonly Group[] | undefined
 }
 
 export interface PrinterOptions {
@@ -53,7 +55,12 @@ export interface PrinterOptions {
   readonly out: PrintedBytes
   /** A field that is not wanted is printed only as `true` or `null`. Below the top level it may be left out. */
   readonly selection: Selection
+  /** Whether a recursive or empty part is printed as its bytes in Base64. */
+  readonly keepsBytes: boolean
 }
+
+/** Absent fields take no bytes in a value, so a document may have only so many bytes, and so many more for each of its value. */
+const [DOCUMENT_BYTES, BYTES_PER_BYTE] = [16 * 1024 * 1024, 8]
 
 export const [nullText, trueText] = [knownText('null'), knownText('true')]
 export const [bracketOpen, bracketClose] = [0x5b, 0x5d]
@@ -76,6 +83,7 @@ export abstract class DocumentPrinter {
   readonly #options: PrinterOptions
   readonly #groups = new Map<Group, Map<InlineType | undefined, Print>>()
   #root: Print | undefined
+  #usedMax = 0
 
   constructor(options: PrinterOptions) {
     this.#options = options
@@ -90,6 +98,7 @@ export abstract class DocumentPrinter {
     const { input, out } = this
     const before = out.used
     if (this.lost.length > 0) this.lost.length = 0
+    this.#usedMax = before + DOCUMENT_BYTES + BYTES_PER_BYTE * (end - start)
     input.open(bytes, start, end)
     try {
       ;(this.#root ??= this.#rootPrinter())(0)
@@ -113,20 +122,28 @@ export abstract class DocumentPrinter {
   /** Makes the printer of a record or union. */
   protected abstract object(group: Group, members: readonly Member[], isRoot: boolean): Print
 
+  protected abstract skip(group: Group): void
+
   /** As `object`, but once for each pair of types, and only when a value needs it, because types can be recursive. */
   protected group(group: Group, read: Read): Print {
-    const other = this.#typeOf(read)
-    if (read.selection !== undefined) return this.object(group, this.#membersOf(group, other, read.selection), false)
-    const byReader = this.#groups.get(group) ?? this.#groups.set(group, new Map()).get(group)!
+    const [{ input, out }, { selection, outer }, other] = [this, read, this.#typeOf(read)]
+    if (outer !== undefined && (outer.includes(group) || group[1].every(([, type]) => type === 'null')))
+      return () => {
+        const { at } = input
+        this.skip(group)
+        printBase64(out, input.bytes, at, input.at)
+      }
     let print: Print | undefined
-    if (!byReader.has(other)) byReader.set(other, depth => (print ??= this.object(group, this.#membersOf(group, other), false))(depth))
-    return byReader.get(other)!
+    const lazy: Print = depth => (print ??= this.object(group, this.#membersOf(group, other, read), false))(depth)
+    if (selection !== undefined || outer !== undefined) return lazy
+    const byReader = this.#groups.get(group) ?? this.#groups.set(group, new Map()).get(group)!
+    return byReader.get(other) ?? byReader.set(other, lazy).get(other)!
   }
 
   /** Returns how the items of a list or a map are read. The names below a map are its keys, so its values are wanted whole. */
   protected itemOf(kind: 'array' | 'map', read: Read): Read {
-    const type = this.#typeOf(read)
-    return { type: type?.[0] === kind ? (type.at(-1) as LayoutType) : undefined, selection: kind === 'map' ? undefined : read.selection }
+    const [type, selection] = [this.#typeOf(read), kind === 'map' ? undefined : read.selection]
+    return { ...read, type: type?.[0] === kind ? (type.at(-1) as LayoutType) : undefined, selection }
   }
 
   /** Makes the printer of a scalar from the part that reads it into a column. A second leaf of the part has the nanoseconds of a time. */
@@ -157,9 +174,9 @@ export abstract class DocumentPrinter {
     for (let at = before; at < lost.length; at++) lost[at]!.unshift(name)
   }
 
-  /** Begins an object or a list. */
+  /** Begins an object or a list that is a level. */
   protected open(depth: number, bracket: number = braceOpen): void {
-    if (depth >= valueLimits.depth) throw overLimit
+    if (depth >= valueLimits.depth || this.out.used > this.#usedMax) throw overLimit
     this.out.byte(bracket)
   }
 
@@ -187,21 +204,25 @@ export abstract class DocumentPrinter {
     return type === undefined ? undefined : withoutNull(type, this.#options.reader)
   }
 
-  #membersOf(group: Group, read: InlineType | undefined, selection: Selection = () => true): Member[] {
+  #membersOf(group: Group, read: InlineType | undefined, { selection = () => true, outer }: Read): Member[] {
     const known = new Map(
       read !== undefined && isGroup(read) ? fieldsIn(read, this.#options.reader).map(field => [field[0], field[1]]) : [],
     )
     const written = new Map(fieldsIn(group, this.layout).map(field => [field[0], field]))
     return Array.from(new Set([...known.keys(), ...written.keys()]), (name, at) => {
       const [head, wanted] = [knownText(`${at === 0 ? '' : ','}${JSON.stringify(name)}:`), selection(name)]
-      const below = typeof wanted === 'boolean' ? undefined : wanted
-      return { name, head, field: written.get(name), isWanted: wanted !== false, read: { type: known.get(name), selection: below } }
+      const below = {
+        type: known.get(name),
+        selection: typeof wanted === 'boolean' ? undefined : wanted,
+        outer: outer && [...outer, group],
+      }
+      return { name, head, field: written.get(name), isWanted: wanted !== false, read: below }
     })
   }
 
   #rootPrinter(): Print {
-    const { layout, reader, selection } = this.#options
+    const { layout, reader, selection, keepsBytes } = this.#options
     const root = rootGroupOf(layout)
-    return this.object(root, this.#membersOf(root, rootGroupOf(reader), selection), true)
+    return this.object(root, this.#membersOf(root, rootGroupOf(reader), { selection, outer: keepsBytes ? [] : undefined }), true)
   }
 }

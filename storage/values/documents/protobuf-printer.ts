@@ -4,12 +4,12 @@
  */
 import { convertedPart } from '../declared/conversions.ts'
 import { isProtoDeclared } from '../declared/declared-types.ts'
-import { braceClose, braceOpen, comma, quote } from '../json/json-syntax.ts'
+import { braceClose, comma, quote } from '../json/json-syntax.ts'
 import { knownText } from '../known-text.ts'
 import type { KnownText } from '../known-text.ts'
 import type { Part } from '../layout/codec.ts'
 import { resolved } from '../layout/layout.ts'
-import type { LayoutField, LayoutType, RecordType } from '../layout/layout.ts'
+import type { Group, LayoutField, LayoutType, RecordType } from '../layout/layout.ts'
 import { malformed } from '../layout/wire-input.ts'
 import { protoConversion } from '../protobuf/proto-declared.ts'
 import { protoEnum, protoScalar, readInt } from '../protobuf/proto-leaves.ts'
@@ -18,7 +18,6 @@ import { enter, fieldsOf, readLength, readTag, skipMessage, skipValue, wire } fr
 import type { ColumnPath } from '../value-fields.ts'
 import { DocumentPrinter, bracketClose, bracketOpen, trueText } from './document-printer.ts'
 import type { Member, Print, Read } from './document-printer.ts'
-import type { Group } from './groups.ts'
 import { printBase64, printText } from './leaf-json.ts'
 
 interface Slot {
@@ -48,8 +47,8 @@ export class ProtobufPrinter extends DocumentPrinter {
   protected object(group: Group, members: readonly Member[], isRoot: boolean): Print {
     const { input, layout, out } = this
     const fields = this.#fields(group as RecordType, this.#slots(group as RecordType, members, isRoot))
-    // Top-level fields are validated even if they are not wanted, so that a message of another type does not pass for this one.
-    const others: RecordType = ['record', members.flatMap(({ field, isWanted }) => (isRoot && !isWanted && field ? [field] : []))]
+    // Fields are validated even if they are not wanted, so that a message of another type does not pass for this one.
+    const others: RecordType = ['record', members.flatMap(({ field, isWanted }) => (!isWanted && field ? [field] : []))]
     return depth => {
       const { at } = input
       if (others[1].length > 0) skipMessage(input, layout, others)
@@ -58,6 +57,10 @@ export class ProtobufPrinter extends DocumentPrinter {
       fields(depth + 1)
       out.byte(braceClose)
     }
+  }
+
+  protected skip(group: Group): void {
+    skipMessage(this.input, this.layout, group)
   }
 
   #slots(message: RecordType, members: readonly Member[], isRoot: boolean): Slot[] {
@@ -150,13 +153,14 @@ export class ProtobufPrinter extends DocumentPrinter {
       out.byte(comma)
     }
     return depth => {
-      this.open(depth, isMap ? braceOpen : bracketOpen)
+      if (isMap) this.open(depth++)
+      else out.byte(bracketOpen)
       for (const { end } = input; input.at < end; input.end = end) {
         input.spend(1)
         const tag = readTag(input)
-        if (tag >>> 3 === field[2] && (tag & 7) === kind) printItem(depth + 1)
+        if (tag >>> 3 === field[2] && (tag & 7) === kind) printItem(depth)
         else if (tag >>> 3 !== field[2] || !isPackable || (tag & 7) !== wire.length) skipValue(input, tag)
-        else for (const after = enter(input, tag); input.at < after;) printItem(depth + 1)
+        else for (const after = enter(input, tag); input.at < after;) printItem(depth)
       }
       this.close(isMap ? braceClose : bracketClose)
     }

@@ -9,8 +9,8 @@ import type { LeafType } from '../leaf-column.ts'
 import { pathLengthMax } from '../schema-growth.ts'
 import type { ValueSchema } from '../schema-growth.ts'
 import type { ColumnField, ColumnLayout, ColumnType, GroupType } from './column-layout.ts'
-import { resolved } from './layout.ts'
-import type { EnumType, InlineType, Layout, LayoutField, LayoutType, RecordType } from './layout.ts'
+import { filledIn, innermostOf, isGroup, nullBranchOf, resolved, rootGroupOf, withoutNull } from './layout.ts'
+import type { EnumType, Group, Layout, LayoutField, LayoutType } from './layout.ts'
 import { leafTypeOf } from './leaf-types.ts'
 
 export interface Placement extends ColumnLayout {
@@ -23,10 +23,6 @@ export function place(layout: Layout, schema: ValueSchema, parent: FieldNode, ze
   return new Placer(layout, schema, zeroOf).placeRoot(parent)
 }
 
-type Group = Extract<InlineType, readonly ['record' | 'union', unknown]>
-
-/** The column name for a value or key that is not a record. */
-const onlyField = 'value'
 const timeField = 'time'
 /** Maximum number of fields below the top level. A type can be used many times, so a small schema can expand to very many. */
 const fieldsMax = 20_000
@@ -54,10 +50,7 @@ class Placer {
   }
 
   placeRoot(parent: FieldNode): Placement {
-    const type = resolved(this.#layout.root, this.#layout)
-    const isRecord = (inner: InlineType): boolean => inner[0] === 'record'
-    const hasFields = isRecord(type) || (isGroup(type) && type[1].some(branch => isRecord(resolved(branch[1], this.#layout))))
-    const root = this.#group(hasFields ? (type as Group) : ['record', [[onlyField, type]]], parent)
+    const root = this.#group(rootGroupOf(this.#layout), parent)
     return { root, enums: [...this.#enums.keys()], isComplete: this.#isComplete }
   }
 
@@ -75,7 +68,7 @@ class Placer {
       this.#schema.hasCutSchema ||= placed[0] === 'none'
       columns.set(field, [column, placed, ...wire])
     }
-    const filled = (this.#layout.filled?.[this.#layout.types.indexOf(group as RecordType)] ?? []).flatMap(([name, type, value]) => {
+    const filled = filledIn(group, this.#layout).flatMap(([name, type, value]) => {
       const placed = this.#field(node, name, type)
       return placed === null ? [] : [[...placed, value] as const]
     })
@@ -98,7 +91,7 @@ class Placer {
   /** Counts the leaves that a type needs if all its records and unions become structs. */
   #leavesOf(reference: LayoutType, depth: number): number {
     const around = sizeOf(this.#shape(reference, 'binary')).leaves
-    const inner = this.#innermost(reference)
+    const inner = innermostOf(reference, this.#layout)
     if (inner === 'timestamp') return around + 1
     if (!isGroup(inner) || depth >= pathLengthMax) return around
     if (!this.#leaves.has(inner)) {
@@ -114,7 +107,7 @@ class Placer {
   #field(parent: FieldNode, name: string, type: LayoutType): readonly [string, ColumnType] | null {
     if (type === 'timestamp') return this.#timestamp(parent, name)
     const shape = this.#shape(type, 'struct')
-    const inner = this.#innermost(type)
+    const inner = innermostOf(type, this.#layout)
     const isStruct = isGroup(inner) && this.#isStruct(parent, name, shape, inner)
     if (isGroup(inner) && !isStruct && this.#membersOf(inner).length > 0 && !this.#open.has(inner)) this.#schema.hasCutSchema = true
     const wanted = isStruct ? shape : this.#shape(type, 'binary')
@@ -194,31 +187,18 @@ class Placer {
   #need(parent: FieldNode | null, [name, type]: LayoutField): number {
     const shapes: Shape[] = type === 'timestamp' ? [type] : [this.#shape(type, 'binary'), this.#shape(type, 'struct')]
     if (parent !== null && shapes.some(shape => this.#schema.hasColumn(parent, name, shape))) return 0
-    return sizeOf(shapes[0]!).leaves + (this.#innermost(type) === 'timestamp' ? 1 : 0)
+    return sizeOf(shapes[0]!).leaves + (innermostOf(type, this.#layout) === 'timestamp' ? 1 : 0)
   }
 
   /** Returns the shape of a type's column. `group` is the shape to use for a record or union in it. */
   #shape(reference: LayoutType, group: 'struct' | 'binary'): Shape {
-    const type = this.#withoutNull(reference)
+    const type = withoutNull(reference, this.#layout)
     if (isGroup(type)) return group
     if (type === 'timestamp') return 'struct'
     if (typeof type === 'string') return leafTypeOf(type)
     if (type[0] === 'array') return { element: this.#shape(type[1], group) }
     if (type[0] === 'map') return { key: this.#shape(type[1], group) as LeafType, value: this.#shape(type[2], group) }
     return leafTypeOf(type)
-  }
-
-  /** The type inside all lists and maps. */
-  #innermost(reference: LayoutType): InlineType {
-    const type = this.#withoutNull(reference)
-    if (typeof type === 'string') return type
-    return type[0] === 'array' ? this.#innermost(type[1]) : type[0] === 'map' ? this.#innermost(type[2]) : type
-  }
-
-  #withoutNull(reference: LayoutType): InlineType {
-    const type = resolved(reference, this.#layout)
-    const branch = nullBranchOf(type)
-    return branch < 0 ? type : resolved((type as Group)[1][1 - branch]![1], this.#layout)
   }
 
   /** The fields or branches whose type is not `null`; only these take bytes in a value. */
@@ -230,13 +210,4 @@ class Placer {
       )
     return this.#members.get(group)!
   }
-}
-
-function isGroup(type: InlineType): type is Group {
-  return type[0] === 'record' || type[0] === 'union'
-}
-
-/** For a union of null and one other type, returns the index of the null branch; otherwise -1. */
-function nullBranchOf(type: InlineType): number {
-  return isGroup(type) && type[0] === 'union' && type[1].length === 2 ? type[1].findIndex(branch => branch[1] === 'null') : -1
 }

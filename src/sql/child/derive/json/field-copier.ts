@@ -5,16 +5,15 @@
 import { RangeCopier } from '../../../../../protocol/records/copy.ts'
 import { braceClose } from '../../../../../storage/values/json/json-syntax.ts'
 import { KnownText } from '../../../../../storage/values/known-text.ts'
+import type { Layout } from '../../../../../storage/values/layout/layout.ts'
 import type { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
 import type { Notes } from '../../../derive/calls.ts'
 import { separator } from '../../../derive/plan.ts'
-import type { Compiled, Copy, FieldPath, SourcePlan } from '../../../derive/plan.ts'
+import type { Compiled, Copy, FieldPath, SourceShape } from '../../../derive/plan.ts'
 import { FieldLocator, NoteTaker, append } from './field-locator.ts'
 import { ListElements } from './list-elements.ts'
 import { Field } from './member-finder.ts'
-import { startsWith } from '../../../fields/columns.ts'
-import type { Column } from '../../../fields/columns.ts'
-import { columnsOf, leafTypeOf } from '../relations.ts'
+import { addSchemaMembers } from './schema-members.ts'
 import { unspelledIn } from '../typed-fields.ts'
 import type { StringColumn } from '../../string-column.ts'
 
@@ -48,10 +47,9 @@ export class FieldCopier {
   readonly #bounds: Int32Array
   readonly #fromComputed = new RangeCopier()
 
-  constructor({ members, computed = [] }: Compiled, source: SourcePlan) {
-    const { fields, named = fields, copies = [], stars = [], bare = [], schemaIds } = source
-    // The BINARY column of a recursive part lists no members, and a star copies them all.
-    const binaries = schemaIds.length > 0 && stars.length > 0 ? columnsOf(named).filter(one => /^(binary|json)$/.test(leafTypeOf(one))) : []
+  /** `known` are the schemas that the source had when the query was set. */
+  constructor({ members, computed = [] }: Compiled, source: SourceShape, known: readonly Layout[]) {
+    const { fields, named = fields, copies = [], stars = [], bare = [] } = source
     const unspelled = unspelledIn(named)
     const readerAt = (path: readonly string[]): FieldLocator => new FieldLocator(new Field(path.join('.'), unspelled), this.#notes)
     this.#message = new FieldLocator(new Field('', unspelled), this.#notes, bare)
@@ -71,7 +69,7 @@ export class FieldCopier {
         head: new KnownText(Buffer.from(name === null ? '' : `${member === 0 ? '{' : ','}${JSON.stringify(name)}:`)),
         reader: copy === undefined ? this.#message : readerOf(copy),
         field: copy === undefined ? null : fieldOf(copy),
-        kept: copy?.members === undefined ? null : keptOf(copy, unspelled, binaries),
+        kept: copy?.members === undefined ? null : keptOf(copy, unspelled, known),
         computed: computed.indexOf(member),
       }
     })
@@ -126,17 +124,10 @@ export class FieldCopier {
   }
 }
 
-function keptOf({ path, members = [], whole = [], empty = [] }: Copy, unspelled: ReadonlySet<string>, binaries: readonly Column[]): Field {
+function keptOf({ path, members = [], whole = [], empty = [] }: Copy, unspelled: ReadonlySet<string>, known: readonly Layout[]): Field {
   const kept = new Field(path.join('.'), unspelled).withMembers(members)
   for (const below of whole) kept.at(below).keeps = 'all'
   for (const below of empty) kept.at(below).keeps = 'empty'
-  for (const { fields, steps } of binaries.filter(column => startsWith(column.fields, path))) {
-    let [field, depth]: [Field | undefined, number] = [kept, 0]
-    for (const step of steps) {
-      if (typeof step === 'string' && depth++ >= path.length) field = field?.members.get(fields[depth - 1]!)
-      else if (typeof step === 'object' && step.into === 'map' && depth >= path.length) field = field?.members.get(null)
-    }
-    if (field !== undefined) field.keeps = 'all'
-  }
+  addSchemaMembers(kept, path, known)
   return kept
 }

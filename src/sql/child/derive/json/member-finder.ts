@@ -23,7 +23,7 @@ export class Field {
   /** With its quotes. */
   readonly name: KnownText
   readonly path: string
-  readonly members = new Map<string | null, Field>()
+  members = new Map<string | null, Field>()
   /** The members whose spelling is not known, by the names of their columns in lower case. */
   readonly unspelled = new Map<string, Field>()
   /** Its members by their place in the last object. Most objects have the same order, so their names need no decoding. */
@@ -74,7 +74,7 @@ export class Field {
 const FEW_MEMBERS = 16
 const OTHERS_MAX = 1000
 /** `skipValue` counts levels from here to `nestingMax`, so it accepts every document that was printed from Avro or Protobuf. */
-const FIRST_LEVEL = nestingMax - valueLimits.depth
+const FIRST_LEVEL = nestingMax - 2 * valueLimits.depth
 const number = foundNumber()
 
 export class MemberFinder {

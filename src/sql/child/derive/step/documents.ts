@@ -15,8 +15,10 @@ import type { PrintedBytes } from '../../../../../storage/values/printed-bytes.t
 import { SchemaDispatch, wantedOf } from '../../../../../storage/values/schema/schema-dispatch.ts'
 import type { SchemaRef } from '../../../../../storage/values/schema/schema-ids.ts'
 import { columnName } from '../../../../../storage/values/value-fields.ts'
-import type { FieldPath, SourceShape } from '../../../derive/plan.ts'
+import type { FieldPath, Plan, SourceShape } from '../../../derive/plan.ts'
+import { startsWith } from '../../../fields/columns.ts'
 import { folded } from '../../../sql-text.ts'
+import { columnsOf } from '../relations.ts'
 import { locate } from './locate.ts'
 import type { StepRecords } from './step-records.ts'
 import { typedDocumentsOf } from './typed-documents.ts'
@@ -47,12 +49,15 @@ export class Documents {
   /** By row: the dotted paths of the fields whose values its printed document lacks. */
   readonly #lost = new Map<number, readonly string[]>()
 
-  /** `isParsed`: whether the statement has JSON functions. Without them, it reads nothing from the elements of the lists that it unnests. */
-  constructor(records: StepRecords, shape: SourceShape, isParsed: boolean, options: SourceOptions, out: PrintedBytes) {
+  constructor(records: StepRecords, plan: Plan, shape: SourceShape, options: SourceOptions, out: PrintedBytes) {
     const [{ schemas, subject, message }, { copies = [], stars = [] }] = [options, shape]
     const texts = (shape.texts ?? []).filter(text => text !== null)
+    // Other topics may read the rows of an earlier release's plan, so these keep their form.
+    const [isParsed, keepsBytes] = [parsesJson(plan), plan.isChecked !== true]
     const whole = [...copies, ...stars.filter(({ path }) => path.length > 0), ...texts.filter(({ form }) => isParsed || form === 'json')]
-    const selection = selectionOf(whole, texts, 0)
+    // What expressions read from the elements is printed too, so that a value which its column cannot hold is noticed.
+    const leaves = columnsOf(shape.fields).flatMap(({ fields, children }) => (children.length === 0 ? { path: fields } : []))
+    const selection = selectionOf([...whole, ...leaves.filter(leaf => texts.some(({ path }) => startsWith(leaf.path, path)))], texts, 0)
     this.#records = records
     this.#options = options
     this.#out = out
@@ -69,7 +74,7 @@ export class Documents {
       message,
       decoderOf: (writer, ref) => {
         const Printer = writer.format === 'avro' ? AvroPrinter : ProtobufPrinter
-        const printer = new Printer({ ...readingOf('value', ref!, writer, schemas?.newest), out, selection })
+        const printer = new Printer({ ...readingOf('value', ref!, writer, schemas?.newest), out, selection, keepsBytes })
         return (bytes, _start, body, end, row) => {
           const fault = printer.print(bytes, body, end)
           if (fault === null) this.#printers[row] = printer
@@ -128,7 +133,6 @@ export class Documents {
     if (out.used > KEPT_BYTES_MAX) this.#ends.fill((out.used = 0))
     this.#starts[row] = out.used
     const reason = dispatch.read(record, row)
-    if (dispatch.unknown.size > 0) return 'unknown-schema'
     const [printer, { bytes, valueEnd: end }] = [this.#printers[row], record]
     if (reason === 'limit') return reason
     if (reason !== null) return bytes[Math.min(skipPrelude(bytes, dispatch.body, end), end - 1)] === braceOpen ? 'json' : reason
@@ -152,6 +156,11 @@ export class Documents {
     })
     return groups
   }
+}
+
+/** Whether a statement has JSON functions. Without them, it parses no element of the lists that it unnests. */
+export function parsesJson({ statement }: Plan): boolean {
+  return /json_|->/i.test(statement.replaceAll('json_object', ''))
 }
 
 /** Selects the fields `whole` with all their members, and the fields `lists` without any. They have the same first `depth` names. */

@@ -4,13 +4,13 @@ import { deserialize } from 'node:v8'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { noNotes } from '../../../derive/calls.ts'
 import type { Failure, DerivationStep, StepResult } from '../../../derive/calls.ts'
+import type { SourceSchemas } from '../../../derive/source-schemas.ts'
 import { Documents } from './documents.ts'
 import { FieldCopier } from '../json/field-copier.ts'
 import { RowBatches } from './row-batches.ts'
 import { StepMemory } from './step-memory.ts'
 import { StepRecords } from './step-records.ts'
-import type { Typing } from './typed-records.ts'
-import { Variants, parsesJson, unreadFault } from './variants.ts'
+import { Variants, unreadFault } from './variants.ts'
 
 /** Limit on the output batches of a step. It is above the limit of `Rows`, which does not count tombstones and headers. */
 const OUTPUT_BYTES_MAX = 32 * 1024 * 1024
@@ -36,13 +36,13 @@ export async function evaluate(connection: DuckDBConnection, step: DerivationSte
 
 async function evaluateInto(output: number, connection: DuckDBConnection, step: DerivationStep, memory: StepMemory): Promise<StepResult> {
   const records = new StepRecords(memory.read(step.input), step.parts, step.recordsMax)
-  const options = deserialize(Buffer.from(step.options, 'base64')) as Typing['options']
+  const { known, ...options } = deserialize(Buffer.from(step.options, 'base64')) as SourceSchemas['options']
   const shape = step.plan.sources[step.source]!
-  const documents = new Documents(records, shape, parsesJson(step.plan), options, memory.documents)
+  const documents = new Documents(records, step.plan, shape, options, memory.documents)
   const variants = new Variants(connection, step, options, records, documents)
   const [wanted, { outcome }] = [await variants.run(), variants]
   if (wanted.length > 0) return { ...nothing, wanted }
-  const copier = new FieldCopier(step.plan, shape)
+  const copier = new FieldCopier(step.plan, shape, known)
   const read =
     (shape.copies ?? shape.stars ?? shape.bare) === undefined
       ? null

@@ -9,6 +9,7 @@ import type { SchemaRef } from '../../../../../storage/values/schema/schema-ids.
 import type { DerivationStep, Failure } from '../../../derive/calls.ts'
 import type { Column } from '../../../fields/columns.ts'
 import { literal } from '../../../sql-text.ts'
+import { parsesJson } from './documents.ts'
 import type { DocumentFailure, Documents } from './documents.ts'
 import { FieldTexts } from './field-texts.ts'
 import { Rejections } from '../filters.ts'
@@ -194,10 +195,6 @@ export class Variants {
     for (const at of await rejections.without(some, [...columns, ...changes.map(({ column }) => column)]))
       this.outcome.faults.set(rows[at]!, { kind: 'type', field })
   }
-}
-
-export function parsesJson({ statement }: DerivationStep['plan']): boolean {
-  return /json_|->/i.test(statement.replaceAll('json_object', ''))
 }
 
 /** A field that is read as text loses its hint. */
