@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict'
 import { hash } from 'node:crypto'
 import { test } from 'node:test'
-import { planOf } from '../../src/sql/derive/plan.ts'
+import { examplesOf } from '../../src/http/api/derived/examples.ts'
+import { retypedWarnings } from '../../src/http/api/derived/query-types.ts'
+import { planOf, planText } from '../../src/sql/derive/plan.ts'
 import { jobInProcess } from '../sql/in-process.ts'
 import { bytesOf, record } from '../storage/values/layouts/support.ts'
 import { avroCase, connectCase, outputOf, protobufCase } from './documents/generated.ts'
@@ -174,5 +176,43 @@ test('documents of messages with a schema', async t => {
     const { rows, failed } = await resultOf('SELECT kids FROM t', values)
     assert.deepEqual([rows.map(row => JSON.parse(row).kids.length), failed], [[1, 2], ['1 unreadable']])
     assert.deepEqual((await resultOf('SELECT len(kids) AS n FROM t', values)).rows, ['{"n":1}', '{"n":1000}', '{"n":2}'])
+    // The follower answers this error with a smaller step.
+    const many = [values[0], ...Array.from({ length: 10 }, () => proto('0a00'.repeat(700)))]
+    await assert.rejects(resultOf('SELECT kid FROM t, unnest(kids) u(kid)', many), { kind: 'memory' })
+  })
+
+  const nested = writerOf('syntax = "proto3"; message M { int32 id = 1; M child = 2; Ping ping = 3; } message Ping {}')(
+    '0801 12020802 1a00',
+  )
+
+  await t.test('a topic that copies such parts has its other fields before it has rows', async () => {
+    for (const more of ['', ' WHERE octet_length(child) > 0']) {
+      const { plan } = await compiled(job, `SELECT id, child, ping FROM t${more}`, { t: [nested] })
+      const batch = Buffer.from(examplesOf({ derivation: { plan: planText(plan) } }) ?? '')
+      assert.ok(batch.includes('{"id":1,"child":null,"ping":null}'), more)
+    }
+  })
+
+  await t.test('a query gets the bytes of a recursive part if it binds only so, or makes it the key or the value', async () => {
+    for (const [list, row] of [
+      ['child AS value', '\b\u0002'],
+      ['to_base64(child) AS bytes, ping', '{"bytes":"CAI=","ping":{}}'],
+      ['to_json(child) AS value', '{"id":2,"child":null,"ping":null}'],
+      ['child.id AS value', '2'],
+    ])
+      assert.deepEqual((await resultOf(`SELECT ${list} FROM t`, [nested])).rows, [row], list)
+    const { rows } = await (await compiled(job, 'SELECT id, child AS key FROM t', { t: [nested] })).run()
+    assert.equal(rows[0].key, '\b\u0002')
+    await assert.rejects(resultOf("SELECT to_base64(child) AS bytes, child ->> 'id' AS id FROM t", [nested]), /to_base64\(JSON\)/)
+  })
+
+  await t.test('alter warns if an expression or a copy gets JSON in place of bytes', async () => {
+    for (const list of ['md5(child) AS hash', 'child']) {
+      const { plan } = await compiled(job, `SELECT ${list} FROM t`, { t: [nested] })
+      const sources = [{ id: 'id', name: 't' }]
+      const warningsAfter = (text: string) => retypedWarnings({ derivation: { plan: text, sources } }, { plan, sources })
+      assert.match(warningsAfter(planText(plan).replaceAll(',"isDecoded":true', '')).join(), /child of t as json, no longer as binary/)
+      assert.deepEqual(warningsAfter(planText(plan)), [])
+    }
   })
 })

@@ -29,8 +29,8 @@ export interface FieldPath {
 export interface UsedField extends ValueField {
   /** Set on an object of which expressions use only these members, and not the whole. */
   readonly isPartial?: true
-  /** Set on a BINARY column that expressions get as JSON (`decoded-fields.ts`). */
-  readonly isDecoded?: true
+  /** Set on the BINARY column of a recursive or empty part: whether expressions get it as JSON (`decoded-fields.ts`). */
+  readonly isDecoded?: boolean
 }
 
 /** A field whose text the statement reads (ADR 145). */

@@ -61,10 +61,6 @@ export class AvroPrinter extends DocumentPrinter {
     }
   }
 
-  protected skip(group: Group): void {
-    skipAvro(this.input, this.layout, group)
-  }
-
   #value(reference: LayoutType, read: Read): Print {
     const { input, out, site } = this
     const type = resolved(reference, this.layout)

@@ -2,6 +2,7 @@
  * Prints Avro or Protobuf values as JSON *documents* with the fields of their table, but with recursive parts decoded too (ADR 206). The
  * subclass of a format walks its records and lists. Scalars are read by the same parts that fill the columns of a table.
  */
+import { skipAvro } from '../avro/avro-skip.ts'
 import { braceClose, braceOpen, comma } from '../json/json-syntax.ts'
 import { knownText } from '../known-text.ts'
 import type { KnownText } from '../known-text.ts'
@@ -17,6 +18,7 @@ import { LeafColumn } from '../leaf-column.ts'
 import type { LeafType } from '../leaf-column.ts'
 import { ValueTooLongError } from '../printed-bytes.ts'
 import type { PrintedBytes } from '../printed-bytes.ts'
+import { skipMessage } from '../protobuf/proto-skip.ts'
 import type { ColumnPath } from '../value-fields.ts'
 import { joinedType } from '../wider-types.ts'
 import { fieldsIn, groupAt } from './groups.ts'
@@ -74,8 +76,8 @@ function scratchColumn(_: LeafType, path: ColumnPath): LeafColumn {
 }
 
 export abstract class DocumentPrinter {
-  /** The paths of the fields in the last value that their types cannot hold exactly. They are printed as null. */
-  readonly lost: string[][] = []
+  /** The dotted paths of the fields in the last value that their types cannot hold exactly. They are printed as null. */
+  readonly lost: string[] = []
   protected readonly layout: Layout
   protected readonly site: Site
   protected readonly input: WireInput
@@ -122,15 +124,14 @@ export abstract class DocumentPrinter {
   /** Makes the printer of a record or union. */
   protected abstract object(group: Group, members: readonly Member[], isRoot: boolean): Print
 
-  protected abstract skip(group: Group): void
-
   /** As `object`, but once for each pair of types, and only when a value needs it, because types can be recursive. */
   protected group(group: Group, read: Read): Print {
-    const [{ input, out }, { selection, outer }, other] = [this, read, this.#typeOf(read)]
+    const [{ input, layout, out }, { selection, outer }, other] = [this, read, this.#typeOf(read)]
+    const skip = layout.format === 'avro' ? skipAvro : skipMessage
     if (outer !== undefined && (outer.includes(group) || group[1].every(([, type]) => type === 'null')))
       return () => {
         const { at } = input
-        this.skip(group)
+        skip(input, layout, group)
         printBase64(out, input.bytes, at, input.at)
       }
     let print: Print | undefined
@@ -161,7 +162,7 @@ export abstract class DocumentPrinter {
       readPart(0, 0)
       if (site.lost.size === 0) return printLeaf(out, column, 0, nanos?.words[0])
       site.lost.clear()
-      if (!mayBeEmpty || input.at > at + 1) this.lost.push([])
+      if (!mayBeEmpty || input.at > at + 1) this.lost.push('')
       out.text(nullText)
     }
   }
@@ -171,7 +172,7 @@ export abstract class DocumentPrinter {
     const { lost } = this
     const before = lost.length
     print(depth)
-    for (let at = before; at < lost.length; at++) lost[at]!.unshift(name)
+    for (let at = before; at < lost.length; at++) lost[at] = lost[at] === '' ? name : `${name}.${lost[at]}`
   }
 
   /** Begins an object or a list that is a level. */

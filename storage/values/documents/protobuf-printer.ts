@@ -59,10 +59,6 @@ export class ProtobufPrinter extends DocumentPrinter {
     }
   }
 
-  protected skip(group: Group): void {
-    skipMessage(this.input, this.layout, group)
-  }
-
   #slots(message: RecordType, members: readonly Member[], isRoot: boolean): Slot[] {
     let shown = 0
     const { byNumber } = fieldsOf(this.layout, message)

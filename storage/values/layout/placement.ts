@@ -203,11 +203,8 @@ class Placer {
 
   /** The fields or branches whose type is not `null`; only these take bytes in a value. */
   #membersOf(group: Group): readonly LayoutField[] {
-    if (!this.#members.has(group))
-      this.#members.set(
-        group,
-        group[1].filter(([, type]) => type !== 'null'),
-      )
-    return this.#members.get(group)!
+    const members = this.#members.get(group) ?? group[1].filter(([, type]) => type !== 'null')
+    this.#members.set(group, members)
+    return members
   }
 }

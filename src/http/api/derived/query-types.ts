@@ -5,7 +5,7 @@ import { fieldName, groupKind } from '../../../../storage/values/value-fields.ts
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import type { Leaf } from '../../../sql/derive/calls.ts'
 import { planOf } from '../../../sql/derive/plan.ts'
-import type { Plan } from '../../../sql/derive/plan.ts'
+import type { Plan, SourceShape, UsedField } from '../../../sql/derive/plan.ts'
 import { folded } from '../../../sql/sql-text.ts'
 import { HINTS, holdsDecimal, pairOf, widerDecimal } from './altered-hints.ts'
 import type { HintPair } from './altered-hints.ts'
@@ -150,15 +150,20 @@ export function hintsText(hints: readonly (readonly [string, string])[], text = 
 
 /** Warns of each field that the expressions of a new query read as another type than those of the topic's present query. */
 export function retypedWarnings({ derivation }: TopicRecord, { plan, sources }: Definition): string[] {
-  const typesIn = (fields: readonly ValueField[], parent = ''): [path: string, type: string][] =>
-    fields.flatMap(({ name, type }) =>
-      typeof type === 'string' ? [[parent + name, type]] : [[parent + name, groupKind(type)], ...typesIn(type, `${parent}${name}.`)],
+  const typesIn = (fields: readonly UsedField[] = [], parent = ''): [path: string, type: string][] =>
+    fields.flatMap(({ name, type, isDecoded }) =>
+      typeof type === 'string'
+        ? [[parent + name, isDecoded === true ? 'json' : type]]
+        : [[parent + name, groupKind(type)], ...typesIn(type, `${parent}${name}.`)],
     )
+  // The type of a copy counts only if it may be a recursive part, which an earlier release has copied as Base64.
+  const readBy = (shape?: SourceShape) =>
+    new Map([...typesIn(shape?.named).filter(([, type]) => /binary|json/.test(type)), ...typesIn(shape?.fields)])
   const shapes = planOf(derivation!).sources
   const warnings = sources.flatMap(({ id, name }, at) => {
-    const before = typesIn(shapes[derivation!.sources.findIndex(source => source.id === id)]?.fields ?? [])
-    const formerOf = new Map(before.map(([path, type]) => [folded(path), type]))
-    return typesIn(plan.sources[at]!.fields).flatMap(([column, type]) => {
+    const before = readBy(shapes[derivation!.sources.findIndex(source => source.id === id)])
+    const formerOf = new Map(before.entries().map(([path, type]) => [folded(path), type]))
+    return [...readBy(plan.sources[at])].flatMap(([column, type]) => {
       const [former, path] = [formerOf.get(folded(column)) ?? type, column.replaceAll('.list.element', '[i]')]
       const cure = type === 'timestamp' ? ` A cast takes its day and hour in UTC. For the producer's text, write (${path} ->> '$').` : ''
       return former === type

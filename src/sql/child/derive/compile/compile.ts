@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { withDoubles } from '../../../../../storage/values/value-fields.ts'
 import type { DeriveCalls, QuerySource, Review } from '../../../derive/calls.ts'
+import { hasDecodedFields, undecoded } from '../../../derive/decoded-fields.ts'
 import { lostPartCure, unprovedOf } from '../../../derive/forms.ts'
 import {
   alternativeOf,
@@ -26,7 +27,7 @@ import { leavesIn } from './leaves.ts'
 import { lostPartsIn } from './lost-parts.ts'
 import { mentionsIn } from './mentions.ts'
 import { outlineOf } from './outlines.ts'
-import { partsOf } from './outputs.ts'
+import { isPart, partsOf } from './outputs.ts'
 import type { Output } from './outputs.ts'
 import type { Access } from './passed-fields.ts'
 import { faithfulPrintOf, printed } from '../print.ts'
@@ -47,8 +48,18 @@ type Bound = Awaited<ReturnType<typeof bind>>
 
 const DECLARED_MAX = 200
 
-/** A text column gets the SQL type that its source knows if the query only passes it on or compares it as a time, or does not bind with a text. */
+/** Expressions get recursive parts as JSON. A query without JSON functions gets bytes if it binds only so, or makes one its key or value. */
 export async function compile(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
+  const decoded = (): Promise<Result> => compileTyped(connection, sql, given)
+  if (/json|->/i.test(sql) || !given.some(({ fields }) => hasDecodedFields(fields))) return await decoded()
+  const result = await decoded().catch(undefinedIfInvalid)
+  if (result?.columns.some(({ name, type }) => isPart(name) && type === 'JSON') === false) return result
+  const asBytes = given.map(source => ({ ...source, fields: undecoded(source.fields) }))
+  return (await compileTyped(connection, sql, asBytes).catch(undefinedIfInvalid)) ?? result ?? (await decoded())
+}
+
+/** A text column gets the SQL type that its source knows if the query only passes it on or compares it as a time, or does not bind with a text. */
+async function compileTyped(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
   const ofTexts = given.map(source => typesOfTexts(source.fields, source))
   const asTexts = given.map((source, at) => ({ ...source, types: (source.types ?? []).filter(type => !ofTexts[at]!.includes(type)) }))
   const withTypes = (): Promise<Result> => compileOver(connection, sql, given)

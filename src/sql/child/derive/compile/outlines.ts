@@ -59,7 +59,7 @@ function outlineOfCopy(fields: readonly ValueField[], { path, listDepth, lists }
 }
 
 /** Returns the outline of the field at `path` below a column of this type. */
-function copied(type: ValueField['type'], path: readonly string[], isTopLevel = false): Outline | null {
+function copied(type: ValueField['type'] | 'null', path: readonly string[], isTopLevel = false): Outline | null {
   if (type === 'other') return null
   if (typeof type === 'string') {
     if (isDecimal(type)) return digitsOf(type).scale === 0 ? 'long' : 'double'
@@ -72,9 +72,9 @@ function copied(type: ValueField['type'], path: readonly string[], isTopLevel = 
   return copied(members.find(([name]) => name === path[0])?.[1] ?? 'other', path.slice(1))
 }
 
-/** A recursive part has no outline. */
-function typeOf({ type, isDecoded }: UsedField): ValueField['type'] {
-  return isDecoded === true ? 'other' : type
+/** Only rows can tell the members of a recursive part, so it counts as a field that has been null so far. */
+function typeOf({ type, isDecoded }: UsedField): ValueField['type'] | 'null' {
+  return isDecoded === undefined ? type : 'null'
 }
 
 function groupOf(kind: 'list' | 'map', of: Outline | null): Outline | null {

@@ -17,11 +17,7 @@ export function decodeLeaf(
   { records, rows, documents }: { readonly records: StepRecords; readonly rows: readonly number[]; readonly documents: Documents },
   fail: (row: number, reason: AsBytesReason | null) => void,
 ): void {
-  const [bytes, out, parts] = [
-    leaf.bytes.slice(0, leaf.used),
-    new PrintedBytes(1024),
-    new Map<unknown, ReturnType<DocumentPrinter['partAt']>>(),
-  ]
+  const [bytes, out, parts] = [leaf.bytes.slice(0, leaf.used), new PrintedBytes(1024), new Map<unknown, DocumentPrinter | null>()]
   let row = 0
   // A text has the same arrays as bytes, and only its type in the file differs.
   Object.assign(leaf, { type: 'string', used: 0 })

@@ -18,6 +18,7 @@ import { columnName } from '../../../../../storage/values/value-fields.ts'
 import type { FieldPath, Plan, SourceShape } from '../../../derive/plan.ts'
 import { startsWith } from '../../../fields/columns.ts'
 import { folded } from '../../../sql-text.ts'
+import type { FieldCopier } from '../json/field-copier.ts'
 import { columnsOf } from '../relations.ts'
 import { locate } from './locate.ts'
 import type { StepRecords } from './step-records.ts'
@@ -27,10 +28,6 @@ import type { SourceOptions } from './encoding.ts'
 
 /** Why a record has no document, or the field that cannot be taken from it. */
 export type DocumentFailure = AsBytesReason | { readonly field: string }
-
-interface Reader {
-  read(bytes: Uint8Array, start: number, end: number, hasRows: boolean): boolean
-}
 
 /** Printed documents are kept for a second reader until they have so many bytes together. */
 const KEPT_BYTES_MAX = 12 * 1024 * 1024
@@ -95,7 +92,7 @@ export class Documents {
    * Returns a function that passes the document of a record to `reader`, which takes the fields in `paths` from it. A value with a schema
    * has a document only if `isPrinted` says so for its row.
    */
-  readerOf(reader: Reader, paths: readonly FieldPath[], isPrinted: (row: number) => boolean) {
+  readerOf(reader: Pick<FieldCopier, 'read'>, paths: readonly FieldPath[], isPrinted: (row: number) => boolean) {
     const [names, typed] = [paths.map(({ path }) => path.join('.')), new Map<number, TypedDocument>()]
     let bySchema: Map<unknown, number[]> | undefined
     const lostIn = (lost: readonly string[] | undefined): DocumentFailure | undefined => {
@@ -138,11 +135,7 @@ export class Documents {
     if (reason !== null) return bytes[Math.min(skipPrelude(bytes, dispatch.body, end), end - 1)] === braceOpen ? 'json' : reason
     if (printer === undefined) return 'json'
     this.#ends[row] = out.used
-    if (printer.lost.length > 0)
-      this.#lost.set(
-        row,
-        printer.lost.map(path => path.join('.')),
-      )
+    if (printer.lost.length > 0) this.#lost.set(row, [...printer.lost])
     return null
   }
 

@@ -2,9 +2,11 @@
 import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { deserialize } from 'node:v8'
 import type { DuckDBConnection } from '@duckdb/node-api'
+import { ValueTooLongError } from '../../../../../storage/values/printed-bytes.ts'
 import { noNotes } from '../../../derive/calls.ts'
 import type { Failure, DerivationStep, StepResult } from '../../../derive/calls.ts'
 import type { SourceSchemas } from '../../../derive/source-schemas.ts'
+import { SqlError } from '../../../errors.ts'
 import { Documents } from './documents.ts'
 import { FieldCopier } from '../json/field-copier.ts'
 import { RowBatches } from './row-batches.ts'
@@ -29,6 +31,8 @@ export async function evaluate(connection: DuckDBConnection, step: DerivationSte
   const output = openSync(step.output, 'w')
   try {
     return await StepMemory.lend(memory => evaluateInto(output, connection, step, memory))
+  } catch (error) {
+    throw error instanceof ValueTooLongError ? new SqlError('memory', 'the query reads more than 64 MiB of JSON') : error
   } finally {
     closeSync(output)
   }

@@ -28,10 +28,8 @@ export class StepMemory {
       return await work(memory)
     } finally {
       while (memory.#buildersInUse > 0) memory.#builders[--memory.#buildersInUse]!.forgetSources()
-      if (
-        memory.#builders.reduce((sum, { capacity }) => sum + capacity, memory.#input.length + memory.documents.bytes.length) <= BYTES_KEPT
-      )
-        spare = memory
+      const bytes = memory.#input.length + memory.documents.bytes.length
+      if (memory.#builders.reduce((sum, { capacity }) => sum + capacity, bytes) <= BYTES_KEPT) spare = memory
     }
   }
 
