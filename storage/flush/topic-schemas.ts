@@ -16,6 +16,8 @@ const RECENT_LIMITS = { count: 256, length: 4 * 1024 * 1024 }
 const ROUNDS_MAX = 10
 /** Limit on the total text length of the schemas that are added for one file. */
 const FILE_LENGTH_MAX = 32 * 1024 * 1024
+/** The subjects of schemas (`foreignRefs`). A schema joins a subject as its latest version, so an answer holds until that changes. */
+const answers = new WeakMap<SizedSchema, { readonly subjects: readonly string[]; readonly latest: SizedSchema }>()
 
 export type Layouts = Pick<SchemaLayouts, 'byRef' | 'latest' | 'subjectsOf'>
 
@@ -122,7 +124,12 @@ export async function foreignRefs(
   found: readonly (readonly [SchemaRef, SizedSchema])[],
 ): Promise<Set<SchemaRef>> {
   if (subject === undefined || typeof latest?.schema !== 'object' || latest.schema.format !== 'avro') return new Set()
-  const others = found.filter(([, { id }]) => id !== undefined && id !== latest.id)
-  const subjects = await Promise.all(others.map(([, { id }]) => layouts.subjectsOf(id!)))
-  return new Set(others.flatMap(([ref], i) => (subjects[i]?.includes(subject) === true ? [] : ref)))
+  const foreignOf = async ([ref, one]: (typeof found)[number]): Promise<SchemaRef[]> => {
+    if (one.id === undefined || one.id === latest.id) return []
+    const known = answers.get(one)
+    const subjects = known?.latest === latest || known?.subjects.includes(subject) ? known.subjects : await layouts.subjectsOf(one.id)
+    if (subjects !== undefined) answers.set(one, { subjects, latest })
+    return subjects?.includes(subject) === true ? [] : [ref]
+  }
+  return new Set((await Promise.all(found.map(foreignOf))).flat())
 }

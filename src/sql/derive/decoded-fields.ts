@@ -30,10 +30,6 @@ export function hasDecodedFields(fields: readonly UsedField[]): boolean {
   return fields.some(({ type, isDecoded }) => isDecoded === true || (typeof type === 'object' && hasDecodedFields(type)))
 }
 
-export function undecoded(fields: readonly UsedField[]): UsedField[] {
-  return JSON.parse(JSON.stringify(fields), (key, value: unknown) => (key === 'isDecoded' ? false : value)) as UsedField[]
-}
-
 /** Any message of a Protobuf file can be the root of a value. */
 export function rootsOf(layout: Layout): Layout[] {
   if (layout.messages === undefined) return [layout]

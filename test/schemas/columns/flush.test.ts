@@ -117,6 +117,21 @@ for (const format of ['schema', 'auto'] as const) {
   })
 }
 
+test('the subjects of an id are asked for once, and those of a foreign id again after a new version', async t => {
+  const table = new SchemaTable({ subject: 'updates' })
+  const [older, other, ...later] = ['a', 'b', 'c', 'd'].map(name => record('Update', { name, type: 'string', default: '' }))
+  const ids = [(await table.register('updates', older)).id, (await table.register('other', other)).id]
+  const subjectsOf = t.mock.method(table.layouts, 'subjectsOf')
+  for (const version of later) {
+    await table.register('updates', version)
+    for (let file = 0; file < 3; file++) await table.write(ids.map(id => framed(id, [0])))
+  }
+  assert.deepEqual(
+    subjectsOf.mock.calls.map(call => call.arguments[0]),
+    [...ids, ids[1]],
+  )
+})
+
 test('the topic can name the Protobuf message', async () => {
   const table = new SchemaTable({ subject: 'shop', message: 'shop.Second' })
   await table.register('shop', protoSchema, 'PROTOBUF')

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { withDoubles } from '../../../../../storage/values/value-fields.ts'
 import type { DeriveCalls, QuerySource, Review } from '../../../derive/calls.ts'
-import { hasDecodedFields, undecoded } from '../../../derive/decoded-fields.ts'
+import { hasDecodedFields } from '../../../derive/decoded-fields.ts'
 import { lostPartCure, unprovedOf } from '../../../derive/forms.ts'
 import {
   alternativeOf,
@@ -54,7 +54,7 @@ export async function compile(connection: DuckDBConnection, sql: string, given: 
   if (/json|->/i.test(sql) || !given.some(({ fields }) => hasDecodedFields(fields))) return await decoded()
   const result = await decoded().catch(undefinedIfInvalid)
   if (result?.columns.some(({ name, type }) => isPart(name) && type === 'JSON') === false) return result
-  const asBytes = given.map(source => ({ ...source, fields: undecoded(source.fields) }))
+  const asBytes = JSON.parse(JSON.stringify(given), (key, value: unknown) => (key === 'isDecoded' ? false : value)) as QuerySource[]
   return (await compileTyped(connection, sql, asBytes).catch(undefinedIfInvalid)) ?? result ?? (await decoded())
 }
 
