@@ -97,10 +97,12 @@ export function printBase64(out: PrintedBytes, bytes: Uint8Array, start: number,
 function shortFloat(value: number): number {
   if (!Number.isFinite(value) || value === 0) return value
   for (let digits = Math.abs(value) < NORMAL_FLOAT_MIN ? 1 : 6; ; digits++) {
-    const short = Number(value.toPrecision(digits))
+    // The product of a FLOAT and a power of ten up to 10^12 is exact, and costs less than a text.
+    const [sign, scale] = [Math.sign(value), 10 ** (digits - 1 - Math.floor(Math.log10(Math.abs(value))))]
+    const short = scale >= 1 && scale <= 1e12 ? (sign * Math.round(sign * value * scale)) / scale : Number(value.toPrecision(digits))
     const [rounded, beyond] = [Math.fround(short), 2 * short - value]
     if (rounded === beyond || (rounded === value && Math.fround(beyond) === beyond)) return value
-    if (rounded === value) return value.toExponential() === value.toExponential(digits) && /5e/.test(value.toExponential()) ? value : short
+    if (rounded === value) return /5e/.test(value.toExponential()) && value.toExponential() === value.toExponential(digits) ? value : short
   }
 }
 
