@@ -114,8 +114,8 @@ export class FileLookups {
 }
 
 /**
- * Returns the ids that are not known to be versions of `subject`, whose latest version is `latest`. Only Avro needs them: no value of the
- * other formats begins like an id.
+ * Returns the ids that only other subjects than `subject` are known to have; a deleted version has none. `latest` is the latest version of
+ * `subject`. Only Avro needs them: no value of the other formats begins like an id.
  */
 export async function foreignRefs(
   layouts: Layouts,
@@ -129,7 +129,7 @@ export async function foreignRefs(
     const known = answers.get(one)
     const subjects = known?.latest === latest || known?.subjects.includes(subject) ? known.subjects : await layouts.subjectsOf(one.id)
     if (subjects !== undefined) answers.set(one, { subjects, latest })
-    return subjects?.includes(subject) === true ? [] : [ref]
+    return subjects?.length && !subjects.includes(subject) ? [ref] : []
   }
   return new Set((await Promise.all(found.map(foreignOf))).flat())
 }

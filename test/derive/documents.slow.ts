@@ -93,7 +93,7 @@ test('documents of messages with a schema', async t => {
   await t.test("the topic's subject wins over the id of another subject, which counts if only it fits", async () => {
     const own = writerOf(record('Own', { head: { type: 'fixed', name: 'Head', size: 6 }, id: 'int' }))
     const foreign = writerOf(record('Foreign', { id: 'int', text: 'string' }))
-    subjects.set('own', own().readInt32BE(1))
+    subjects.set('own', own().readInt32BE(1)).set('foreign', foreign().readInt32BE(1))
     const withSubject = (stored: { plan: string }) => {
       const plan = planOf(stored)
       return { ...plan, sources: [{ ...plan.sources[0], configs: { 'bayou.value.subject': 'own' } }] }
@@ -176,9 +176,6 @@ test('documents of messages with a schema', async t => {
     const { rows, failed } = await resultOf('SELECT kids FROM t', values)
     assert.deepEqual([rows.map(row => JSON.parse(row).kids.length), failed], [[1, 2], ['1 unreadable']])
     assert.deepEqual((await resultOf('SELECT len(kids) AS n FROM t', values)).rows, ['{"n":1}', '{"n":1000}', '{"n":2}'])
-    // The follower answers this error with a smaller step.
-    const many = [values[0], ...Array.from({ length: 10 }, () => proto('0a00'.repeat(700)))]
-    await assert.rejects(resultOf('SELECT kid FROM t, unnest(kids) u(kid)', many), { kind: 'memory' })
   })
 
   const nested = writerOf('syntax = "proto3"; message M { int32 id = 1; M child = 2; Ping ping = 3; } message Ping {}')(

@@ -132,6 +132,20 @@ test('the subjects of an id are asked for once, and those of a foreign id again 
   )
 })
 
+test('an id counts unless it is known to belong to other subjects, as that of a deleted version is not', async t => {
+  for (const subjects of [[], undefined]) {
+    const table = new SchemaTable({ subject: 'updates' })
+    const id = { name: 'id', type: 'long' }
+    const older = await table.register('updates', record('Update', id))
+    const more = ['a', 'b', 'c', 'd', 'e'].map(name => ({ name, type: 'long', default: 0 }))
+    await table.register('updates', record('Update', id, ...more))
+    t.mock.method(table.layouts, 'subjectsOf', async () => subjects)
+    const byHeader = { value: Buffer.of(2), headers: [{ key: '__value_schema_id', value: framed(older.id) }] }
+    await table.write([byHeader, framed(older.id, [6])])
+    assert.deepEqual(table.columns()['id'], [1n, 3n])
+  }
+})
+
 test('the topic can name the Protobuf message', async () => {
   const table = new SchemaTable({ subject: 'shop', message: 'shop.Second' })
   await table.register('shop', protoSchema, 'PROTOBUF')

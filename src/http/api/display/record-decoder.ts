@@ -161,7 +161,7 @@ export class RecordDecoder {
         if (error instanceof ApiError) return []
         throw error
       })
-      this.#isForeign.set(schema, !subjects.includes(subject))
+      this.#isForeign.set(schema, subjects.length > 0 && !subjects.includes(subject))
     }
   }
 
