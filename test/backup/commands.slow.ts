@@ -308,9 +308,13 @@ test('a restore warns of records that have expired since the backup, or keeps th
 
 test('no broker starts on a restore that has broken off, and only the same backup goes on there', async t => {
   const broker = await serve(t, 'g', NEVER)
-  await on(broker, 'produce events', 'one\n')
-  const { id } = await json('create @tg --store @g')
-  const batches = join(work, 'tg/backups', id, 'batches/0')
+  let [id, batches, sent] = ['', '', 0]
+  // The first records of a topic are flushed soon, whatever its interval is. The pauses then double.
+  await eventually('a backup with a record that is not flushed', async () => {
+    await on(broker, 'produce events', `${++sent}\n`)
+    id = (await json('create @tg --store @g')).id
+    return existsSync((batches = join(work, 'tg/backups', id, 'batches/0')))
+  })
   renameSync(batches, `${batches}.away`)
   await fails(backup('restore @tg --store @g2'), 1, /is missing/)
   await assert.rejects(spawn(t, 'g2'), /a restore is filling this store/)
@@ -318,7 +322,7 @@ test('no broker starts on a restore that has broken off, and only the same backu
   await json('create @tg --store @g')
   await fails(backup('restore @tg --store @g2'), 1, new RegExp(`Go on with --id ${id}`))
   await json(`restore @tg --store @g2 --id ${id}`)
-  assert.equal((await recordsOf(await serve(t, 'g2'), 'events')).length, 1)
+  assert.equal((await recordsOf(await serve(t, 'g2'), 'events')).length, sent)
 })
 
 test('a copy of the store does not write to its backups, but the same store under another path does', async t => {
