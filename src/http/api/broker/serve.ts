@@ -4,6 +4,7 @@ import { LocalConnection } from '../../../calls/local-connection.ts'
 import { route } from '../../gate/route.ts'
 import type { Answer, Call, Routes, StreamEvent } from '../../gate/route.ts'
 import { ApiError } from '../contract/api-error.ts'
+import { runInSlices } from '../../../../storage/tasks/time-slices.ts'
 import { openApiDocument } from '../contract/openapi.ts'
 import type { Route } from '../contract/route.ts'
 import { routes } from '../contract/routes.ts'
@@ -20,11 +21,14 @@ import { FULL_STORE_ADVICE } from '../../../metadata/change.ts'
 const stoppingError = (): ApiError => new ApiError(503, 'NOT_READY', 'the broker is stopping', 'Ask another broker.')
 
 export function apiRoutes(parts: AdminParts): Routes {
-  let document: Buffer | null = null
+  let document: Promise<string> | null = null
   const described = route({
     key: 'GET /openapi.json',
     rule: { admits: 'users', exposes: 'nothing', acl: 'none' },
-    answer: () => ({ status: 200, body: (document ??= Buffer.from(JSON.stringify(openApiDocument()))) }),
+    async answer() {
+      document ??= runInSlices(parts.broker.env.clock, openApiDocument()).then(made => JSON.stringify(made))
+      return { status: 200, body: Buffer.from(await document) }
+    },
   })
   const operations = (Object.keys(routes) as RouteKey[]).map(key =>
     route({

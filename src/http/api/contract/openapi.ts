@@ -11,13 +11,14 @@ const exposures = {
   change: 'Needs authentication, a loopback address, or http.api = write.',
 }
 
-export function openApiDocument(): object {
+export function* openApiDocument(): Generator<void, object> {
   const paths: Record<string, Record<string, object>> = {}
   for (const [subject, routes] of Object.entries(routesBySubject)) {
     for (const [key, route] of Object.entries<Route>(routes)) {
       const [method, path] = key.split(' ') as [string, string]
       const operations = (paths[path.replaceAll(/:(\w+)/g, '{$1}')] ??= {})
       operations[method.toLowerCase()] = { tags: [subject], ...operationOf(method, path, route) }
+      yield
     }
   }
   return {
