@@ -48,6 +48,8 @@ export function needsSource(path: string): boolean {
   return /^test\/(cli|package|guides|broker\/first-use|storage\/compiler-flags)\b/.test(path)
 }
 
+let building: Promise<void> | undefined
+
 /** Returns the value of `NODE_OPTIONS` with which a process and its children use the bundle. Builds it if a file has changed. */
 export async function bundleOptions(): Promise<string> {
   const modules = matching('{src,storage,protocol}/**/*.ts')
@@ -57,7 +59,8 @@ export async function bundleOptions(): Promise<string> {
     hash.update(`${file} ${size} ${mtimeMs}\n`)
   }
   const folder = join(bundles, hash.digest('hex').slice(0, 16))
-  if (!existsSync(folder)) await publish(folder, modules)
+  // Stages that start together wait for one build.
+  if (!existsSync(folder)) await (building ??= publish(folder, modules).finally(() => (building = undefined)))
   return `${process.env['NODE_OPTIONS'] ?? ''} --require=${JSON.stringify(join(folder, 'preload.cjs'))}`.trim()
 }
 
