@@ -154,6 +154,7 @@ describe('fields of messages', { concurrency: 2 }, () => {
       "SELECT (SELECT max(value::VARCHAR) FROM namesakes) FROM json_each('[1]')": [asText],
       "SELECT 'x' UNION ALL SELECT value::VARCHAR FROM namesakes": [asText],
       'SELECT json_array(value) FROM namesakes': [asJson],
+      'SELECT e.key FROM namesakes t, json_each(t.value) AS e': [asJson],
       'SELECT json_group_array(value) FROM namesakes': [asJson],
       'PIVOT (SELECT value::VARCHAR AS text FROM namesakes) ON text': [asText],
     }

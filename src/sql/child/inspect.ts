@@ -112,7 +112,9 @@ export async function bytesAsText(connection: DuckDBConnection, sql: string): Pr
   const plan = await planOf(connection, sql, false)
   if (plan === null) return BYTES
   const conversions = ([...nodesOf(plan)] as PlanNode[]).filter(({ qname }) => /json|cast/.test(qname?.path.at(-1) ?? ''))
-  const bytes = conversions.flatMap(({ children = [] }) => children).filter(({ return_type: type }) => type?.id === 'BLOB')
+  // The arguments of a table function are the expressions of its child.
+  const operands = conversions.flatMap(({ children = [] }) => children).flatMap(child => child.expressions ?? child)
+  const bytes = operands.filter(({ return_type: type }) => type?.id === 'BLOB')
   const names = bytes.map(({ alias = '' }) => folded(alias))
   return names.every(name => BYTES.includes(name)) ? names : BYTES
 }

@@ -39,20 +39,23 @@ export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: 
       node => !values.includes(node) && !(items.includes(node) && passes(node)),
     )
     const isRead = namesIn(others).flat().some(isPart) || renames.some(({ key }) => isPart(key.column))
-    if ((values.length > 0 && values.every(isNull)) || ((values.length > 0 || isGiven) && !isRead))
-      return { part, isMask: part !== 'timestamp' }
+    // A branch of a union may pad a column that the query reads.
+    const isPadded = isRead && nodes.some(({ type }) => type === 'SET_OPERATION_NODE')
+    if ((values.some(isNull) && !isPadded) || ((values.length > 0 || isGiven) && !isRead)) return { part, isMask: part !== 'timestamp' }
     const isExcluded = items.some(star => star.relation_name === undefined && star.exclude_list?.some(isPart) === true)
     return isExcluded || (part !== 'timestamp' && values.some(value => ownNameOf(value) === undefined)) ? { part, isMask: false } : []
   })
 }
 
 /** The name of the column or member that an expression only takes or decodes. */
-function ownNameOf(node: Node): string | undefined {
-  const last = (node['expr'] as Node | undefined) ?? (node.children ?? argumentsOf(node)).at(-1)
-  if (folded(node.function_name ?? '') === 'decode') return ownNameOf(argumentsOf(node)[0] ?? {})
+function ownNameOf(node: Node | undefined): string | undefined {
+  if (node?.class === 'CAST') return ownNameOf(node['child'] as Node)
+  const kind = node?.function_name ?? node?.type ?? ''
+  if (folded(kind) === 'decode') return node!.qualified_name?.path?.at(-2) ?? ownNameOf(argumentsOf(node!)[0])
   // The parser takes `->` for a lambda.
-  const takesMember = /^(LAMBDA|(STRUCT|ARRAY|JSON)_EXTRACT\w*|->>)$/i.test(node.function_name ?? node.type ?? '')
-  return takesMember ? (last?.['literal'] as { text?: string } | undefined)?.text : node.column_names?.at(-1)
+  if (!/^(LAMBDA|(STRUCT|ARRAY|JSON)_EXTRACT\w*|->>)$/i.test(kind)) return node?.column_names?.at(-1)
+  const last = (node!['expr'] as Node | undefined) ?? (node!.children ?? argumentsOf(node!)).at(-1)
+  return (last?.['literal'] as { text?: string } | undefined)?.text ?? ownNameOf(last)
 }
 
 function isNull(node: Node): boolean {
