@@ -38,9 +38,9 @@ export const stage = (name: string, ...commands: string[]): Stage => ({ name, co
 export const gate = (name: string, command: string): Stage => ({ name, command, isGate: true })
 export const matching = (pattern: string, ...exclude: string[]): string[] => globSync(pattern, { cwd: root, exclude }).sort()
 
-/** Runs test files one after the other. Options may stand before them. */
+/** Runs test files one after the other. Options may stand before them. Threads inherit the import, also after a test has changed its directory. */
 export const tests = (...files: string[]): string =>
-  `node --test --import ./test/support/whole-report.ts --test-force-exit --test-timeout=1200000 --test-concurrency=1 ${files.join(' ')}`
+  `node --test --import "$PWD/test/support/whole-report.ts" --test-force-exit --test-timeout=1200000 --test-concurrency=1 ${files.join(' ')}`
 
 /** A broker lowers the priority of its queries and threads, so other files would starve them unless all have the lowest. */
 export const queuedFile = (file: string): Stage => ({ ...stage(file, `nice -n 19 ${tests(file)}`), usesBundle: !needsSource(file) })

@@ -34,7 +34,7 @@ process.env['NODE_COMPILE_CACHE'] ??= join(root, 'node_modules', '.cache', 'test
 if (folders.length > 8) process.env['NODE_OPTIONS'] = await bundleOptions()
 const interrupt = new AbortController()
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => interrupt.abort())
-const execArgv = [...heapFlags, '--import=./test/support/whole-report.ts']
+const execArgv = [...heapFlags, `--import=${import.meta.resolve('../support/whole-report.ts')}`]
 for await (const text of report(run({ files: paths, execArgv, concurrency, forceExit: true, signal: interrupt.signal })))
   process.stdout.write(text)
 rmSync(entries, { recursive: true })

@@ -20,6 +20,7 @@ export interface PlanNode {
   readonly cte_index?: number
   readonly conditions?: readonly { readonly left: PlanNode; readonly right: PlanNode; readonly comparison: string }[]
   readonly groups?: readonly PlanNode[]
+  readonly expressions?: readonly PlanNode[]
   readonly expression_class?: string
   readonly alias?: string
   readonly qname?: { readonly path: readonly string[] }
