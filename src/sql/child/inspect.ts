@@ -112,8 +112,10 @@ export async function bytesAsText(connection: DuckDBConnection, sql: string): Pr
   const plan = await planOf(connection, sql, false)
   if (plan === null) return BYTES
   const conversions = ([...nodesOf(plan)] as PlanNode[]).filter(({ qname }) => /json|cast/.test(qname?.path.at(-1) ?? ''))
-  // The arguments of a table function are the expressions of its child.
-  const operands = conversions.flatMap(({ children = [] }) => children).flatMap(child => child.expressions ?? child)
+  // The arguments of a table function are the first expressions of its child.
+  const operands = conversions.flatMap(({ children = [], input_table_types: types }) =>
+    children.flatMap(child => child.expressions?.slice(0, types?.length ?? 0) ?? child),
+  )
   const bytes = operands.filter(({ return_type: type }) => type?.id === 'BLOB')
   const names = bytes.map(({ alias = '' }) => folded(alias))
   return names.every(name => BYTES.includes(name)) ? names : BYTES

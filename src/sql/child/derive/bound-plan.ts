@@ -21,6 +21,7 @@ export interface PlanNode {
   readonly conditions?: readonly { readonly left: PlanNode; readonly right: PlanNode; readonly comparison: string }[]
   readonly groups?: readonly PlanNode[]
   readonly expressions?: readonly PlanNode[]
+  readonly input_table_types?: readonly BoundType[]
   readonly expression_class?: string
   readonly alias?: string
   readonly qname?: { readonly path: readonly string[] }
