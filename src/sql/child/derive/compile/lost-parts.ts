@@ -48,14 +48,12 @@ export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: 
 }
 
 /** The name of the column or member that an expression only takes or decodes. */
-function ownNameOf(node: Node | undefined): string | undefined {
-  if (node?.class === 'CAST') return ownNameOf(node['child'] as Node)
-  const kind = node?.function_name ?? node?.type ?? ''
-  if (folded(kind) === 'decode') return node!.qualified_name?.path?.at(-2) ?? ownNameOf(argumentsOf(node!)[0])
+function ownNameOf(node: Node): string | undefined {
+  const last = (node['expr'] as Node | undefined) ?? (node.children ?? argumentsOf(node)).at(-1)
+  if (folded(node.function_name ?? '') === 'decode') return ownNameOf(argumentsOf(node)[0] ?? {})
   // The parser takes `->` for a lambda.
-  if (!/^(LAMBDA|(STRUCT|ARRAY|JSON)_EXTRACT\w*|->>)$/i.test(kind)) return node?.column_names?.at(-1)
-  const last = (node!['expr'] as Node | undefined) ?? (node!.children ?? argumentsOf(node!)).at(-1)
-  return (last?.['literal'] as { text?: string } | undefined)?.text ?? ownNameOf(last)
+  const takesMember = /^(LAMBDA|(STRUCT|ARRAY|JSON)_EXTRACT\w*|->>)$/i.test(node.function_name ?? node.type ?? '')
+  return takesMember ? (last?.['literal'] as { text?: string } | undefined)?.text : node.column_names?.at(-1)
 }
 
 function isNull(node: Node): boolean {
