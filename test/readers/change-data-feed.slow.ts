@@ -43,9 +43,18 @@ describe('tables with a change data feed', { skip: noDeltaReaders }, () => {
   const recordOf = (key: string) => ({ timestamp: Date.now(), key: Buffer.from(key), value: Buffer.from('v') })
   const offsetsIn = async (table: string): Promise<number[]> => (await reader.rows('deltalake', table)).map(({ offset }) => offset!)
 
-  /** Fails unless the feed since version 2 explains how the first record and those that came later became what is in the table. */
+  /** From the version that has turned it on, before which the broker may have committed a compaction. */
+  async function feedOf(table: string): Promise<Change[]> {
+    const history = await reader.ask({ op: 'history', table })
+    const { version } = history.find(({ operationParameters }) =>
+      JSON.stringify(operationParameters ?? '').includes('enableChangeDataFeed'),
+    )
+    return await reader.ask<Change[]>({ op: 'changes', table, since: version })
+  }
+
+  /** Fails unless the feed explains how the first record and those that came later became what is in the table. */
   async function assertFeed(table: string): Promise<Change[]> {
-    const changes = await reader.ask<Change[]>({ op: 'changes', table, since: 2 })
+    const changes = await feedOf(table)
     const present = new Set([0])
     for (const [version, type, , offset] of changes) {
       if (type === 'insert') assert.ok(!present.has(offset), `version ${version} inserts ${offset} again`)
@@ -81,7 +90,7 @@ describe('tables with a change data feed', { skip: noDeltaReaders }, () => {
     await Promise.all([client.produce('aged', 0, [old, old, old]), client.produce('aged', 1, [recordOf('new')])])
     await flushed(broker, 'aged')
     await eventually('the old rows are gone', async () => (await offsetsIn(location)).length === 2)
-    const changes = await reader.ask<Change[]>({ op: 'changes', table: location, since: 2 })
+    const changes = await feedOf(location)
     const rowsOf = (wanted: string) => changes.flatMap(([, type, ...place]) => (type === wanted ? [place.join('/')] : [])).toSorted()
     assert.deepEqual(rowsOf('insert'), ['0/0', '0/1', '0/2', '1/1'])
     assert.deepEqual(rowsOf('delete'), ['0/0', '0/1', '0/2'])
