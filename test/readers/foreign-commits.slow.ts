@@ -217,7 +217,8 @@ describe('other writers of a table', { skip: noDeltaReaders }, () => {
     const obstacles: { name: RegExp; put: () => Promise<unknown>; take: () => Promise<unknown> }[] = [
       {
         name: /CHECK constraint/,
-        put: () => reader.ask({ op: 'constraint', table, name: 'positive', expression: '"offset" >= 0' }),
+        // delta-rs 1.8 refuses a constraint if rows have come that it has not checked.
+        put: () => workload.pausedFor(reader.ask({ op: 'constraint', table, name: 'positive', expression: '"offset" >= 0' })),
         take: () => reader.ask({ op: 'unconstrain', table, name: 'positive' }),
       },
       {
@@ -257,7 +258,7 @@ describe('other writers of a table', { skip: noDeltaReaders }, () => {
   test('a broker that is killed while flushing is suspended keeps the records in its lanes', async () => {
     const { workload, table, goOn } = await scene('held', 9)
     await goOn()
-    await reader.ask({ op: 'constraint', table, name: 'positive', expression: '"offset" >= 0' })
+    await workload.pausedFor(reader.ask({ op: 'constraint', table, name: 'positive', expression: '"offset" >= 0' }))
     await workload.progress(100)
     const ledger = await workload.stop()
     assert.ok((await topicState(broker, 'held')).table.unflushedRecords > 0)

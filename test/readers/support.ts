@@ -277,6 +277,7 @@ export class Workload {
   readonly ledger: Ledger
   readonly #abort = new AbortController()
   #failure: unknown
+  #pause: Promise<unknown> | undefined
   readonly #done: Promise<void>
 
   constructor(
@@ -296,6 +297,7 @@ export class Workload {
         const sent = records(random, 1 + Math.floor(random() * 20), `${seed}-${n}`)
         ledger.note(partition, await client.produce(topic, partition, sent, { codec: Math.floor(random() * 5) }), sent)
         await new Promise(done => setTimeout(done, pauseMs))
+        await this.#pause
       }
       client.close()
     })()
@@ -306,6 +308,12 @@ export class Workload {
     this.#abort.abort()
     await this.#done
     return this.ledger
+  }
+
+  /** Sends nothing more until `job` has ended. */
+  pausedFor<T>(job: Promise<T>): Promise<T> {
+    this.#pause = Promise.allSettled([job])
+    return job
   }
 
   /** Waits until so many more records are acknowledged. */
