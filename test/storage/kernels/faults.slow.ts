@@ -171,9 +171,9 @@ test('under a limit of virtual memory, the kernels leave space for the Parquet l
     console.log(started.filter(Boolean).length)`
   const kernelsUnder = gib => {
     const command = [`ulimit -v ${gib * 2 ** 20} && exec "$@"`, 'sh', process.execPath, '--input-type=module', '-e', script]
-    return Number(execFileSync('sh', ['-c', ...command], { encoding: 'utf8' }))
+    return Number(execFileSync('/bin/sh', ['-c', ...command], { encoding: 'utf8', env: {} }))
   }
-  // Node needs a WebAssembly memory too, to strip types.
+  // Without a compile cache or the bundle, Node needs a WebAssembly memory too, to strip types.
   assert.equal(kernelsUnder(22), 0)
   assert.ok([1, 2, 3].includes(kernelsUnder(40)))
 })
