@@ -142,7 +142,7 @@ export class ListColumn implements Column<readonly string[]> {
 
 export class MapColumn implements Column<Readonly<Record<string, string | null>>> {
   readonly #entries = new StructColumn({ key: new Utf8Column(), value: new Utf8Column() }, ['key'])
-  readonly type = new Map_(new Field('key_value', this.#entries.type, false) as never)
+  readonly type = mapOf(this.#entries.type)
   readonly #validity = new Validity()
   readonly #offsets = new Offsets()
   #count = 0
@@ -251,4 +251,11 @@ function grown<T extends Uint8Array | Int32Array | BigInt64Array>(values: T, lea
   const larger = new (values.constructor as new (length: number) => T)(Math.max(least, values.length * 2))
   larger.set(values as never)
   return larger
+}
+
+/** Arrow renames the entries to `entries`. Parquet asks for `key_value`, and without that name an OPTIMIZE of delta-rs 1.8 fails. */
+function mapOf(entries: Struct): Map_ {
+  const type = new Map_(new Field('entries', entries, false) as never)
+  Object.assign(type.children[0]!, { name: 'key_value' })
+  return type
 }
