@@ -53,7 +53,7 @@ export async function commitAll(cwd: string): Promise<void> {
 export async function taggedClone(folder: string, isWanted?: (path: string) => boolean): Promise<void> {
   copySources(folder, isWanted)
   const changelog = join(folder, 'CHANGELOG.md')
-  writeFileSync(changelog, readFileSync(changelog, 'utf8').replace('(unreleased)', '(2027-01-01)'))
+  writeFileSync(changelog, readFileSync(changelog, 'utf8').replace(/^## .* \(unreleased\)$/m, `## ${version} (2027-01-01)`))
   await commitAll(folder)
   await git(folder, 'tag', '--annotate', `v${version}`, '--message=release')
 }
