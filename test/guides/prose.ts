@@ -31,7 +31,7 @@ const flagOwners: Readonly<Record<string, Readonly<Record<string, RegExp>>>> = {
     'node test/simulation/main.ts': /^--mode/,
     'node test/chaos/main.ts': /^--(minutes|recovery-seconds)/,
     'node test/reference/main.ts': /^--(jobs|targets|compare)/,
-    'node .ci/main.ts': /^--(all|without-data)$/,
+    'node .ci/main.ts': /^--(all|without-data|cause)$/,
     'node test/living/main.ts': /^--(all-readers|all-cases|transactions|overtaken|overwriting)$/,
     'node test/failover/main.ts': /^/,
   },

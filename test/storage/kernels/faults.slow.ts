@@ -165,9 +165,9 @@ test('under a low limit of virtual memory, the command has space for many memori
 
 test('under a limit of virtual memory, the kernels leave space for the Parquet library', { skip: process.platform !== 'linux' }, () => {
   const script = `
-    const { Kernel } = await import('${import.meta.resolve('../../../storage/kernels/kernel.ts')}')
+    const { Kernel } = await import('${new URL('../../../storage/kernels/kernel.ts', import.meta.url).href}')
     const started = [1, 2, 3, 4, 5, 6].map(() => Kernel.start(2 ** 21, {}))
-    await import('${import.meta.resolve('../../../storage/parquet/parquet-library.ts')}')
+    await import('${new URL('../../../storage/parquet/parquet-library.ts', import.meta.url).href}')
     console.log(started.filter(Boolean).length)`
   const kernelsUnder = gib => {
     const command = [`ulimit -v ${gib * 2 ** 20} && exec "$@"`, 'sh', process.execPath, '--input-type=module', '-e', script]
