@@ -33,7 +33,6 @@ export class OtherLeaves {
   /** `carried`: the leaves to copy, as found by the previous attempt. `columns` must contain them. */
   constructor(columns: TypedColumns, carried: readonly ColumnPath[], mayHaveOthers: boolean) {
     this.#columns = columns
-    if (carried.length > 0) columns.allowsClaim = false
     this.#carried = new Map(carried.map(path => [pathName(path), path]))
     this.#mayHaveOthers = mayHaveOthers
   }

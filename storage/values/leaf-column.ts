@@ -85,11 +85,6 @@ export class LeafColumn implements LeafValues {
   bytes: Uint8Array = nothing
   /** A view of `bytes`. */
   view: DataView = new DataView(nothing.buffer)
-  /**
-   * Set while the leaf has no value, and the same levels as this other leaf. Its own are then not written: only `TypedColumns.alignLevels`
-   * brings them up to date.
-   */
-  twin: LeafColumn | null = null
   readonly #memory = new LeafMemory()
   readonly #step: 0 | 1 | 2 | 4
   #doubles: Float64Array = new Float64Array(0)
@@ -203,21 +198,6 @@ export class LeafColumn implements LeafValues {
     if (repeats === null) return this.#copyEntry(row, from, fromRow)
     const end = firstEntry(repeats, fromRow + 1)
     for (let at = firstEntry(repeats, fromRow); at < end; at++) this.#copyEntry(this.entry(row, repeats.levels[at]!), from, at)
-  }
-
-  /** With the leaf itself as `twin`, it has its own levels from now on. */
-  setTwin(twin: LeafColumn): void {
-    if (twin === this) this.copyTwin()
-    this.twin = twin === this ? null : twin
-  }
-
-  copyTwin(): void {
-    if (this.twin === null) return
-    const { levels, repeats } = this.twin
-    const used = levels.subarray(0, repeats?.entries)
-    this.reserve(used.length, 0, 0)
-    this.levels.set(used)
-    this.repeats?.copy(repeats!)
   }
 
   /** Makes the last row null. */

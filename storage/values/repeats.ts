@@ -95,15 +95,6 @@ export class GrowingRepeats implements Repeats {
     return entry
   }
 
-  /** Replaces all entries. */
-  copy({ levels, firstEntries, entries, rows }: Repeats): void {
-    this.reserve(entries, rows)
-    this.levels.set(levels.subarray(0, entries))
-    this.firstEntries.set(firstEntries.subarray(0, rows))
-    this.#memory.state[ENTRIES] = entries
-    this.#memory.state[ROWS] = rows
-  }
-
   /** Forgets the rows from `rows` on. */
   truncate(rows: number): void {
     const { state } = this.#memory

@@ -32,23 +32,10 @@ export class AlignedLevels {
   readonly #members = new Map<LeafColumn, Member>()
   readonly #rows: number
 
-  /**
-   * A struct is not null in a row if one of its leaves says so, or if the row is in `objectRows`, by `pathName`. The leaves in `agreed`
-   * are known to agree with each other.
-   */
-  constructor(
-    leaves: readonly LeafColumn[],
-    objectRows: ReadonlyMap<string, readonly number[]>,
-    rows: number,
-    agreed?: ReadonlySet<LeafColumn>,
-  ) {
+  /** A struct is not null in a row if one of its leaves says so, or if the row is in `objectRows`, by `pathName`. */
+  constructor(leaves: readonly LeafColumn[], objectRows: ReadonlyMap<string, readonly number[]>, rows: number) {
     this.#rows = rows
-    const columns = new Set(leaves.flatMap(leaf => (agreed?.has(leaf) === true ? [] : leaf.path[0]!)))
-    for (const leaf of leaves) {
-      // A repeated leaf may lack the entries of the last rows.
-      if (leaf.repeats !== null && leaf.repeats.rows < rows) leaf.entry(rows - 1, 0)
-      if (columns.has(leaf.path[0]!)) this.#members.set(leaf, { leaf, reach: reachOf(leaf, rows), siblings: null })
-    }
+    for (const leaf of leaves) this.#members.set(leaf, { leaf, reach: reachOf(leaf, rows), siblings: null })
     let nested = [...this.#members.values()]
     for (let depth = 1; (nested = nested.filter(({ leaf }) => leaf.depth > depth)).length > 0; depth++) {
       for (const [name, members] of Map.groupBy(nested, ({ leaf }) => pathName(leaf.path.slice(0, depth)))) {
@@ -62,8 +49,8 @@ export class AlignedLevels {
 
   of(leaf: LeafColumn): Levels {
     const { repeats } = leaf
-    const member = this.#members.get(leaf)
-    if (member?.siblings != null) return borrowed(leaf, member.siblings, member.reach)
+    const { reach, siblings } = this.#members.get(leaf)!
+    if (siblings !== null) return borrowed(leaf, siblings, reach)
     const entries = firstEntry(repeats, this.#rows)
     const definition = new Uint8Array(entries)
     definition.set(leaf.levels.subarray(0, entries))
@@ -95,10 +82,11 @@ export class AlignedLevels {
   }
 }
 
-/** Returns the highest definition level in each row. */
+/** Returns the highest definition level in each row. Also adds the entries that a repeated leaf lacks for the last rows. */
 function reachOf(leaf: LeafColumn, rows: number): Uint8Array {
   const { repeats } = leaf
   if (repeats === null) return leaf.levels
+  if (repeats.rows < rows) leaf.entry(rows - 1, 0)
   const reach = new Uint8Array(rows)
   const { levels } = leaf
   const end = Math.min(levels.length, firstEntry(repeats, rows))

@@ -34,13 +34,6 @@ const rowBytes = 4
 /** The same for an entry of a repeated leaf. */
 const entryBytes = 10
 
-/** The leaves of the only writer of some top-level columns. */
-interface Claim {
-  readonly leaves: ReadonlySet<LeafColumn>
-  readonly columns: ReadonlySet<string>
-  readonly onEnd: () => void
-}
-
 export class TypedColumns implements TypedRows {
   readonly hasTemplates: boolean
   readonly leaves: LeafColumn[] = []
@@ -57,8 +50,6 @@ export class TypedColumns implements TypedRows {
   generation = 0
   /** Whether `alignLevels` has changed a level in any row group. */
   hasRaisedLevels = false
-  /** Set until the first value of the file has been read, after which some writer may have its leaves. */
-  allowsClaim = true
   /** Top-level columns that are filled, but left out of the file. */
   readonly omitted = new Set<string>()
   /** Ascending rows in which a struct is not null although its leaves may be, by `pathName`. */
@@ -71,7 +62,6 @@ export class TypedColumns implements TypedRows {
   #targets: readonly (LeafColumn | null)[] = []
   #templateIds: Int32Array = new Int32Array(0)
   #spare: ReadonlyMap<string, LeafColumn> | undefined
-  #claim: Claim | null = null
 
   /** `spare`: the columns of an earlier file, without rows. Leaves with the same path and type are taken from them, with their memory. */
   constructor(hasTemplates = true, spare: TypedColumns | null = null, kernel: ColumnKernel | null = null) {
@@ -89,13 +79,11 @@ export class TypedColumns implements TypedRows {
 
   /** Returns the leaf with this path, which is added if it is missing. Throws RangeError if its type cannot hold `type`. */
   leaf(type: LeafType, path: readonly string[]): LeafColumn {
-    this.#share(path)
     const name = pathName(path)
     const known = this.#byPath.get(name)
     if (known === undefined) {
       const spare = this.#spare?.get(name)
       const leaf = spare?.type === type && spare.path.every((step, i) => step === path[i]) ? spare : new LeafColumn(type, path)
-      leaf.twin = null
       this.#byPath.set(name, leaf)
       this.leaves.push(leaf)
       return leaf
@@ -105,20 +93,8 @@ export class TypedColumns implements TypedRows {
     return known
   }
 
-  /**
-   * Returns whether the caller is known to be the only writer of the top-level columns of these leaves, which it must keep aligned. If so,
-   * `onEnd` is called before another writer gets a part of these columns.
-   */
-  claim(leaves: readonly LeafColumn[], onEnd: () => void): boolean {
-    if (!this.allowsClaim) return false
-    this.allowsClaim = false
-    this.#claim = { leaves: new Set(leaves), columns: new Set(leaves.map(({ path }) => path[0]!)), onEnd }
-    return true
-  }
-
   /** Returns the list to which the caller appends the rows in which the struct with this path is not null. */
   rowsWithObject(path: readonly string[]): number[] {
-    this.#share(path)
     const name = pathName(path)
     const rows = this.#objectRows.get(name) ?? []
     this.#objectRows.set(name, rows)
@@ -130,8 +106,7 @@ export class TypedColumns implements TypedRows {
    * its struct is present.
    */
   alignLevels(rows: number): AlignedLevels {
-    for (const leaf of this.leaves) leaf.copyTwin()
-    const aligned = new AlignedLevels(this.leaves, this.#objectRows, rows, this.#claim?.leaves)
+    const aligned = new AlignedLevels(this.leaves, this.#objectRows, rows)
     if (aligned.isRaised) this.hasRaisedLevels = true
     return aligned
   }
@@ -139,7 +114,7 @@ export class TypedColumns implements TypedRows {
   /** Memory of `rows` rows, roughly. */
   bytesOf(rows: number): number {
     let bytes = rows * this.leaves.length * rowBytes
-    for (const leaf of this.leaves) bytes += leaf.used + ((leaf.twin ?? leaf).repeats?.entries ?? 0) * entryBytes
+    for (const { used, repeats } of this.leaves) bytes += used + (repeats?.entries ?? 0) * entryBytes
     return bytes
   }
 
@@ -209,12 +184,6 @@ export class TypedColumns implements TypedRows {
     this.#ids.clear()
     this.generation++
     this.#source = null
-  }
-
-  #share([column]: readonly string[]): void {
-    if (this.#claim?.columns.has(column!) !== true) return
-    this.#claim.onEnd()
-    this.#claim = null
   }
 
   #open(from: TypedRows): void {

@@ -126,7 +126,6 @@ export class ValueEncoder {
     if (start < 0 || this.#options.format === 'bytes') return false
     if (this.#values instanceof AutoReader) this.#values.assume(assumed)
     const reason = this.#values === null ? this.#readDocument(bytes, start, start, end, row) : this.#values.read(record, row)
-    this.columns.allowsClaim = false
     if (this.#wasCleared) keys?.read(record, row)
     this.#wasCleared = false
     if (reason === null) {

@@ -63,13 +63,8 @@ export function typedChunks(columns: TypedColumns, rows: number, codec: PageCode
   const sections = columns.hasTemplates ? Math.max(1, Math.round(columns.bytesOf(rows) / sectionBytes)) : 1
   const sectionRows = Math.ceil(rows / sections)
   const templates = columns.hasTemplates ? [templateChunk(columns, rows, sectionRows, codec, page)] : []
-  const ofVoids = new Map<LeafValues, Found>()
   const leaves = depthFirst(columns.leaves.filter(({ path }) => !columns.omitted.has(path[0]!))).map(leaf => {
-    // Twins have the same entries, unless the alignment has changed some.
-    const source = aligned.isRaised ? leaf : (leaf.twin ?? leaf)
-    const found = ofVoids.get(source) ?? entriesOf(leaf, aligned.of(leaf), rows, sectionRows)
-    if (found.present.length === 0) ofVoids.set(source, found)
-    const entries = { ...found, definitionMax: leaf.depth - Number(isMapKey(leaf.path)), repetitionMax: repetitionOf(leaf.path) }
+    const entries = entriesOf(leaf, aligned.of(leaf), rows, sectionRows)
     const coder = new LeafCoder(leaf, columns.kernel)
     return dictionaryChunk(leaf, coder, entries, codec, page) ?? leafChunk(leaf, coder, entries, codec, page)
   })
@@ -83,28 +78,25 @@ function depthFirst<T extends { readonly path: readonly string[] }>(leaves: read
   return groups.flatMap(group => (group.length === 1 ? group : depthFirst(group, depth + 1)))
 }
 
-interface Found extends Levels {
+interface Entries extends Levels {
+  readonly definitionMax: number
+  readonly repetitionMax: number
   /** Indexes of the entries that have a value. */
   readonly present: Int32Array
   /** Where each section ends. */
   readonly ends: readonly Position[]
 }
 
-interface Entries extends Found {
-  readonly definitionMax: number
-  readonly repetitionMax: number
-}
-
-function entriesOf({ path, levels, repeats }: LeafValues, { definition, repetition }: Levels, rows: number, sectionRows: number): Found {
+function entriesOf({ path, levels, repeats }: LeafValues, { definition, repetition }: Levels, rows: number, sectionRows: number): Entries {
   const depth = path.length
   const present = valuesIn(levels.subarray(0, firstEntry(repeats, rows)), depth)
   const ends = sectionEnds({ definition, repetition }, depth, present.length, sectionRows, rows)
-  const entries = { definition, repetition, present, ends }
+  const entries = { definition, repetition, definitionMax: depth, repetitionMax: repetitionOf(path), present, ends }
   if (!isMapKey(path)) return entries
   // Keys are required in a file, so they have one level less.
   if (definition.includes(depth - 1)) throw new RangeError(`the map ${path.slice(0, -2).join('.')} has a key that is null`)
   for (let i = 0; i < definition.length; i++) if (definition[i] === depth) definition[i] = depth - 1
-  return entries
+  return { ...entries, definitionMax: depth - 1 }
 }
 
 /** The entries that have a value. The caller must not change them. */
@@ -197,8 +189,7 @@ function beginPage(page: PageBuffer, entries: Entries, from: number, to: number,
 
 /** `atMax`: how many of the levels are known to be `levelMax`. */
 function writeLevels(page: PageBuffer, levels: Uint8Array, levelMax: number, atMax: number): void {
-  if (atMax === levels.length || (atMax === 0 && Buffer.compare(levels.subarray(1), levels.subarray(0, -1)) === 0))
-    page.levelRun(levels[0]!, levels.length)
+  if (atMax === levels.length || (atMax === 0 && levels.every(level => level === levels[0]))) page.levelRun(levels[0]!, levels.length)
   else page.levels(levels, 32 - Math.clz32(levelMax))
 }
 

@@ -74,7 +74,6 @@ export function withSpellings(codec: Codec, { spellings }: Site): Codec {
   return {
     read: row => codec.read(row),
     print: () => codec.print(),
-    setAlone: isAlone => codec.setAlone?.(isAlone),
     styles: codec.styles,
     observedStyles() {
       const isUsual = spellings.every(({ observed, usual }) => observed === usual)

@@ -32,8 +32,6 @@ export interface Codec {
   read(row: number): boolean
   /** Prints the row that `site.open` has selected. */
   print(): void
-  /** Says whether nothing else has written its leaves, or will until the next call. It may then make twins of them (`LeafColumn.twin`). */
-  setAlone?(isAlone: boolean): void
   /** The styles of well-known libraries. The first is that of a new codec. */
   readonly styles: readonly string[]
   /** Further styles that the values so far suggest. */

@@ -32,9 +32,6 @@ export type LayoutAsBytesReason = Fault | 'columns' | 'unknown-field' | 'encodin
 /** Beyond this many templates of a layout in a row group, only the styles of well-known libraries get further ones. */
 const observedTemplatesMax = 64
 
-/** So many values are read before a codec may make twins. By then the usual fields have occurred, and small files do without. */
-const valuesBeforeTwins = 32
-
 const checked = new WireInput()
 const noBytes = new Uint8Array(0)
 /** The buffer for test prints, shared by all readers of a thread. */
@@ -74,9 +71,6 @@ export class LayoutReader {
   readonly #parent: () => FieldNode | null
   #compiled: Compiled | null = null
   #isKnown = true
-  /** Whether no other reader has asked for its columns. */
-  #isAlone = false
-  #values = 0
   /** The style and prefix of the last value that had a template. */
   #style = '0'
   #prefix: Uint8Array = noBytes
@@ -123,12 +117,9 @@ export class LayoutReader {
    * and the message indexes. Returns null if the template reproduces these bytes.
    */
   read(bytes: Uint8Array, start: number, body: number, end: number, row: number): LayoutAsBytesReason | null {
-    const isFirst = this.#compiled === null
     const fault = this.fill(bytes, body, end, row)
-    const compiled = this.#compiled
-    if (isFirst && compiled !== null) this.#claim(compiled)
-    if (this.#isAlone && ++this.#values === valuesBeforeTwins) compiled!.codec.setAlone?.(true)
     if (fault !== null) return fault
+    const compiled = this.#compiled
     if (compiled === null || compiled.text === null) return 'columns'
     if (!this.#isKnown) return 'unknown-field'
     if (this.#generation !== this.#columns.generation) {
@@ -146,14 +137,6 @@ export class LayoutReader {
     this.#template ||= this.#templateId(compiled.text)
     this.#columns.setTemplate(row, this.#template)
     return this.#template === 0 ? 'columns' : null
-  }
-
-  #claim({ site, codec }: Compiled): void {
-    const leaves = site.leaves.map(({ column }) => column)
-    this.#isAlone = this.#columns.claim(leaves, () => {
-      this.#isAlone = false
-      codec.setAlone?.(false)
-    })
   }
 
   #compile(parent: FieldNode): Compiled {

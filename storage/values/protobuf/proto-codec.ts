@@ -15,9 +15,8 @@ import { putVarint } from '../layout/wire-output.ts'
 import { listStep, mapStep, repetitionOf } from '../repeats.ts'
 import type { ColumnPath } from '../value-fields.ts'
 import { protoConversion } from './proto-declared.ts'
-import { setDormant } from './proto-dormant.ts'
 import { Field, framed } from './proto-fields.ts'
-import type { FieldOptions, Message, MessagePart } from './proto-fields.ts'
+import type { FieldOptions } from './proto-fields.ts'
 import { protoEnum, protoScalar, putInt, readInt } from './proto-leaves.ts'
 import { mergedMessage } from './proto-merge.ts'
 import { readTag, skipMessage, skipValue, wire, wireOf } from './proto-skip.ts'
@@ -42,7 +41,7 @@ type Value = Pick<FieldOptions, 'wire' | 'value'>
 
 class ProtoCodec implements Codec {
   readonly #site: Site
-  readonly #root: MessagePart
+  readonly #root: Part
   /** The fields that can be written in two ways (`Field.choice`), each with its usual choice. */
   readonly #choices: { readonly field: Field; readonly usual: boolean }[] = []
   /** The indexes of the `orders` that make a difference for some message. */
@@ -85,10 +84,6 @@ class ProtoCodec implements Codec {
     this.#root.print()
   }
 
-  setAlone(isAlone: boolean): void {
-    setDormant(this.#root.message!, isAlone)
-  }
-
   observedStyles(): readonly string[] {
     return this.#stylesWith(({ observed }) => observed)
   }
@@ -107,7 +102,7 @@ class ProtoCodec implements Codec {
     return Array.from(this.#orders, order => `${order}${unusual}`)
   }
 
-  #record(fields: readonly ColumnField[], path: ColumnPath): MessagePart {
+  #record(fields: readonly ColumnField[], path: ColumnPath): Part {
     const placed = fields.filter(([, type]) => type[0] !== 'none')
     return this.#message(placed.map(field => this.#columnField(field, path)))
   }
@@ -163,7 +158,7 @@ class ProtoCodec implements Codec {
     return this.#framed(raw, group)
   }
 
-  #framed(part: MessagePart, group: number | null): Value {
+  #framed(part: Part, group: number | null): Value {
     return { wire: group === null ? wire.length : wire.group, value: framed(this.#site, part, group) }
   }
 
@@ -207,7 +202,7 @@ class ProtoCodec implements Codec {
   }
 
   /** Returns the part for a message's fields. It reads to the end of the input. */
-  #message(fields: readonly Field[]): MessagePart {
+  #message(fields: readonly Field[]): Part {
     const { input } = this.#site
     const byNumber: (Field | undefined)[] = []
     for (const field of fields) byNumber[field.number] = field
@@ -216,12 +211,10 @@ class ProtoCodec implements Codec {
     for (const list of sorted) for (const [rank, field] of list.entries()) field.ranks.push(rank)
     const printed = sorted.map(list => list.filter(({ isAbsent }) => !isAbsent))
     const oneofs = Map.groupBy(fields, ({ oneof }) => oneof)
-    const own: Message = { fields, filled: fields }
     let messages = 0
     const isPresent = (field: Field): boolean => field.lastMessage === messages
     return {
       leaves: fields.flatMap(({ leaves }) => leaves),
-      message: own,
       read: (row, repetition) => {
         const message = ++messages
         let singles = 0
@@ -245,8 +238,7 @@ class ProtoCodec implements Codec {
           }
         }
         if (singles === fields.length) return
-        const { filled } = own
-        for (let i = 0; i < filled.length; i++) if (filled[i]!.lastMessage !== message) filled[i]!.readAbsent(row, repetition)
+        for (let i = 0; i < fields.length; i++) if (fields[i]!.lastMessage !== message) fields[i]!.readAbsent(row, repetition)
       },
       print: () => {
         const list = printed[this.#order]!

@@ -10,22 +10,13 @@ import { malformed } from '../layout/wire-input.ts'
 import { closeHead, openHead, putVarint } from '../layout/wire-output.ts'
 import { enter, wire } from './proto-skip.ts'
 
-export interface Message {
-  readonly fields: readonly Field[]
-  /** The fields for which `readAbsent` has something to do. */
-  filled: readonly Field[]
-}
-
-/** A part that may be the fields of a message. */
-export type MessagePart = Part & { readonly message?: Message | undefined }
-
 export interface FieldOptions {
   readonly number: number
   readonly mode: FieldMode
   readonly oneof?: number | undefined
   /** The wire type and the part for one value, which in a repeated field is one element. */
   readonly wire: number
-  readonly value: MessagePart
+  readonly value: Part
   /** The length of the path of the column. */
   readonly depth: number
   /** The repetition level of further elements; 0 if the field is not repeated. */
@@ -57,14 +48,6 @@ export class Field {
   readonly ranks: number[] = []
   /** Whether no row has the field, so that a printer can leave it out. */
   readonly isAbsent: boolean
-  /** Whether a message that lacks the field has NULL or an empty list for it. */
-  readonly mayBeNull: boolean
-  /** Set if its values are messages. */
-  readonly message: Message | undefined
-  /** Set while the field is dormant (`proto-dormant.ts`). */
-  wake: (() => void) | null = null
-  /** The leaves that are no twins. */
-  filled: readonly LeafCursor[]
   readonly #moved: readonly LeafCursor[]
   readonly #site: Site
   readonly #read: Part['read']
@@ -93,10 +76,7 @@ export class Field {
     this.#isImplicit = mode === 'implicit' && !this.isRepeated
     this.#isRequired = mode === 'required'
     this.#moved = withEntries(value.leaves)
-    this.mayBeNull = !this.#isImplicit && !this.#isRequired
-    this.isAbsent = this.mayBeNull && this.#moved.length === 0
-    this.message = value.message
-    this.filled = value.leaves
+    this.isAbsent = this.#moved.length === 0 && !this.#isImplicit && !this.#isRequired
   }
 
   /** Reads a value after its tag. `message` is the sequence number of the current message of this type. */
@@ -121,7 +101,7 @@ export class Field {
   /** Fills the leaves for a message that lacks the field. */
   readAbsent(row: number, repetition: number): void {
     if (this.#isRequired) throw malformed
-    if (!this.#isImplicit) return setNulls(this.filled, row, repetition, this.isRepeated ? this.#depth : this.#depth - 1)
+    if (!this.#isImplicit) return setNulls(this.leaves, row, repetition, this.isRepeated ? this.#depth : this.#depth - 1)
     const { input } = this.#site
     const { bytes, at, end } = input
     input.bytes = zeros
@@ -136,7 +116,7 @@ export class Field {
 
   print(): void {
     if (this.isRepeated) return this.#printRepeated()
-    if (this.mayBeNull && this.#guide!.level() < this.#depth) return skipEntries(this.#moved)
+    if (!this.#isImplicit && !this.#isRequired && this.#guide!.level() < this.#depth) return skipEntries(this.#moved)
     const { out } = this.#site
     const before = out.used
     putVarint(out, this.tag, 0)
@@ -146,7 +126,6 @@ export class Field {
   }
 
   #readValue(row: number, repetition: number, message: number): void {
-    this.wake?.()
     if (this.isRepeated) this.#site.input.spend(this.leaves.length)
     this.#read(row, this.lastMessage === message ? this.#repetition : repetition)
     this.lastMessage = message
@@ -181,12 +160,11 @@ function isZero(bytes: Uint8Array, start: number, end: number): boolean {
 }
 
 /** Frames a part that reads to the end of its input: with a length prefix, or as the group with the number `group`. */
-export function framed(site: Site, { leaves, message, read, print }: MessagePart, group: number | null): MessagePart {
+export function framed(site: Site, { leaves, read, print }: Part, group: number | null): Part {
   const { input } = site
   const tag = group === null ? wire.length : group * 8 + wire.group
   return {
     leaves,
-    message,
     read: (row, repetition) => {
       const { end } = input
       const after = enter(input, tag)

@@ -1,4 +1,4 @@
-/** Messages that use few of their schema's fields. A flush fills the other leaves as twins, and a replay does not decode them. */
+/** Messages that use few of their schema's fields. A replay does not decode the other leaves. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Utf8, tableFromIPC, vectorFromArray } from 'apache-arrow'
@@ -11,8 +11,6 @@ import { footerOf } from '../../../../storage/parquet/format/footer.ts'
 import { printedLeaves } from '../../../../storage/parquet/format/printed-leaves.ts'
 import { InlineParquet } from '../../../../storage/parquet/inline-parquet.ts'
 import type { Layout } from '../../../../storage/values/layout/layout.ts'
-import { LeafColumn } from '../../../../storage/values/leaf-column.ts'
-import { TypedColumns } from '../../../../storage/values/typed-columns.ts'
 import { plainFile } from '../../parquet/sample-records.ts'
 import { Dice, generatedAvro, generatedProto } from './generated.ts'
 import { avroLayout, hex, protoLayout } from './support.ts'
@@ -63,7 +61,7 @@ const schemaWith = (inner: string) => `syntax = "proto2";
 const first = writerOf(1, schemaWith('optional int32 x = 1; optional bytes y = 2; repeated int64 z = 3;'))
 const second = writerOf(2, schemaWith('optional int32 w = 9;'))
 
-test('twins give the same file as leaves that are all filled, whoever writes them later', async t => {
+test('fields that occur late come back, whoever writes them', async () => {
   const usual = Array.from({ length: 50 }, (_, n) => first.write({ id: `${n}`, items: Array.from({ length: n % 3 }, () => ({ a: n })) }))
   const late = first.write({ items: [{ a: 1 }, { parts: { k: {} } }, { part: { z: [1, 2] }, tags: ['t'] }], spare: {} })
   const json = (text: string) => Buffer.from(text)
@@ -74,20 +72,12 @@ test('twins give the same file as leaves that are all filled, whoever writes the
     [json('{"spare":{}}'), late],
     [json('{"part":{"other":1},"items":[{"part":{"x":1}},{}]}')],
   ].map(odd => [null, ...usual, ...odd, ...usual])
-  const files = async () => {
-    const all: Uint8Array[] = []
-    for (const values of cases) for (const rows of [40, 1000]) all.push(await fileOf([first.layout, second.layout], values, rows))
-    return all
-  }
-  const twins = t.mock.method(LeafColumn.prototype, 'setTwin')
-  const quick = await files()
-  assert.ok(twins.mock.calls.some(call => call.arguments[0] !== call.this))
-  t.mock.method(TypedColumns.prototype, 'claim', () => false)
-  assert.deepEqual(quick, await files())
-  for (const [i, file] of quick.entries()) assert.deepEqual(await consumed(file), inHex(cases[i >> 1]!))
+  for (const values of cases)
+    for (const rows of [40, 1000])
+      assert.deepEqual(await consumed(await fileOf([first.layout, second.layout], values, rows)), inHex(values))
 })
 
-test('generated schemas whose fields occur late or never', async t => {
+test('generated schemas whose fields occur late or never', async () => {
   for (let seed = 1; seed <= seeds; seed++) {
     const dice = new Dice(seed)
     const [avro, proto] = [generatedAvro(dice), generatedProto(dice)]
@@ -99,9 +89,6 @@ test('generated schemas whose fields occur late or never', async t => {
       const values = [...dice.times(45, () => small!), dice.damaged(others[2]!), others[0]!, small!, others[1]!]
       const file = await fileOf([layout], values, 40)
       assert.deepEqual(await consumed(file), inHex(values), `seed ${seed}`)
-      const claim = t.mock.method(TypedColumns.prototype, 'claim', () => false)
-      assert.deepEqual(await fileOf([layout], values, 40), file, `seed ${seed}`)
-      claim.mock.restore()
     }
   }
 })

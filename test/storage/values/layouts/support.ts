@@ -71,7 +71,6 @@ export class Rows {
   }
 
   row(row = this.count - 1) {
-    for (const leaf of this.columns.leaves) leaf.copyTwin()
     return assembled(this.columns.leaves, row)
   }
 }
