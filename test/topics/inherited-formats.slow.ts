@@ -31,6 +31,8 @@ async function scene(t: TestContext, flags: Record<string, string>, partitions =
     await producer.send({ topic: 't', messages: values.map(value => ({ partition, key: '{"id":1}', value })) })
     await producer.disconnect()
     const shard = leader.engine.shardOf(topic().id, partition)!
+    // A new leader serves clients before it writes the table, and takes no call of a reader until then.
+    await eventually('the resumption of the table', () => shard.phase === 'flushing')
     await shard.flushForRead()
     if (partition === 0) await eventually('the backfill', async () => (await shard.backfill.advance(), shard.backfill.state === 'done'))
     const { snapshot } = shard.table
@@ -176,8 +178,7 @@ test('a second broker without the setting shows the format, and keeps it after a
   assert.deepEqual(await write(), typed)
 })
 
-const todo = 'rarely, the term of the second shard ends during its flush after the first shard has moved; the cause is unknown'
-test('all shards of a split topic have the format of its first shard, and their leaders do not take turns', { todo }, async t => {
+test('all shards of a split topic have the format of its first shard, and their leaders do not take turns', async t => {
   const { cluster, topic, write, shows } = await scene(t, auto, 2, { 'bayou.shard.partitions': '1' })
   const second = await cluster.add(1, { '--table-value-format': 'bytes' })
   await cluster.move(shardIdsOf(topic())[1]!, second)
