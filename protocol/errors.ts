@@ -145,8 +145,6 @@ const ERRORS = {
 } as const satisfies Record<string, readonly [code: number, retriable: boolean, message: string]>
 
 export type KafkaErrorName = keyof typeof ERRORS
-/** A Kafka error code. */
-export type KafkaErrorCode = (typeof ERRORS)[KafkaErrorName][0]
 
 /** Codes by name: `KafkaError.UNKNOWN_TOPIC_OR_PARTITION === 3`. */
 export const KafkaError = Object.freeze(Object.fromEntries(Object.entries(ERRORS).map(([name, [code]]) => [name, code]))) as {

@@ -6,7 +6,7 @@ import { defineApi, type RequestOf, type ResponseOf } from '../schema/api.ts'
 import { array, boolean, int16, int32, int8, nullableString, string, struct, topicUuid } from '../schema/field.ts'
 import { OPERATIONS_NOT_REQUESTED } from './authorized-operations.ts'
 
-const assignment = struct({
+export const assignment = struct({
   topicPartitions: array(
     struct({
       topicId: topicUuid,

@@ -2,18 +2,9 @@
  * ShareGroupDescribe (key 77): state, epochs and members of share groups (KIP-932).
  */
 import { defineApi, type RequestOf, type ResponseOf } from '../schema/api.ts'
-import { array, boolean, int16, int32, nullableString, string, struct, topicUuid } from '../schema/field.ts'
+import { array, boolean, int16, int32, nullableString, string, struct } from '../schema/field.ts'
+import { assignment } from './69-consumer-group-describe.ts'
 import { OPERATIONS_NOT_REQUESTED } from './authorized-operations.ts'
-
-const topicPartitions = struct({
-  topicId: topicUuid,
-  topicName: string,
-  partitions: array(int32),
-})
-
-const assignment = struct({
-  topicPartitions: array(topicPartitions),
-})
 
 export const ShareGroupDescribe = defineApi({
   key: 77,

@@ -10,14 +10,14 @@ export const keyValue = struct({
   value: string,
 })
 
-const topicInfo = struct({
+export const topicInfo = struct({
   name: string,
   partitions: int32,
   replicationFactor: int16,
   topicConfigs: array(keyValue),
 })
 
-const taskIds = struct({
+export const taskIds = struct({
   subtopologyId: string,
   partitions: array(int32),
 })
@@ -27,7 +27,7 @@ export const endpoint = struct({
   port: uint16,
 })
 
-const taskOffset = struct({
+export const taskOffset = struct({
   subtopologyId: string,
   partition: int32,
   offset: int64,

@@ -3,37 +3,10 @@
  * (KIP-1331) and the assignor (KIP-1357).
  */
 import { defineApi, type RequestOf, type ResponseOf } from '../schema/api.ts'
-import { array, boolean, int16, int32, int64, int8, nullableArray, nullableString, string, struct, uint16 } from '../schema/field.ts'
+import { array, boolean, int16, int32, int8, nullableArray, nullableString, string, struct } from '../schema/field.ts'
+import { endpoint, keyValue, taskIds, taskOffset, topicInfo } from './88-streams-group-heartbeat.ts'
 import { OPERATIONS_NOT_REQUESTED } from './authorized-operations.ts'
 import { topologyDescription } from './topology-description.ts'
-
-const keyValue = struct({
-  key: string,
-  value: string,
-})
-
-const topicInfo = struct({
-  name: string,
-  partitions: int32,
-  replicationFactor: int16,
-  topicConfigs: array(keyValue),
-})
-
-const endpoint = struct({
-  host: string,
-  port: uint16,
-})
-
-const taskOffset = struct({
-  subtopologyId: string,
-  partition: int32,
-  offset: int64,
-})
-
-const taskIds = struct({
-  subtopologyId: string,
-  partitions: array(int32),
-})
 
 const assignment = struct({
   activeTasks: array(taskIds),

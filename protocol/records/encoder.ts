@@ -168,11 +168,6 @@ export class BatchBuilder {
     return this.#count
   }
 
-  /** Offset delta of the last record, -1 before the first. */
-  get lastOffsetDelta(): number {
-    return this.#lastOffsetDelta
-  }
-
   /** Appends a record whose key and value are whole arrays. @throws RangeError as `encodeBatch` */
   append(
     offsetDelta: number,

@@ -54,8 +54,6 @@ export type AnyApi = Api<unknown, never, unknown, never>
 export type RequestOf<A> = A extends Api<infer Request, never, unknown, never> ? Request : never
 /** A response to encode, as a handler returns it. Fields that equal their default may be left out. */
 export type ResponseOf<A> = A extends Api<unknown, never, unknown, infer Input> ? Input : never
-/** A request to encode, as a client sends it. */
-export type RequestInputOf<A> = A extends Api<unknown, infer Input, unknown, never> ? Input : never
 /** A decoded response, as a client receives it. */
 export type DecodedResponseOf<A> = A extends Api<unknown, never, infer Response, never> ? Response : never
 

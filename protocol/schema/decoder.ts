@@ -30,7 +30,6 @@ const FIXED_BYTES: Partial<Record<PrimitiveKind, number>> = {
   int32: 4,
   int64: 8,
   uint16: 2,
-  uint32: 4,
   float64: 8,
   boolean: 1,
   uuid: 16,
@@ -93,8 +92,6 @@ function compileField(name: string, spec: FieldSpec, version: number, flexible: 
       return reader => reader.int64()
     case 'uint16':
       return reader => reader.uint16()
-    case 'uint32':
-      return reader => reader.uint32()
     case 'float64':
       return reader => reader.float64()
     case 'boolean':

@@ -108,8 +108,6 @@ function compileType(type: FieldType, version: number, flexible: boolean): Encod
       return (writer, value) => writer.int64(value as number)
     case 'uint16':
       return (writer, value) => writer.uint16(value as number)
-    case 'uint32':
-      return (writer, value) => writer.uint32(value as number)
     case 'float64':
       return (writer, value) => writer.float64(value as number)
     case 'boolean':

@@ -23,7 +23,6 @@ export type PrimitiveKind =
   | 'int32'
   | 'int64'
   | 'uint16'
-  | 'uint32'
   | 'float64'
   | 'boolean'
   | 'uuid'
@@ -109,7 +108,6 @@ export const int32 = primitive<number>('int32')
 /** A safe integer; beyond that range it saturates (see `Reader.int64`). */
 export const int64 = primitive<number>('int64')
 export const uint16 = primitive<number>('uint16')
-export const uint32 = primitive<number>('uint32')
 export const float64 = primitive<number>('float64')
 export const boolean = primitive<boolean>('boolean')
 /** 22 characters of base64url. */
@@ -165,7 +163,6 @@ export function emptyOf(type: FieldType): unknown {
     case 'int32':
     case 'int64':
     case 'uint16':
-    case 'uint32':
     case 'float64':
       return 0
     case 'boolean':

@@ -109,10 +109,6 @@ export class Reader {
     return this.#int32At(this.#take(4))
   }
 
-  uint32(): number {
-    return this.#int32At(this.#take(4)) >>> 0
-  }
-
   /** An int64 as a safe integer; beyond that range it saturates, so Long.MAX_VALUE reads as `Number.MAX_SAFE_INTEGER`. */
   int64(): number {
     const at = this.#take(8)

@@ -114,11 +114,6 @@ export class Writer {
     this.#int32At(this.#reserve(4), value)
   }
 
-  uint32(value: number): void {
-    if (value >>> 0 !== value) throw outOfRange('uint32', value)
-    this.#int32At(this.#reserve(4), value)
-  }
-
   /** The counterpart of `Reader.int64`: the ends of the safe range, and what lies beyond, stand for Long.MAX_VALUE and Long.MIN_VALUE. */
   int64(value: number): void {
     if (!Number.isInteger(value)) throw outOfRange('int64', value)

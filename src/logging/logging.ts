@@ -51,11 +51,6 @@ function withPrintableValues(line: string): string {
   return `${JSON.stringify(entry)}\n`
 }
 
-/** For tests and benchmarks. */
-export function silentLogger(): Logger {
-  return pino({ level: 'silent' })
-}
-
 /**
  * Lets one line per key through in each interval and counts the others, so that a client that repeats the same mistake ten thousand times a
  * second does not fill the disk. At most `keysMax` keys are remembered; if all of them had a line in the last interval, new

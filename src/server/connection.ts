@@ -430,7 +430,6 @@ export class Connection implements ExchangeOwner, ClientConnection {
     this.#pipeline.push(exchange)
     if (!this.#login.admits(frame, exchange, this.#activeMs)) return
     if (dispatcher.isOneAtATime(frame)) {
-      exchange.oneAtATime = true
       if (this.#oneAtATime !== null || this.#held.length > 0) {
         this.#held.push({ exchange, frame, startedMs: this.#activeMs })
         return

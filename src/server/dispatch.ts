@@ -53,9 +53,6 @@ export interface ClientObserver {
   request(client: RequestContext, api: string, seconds: number, responseBytes: number, nowMs: number): void
 }
 
-/** Called in place of a handler. It can respond itself, or call the handler with `next` and change or delay its response. */
-export type Interceptor = (request: unknown, context: RequestContext, next: () => unknown) => unknown
-
 /** Guards "verdicts": responses that are only correct if this broker is still the leader, which must be confirmed before they are sent. */
 export interface Verdicts {
   /** Keys of the APIs whose responses are always verdicts. */
@@ -119,7 +116,6 @@ const produceKey = Produce.key
 export class Dispatcher {
   readonly #options: DispatcherOptions
   readonly #entries: Entry[] = []
-  readonly #interceptors = new Map<number, Interceptor>()
   /**
    * Large requests of brokers have their own queue: those of clients keep their places while they wait for other brokers, so a shared queue
    * could deadlock.
@@ -138,14 +134,6 @@ export class Dispatcher {
       const { key, name } = handler.api
       if (this.#entries[key] !== undefined) throw new Error(`two handlers for ${name}`)
       this.#entries[key] = { handler, firstError: compileFirstError(handler.api.response) }
-    }
-  }
-
-  /** For tests: `interceptor` sees every request of this API until the function that is returned is called. */
-  intercept(apiKey: number, interceptor: Interceptor): () => void {
-    this.#interceptors.set(apiKey, interceptor)
-    return () => {
-      if (this.#interceptors.get(apiKey) === interceptor) this.#interceptors.delete(apiKey)
     }
   }
 
@@ -280,11 +268,7 @@ export class Dispatcher {
     const busySinceMs = this.#measuredMs()
     let answer: unknown
     try {
-      const interceptor = this.#interceptors.size === 0 ? undefined : this.#interceptors.get(handler.api.key)
-      answer =
-        interceptor === undefined
-          ? handler.handle(call.request, services, call.exchange)
-          : interceptor(call.request, call.exchange, () => handler.handle(call.request, services, call.exchange))
+      answer = handler.handle(call.request, services, call.exchange)
     } catch (error) {
       return this.#failed(call, error)
     }

@@ -57,8 +57,6 @@ export class Exchange implements RequestContext {
   waitMsMax = Infinity
   /** Called when the response has been sent; null if the handler has not asked for it. */
   sent: (() => void) | null = null
-  /** Whether the connection handles one request of this API at a time. */
-  oneAtATime = false
   /** The connection ends after this answer. */
   closing = false
   /** Why it ends, for the log; empty when the handler asked for it. */

@@ -68,10 +68,6 @@ export class MemoryBudget {
     return this.#waiting.size
   }
 
-  get exhausted(): boolean {
-    return this.#usedBytes >= this.limitBytes
-  }
-
   /** Bytes that members without the overdraft may still take. Negative if responses were larger than that. */
   get freeBytes(): number {
     return this.limitBytes - this.#usedBytes + (this.#overdraft?.heldBytes ?? 0)

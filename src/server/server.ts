@@ -2,7 +2,6 @@
 import type { Socket } from 'node:net'
 import type { Clock, Timer } from '../../storage/env.ts'
 import type { Config } from '../config/settings.ts'
-import type { Address } from '../config/setting.ts'
 import { anonymous, peerBroker } from '../security/principal.ts'
 import type { Principal, SignedIn } from '../security/principal.ts'
 import type { Logger, RateLimiter } from '../logging/logging.ts'
@@ -17,7 +16,7 @@ import type { ConnectionDeps } from './connection.ts'
 import type { Client, ConnectionLimits } from './connection-options.ts'
 import type { Dispatcher } from './dispatch.ts'
 import type { Endpoint } from './handler.ts'
-import { Listener } from './listener.ts'
+import type { Listener } from './listener.ts'
 import { MemoryBudget } from './memory-budget.ts'
 import { Overflow } from './overflow.ts'
 import type { SaslOptions } from '../security/sasl-session.ts'
@@ -209,13 +208,6 @@ export class KafkaServer {
         if (logLimiter.admit('accept') !== null) log.error({ err: error }, 'accepting connections failed')
       },
     )
-  }
-
-  /** Binds and serves an address without TLS, and returns it with the actual port. Rejects with the system's error (EADDRINUSE, EACCES …). */
-  async listen(address: Address): Promise<Address> {
-    const listener = await Listener.bind(address)
-    this.serve(listener, { name: 'PLAINTEXT', protocol: 'PLAINTEXT', advertised: listener.address })
-    return listener.address
   }
 
   /** Accepts no more connections. Those that are open stay. */

@@ -131,7 +131,7 @@ export async function openStorage(
   const journal: Journal = await besideProbe(probe, signal =>
     Journal.open(store, env, { isReadOnly, isStoreFull: refusal?.kind === 'full' }, signal),
   )
-  const pool = { threads: config['table.worker.threads'], separatesForeignFiles: true, clock: env.clock }
+  const pool = { threads: config['table.worker.threads'], separatesForeignFiles: true }
   const workers = openWorkers?.(pool) ?? new ParquetWorkers(pool)
   const checkpoints = new ThreadedCheckpointEngine(env.clock)
   const recordJobs = new ThreadedRecordJobs(env.clock)

@@ -51,10 +51,6 @@ export class SharedFiles {
     this.#index = index
   }
 
-  keys(): Iterable<string> {
-    return this.#files.keys()
-  }
-
   /** `slices`: at least one, and at most one of each partition, in the order of the partitions. */
   add(file: TableFile, slices: readonly FileSlice[]): void {
     const shared: SharedFile = {

@@ -131,7 +131,7 @@ export interface SnapshotView {
   partitionsToMerge(): number[]
   /** The small files that a partition has to itself, by first offset. Where large files lie between two of them, one is listed too. */
   mergeCandidates(partition: number): TableFile[]
-  /** Like `sharedFiles`, only the small ones. */
+  /** The small files that several partitions share, as a whole. */
   smallSharedFiles(): TableFile[]
   /** Returns a large file with rows of these partitions that was modified within these times, if there is one. */
   largeFileBetween(fromMs: number, untilMs: number, partitions: PartitionSpan): TableFile | undefined
@@ -148,18 +148,12 @@ export interface SnapshotView {
   unlocated(partition?: number): TableFile[]
   /** Every file once; shared ones as a whole. */
   allFiles(): Iterable<TableFile>
-  /** Files that several partitions share, as a whole. */
-  sharedFiles(): TableFile[]
   /** One view of a shared file for each of its partitions; empty if the file is gone. */
   slicesOf(file: TableFile): readonly TableFile[]
   /** Which rows of a file belong to which partition, as far as it is known; empty if the table is partitioned by `partition`. */
   fileSlices(file: TableFile): readonly FileSlice[]
   /** Files that hold `offset` or anything after it, by first offset: the read-ahead of a sequential reader. */
   filesFrom(partition: number, offset: number): Iterable<TableFile>
-  /** Files of a partition whose rows all lack an offset. */
-  appendsOf(partition: number): TableFile[]
-  /** Files in no partition of the topic (partition null, empty, Hive's default, or no number). */
-  strays(): TableFile[]
   /** Greatest offset in files of the partition that Bayou wrote, -1 if there is none. Files that end at an ignored offset do not count. */
   greatestOwnOffset(partition: number, isIgnored?: (offset: number) => boolean): number
   /** Commits since the last checkpoint that repeat rows, as long as their files are in the table. */
@@ -179,7 +173,6 @@ export class Snapshot implements SnapshotView {
   readonly removed = new RemovedBytes()
   readonly #files = new Map<string, TableFile>()
   readonly #partitions = new Map<number, PartitionFiles>()
-  readonly #strays = new Map<string, TableFile>()
   readonly #smallShared = new Set<string>()
   /** The large files with offsets, by their time of modification. */
   readonly #large = new OffsetIndex<Ranged>()
@@ -402,10 +395,6 @@ export class Snapshot implements SnapshotView {
     return files
   }
 
-  sharedFiles(): TableFile[] {
-    return Array.from(this.#shared.keys(), key => this.#files.get(key)!)
-  }
-
   slicesOf(file: TableFile): readonly TableFile[] {
     return this.#shared.views(file.key)
   }
@@ -413,14 +402,6 @@ export class Snapshot implements SnapshotView {
   *filesFrom(partition: number, offset: number): Generator<TableFile> {
     const files = this.#indexed(partition)
     if (files !== undefined) yield* files.ranged.from(offset)
-  }
-
-  appendsOf(partition: number): TableFile[] {
-    return [...(this.#partitions.get(partition)?.appends.values() ?? [])]
-  }
-
-  strays(): TableFile[] {
-    return [...this.#strays.values()]
   }
 
   greatestOwnOffset(partition: number, isIgnored?: (offset: number) => boolean): number {
@@ -534,8 +515,7 @@ export class Snapshot implements SnapshotView {
     const payloadBytes = slices.reduce((sum, slice) => sum + slice.payloadBytes, 0)
     this.#files.set(file.key, { ...file, nullOffsets, isShared: slices.length > 0, payloadBytes })
     this.#bytes += file.objectBytes
-    if (slices.length === 0) this.#strays.set(file.key, file)
-    else this.#shared.add(this.#files.get(file.key)!, slices)
+    if (slices.length > 0) this.#shared.add(this.#files.get(file.key)!, slices)
     if (slices.length > 0 && isSmall(file)) this.#smallShared.add(file.key)
     else if (slices.length > 0) this.#large.add(byTime(file))
   }
@@ -558,10 +538,7 @@ export class Snapshot implements SnapshotView {
   #put(file: TableFile): void {
     this.#files.set(file.key, file)
     this.#bytes += file.bytes
-    if (file.partition === null) {
-      this.#strays.set(file.key, file)
-      return
-    }
+    if (file.partition === null) return
     const partition = this.#partition(file.partition)
     if (file.range.kind === 'known' && isSmall(file)) (partition.small ??= new OffsetIndex()).add(file)
     else if (file.range.kind === 'known') this.#large.add(byTime(file))
@@ -575,7 +552,6 @@ export class Snapshot implements SnapshotView {
     this.#bytes -= file.objectBytes
     if (!isSmall(file)) this.#large.remove(byTime(file))
     if (file.partition === null) {
-      this.#strays.delete(file.key)
       this.#unplaced.delete(file.key)
       this.#shared.remove(file.key)
       this.#smallShared.delete(file.key)

@@ -150,11 +150,6 @@ export class LaneWriter {
     return (this.#options.refusedBytes ?? Infinity) - segmentHeaderBytes - segmentRowBytes - 1
   }
 
-  /** PUTs that run now. */
-  get inflight(): number {
-    return this.#inflight
-  }
-
   /** `bufferBytesMax`, or what the uplink can carry soon if that is less. With more pending, producers would time out and resend. */
   get pendingBytesMax(): number {
     const { bufferBytesMax, segmentBytesMax } = this.#options

@@ -421,11 +421,6 @@ export class BatchRun {
     return { lane: this.lane(i), seq: this.laneSeq(i), start, end: start + this.batchBytes(i), baseOffset: this.baseOffset(i) }
   }
 
-  /** Number of the batch in the list. */
-  number(i: number): number {
-    return this.#number + this.#place(i)
-  }
-
   isResident(i: number): boolean {
     return this.#list.isResident(this.#number + this.#place(i))
   }

@@ -15,8 +15,8 @@ import { Authentication } from '../../src/http/gate/authentication.ts'
 import { Gate } from '../../src/http/gate/gate.ts'
 import { startHttpServer } from '../../src/http/http-server.ts'
 import { plainService } from '../../src/http/plain-routes.ts'
-import { silentLogger } from '../../src/logging/logging.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
+import { silentLogger } from '../support/silent-logger.ts'
 import { root } from '../support/source-scan.ts'
 
 test('the console is served as soon as it is built: compressed, cached, within 300 kB, and nothing else', async t => {

@@ -5,7 +5,6 @@ import type { TestContext } from 'node:test'
 import { defaultConfig } from '../../src/config/settings.ts'
 import { journalCheck } from '../../src/doctor/monitor/checks.ts'
 import { Schemas } from '../../src/http/registry/schemas.ts'
-import { silentLogger } from '../../src/logging/logging.ts'
 import { Metrics } from '../../src/metrics/metrics.ts'
 import { JournalAudit } from '../../storage/journal/audit.ts'
 import { Journal } from '../../storage/journal/journal.ts'
@@ -13,6 +12,7 @@ import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import { journalKey } from '../../storage/paths.ts'
 import { SchemaLog } from '../../storage/schemas/schema-log.ts'
 import { realClock, testEnv } from '../support/env.ts'
+import { silentLogger } from '../support/silent-logger.ts'
 
 /** Broker `own` of the brokers 1 and 2, on a store with 60 journal entries. */
 async function checked(t: TestContext, own: number) {

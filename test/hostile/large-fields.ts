@@ -129,7 +129,6 @@ function valueOf(spec: FieldSpec, name: string, version: number, vocabulary: Voc
     case 'int32':
     case 'int64':
     case 'uint16':
-    case 'uint32':
     case 'float64':
       return numberOf(name, n)
     default:

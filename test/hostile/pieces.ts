@@ -101,8 +101,6 @@ function fieldPieces(spec: FieldSpec, version: number, flexible: boolean, value:
       return [fixed(writer => writer.int64(value as number))]
     case 'uint16':
       return [fixed(writer => writer.uint16(value as number))]
-    case 'uint32':
-      return [fixed(writer => writer.uint32(value as number))]
     case 'float64':
       return [fixed(writer => writer.float64(value as number))]
     case 'boolean':

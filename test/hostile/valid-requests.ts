@@ -74,8 +74,6 @@ function presentValueOf({ type }: FieldSpec, name: string, version: number, voca
       return fc.oneof(fc.constantFrom(-3, -2, -1, 0, 1, 2), fc.constantFrom(Number.MAX_SAFE_INTEGER, Number.MIN_SAFE_INTEGER))
     case 'uint16':
       return fc.constantFrom(0, 1, 65_535)
-    case 'uint32':
-      return fc.constantFrom(0, 1, 0xffff_ffff)
     case 'float64':
       return fc.constantFrom(0, -1, 0.5, 1e300, Infinity, NaN)
     case 'boolean':

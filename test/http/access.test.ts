@@ -11,7 +11,6 @@ import { describe, test } from 'node:test'
 import type { TestContext } from 'node:test'
 import { loadConfig } from '../../src/config/load.ts'
 import { hostCheck } from '../../src/http/gate/host-names.ts'
-import { silentLogger } from '../../src/logging/logging.ts'
 import { Metrics } from '../../src/metrics/metrics.ts'
 import { openHttp } from '../../src/wiring/open-http.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
@@ -20,6 +19,7 @@ import { eventually } from '../support/broker.ts'
 import { createAuthority, folderWith } from '../support/certificates.ts'
 import { useEmbeddedBroker } from '../api/embedded.ts'
 import { createTopic, isError } from '../api/support.ts'
+import { silentLogger } from '../support/silent-logger.ts'
 
 type Headers = Readonly<Record<string, string>>
 type Answer = { readonly status: number; readonly body: string; readonly headers: IncomingMessage['headers'] }

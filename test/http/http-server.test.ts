@@ -5,11 +5,11 @@ import { connect } from 'node:net'
 import { test } from 'node:test'
 import type { TestContext } from 'node:test'
 import type { HttpSource, TopicDetail, TopicSummary } from '../../src/http/http-source.ts'
-import { silentLogger } from '../../src/logging/logging.ts'
 import { Metrics } from '../../src/metrics/metrics.ts'
 import { openHttp } from '../../src/wiring/open-http.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { defaultConfig } from '../../src/config/settings.ts'
+import { silentLogger } from '../support/silent-logger.ts'
 
 const offsets = { leaderEpoch: 3, logStartOffset: 0 }
 const orders: TopicDetail = {

@@ -10,7 +10,6 @@ import { DescribeAcls } from '../../protocol/messages/29-describe-acls.ts'
 import { AlterClientQuotas } from '../../protocol/messages/49-alter-client-quotas.ts'
 import { encodeRequestFrame } from '../../protocol/messages/header.ts'
 import { EndStream } from '../../src/front/envelope.ts'
-import { silentLogger } from '../../src/logging/logging.ts'
 import { PeerIdentity, addresseeOf, peerProtocol } from '../../src/peers/identity.ts'
 import { PeerConnection, PeerError } from '../../src/peers/peer-connection.ts'
 import { Peers } from '../../src/peers/peers.ts'
@@ -21,6 +20,7 @@ import { Journal } from '../../storage/journal/journal.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 import { eventually, freshStore, removeStore } from '../support/broker.ts'
 import { startSecuredBroker } from '../support/secured-broker.ts'
+import { silentLogger } from '../support/silent-logger.ts'
 
 const { clock } = realEnv
 // This process writes no heartbeats.

@@ -2,7 +2,7 @@
 import { deepEqual, equal, throws } from 'node:assert/strict'
 import { Buffer } from 'node:buffer'
 import { suite, test } from 'node:test'
-import { defineApi, type RequestInputOf } from '../../protocol/schema/api.ts'
+import { defineApi } from '../../protocol/schema/api.ts'
 import {
   array,
   boolean,
@@ -19,11 +19,11 @@ import {
   string,
   struct,
   uint16,
-  uint32,
   uuid,
   ZERO_UUID,
 } from '../../protocol/schema/field.ts'
 import { ProtocolError } from '../../protocol/wire/protocol-error.ts'
+import type { RequestInputOf } from '../support/request-input.ts'
 import { hex } from './declared-apis.ts'
 
 const Example = defineApi({
@@ -37,7 +37,7 @@ const Example = defineApi({
     name: string.nullableSince(2),
     reason: nullableString.since(2).default(null),
     limit: int64.since(2).default(-1),
-    items: nullableArray(struct({ key: uuid, weight: float64.since(2), port: uint16, size: uint32, extra: nullableBytes })),
+    items: nullableArray(struct({ key: uuid, weight: float64.since(2), port: uint16, size: int32, extra: nullableBytes })),
     cursor: struct({ at: int8 }).nullableSince(3).since(3).default(null),
     payload: records,
     note: string.since(2).tagged(1, 3),
@@ -53,7 +53,7 @@ const FULL: RequestInputOf<typeof Example> = {
   name: null,
   reason: 'because',
   limit: 5,
-  items: [{ key: 'AAECAwQFBgcICQoLDA0ODw', weight: 1.5, port: 65535, size: 4294967295, extra: null }],
+  items: [{ key: 'AAECAwQFBgcICQoLDA0ODw', weight: 1.5, port: 65535, size: -1, extra: null }],
   cursor: { at: -1 },
   payload: [Buffer.from('abc'), Buffer.from('def')],
   note: 'n',
@@ -70,7 +70,7 @@ function tail(value: RequestInputOf<typeof Example>): string {
   return Buffer.concat(Example.encodeRequest(4, value)).toString('hex').slice(38)
 }
 
-const ITEM = { key: 'AAECAwQFBgcICQoLDA0ODw', weight: 1.5, port: 65535, size: 4294967295, extra: null }
+const ITEM = { key: 'AAECAwQFBgcICQoLDA0ODw', weight: 1.5, port: 65535, size: -1, extra: null }
 const LEADER = { id: 3, data: Uint8Array.from([0x78]) }
 const NO_LEADER = { id: -1, data: new Uint8Array(0) }
 

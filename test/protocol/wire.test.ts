@@ -60,7 +60,6 @@ suite('primitive types', () => {
         const bytes = written(writer => {
           writer.int64(long)
           writer.int32(int)
-          writer.uint32(int >>> 0)
           writer.int16(short)
           writer.uint16(short & 0xffff)
           writer.int8(short >> 8)
@@ -72,7 +71,6 @@ suite('primitive types', () => {
         const read = [
           reader.int64(),
           reader.int32(),
-          reader.uint32(),
           reader.int16(),
           reader.uint16(),
           reader.int8(),
@@ -80,7 +78,7 @@ suite('primitive types', () => {
           reader.boolean(),
           reader.uvarint(),
         ]
-        deepEqual(read, [long, int, int >>> 0, short, short & 0xffff, short >> 8, double, int > 0, int >>> 0])
+        deepEqual(read, [long, int, short, short & 0xffff, short >> 8, double, int > 0, int >>> 0])
         equal(reader.remaining, 0)
       }),
     )
@@ -133,7 +131,6 @@ suite('primitive types', () => {
       writer => writer.int16(0x8000),
       writer => writer.int32(2 ** 31),
       writer => writer.uint16(-1),
-      writer => writer.uint32(-1),
       writer => writer.int64(1.5),
       writer => writer.int64(Number.NaN),
       writer => writer.int32(Number.NaN),

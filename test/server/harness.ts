@@ -7,9 +7,10 @@ import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
 import { decodeResponseFrame, encodeRequestFrame } from '../../protocol/messages/header.ts'
 import { defineApi } from '../../protocol/schema/api.ts'
 import { bytes, int16, int32, struct } from '../../protocol/schema/field.ts'
+import { Listener } from '../../src/server/listener.ts'
 import type { Clock } from '../../storage/env.ts'
 import type { RequestContext } from '../../src/server/handler.ts'
-import { RateLimiter, silentLogger } from '../../src/logging/logging.ts'
+import { RateLimiter } from '../../src/logging/logging.ts'
 import type { Logger } from '../../src/logging/logging.ts'
 import { realEnv } from '../../src/runtime/real-env.ts'
 import { Dispatcher } from '../../src/server/dispatch.ts'
@@ -18,6 +19,7 @@ import { LargeRequests } from '../../src/server/large-requests.ts'
 import type { RegisteredHandler } from '../../src/server/dispatch.ts'
 import { KafkaServer } from '../../src/server/server.ts'
 import type { ServerLimits } from '../../src/server/server.ts'
+import { silentLogger } from '../support/silent-logger.ts'
 
 /** An API of the tests: `id` says which request it is, `payload` makes it long. */
 export const Echo = defineApi({
@@ -119,9 +121,10 @@ export async function startTestServer(
       connectionRefused: reason => observed.refused.push(reason),
     },
   })
-  const { port } = await server.listen({ host: '127.0.0.1', port: 0 })
+  const listener = await Listener.bind({ host: '127.0.0.1', port: 0 })
+  server.serve(listener, { name: 'PLAINTEXT', protocol: 'PLAINTEXT', advertised: listener.address })
   t.after(() => server.stop(0))
-  return { server, dispatcher, port, observed }
+  return { server, dispatcher, port: listener.address.port, observed }
 }
 
 /** A logger that keeps its lines. */

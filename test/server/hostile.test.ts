@@ -6,7 +6,6 @@ import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
 import { encodeRequestFrame } from '../../protocol/messages/header.ts'
 import {
   correlationId,
-  Echo,
   echoFrame,
   echoHandler,
   eventually,
@@ -123,13 +122,12 @@ test('a connection that completes no request is closed, however it trickles', as
 test('a connection that waits for a slow answer is not idle', async t => {
   const late = gate()
   const time = leapingClock()
-  const handler = echoHandler(request => late.promise.then(() => request))
-  const { port, dispatcher } = await startTestServer(t, [handler], {}, undefined, time.clock)
   const started = gate()
-  dispatcher.intercept(Echo.key, (_request, _context, next) => {
+  const handler = echoHandler(request => {
     started.open()
-    return next()
+    return late.promise.then(() => request)
   })
+  const { port } = await startTestServer(t, [handler], {}, undefined, time.clock)
   const [client, silent] = await Promise.all([RawClient.connect(port, t), RawClient.connect(port, t)])
   client.write(echoFrame(1))
   await started.promise

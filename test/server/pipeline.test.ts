@@ -260,17 +260,6 @@ test('a version that the codec knows and the server does not serve gets UNSUPPOR
   assert.equal(decodeEcho(frame!, 1).errorCode, 35)
 })
 
-test('interceptors answer, delay and change', async t => {
-  const { port, dispatcher } = await startTestServer(t, [echoHandler()])
-  const client = await RawClient.connect(port, t)
-  const remove = dispatcher.intercept(500, async (_request, _context, next) => ({ ...((await next()) as object), errorCode: 42 }))
-  client.write(echoFrame(1))
-  assert.equal(decodeEcho((await client.receive(1))[0]!, 1).errorCode, 42)
-  remove()
-  client.write(echoFrame(2))
-  assert.equal(decodeEcho((await client.receive(2))[1]!, 2).errorCode, 0)
-})
-
 test('a client that closes its half still gets what it asked for', async t => {
   const opened = gate()
   const { port } = await startTestServer(t, [echoHandler(request => opened.promise.then(() => request))])

@@ -7,12 +7,12 @@ import type { Attachments } from '../../src/topics/attachments.ts'
 import { ResourceConfigs } from '../../src/resource-configs/resource-configs.ts'
 import { Topics } from '../../src/topics/topics.ts'
 import type { TopicOutcome } from '../../src/topics/topic-outcome.ts'
-import { silentLogger } from '../../src/logging/logging.ts'
 import type { StorageEngine } from '../../storage/engine/engine.ts'
 import { Journal } from '../../storage/journal/journal.ts'
 import { MemoryStore } from '../../storage/objects/memory-store.ts'
 import { StoreError } from '../../storage/objects/object-store.ts'
 import { SimulatedEnv } from '../support/env.ts'
+import { silentLogger } from '../support/silent-logger.ts'
 
 /** Topics over a store that can go away. */
 async function world(): Promise<{ env: SimulatedEnv; topics: Topics; resources: ResourceConfigs; store: { gone: boolean } }> {

@@ -1,4 +1,5 @@
 /** The scales of decimals in Kafka Connect's JSON, for the format `json`, which stores the schema of a message as text and does not use it. */
+import { jsonOrUndefined } from '../../json/json-or-undefined.ts'
 import { digitsOf, isDecimal } from '../../values/decimal-type.ts'
 import { levelAt } from '../../values/leaf-column.ts'
 import type { LeafValues } from '../../values/leaf-column.ts'
@@ -47,7 +48,8 @@ export class DeclaredScales {
 
 function schemaOf(text: string, leaves: readonly LeafValues[]): DeclaredSchema {
   const scales = new Map<string, number>()
-  const after = membersOf(text.includes(DECIMAL) ? parsed(text) : null).find(({ field }) => field === 'after')
+  // A text that is not JSON is a user's own field named `schema`.
+  const after = membersOf(text.includes(DECIMAL) ? jsonOrUndefined(text) : null).find(({ field }) => field === 'after')
   for (const { name, field, parameters } of membersOf(after)) {
     const scale = Number(fieldsOf(parameters)['scale'])
     if (name === DECIMAL && Number.isInteger(scale) && Math.abs(scale) < 38) scales.set(String(field), scale)
@@ -64,13 +66,4 @@ function schemaOf(text: string, leaves: readonly LeafValues[]): DeclaredSchema {
 export function membersOf(schema: unknown): Readonly<Record<string, unknown>>[] {
   const members = Array.isArray(schema) ? schema : fieldsOf(schema)['fields']
   return Array.isArray(members) ? members.map(fieldsOf) : []
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    // The text is not JSON, so it is a user's own field named `schema`.
-    return null
-  }
 }

@@ -10,7 +10,6 @@ import type { Worker } from 'node:worker_threads'
 import { kernelFaults } from '../../kernels/switch.ts'
 import { avoidWrongCode } from '../../threads/compiler-flags.ts'
 import { endThread } from '../../threads/end-thread.ts'
-import type { Clock } from '../../env.ts'
 import { startThread } from '../../threads/start-thread.ts'
 import { ValueTooLongError } from '../../values/printed-bytes.ts'
 import { NotMergeableError, ParquetFormatError, UnsupportedColumnError } from '../errors.ts'
@@ -28,18 +27,12 @@ export interface ParquetWorkersOptions {
   readonly jobsPerThread?: number
   /** Memory of the library beyond which a thread is replaced when idle. Bytes. */
   readonly memoryBytesMax?: number
-  /** For the durations in metrics. */
-  readonly clock?: Pick<Clock, 'monotonic'>
   readonly onMetric?: (metric: ParquetMetric) => void
   /** Another program for the threads, for tests of how the pool handles threads that fail. */
   readonly workerUrl?: URL
 }
 
-export type ParquetMetric =
-  /** `waitMs` in the queue, `runMs` in the thread, both 0 without a clock. */
-  | { readonly kind: 'job'; readonly name: JobName; readonly outcome: 'done' | 'failed'; readonly waitMs: number; readonly runMs: number }
-  | { readonly kind: 'queue'; readonly waiting: number; readonly running: number }
-  | { readonly kind: 'thread'; readonly event: 'started' | 'crashed' | 'retired'; readonly memoryBytes: number }
+export type ParquetMetric = { readonly kind: 'thread'; readonly event: 'started' | 'crashed' | 'retired'; readonly memoryBytes: number }
 
 /** The error of a job that failed. `retriable` tells whether another attempt may succeed. */
 export class ParquetWorkerError extends Error {
@@ -116,26 +109,14 @@ export class ParquetWorkers extends JobRunner implements ParquetCodec {
     if (this.#foreign !== null && declared.pool === 'foreign') return this.#foreign.run(name, input)
     if (this.#closed) return Promise.reject(new ParquetWorkerError('closed', 'the Parquet workers are closed'))
     return new Promise((resolve, reject) => {
-      const submittedAt = this.#now()
-      const finish = (outcome: 'done' | 'failed', job: Job): void => {
-        const now = this.#now()
-        this.#options.onMetric?.({ kind: 'job', name, outcome, waitMs: job.startedAt - submittedAt, runMs: now - job.startedAt })
-      }
       const job: Job = {
         ...input,
         id: ++this.#lastJob,
         name,
         nextBatch: 0,
         refusals: new Map(),
-        startedAt: submittedAt,
-        resolve: value => {
-          finish('done', job)
-          resolve(declared.unpack?.(value) ?? value)
-        },
-        reject: error => {
-          finish('failed', job)
-          reject(error)
-        },
+        resolve: value => resolve(declared.unpack?.(value) ?? value),
+        reject,
       }
       this.#waiting.push(job)
       this.#dispatch()
@@ -151,11 +132,8 @@ export class ParquetWorkers extends JobRunner implements ParquetCodec {
       if ((thread === undefined || thread.running > 0) && usable.length < threads) thread = this.#start()
       if (thread === undefined || thread.load >= jobsPerThread) break
       this.#waiting.shift()
-      job.startedAt = this.#now()
       thread.run(job)
     }
-    const running = [...this.#threads].reduce((sum, thread) => sum + thread.running, 0)
-    this.#options.onMetric?.({ kind: 'queue', waiting: this.#waiting.length, running })
   }
 
   #start(): Thread {
@@ -178,10 +156,6 @@ export class ParquetWorkers extends JobRunner implements ParquetCodec {
     this.#options.onMetric?.({ kind: 'thread', event: 'started', memoryBytes: 0 })
     return thread
   }
-
-  #now(): number {
-    return this.#options.clock?.monotonic() ?? 0
-  }
 }
 
 interface Job extends JobInput {
@@ -190,7 +164,6 @@ interface Job extends JobInput {
   nextBatch: number
   /** Errors with which the caller's `read` rejected, by the number of the worker's request (`ask`). */
   readonly refusals: Map<number, unknown>
-  startedAt: number
   resolve(value: unknown): void
   reject(error: unknown): void
 }

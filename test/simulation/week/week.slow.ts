@@ -5,6 +5,7 @@ import { erasedAppId } from '../../../storage/delta/app-ids.ts'
 import { bulkFileBytesMax } from '../../../storage/delta/bulk-plan.ts'
 import { mergedBytesMax } from '../../../storage/delta/file-weight.ts'
 import { StoreError } from '../../../storage/objects/object-store.ts'
+import { sharedFilesOf } from '../../support/snapshot-files.ts'
 import { DAY, HOUR, MINUTE, Week } from './week.ts'
 
 const cheap = { flushesPerCommit: 16, hasUpkeep: false }
@@ -133,7 +134,7 @@ for (const [what, kind] of [
 test('with retention by size, each partition gets files of its own', async () => {
   const week = await Week.start({ ...cheap, partitions: 8, bytesPerSecond: 5e6, config: { retention: { ms: -1, bytes: 1e12 } } })
   await week.pass(3 * MINUTE)
-  assert.ok(week.topics[0]!.table.snapshot.sharedFiles().length < 32 && Math.max(...sizesOf(week)) <= mergedBytesMax)
+  assert.ok(sharedFilesOf(week.topics[0]!.table.snapshot).length < 32 && Math.max(...sizesOf(week)) <= mergedBytesMax)
 })
 
 test('a long merge does not commit files from before the mark of an erasure, which deletes them as orphans', async () => {

@@ -21,6 +21,7 @@ import { bodyBytes } from '../../../storage/objects/keys.ts'
 import { deltaCommitKey } from '../../../storage/paths.ts'
 import { DeltaReader, engines, noDeltaReaders } from '../../support/delta-reader.ts'
 import { testEnv } from '../../support/env.ts'
+import { appendsOf, straysOf } from '../../support/snapshot-files.ts'
 import { location, mergeChange, topicId } from './support.ts'
 
 /** One topic's table on a directory, with a flusher that writes real files, and what every version should hold. */
@@ -231,12 +232,12 @@ for (const place of places)
       await reader.ask({ op: 'append', engine: inserter, table: path, partition: 1, values: ['d'] })
       await table.poll()
       assert.deepEqual(
-        table.snapshot.appendsOf(0).map(file => [file.records, file.nullOffsets]),
+        appendsOf(table.snapshot, 0).map(file => [file.records, file.nullOffsets]),
         [[2, 2]],
       )
-      assert.equal(table.snapshot.appendsOf(1).length, 1)
+      assert.equal(appendsOf(table.snapshot, 1).length, 1)
       assert.deepEqual(
-        table.snapshot.strays().map(file => file.records),
+        straysOf(table.snapshot).map(file => file.records),
         [1],
       )
       await topic.flush([0, 1], 10)
@@ -249,7 +250,7 @@ for (const place of places)
       await reader.ask({ op: 'checkpoint', table: path })
       await topic.flush([0, 1], 10)
       await agree({ 0: topic.next(0), 1: topic.next(1) })
-      assert.equal(table.snapshot.appendsOf(0).length + table.snapshot.appendsOf(1).length + table.snapshot.strays().length, 0)
+      assert.equal(appendsOf(table.snapshot, 0).length + appendsOf(table.snapshot, 1).length + straysOf(table.snapshot).length, 0)
 
       // What was followed commit by commit is what their checkpoint and the rest of the log say.
       const again = new DeltaTable(topic.store, topic.env, location, { checkpoints: topic.engine })

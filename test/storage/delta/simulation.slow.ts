@@ -19,6 +19,7 @@ import { StoreError } from '../../../storage/objects/object-store.ts'
 import { RetryingStore } from '../../../storage/objects/retrying-store.ts'
 import { deltaCommitKey, deltaLogPrefix } from '../../../storage/paths.ts'
 import { SimulatedEnv } from '../../support/env.ts'
+import { appendsOf } from '../../support/snapshot-files.ts'
 import { addOf, foreign, location, mergeChange, topicId } from './support.ts'
 
 const partitions = [0, 1]
@@ -172,7 +173,7 @@ async function check(world: World): Promise<void> {
     }
     assert.equal(next, snapshot.txn(flushAppId(topicId, partition)) ?? 0, `partition ${partition}: the transaction says what is there`)
   }
-  assert.equal(snapshot.appendsOf(0).length, world.strangerCommits)
+  assert.equal(appendsOf(snapshot, 0).length, world.strangerCommits)
 
   const landed = new Map<string, number>()
   for (let version = 0; version <= snapshot.version; version++) {

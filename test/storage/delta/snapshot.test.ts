@@ -5,6 +5,7 @@ import { OffsetIndex } from '../../../storage/delta/offset-index.ts'
 import { tableProtocol, topicMetadata } from '../../../storage/delta/schema.ts'
 import { Snapshot, dataFileKey } from '../../../storage/delta/snapshot.ts'
 import { stalenessUnder, withTyping } from '../../../storage/delta/typing.ts'
+import { appendsOf, straysOf } from '../../support/snapshot-files.ts'
 import { addOf, location, removeOf, topicId } from './support.ts'
 import { fc } from '../../support/fast-check.ts'
 
@@ -100,8 +101,8 @@ describe('a snapshot', () => {
       withStats('', none, 'partition=/b.parquet'),
       withStats('__HIVE_DEFAULT_PARTITION__', none, 'c.parquet'),
     )
-    assert.equal(snapshot.strays().length, 3)
-    assert.equal(snapshot.appendsOf(0).length, 1)
+    assert.equal(straysOf(snapshot).length, 3)
+    assert.equal(appendsOf(snapshot, 0).length, 1)
     assert.equal(snapshot.greatestOwnOffset(0), 9)
     const { covering, unknown, next } = snapshot.filesForOffset(0, 100)
     assert.deepEqual([covering, unknown.map(file => file.path), next], [[], ['partition=0/unknown.parquet'], undefined])

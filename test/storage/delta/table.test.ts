@@ -8,6 +8,7 @@ import { StoreError } from '../../../storage/objects/object-store.ts'
 import type { ObjectStore } from '../../../storage/objects/object-store.ts'
 import { deltaCommitKey } from '../../../storage/paths.ts'
 import { testEnv } from '../../support/env.ts'
+import { appendsOf } from '../../support/snapshot-files.ts'
 import { addOf, flush, foreign, location, removeOf, topicId } from './support.ts'
 
 const checkpoints = new InlineCheckpointEngine()
@@ -121,7 +122,7 @@ describe('a table', () => {
     await foreign(store, 3, { adds: [{ ...addOf(0, 0, 0, 'appended'), stats: '{"numRecords":3,"nullCount":{"offset":3}}' }] })
     assert.deepEqual(await table.commit(flush(0, 5, 9, 'a2')), { kind: 'committed', version: 4 })
     assert.deepEqual(reported, [2, 3])
-    assert.equal(table.snapshot.appendsOf(0).length, 1)
+    assert.equal(appendsOf(table.snapshot, 0).length, 1)
     assert.deepEqual(
       table.snapshot.files(0).map(file => [file.first, file.last, file.addedAt]),
       [

@@ -7,6 +7,7 @@ import { FaultyStore } from '../../support/faulty-store.ts'
 import { MemoryStore } from '../../../storage/objects/memory-store.ts'
 import type { StoredPartitionLog } from '../../../storage/partition/log.ts'
 import { SimEnv } from '../../simulation/sim-env.ts'
+import { sharedFilesOf } from '../../support/snapshot-files.ts'
 import { TestBroker, engineOptions } from '../engine/support.ts'
 import { batchOf, config } from '../partition/support.ts'
 
@@ -147,7 +148,7 @@ test('large merges give way while producers wait, and are made up for without fu
     const broker = await TestBroker.start(env, new MemoryStore({ clock: env.clock }), { options, segment })
     const topic = await broker.createTopic('orders', 2)
     const { table } = broker.engine.shard(topic)!
-    const sharedFiles = (): number => Array.from(table.snapshot.sharedFiles()).length
+    const sharedFiles = (): number => sharedFilesOf(table.snapshot).length
     for (let n = 0; n < 150; n++) {
       await Promise.all([0, 1].map(partition => broker.produce(topic, ['x'.repeat(4000)], partition)))
       await new Promise<void>(resolve => broker.engine.whenRoom(resolve))
@@ -168,7 +169,7 @@ test('large merges give way while a consumer catches up from the lane, but not f
     const broker = await TestBroker.start(env, new MemoryStore({ clock: env.clock }), { options, segment })
     const topic = await broker.createTopic('orders', 2)
     const { table } = broker.engine.shard(topic)!
-    const sharedFiles = (): number => Array.from(table.snapshot.sharedFiles()).length
+    const sharedFiles = (): number => sharedFilesOf(table.snapshot).length
     let fromOffset = 0
     const readOn = () => broker.log(topic).read({ fromOffset: fromOffset++, maxBytes: 1, atLeastOne: true, isolation: 'readUncommitted' })
     for (let n = 0; n < 150; n++) {
@@ -197,7 +198,7 @@ test('merges keep up with the flushes beside a consumer that stays behind', () =
       await Promise.all([broker.flushed(topic), env.clock.sleep(600)])
       if (n >= 5) assert.equal((await read(n - 5)).source, 'lane')
     }
-    const { length } = broker.engine.shard(topic)!.table.snapshot.sharedFiles()
+    const { length } = sharedFilesOf(broker.engine.shard(topic)!.table.snapshot)
     assert.ok(length < 32, `${length} files are not merged`)
   }
   return env.run(run())

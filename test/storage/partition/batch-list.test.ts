@@ -87,7 +87,6 @@ describe('the list of batches', () => {
     for (let n = 200; n < 600; n++) list.push(rowOf(n), new Uint8Array(8), null)
     assert.deepEqual([...run], expected)
     assert.equal(run.bytes(0), null)
-    assert.equal(run.number(0), 50)
   })
 
   it('knows the lane of each batch', () => {

@@ -4,6 +4,7 @@
  */
 import { createReadStream } from 'node:fs'
 import { createInterface } from 'node:readline'
+import { jsonOrUndefined } from '../../../../storage/json/json-or-undefined.ts'
 import { fileColumn, footersMax, isPartitionColumn, rowColumn, statisticsPath } from '../../calls.ts'
 import type { MountedTable } from '../../calls.ts'
 import { compare, mayMatch, pathsOf, typeAt } from './conditions.ts'
@@ -140,7 +141,8 @@ export class Selection {
     await this.#supply({ kind: 'statistics', id, files: [...found.keys()], paths: [...paths.values()] })
     for await (const line of createInterface({ input: createReadStream(statisticsPath(id)) })) {
       const [file, stats] = JSON.parse(line) as [number, string]
-      if (found.has(file)) judge(file, parsed(stats))
+      // Statistics that are not valid JSON count as missing.
+      if (found.has(file)) judge(file, jsonOrUndefined(stats) ?? null)
     }
     return [...found.values()]
   }
@@ -201,14 +203,5 @@ export class Selection {
     if (column === 'timestamp timestamp' && timesMs !== undefined)
       return { min: BigInt(timesMs[0]) * 1000n, max: BigInt(timesMs[1]) * 1000n }
     return stats === null ? {} : boundsInLog(stats, path, file)
-  }
-}
-
-/** Statistics that are not valid JSON count as missing. */
-function parsed(stats: string): unknown {
-  try {
-    return JSON.parse(stats)
-  } catch {
-    return null
   }
 }
