@@ -6,6 +6,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { deltaPython } from '../../bench/peers/delta-queue.ts'
 import { mavenClassPath } from '../../bench/peers/maven-jars.ts'
+import { runToEnd } from '../../bench/peers/processes.ts'
 import type { Reader, StreamReader, Writer } from './cases.ts'
 import type { Job, PlacedRow, Row } from './checker.ts'
 
