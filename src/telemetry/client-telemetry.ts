@@ -7,6 +7,7 @@ import { DecompressionError } from '../../protocol/records/errors.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ZERO_UUID } from '../../protocol/schema/field.ts'
 import type { Env } from '../../storage/env.ts'
+import { listItems } from '../metadata/config-values.ts'
 import { OtlpError, readMetrics } from './otlp.ts'
 import type { PushedPoint } from './otlp.ts'
 import type { ResourceConfigs } from '../resource-configs/resource-configs.ts'
@@ -64,7 +65,7 @@ export class ClientTelemetry {
 
   /** Whether there is a subscription to any metrics. Without one, the two APIs are not advertised and clients do not ask, as in Kafka. */
   get hasSubscriptions(): boolean {
-    return this.#deps.resourceConfigs.all('client-metrics').some(({ configs }) => listOf(configs['metrics'] ?? '').length > 0)
+    return this.#deps.resourceConfigs.all('client-metrics').some(({ configs }) => listItems(configs['metrics'] ?? '').length > 0)
   }
 
   /** Returns what a client shall push, or an error code. A client without an id gets one. */
@@ -151,7 +152,7 @@ export class ClientTelemetry {
     const metrics = new Set<string>()
     let pushIntervalMs = Infinity
     for (const { configs } of this.#deps.resourceConfigs.all('client-metrics')) {
-      const names = listOf(configs['metrics'] ?? '')
+      const names = listItems(configs['metrics'] ?? '')
       if (names.length === 0 || !fits(configs['match'] ?? '', clientInstanceId, client)) continue
       for (const name of names) metrics.add(name === '*' ? '' : name)
       pushIntervalMs = Math.min(pushIntervalMs, Number(configs['interval.ms'] ?? INTERVAL_DEFAULT_MS))
@@ -170,18 +171,11 @@ function fits(match: string, clientInstanceId: string, client: TelemetryClient):
     client_software_version: client.softwareVersion,
     client_source_address: client.address,
   }
-  return listOf(match).every(item => {
+  return listItems(match).every(item => {
     const at = item.indexOf('=')
     const value = attributes[item.slice(0, at).trim()] ?? ''
     return value.length <= ATTRIBUTE_LENGTH_MAX && wholePattern(item.slice(at + 1))?.test(value) === true
   })
-}
-
-function listOf(value: string): string[] {
-  return value
-    .split(',')
-    .map(item => item.trim())
-    .filter(item => item !== '')
 }
 
 /** FNV-1a, 31 bits: the same subscription has the same id on every broker. */

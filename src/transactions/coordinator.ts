@@ -11,7 +11,7 @@ import type { Lookup, Tenure } from '../internal-topics/partitions.ts'
 import { StateSize } from '../internal-topics/state-size.ts'
 import { durableMarker, isTransient, writeMarker } from './markers.ts'
 import type { TransactionCoordinatorOptions } from './ports.ts'
-import { TransactionPartition } from './partition.ts'
+import { TransactionPartition, failed } from './partition.ts'
 import type { ProducerReply } from './partition.ts'
 import { EPOCH_BUMP_VERSION } from './transaction.ts'
 import type { EndRequest, InitRequest, Partitions, Producer, Transaction } from './transaction.ts'
@@ -278,8 +278,4 @@ export class TransactionCoordinator {
     }
     this.#timers[index] = clock.schedule(intervalMs, tick)
   }
-}
-
-function failed(errorCode: number): ProducerReply {
-  return { errorCode, producerId: -1, producerEpoch: -1 }
 }

@@ -535,6 +535,6 @@ function replyOf({ transaction: { producerId, producerEpoch } }: Entry): Produce
   return { errorCode: KafkaError.NONE, producerId, producerEpoch }
 }
 
-function failed(errorCode: number): ProducerReply {
+export function failed(errorCode: number): ProducerReply {
   return { errorCode, producerId: -1, producerEpoch: -1 }
 }

@@ -6,6 +6,7 @@ import { rangeReaderOf } from '../parquet/byte-source.ts'
 import type { ParquetInput, RangeReader } from '../parquet/byte-source.ts'
 import { FetchAhead, FileGoneError } from '../partition/fetch-ahead.ts'
 import type { DataFile } from '../partition/fetch-ahead.ts'
+import { present } from '../partition/file-cache.ts'
 import { rowOffsetsKey } from '../paths.ts'
 import type { PlacedFile, SourceFile } from './offset-map.ts'
 import type { TablePlace } from './source-table.ts'
@@ -76,9 +77,4 @@ function isReadWhole({ bytes }: SourceFile, among: number): boolean {
 /** Uses a range request, because the object may be far larger than the Delta log says. */
 async function whole(store: ObjectStore, key: string, bytes: number): Promise<Uint8Array> {
   return present(key, await provingAbsence(store).getRange(key, 0, bytes))
-}
-
-function present(key: string, bytes: Uint8Array | null): Uint8Array {
-  if (bytes === null) throw new FileGoneError(`${key} is gone`)
-  return bytes
 }

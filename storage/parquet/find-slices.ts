@@ -15,26 +15,20 @@ const SLICES_MAX = 100_000
 export interface FoundSlices {
   /** By partition. */
   readonly slices: readonly FileSlice[]
-  /** Rows without an offset or a partition, which no consumer sees. */
-  readonly otherRows: number
 }
 
 /** Without `countsTombstones`, each `nullValues` is 0. Throws ParquetFormatError, UnsupportedColumnError, and whatever the reader rejects with. */
 export async function findSlices(file: OpenFile, countsTombstones: boolean): Promise<FoundSlices> {
-  if (file.slices !== null) return { slices: file.slices, otherRows: 0 }
+  if (file.slices !== null) return { slices: file.slices }
   const found = new Map<number, { -readonly [K in keyof FileSlice]: FileSlice[K] }>()
   const { rows, rowGroups } = file.footer
   const rowBytes = rowGroups.reduce((sum, group) => sum + group.uncompressedBytes, 0) / Math.max(1, rows)
-  let otherRows = 0
   // Values are most of the file, and are read only to count tombstones.
   const mayHaveNulls = countsTombstones && rowGroups.some(group => nullCountOf(group, 'value') !== 0)
   await everyRow(file, new Set(['partition', 'offset', 'timestamp', ...(mayHaveNulls ? (['value'] as const) : [])]), (view, row) => {
     const partition = partitionAt(view, row)
     const offset = offsetAt(view, row)
-    if (partition === null || partition < 0 || offset === null || offset < 0) {
-      otherRows++
-      return
-    }
+    if (partition === null || partition < 0 || offset === null || offset < 0) return
     let slice = found.get(partition)
     if (slice === undefined) {
       if (found.size === SLICES_MAX) throw new ParquetFormatError(`more than ${SLICES_MAX} partitions in one file`)
@@ -54,5 +48,5 @@ export async function findSlices(file: OpenFile, countsTombstones: boolean): Pro
   })
   const slices = [...found.values()].sort((a, b) => a.partition - b.partition)
   for (const slice of slices) slice.payloadBytes = Math.round(slice.rows * rowBytes)
-  return { slices, otherRows }
+  return { slices }
 }

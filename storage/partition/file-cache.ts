@@ -162,7 +162,7 @@ function letGo(piece: Piece): void {
   if (--piece.holders === 0) piece.bytes.then(release, () => undefined)
 }
 
-function present(key: string, bytes: Uint8Array | null): Uint8Array {
+export function present(key: string, bytes: Uint8Array | null): Uint8Array {
   if (bytes === null) throw new FileGoneError(`${key} is gone`)
   return bytes
 }
