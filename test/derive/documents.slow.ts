@@ -145,6 +145,13 @@ test('documents of messages with a schema', async t => {
     assert.deepEqual((await of('i.n + 1 AS n')).failed, [])
   })
 
+  await t.test('such a time in a recursive part does not fail a query that only asks whether the part is there', async () => {
+    const proto = writerOf(`syntax = "proto3"; import "google/protobuf/timestamp.proto";
+      message M { int32 id = 1; google.protobuf.Timestamp at = 2; M child = 3; }`)
+    const value = proto('0801', field(3, field(2, bytesOf('08 8080f9c0c1c48203'))))
+    assert.deepEqual((await resultOf('SELECT id FROM t WHERE child IS NOT NULL', [value])).rows, ['{"id":1}'])
+  })
+
   await t.test('the lists of Protobuf and the unions of Avro add no level, as in a table', async () => {
     const proto = writerOf('syntax = "proto3"; message Tree { repeated Tree kids = 1; repeated int32 n = 2; }')
     const avro = writerOf(record('Either', { kids: ['int', 'Either'] }))
@@ -190,12 +197,18 @@ test('documents of messages with a schema', async t => {
     }
   })
 
-  await t.test('a query gets the bytes of a recursive part if it binds only so, or makes it the key or the value', async () => {
+  await t.test('a query gets the bytes of a recursive part unless it parses or prints it', async () => {
     for (const [list, row] of [
       ['child AS value', '\b\u0002'],
       ['to_base64(child) AS bytes, ping', '{"bytes":"CAI=","ping":{}}'],
       ['to_json(child) AS value', '{"id":2,"child":null,"ping":null}'],
       ['child.id AS value', '2'],
+      ['octet_length(child) AS json_size', '{"json_size":2}'],
+      ["to_base64(child) AS bytes, id ->> '$' AS id", '{"bytes":"CAI=","id":"1"}'],
+      ["concat('x', to_base64(child)) AS bytes", '{"bytes":"xCAI="}'],
+      ["child::BLOB AS bytes, ping = '' AS empty", '{"bytes":"CAI=","empty":true}'],
+      ['child::VARCHAR AS value', '{"id":2,"child":null,"ping":null}'],
+      ['coalesce(child, NULL) AS child', '{"child":{"id":2,"child":null,"ping":null}}'],
     ])
       assert.deepEqual((await resultOf(`SELECT ${list} FROM t`, [nested])).rows, [row], list)
     const { rows } = await (await compiled(job, 'SELECT id, child AS key FROM t', { t: [nested] })).run()
@@ -204,7 +217,7 @@ test('documents of messages with a schema', async t => {
   })
 
   await t.test('alter warns if an expression or a copy gets JSON in place of bytes', async () => {
-    for (const list of ['md5(child) AS hash', 'child']) {
+    for (const list of ['child::VARCHAR AS text', 'child']) {
       const { plan } = await compiled(job, `SELECT ${list} FROM t`, { t: [nested] })
       const sources = [{ id: 'id', name: 't' }]
       const warningsAfter = (text: string) => retypedWarnings({ derivation: { plan: text, sources } }, { plan, sources })

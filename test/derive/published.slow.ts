@@ -3,9 +3,10 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import protobuf from 'protobufjs'
 import { planOf } from '../../src/sql/derive/plan.ts'
 import { urlOf } from '../admin/support.ts'
-import { apiOf, caughtUp, clusterOf, consumed, create } from './support.ts'
+import { apiOf, caughtUp, clusterOf, consumed, create, send } from './support.ts'
 
 const { topics, queries } = JSON.parse(readFileSync(join(import.meta.dirname, 'published', 'recorded.json'), 'utf8'))
 
@@ -38,9 +39,57 @@ test('queries over published schemas', async t => {
       assert.deepEqual((await consumed(broker, `rows_${at}`)).map(parsed), rows.map(parsed))
     })
 
-  await t.test('only a plan whose expressions read a recursive part has the format that release 0.8.0 does not run', () => {
+  await t.test('only a plan that may decode a recursive part has the format that release 0.8.0 does not run', () => {
     const formatOf = (start: string) =>
       planOf(broker.services.topics.byName(`rows_${queries.findIndex(({ sql }) => sql.startsWith(start))}`).derivation).v
-    assert.deepEqual(['SELECT s.*', 'SELECT list_filter', 'SELECT intField', 'SELECT recordField.children[-1]'].map(formatOf), [2, 2, 2, 4])
+    assert.deepEqual(['SELECT s.*', 'SELECT list_filter', 'SELECT intField', 'SELECT recordField.children[-1]'].map(formatOf), [4, 4, 4, 4])
+    assert.ok(queries.some((_, at) => planOf(broker.services.topics.byName(`rows_${at}`).derivation).v === 2))
+  })
+})
+
+test('recursive parts in a broker', async t => {
+  const [broker] = (await clusterOf(t, 1)).brokers
+  const api = apiOf(broker)
+  const writerOf = async (subject: string, members: string) => {
+    const schema = `syntax = "proto3"; message R { int32 id = 1; ${members} } message X { string op = 1; X l = 2; X r = 3; }`
+    const response = await fetch(`${urlOf(broker)}/subjects/${subject}/versions`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ schemaType: 'PROTOBUF', schema }),
+    })
+    const [prefix, type] = [Buffer.of(0, 0, 0, 0, (await response.json()).id, 0), protobuf.parse(schema).root.lookupType('R')]
+    return (value: object) => Buffer.concat([prefix, type.encode(value).finish()])
+  }
+  const write = await writerOf('rules', 'X expr = 2; optional string note = 3;')
+  const treeOf = (depth: number) => ({ op: '+', ...(depth > 0 && { l: treeOf(depth - 1), r: treeOf(depth - 1) }) })
+  const derived = async (name: string, sql: string) => {
+    await api.call('POST /derived-topics', { name, sql })
+    await caughtUp(api, name)
+    return (await consumed(broker, name)).map(parsed)
+  }
+
+  await t.test('a copied tree takes no columns from the other fields', async () => {
+    await create(api, 'trees', [write({ id: 1, expr: treeOf(8) }), write({ id: 2, note: 'late' })], { 'bayou.value.format': 'auto' })
+    assert.equal((await derived('copies', 'SELECT id, expr, note FROM trees'))[0].expr.l.r.op, '+')
+    const { rows, warnings } = await api.call('POST /sql', { sql: "SELECT expr.l ->> '$.r.op', note FROM copies ORDER BY id" })
+    assert.deepEqual([rows.flat(), warnings], [['+', null, null, 'late'], []])
+    assert.deepEqual((await derived('further', "SELECT expr.l ->> '$.r.op' AS op FROM copies"))[0], { op: '+' })
+  })
+
+  await t.test('a star keeps a part whose schema only older records have', async () => {
+    const later = (await writerOf('clicks', ''))({ id: 2 })
+    await create(api, 'events', [write({ id: 1, expr: treeOf(1) }), later], { 'bayou.value.format': 'auto' })
+    await send(api, 'events', Array(10_000).fill(later))
+    const [{ expr }] = await derived('old', 'SELECT * EXCLUDE (note) FROM events WHERE id = 1')
+    assert.deepEqual(expr.l, { op: '+', l: null, r: null })
+  })
+
+  await t.test('release 0.8.0 runs only the plans that give it the same rows', async () => {
+    const lists = ['id', 'to_base64(expr.l) AS l', 'expr', "expr ->> '$.l.op' AS op"]
+    for (const [at, list] of lists.entries()) await api.call('POST /derived-topics', { name: `v${at}`, sql: `SELECT ${list} FROM trees` })
+    assert.deepEqual(
+      lists.map((_, at) => planOf(broker.services.topics.byName(`v${at}`).derivation).v),
+      [2, 2, 4, 4],
+    )
   })
 })

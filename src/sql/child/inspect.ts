@@ -184,7 +184,7 @@ function functionOf(node: Node): string {
   return folded(String(node['function_name']))
 }
 
-function jsonOperandOf(node: Node): Node | undefined {
+export function jsonOperandOf(node: Node): Node | undefined {
   if (node['class'] === 'LAMBDA') return node['syntax_type'] === 'LAMBDA_KEYWORD' ? undefined : (node['lhs'] as Node)
   return node.type === 'FUNCTION' && /^(->>?|(from_)?json(_\w+)?)$/.test(functionOf(node)) ? firstArgumentOf(node) : undefined
 }

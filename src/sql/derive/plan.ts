@@ -8,7 +8,7 @@ import type { ValueField } from '../../../storage/values/value-fields.ts'
 export const planFormat = 2
 /** The format of a plan that skips filtered records. Release 0.5.0 would delete their keys, and holds such a topic up instead. */
 export const skippingFormat = 3
-/** The format of a plan whose expressions read decoded fields. Release 0.8.0 would give them bytes, and holds such a topic up instead. */
+/** The format of a plan that may read decoded fields. Release 0.8.0 would give them bytes, and holds such a topic up instead. */
 export const decodingFormat = 4
 
 /** The members of an object, or of the objects in a list, each with its nested members. A null name stands for every key of a map. */

@@ -94,7 +94,8 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
   })
   const { starred, inMicroseconds, declared, outlines } = findings
   const sources = compiled.sources.map((shape, at) => ({ ...shape, configs: typed[at]!.configs, schemaIds: typed[at]!.schemaIds }))
-  const needed: Plan = { v: sources.some(({ fields }) => hasDecodedFields(fields)) ? decodingFormat : planFormat, ...compiled, sources }
+  const decodes = sources.some((one, at) => hasDecodedFields(one.texts === undefined ? (one.named ?? one.fields) : typed[at]!.found.fields))
+  const needed: Plan = { v: decodes ? decodingFormat : planFormat, ...compiled, sources }
   const left = PLAN_LENGTH_MAX - planText(needed).length
   if (left < 0 && surveys) return await define(job, sql, context, false)
   if (left < 0) throw new SqlError('invalid', 'the query names too many fields', 'Name fewer.')
@@ -193,8 +194,11 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
     }
   }
   const { metadata, values } = await typing.typed({ topic: topic.name, config, table }, [batch])
-  const refs = values.marks.flatMap(mark => parsedSchemaKey(partsOf(mark)[0]) ?? []).filter(({ part }) => part === 'value')
-  const written = await Promise.all(refs.map(async ({ ref }) => (await layouts.byRef(ref)).id))
+  const refsIn = (marks: readonly string[]) =>
+    marks.flatMap(mark => parsedSchemaKey(partsOf(mark)[0]) ?? []).filter(({ part }) => part === 'value')
+  // The table's columns also stem from the schemas of older records.
+  const [refs, marks] = [refsIn(values.marks), [...marksIn(state?.files ?? []), ...values.marks]]
+  const written = await Promise.all(refsIn(refs.length === 0 ? [] : marks).map(async ({ ref }) => (await layouts.byRef(ref)).id))
   const subjects = [`${topic.name}-value`, config.subject ?? []].flat()
   for (const { ref } of refs) {
     const own = (await layouts.subjectsOf(ref)) ?? []
@@ -221,7 +225,7 @@ async function typedSource(job: Job, sql: string | null, topic: TopicRecord, con
     lacksColumns:
       found?.isCut === false ? tableLacks && !isAll : tableLacks || values.missed.some(({ reason }) => WITHOUT_COLUMN.has(reason)),
     isTextInSql: !isAuto && refs.length === 0,
-    messages: await messagesIn([...marksIn(state?.files ?? []), ...values.marks], layouts),
+    messages: await messagesIn(marks, layouts),
   }
 }
 

@@ -18,6 +18,7 @@ import {
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
 import { SqlError } from '../../../errors.ts'
 import { folded, literal } from '../../../sql-text.ts'
+import { jsonOperandOf } from '../../inspect.ts'
 import { applicationsOf, castsBytes, takesElementByName } from '../bound-plan.ts'
 import { constructsIn } from './constructs.ts'
 import { Declarations } from './declarations.ts'
@@ -48,14 +49,25 @@ type Bound = Awaited<ReturnType<typeof bind>>
 
 const DECLARED_MAX = 200
 
-/** Expressions get recursive parts as JSON. A query without JSON functions gets bytes if it binds only so, or makes one its key or value. */
+/** Expressions get recursive parts as JSON if the query parses or prints them, and otherwise as the bytes that the table has. */
 export async function compile(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
   const decoded = (): Promise<Result> => compileTyped(connection, sql, given)
-  if (/json|->/i.test(sql) || !given.some(({ fields }) => hasDecodedFields(fields))) return await decoded()
-  const result = await decoded().catch(undefinedIfInvalid)
-  if (result?.columns.some(({ name, type }) => isPart(name) && type === 'JSON') === false) return result
+  const calls = given.some(({ fields }) => hasDecodedFields(fields)) ? callsOnParts(await parsed(connection, sql), given) : null
+  if (calls === null || /json|->/i.test(calls)) return await decoded()
   const asBytes = JSON.parse(JSON.stringify(given), (key, value: unknown) => (key === 'isDecoded' ? false : value)) as QuerySource[]
-  return (await compileTyped(connection, sql, asBytes).catch(undefinedIfInvalid)) ?? result ?? (await decoded())
+  const bytes = await compileTyped(connection, sql, asBytes).catch(undefinedIfInvalid)
+  const json = await decoded().catch(undefinedIfInvalid)
+  if (bytes === undefined || json === undefined) return bytes ?? json ?? (await decoded())
+  const isPrinted = /char|text|string|concat|format|printf/i.test(calls) || !isDeepStrictEqual(bytes.columns, json.columns)
+  return isPrinted && !json.columns.some(({ name, type }) => isPart(name) && type === 'JSON') ? json : bytes
+}
+
+/** Lists the functions and casts of a query, except those that take only fields without a recursive part. */
+function callsOnParts(query: Node, given: readonly QuerySource[]): string {
+  const plain = new Set(given.flatMap(({ fields }) => fields.flatMap(one => (hasDecodedFields([one]) ? [] : folded(one.name)))))
+  const nameOf = (node: Node): unknown => (jsonOperandOf(node) ? '->' : (node.function_name ?? (node['type_expr'] as Node)?.['type_name']))
+  const mayTakePart = (node: Node): boolean => namesIn([...nodesOf(node)]).some(path => !plain.has(folded(path.at(-1)!)))
+  return [...nodesOf(query)].flatMap(node => (nameOf(node) !== undefined && mayTakePart(node) ? nameOf(node) : [])).join()
 }
 
 /** A text column gets the SQL type that its source knows if the query only passes it on or compares it as a time, or does not bind with a text. */
