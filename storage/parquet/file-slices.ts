@@ -19,6 +19,11 @@ export interface FileSlice {
   readonly timestamps: { readonly minMs: number; readonly maxMs: number } | null
 }
 
+/** `FileSlice.timestamps` for bounds in microseconds. */
+export function timestampsOf(micros: { readonly min: number; readonly max: number } | null): FileSlice['timestamps'] {
+  return micros === null ? null : { minMs: Math.floor(micros.min / 1000), maxMs: Math.ceil(micros.max / 1000) }
+}
+
 /** Name of the slices in the key-value metadata of a footer, and in the tags of an add action. */
 export const slicesKey = 'bayou.slices'
 

@@ -7,6 +7,7 @@ import type { RangeReader } from './byte-source.ts'
 import { findSlices } from './find-slices.ts'
 import { partitionRange } from './format/footer.ts'
 import { ColumnLevels } from './format/page-level.ts'
+import { KeptGroups } from './kept-groups.ts'
 import { RowGroupCache } from './row-group-cache.ts'
 import type { MapLeavesOptions } from './map-leaves.ts'
 import { finishMerged, layoutFor, mergedLayout, openMergeable, typedColumnsOf, wholeFile, writeRow } from './merge.ts'
@@ -88,6 +89,8 @@ export class SharedSources {
   readonly #cache: RowGroupCache
   readonly #levels: ColumnLevels
   #short = new ShortSlices()
+  /** For the last result of `writer`. */
+  #kept: KeptGroups | undefined
   #partition = -1
   #rowsSincePause = 0
 
@@ -127,10 +130,13 @@ export class SharedSources {
     this.#short = await ShortSlices.decode(this.files, this.#cache)
   }
 
+  /** Begins the next file. Its rows have the column `partition`, whose value `copy` sets. */
   writer(columns: RowColumns): TopicFileWriter {
     const { files, layout } = this
     const typed = typedColumnsOf(files, layout.doubles, layout.mapLeaves)
-    const writer = new TopicFileWriter(columns, { ...mergedLayout, ...layout, levels: this.#levels }, typed)
+    const merged = { ...mergedLayout, ...layout, levels: this.#levels, partitionColumn: 0 }
+    const writer = new TopicFileWriter(columns, merged, typed)
+    this.#kept = layout.without === undefined ? new KeptGroups(files, writer, merged) : undefined
     for (const { footer } of files) writer.addSource(footer)
     return writer
   }
@@ -146,7 +152,7 @@ export class SharedSources {
     const rows = without !== undefined ? null : this.#short.copy(sharing, partition, fromOffset, endOffset, writer)
     if (rows === null) {
       for (const file of sharing) if (!this.#unshared.has(file)) this.#cache.begin(file, partition)
-      const options = { ...wholeFile({ ...layout, pause }, writer), fromOffset, endOffset, partitionColumn: partition }
+      const options = { ...wholeFile({ ...layout, pause, partitionColumn: partition }, writer, this.#kept), fromOffset, endOffset }
       await forEachOrdered(sharing, options, (view, order) => {
         for (const row of order)
           if (without === undefined || !hasPosition(without, partition, offsetAt(view, row)!)) writeRow(view, row, writer)

@@ -6,9 +6,11 @@ import { TypedColumns } from '../values/typed-columns.ts'
 import type { RangeReader } from './byte-source.ts'
 import { NotMergeableError } from './errors.ts'
 import { columnChunk, columnMeta } from './format/footer.ts'
+import type { RowGroup } from './format/footer.ts'
 import { codecNumberOf } from './format/page-codec.ts'
 import { numberField, structField } from './format/thrift-compact.ts'
 import { hasTemplates, typedSchemaOf } from './format/typed-reader.ts'
+import { KeptGroups } from './kept-groups.ts'
 import { missingLeaves } from './map-leaves.ts'
 import type { MapLeaf, MapLeavesOptions } from './map-leaves.ts'
 import { forEachOrdered, groupsInOrder, openFile, rowGroupOffsets } from './ordered-rows.ts'
@@ -50,7 +52,8 @@ export async function mergeByOffset(
   for (const { footer } of files) writer.addSource(footer)
   const { fromOffset = 0, endOffset = Number.MAX_SAFE_INTEGER, without } = layout
   ahead.expect(groupsInOrder(files, { fromOffset, endOffset, partitionColumn: layout.partitionColumn }))
-  await forEachOrdered(files, { ...wholeFile(layout, writer), fromOffset, endOffset }, (view, order) => {
+  const kept = without === undefined ? new KeptGroups(files, writer, { ...mergedLayout, ...layout }) : undefined
+  await forEachOrdered(files, { ...wholeFile(layout, writer, kept), fromOffset, endOffset }, (view, order) => {
     for (const row of order)
       if (without === undefined || !hasPosition(without.positions, without.partition, offsetAt(view, row)!)) writeRow(view, row, writer)
     return true
@@ -95,9 +98,9 @@ export function layoutFor<T extends FileLayout>(files: readonly OpenFile[], want
 
 /**
  * Returns the options for `forEachOrdered` to read all rows in chunks of a quarter of a row group. Between chunks, `writer` may end a row
- * group and other jobs may use the thread.
+ * group and other jobs may use the thread. The row groups that `kept` takes are not read in chunks.
  */
-export function wholeFile(layout: FileLayout & Pauses, writer: TopicFileWriter) {
+export function wholeFile(layout: FileLayout & Pauses, writer: TopicFileWriter, kept?: KeptGroups) {
   const { rowGroupBytes = rowGroupBytesDefault, rowGroupRows = rowGroupRowsDefault } = layout
   const chunkRows = Math.max(1, Math.floor(rowGroupRows / 4))
   const betweenChunks = async (): Promise<boolean> => {
@@ -107,7 +110,8 @@ export function wholeFile(layout: FileLayout & Pauses, writer: TopicFileWriter) 
   }
   const { partitionColumn } = layout
   const rows = { fromOffset: 0, endOffset: Number.MAX_SAFE_INTEGER, partitionColumn, asStored: true }
-  return { ...rows, chunkBytes: rowGroupBytes / 4, chunkRows, betweenChunks }
+  const takesWhole = kept && ((file: OpenFile, group: RowGroup) => kept.keep(file, group, partitionColumn))
+  return { ...rows, chunkBytes: rowGroupBytes / 4, chunkRows, betweenChunks, takesWhole }
 }
 
 /**

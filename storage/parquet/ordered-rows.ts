@@ -50,6 +50,8 @@ export interface OrderedRowsOptions {
   readonly asStored?: boolean
   /** As in `RowGroupOptions`. */
   readonly usesKernel?: boolean
+  /** Is offered each row group whose offsets are all wanted and overlap with no others. If it returns true, the rows are not visited. */
+  readonly takesWhole?: ((file: OpenFile, group: RowGroup) => Promise<boolean>) | undefined
 }
 
 /**
@@ -191,9 +193,16 @@ async function visitGroups(groups: readonly Group[], options: OrderedRowsOptions
   let next = fromOffset
   let chunkRows = options.chunkRows ?? Infinity
   for (let i = 0; i < groups.length; i++) {
+    const frontier = Math.min(groups[i + 1]?.min ?? endOffset, endOffset)
+    const { file, meta } = groups[i]!
+    const isApart = active.length === 0 && meta.offsets !== null && meta.offsets.min >= next && meta.offsets.max < frontier
+    if (isApart && (await options.takesWhole?.(file, meta)) === true) {
+      next = frontier
+      if ((await options.betweenChunks?.()) === false) return i === groups.length - 1
+      continue
+    }
     active.push(groups[i]!)
     await groups[i]!.loadOffsets()
-    const frontier = Math.min(groups[i + 1]?.min ?? endOffset, endOffset)
     while (next < frontier) {
       const whole = planChunk(active, next, frontier, { chunkBytes: options.chunkBytes, chunkRows })
       const near = options.staysNear === true ? endOfStretch(whole.picks) : null

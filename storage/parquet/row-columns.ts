@@ -7,6 +7,7 @@ import { avoidWrongCode } from '../threads/compiler-flags.ts'
 import type { TypedColumns } from '../values/typed-columns.ts'
 import type { ColumnView } from './arrow-views.ts'
 import { escapeKey, needsEscape } from './header-keys.ts'
+import { timestampsOf } from './file-slices.ts'
 import type { FileSlice } from './file-slices.ts'
 import { release } from './release.ts'
 import type { TopicColumn } from './topic-schema.ts'
@@ -264,7 +265,7 @@ export class RowColumns {
         lastOffset: valueAt(this.#offsets, to - 1),
         payloadBytes: this.#payloadBefore(to) - this.#payloadBefore(from),
         nullValues: this.#values.nullsIn(from, to) - (this.typed?.templatesIn(from, to) ?? 0),
-        timestamps: micros === null ? null : { minMs: Math.floor(micros.min / 1000), maxMs: Math.ceil(micros.max / 1000) },
+        timestamps: timestampsOf(micros),
       }
     })
   }

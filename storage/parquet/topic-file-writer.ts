@@ -7,8 +7,9 @@ import type { TypedColumns } from '../values/typed-columns.ts'
 import { FileMarks } from './file-marks.ts'
 import { encodeSlices, slicesKey } from './file-slices.ts'
 import type { FileSlice } from './file-slices.ts'
+import { checksumOf, notesKey, printNote } from './group-notes.ts'
 import { ProducerCodecs } from './producer-codec.ts'
-import type { PageCodec } from './format/column-chunk.ts'
+import type { Leaf, PageCodec } from './format/column-chunk.ts'
 import { statsOfChunks } from './format/column-stats.ts'
 import type { ColumnStats } from './format/column-stats.ts'
 import type { ParquetFooter } from './format/footer.ts'
@@ -17,8 +18,8 @@ import { PageBuffer } from './format/page-buffer.ts'
 import type { PageCompression } from './format/page-codec.ts'
 import type { NullCounts, Range, RowColumns } from './row-columns.ts'
 import { packed, writeRowGroup, writeTopicFile } from './format/row-group-writer.ts'
-import type { ChangeType, WrittenRowGroup } from './format/row-group-writer.ts'
-import { borderShare, rowBytes, rowGroupBytesDefault, rowGroupRowsDefault } from './row-group-sizes.ts'
+import type { ChangeType, RowBounds, WrittenRowGroup } from './format/row-group-writer.ts'
+import { borderShare, isWorthKeeping, rowBytes, rowGroupBytesDefault, rowGroupRowsDefault } from './row-group-sizes.ts'
 import { topicColumns } from './topic-schema.ts'
 import type { TopicColumn } from './topic-schema.ts'
 
@@ -80,18 +81,29 @@ export interface WrittenFile {
   readonly slices: readonly FileSlice[]
 }
 
+/** What a row group adds to the statistics of its file. */
+export interface GroupFacts extends Omit<RowBounds, 'partitions'> {
+  readonly slices: readonly FileSlice[]
+  readonly nulls: NullCounts
+  readonly payloadBytes: number
+  /** Rows with a template. */
+  readonly templates: number
+}
+
 export class TopicFileWriter {
   /** The caller adds rows here. The constructor clears it. */
   readonly columns: RowColumns
   /** Codecs in which producers sent the rows, for the footer. */
   readonly codecs = new ProducerCodecs()
   readonly marks = new FileMarks()
-  readonly #layout: Required<Omit<FileLayout, 'changeType' | 'partitionColumn' | 'compressionLevel'>> & PageCodec
+  readonly #layout: Required<Omit<FileLayout, 'changeType' | 'partitionColumn'>> & PageCodec
   readonly #changeType: ChangeType | undefined
   readonly #beforeCut: (() => void) | undefined
   readonly #page = new PageBuffer()
   readonly #rowGroups: WrittenRowGroup[] = []
   readonly #slices: FileSlice[] = []
+  /** By row group; empty for one that no merge would keep. */
+  readonly #notes: string[] = []
   #rows = 0
   #bytes = 0
   #unpackedBytes = 0
@@ -112,6 +124,7 @@ export class TopicFileWriter {
     this.columns = columns
     this.#layout = {
       compression: layout.compression,
+      compressionLevel: layout.compressionLevel ?? 1,
       levels: layout.levels ?? new ColumnLevels(layout.compressionLevel ?? 1),
       rowGroupRows: layout.rowGroupRows ?? rowGroupRowsDefault,
       rowGroupBytes: layout.rowGroupBytes ?? rowGroupBytesDefault,
@@ -131,6 +144,24 @@ export class TopicFileWriter {
   startPartition(partition: number): void {
     if (this.columns.payloadBytes >= this.#layout.rowGroupBytes * borderShare) this.#cut()
     this.columns.startPartition(partition)
+  }
+
+  /** Whether large row groups get notes, so that merges can keep them. */
+  get writesNotes(): boolean {
+    return this.#layout.compression === 'zstd' && this.#changeType === undefined
+  }
+
+  /** The leaves of each row group, in their order. Call it before the first row, once it is known whether rows have a partition. */
+  leaves(): Leaf[] {
+    const bounds = { partitions: null, offsets: null, micros: null }
+    const codec = { compression: 'none', levels: new ColumnLevels(1) } as const
+    return writeRowGroup(this.columns, bounds, codec, this.#page, this.#changeType).chunks.map(({ leaf }) => leaf)
+  }
+
+  /** Appends a row group of another file after the rows so far. It must have the `leaves` of this file, in zstd of this level. */
+  addKept(group: WrittenRowGroup, facts: GroupFacts, level: number): void {
+    this.#cut()
+    this.#add(group, facts, level)
   }
 
   /** Ends the row group if it is full. Call it between rows. It invalidates earlier results of `RowColumns.mark`. */
@@ -156,6 +187,11 @@ export class TopicFileWriter {
     return this.#rowGroups.length
   }
 
+  /** How many more column chunks the file has than it would have in full row groups, roughly. */
+  get extraChunks(): number {
+    return (this.#rowGroups.length - this.#unpackedBytes / this.#layout.rowGroupBytes) * (this.#rowGroups[0]?.chunks.length ?? 0)
+  }
+
   /** Returns the pages of the row groups that were finished since the last call. `finish` then leaves them out of the file. */
   takePages(): Uint8Array[] {
     return this.#rowGroups.flatMap((group, at) => {
@@ -169,6 +205,7 @@ export class TopicFileWriter {
     const keyValues = new Map(this.codecs.keyValues)
     const marks = this.marks.textFor(this.#rows)
     if (marks !== undefined) keyValues.set(typingKey, marks)
+    if (this.#notes.some(note => note !== '')) keyValues.set(notesKey, this.#notes.join(' '))
     if (this.#slices.length > 1) keyValues.set(slicesKey, encodeSlices(this.#slices))
     return {
       parquet: this.#rows === 0 ? null : writeTopicFile(this.#rowGroups, this.#layout.compression, keyValues, this.#layout.fieldIds),
@@ -201,18 +238,26 @@ export class TopicFileWriter {
     this.#beforeCut?.()
     // Footer and Delta statistics come from the same figures, so that a check of one covers the other.
     const bounds = { partitions: columns.partitionRange(), offsets: columns.offsetRange(), micros: columns.timestampRange() }
-    for (const slice of columns.slices()) this.#addSlice(slice)
-    this.#offsets = union(this.#offsets, bounds.offsets)
-    this.#micros = union(this.#micros, bounds.micros)
-    this.#rows += columns.rows
-    this.#unpackedBytes += columns.payloadBytes + columns.rows * rowBytes
-    this.#templates += columns.typed?.templatesIn(0, columns.rows) ?? 0
-    const nulls = columns.nullCounts()
-    for (const column of topicColumns) this.#nulls[column] += nulls[column]
+    const templates = columns.typed?.templatesIn(0, columns.rows) ?? 0
+    const facts = { ...bounds, slices: columns.slices(), nulls: columns.nullCounts(), payloadBytes: columns.payloadBytes, templates }
     const group = writeRowGroup(columns, bounds, this.#layout, this.#page, this.#changeType)
-    for (const { bytes } of group.chunks) this.#bytes += bytes
-    this.#rowGroups.push(this.#layout.packed ? packed(group) : group)
+    this.#add(this.#layout.packed ? packed(group) : group, facts, this.#layout.compressionLevel)
     columns.clear()
+  }
+
+  #add(group: WrittenRowGroup, { offsets, micros, slices, nulls, payloadBytes, templates }: GroupFacts, level: number): void {
+    for (const slice of slices) this.#addSlice(slice)
+    this.#offsets = union(this.#offsets, offsets)
+    this.#micros = union(this.#micros, micros)
+    this.#rows += group.rows
+    this.#unpackedBytes += payloadBytes + group.rows * rowBytes
+    this.#templates += templates
+    for (const column of topicColumns) this.#nulls[column] += nulls[column]
+    for (const { bytes } of group.chunks) this.#bytes += bytes
+    this.#rowGroups.push(group)
+    const note = { level, payloadBytes, sliceBytes: slices[0]?.payloadBytes ?? 0, nullHeaders: nulls.headers }
+    const isNoted = this.writesNotes && slices.length <= 1 && isWorthKeeping(group.rows, payloadBytes, this.#layout)
+    this.#notes.push(isNoted ? printNote({ ...note, pagesChecksum: checksumOf(group.pages) }, group) : '')
   }
 }
 

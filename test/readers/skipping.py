@@ -1,6 +1,7 @@
 """Filters a table in each reader, which skips by statistics, and compares with the same filter on rows in memory.
 
-skipping.py TABLE ICEBERG_METADATA SEED FILTERS. Prints a JSON object: the differences, and the files that are left by a filter on `id`.
+skipping.py TABLE ICEBERG_METADATA SEED FILTERS. Prints a JSON object: the differences, the files that are left by a filter on `id`,
+and the number of values in each column.
 """
 import glob
 import json
@@ -96,6 +97,7 @@ for n in range(int(count)):
         if found != expected:
             differences.append(f"{reader}: {path} {op} {value!r}: {found} instead of {expected}")
 files = {"delta-rs": len(list(dataset.get_fragments(pc.field("id") == 0))), "PyIceberg": len(list(iceberg.scan("id = 0").plan_files()))}
-print(json.dumps({"differences": differences, "files": files}), flush=True)
+counts = {".".join(path): sum(value_at(row, path) is not None for row in rows) for path, _ in columns}
+print(json.dumps({"differences": differences, "files": files, "counts": counts}), flush=True)
 # Threads of Arrow can abort the interpreter while it ends.
 os._exit(0)

@@ -16,7 +16,9 @@ import { addOfFile } from '../../storage/flush/file-stats.ts'
 import { IcebergTables } from '../../storage/iceberg/iceberg-tables.ts'
 import { bodyBytes } from '../../storage/objects/keys.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
+import { footerOf } from '../../storage/parquet/format/footer.ts'
 import { InlineParquet } from '../../storage/parquet/inline-parquet.ts'
+import type { WrittenFile } from '../../storage/parquet/topic-file-writer.ts'
 import { deltaCommitKey } from '../../storage/paths.ts'
 import { sharedLayout } from '../../storage/table-layout.ts'
 import { edgeColumns, edgeFields, edgeFile } from '../storage/parquet/edge-values.ts'
@@ -26,6 +28,7 @@ import { firstSeed } from '../support/seeds.ts'
 
 const [topicId, location] = ['AAAAAAAAAAAAAAAAAAAAAQ', 'topics/t']
 const seed = firstSeed
+const largeRows = 10_000
 const filters = Number(process.env['BAYOU_FILTERS'] ?? 3 * edgeColumns.length)
 
 test('generated filters find the same rows with and without skipping', { skip: noDeltaReaders }, async t => {
@@ -33,9 +36,21 @@ test('generated filters find the same rows with and without skipping', { skip: n
   t.after(() => rm(folder, { recursive: true }))
   const [env, parquet, random] = [testEnv(), new InlineParquet(), seededRandom(seed)]
   const store = await openStore(folder, env)
-  const files = Array.from({ length: 10 }, (_, n) => edgeFile(random, n * 4, 1 + (n % 4)).written)
+  const small = Array.from({ length: 10 }, (_, n) => edgeFile(random, n * 4, 1 + (n % 4)))
+  const files = small.map(({ written }) => written)
   const inputs = files.splice(-2).map(file => Buffer.concat(file.parquet!))
   files.push(...(await parquet.mergeShared({ files: inputs, blockPartitions: Infinity, compression: 'zstd', fieldIds: true })))
+  // These merges keep the row groups. Those of the last one are so large that it compresses their pages again.
+  const kept = Array.from({ length: 4 }, (_, n) => edgeFile(random, 40 + n * 4, 4))
+  const large = edgeFile(random, 100, largeRows, largeRows)
+  const merge = async (sources: WrittenFile[], rowGroupRows: number): Promise<WrittenFile> => {
+    const layout = { compression: 'zstd', fieldIds: true, partitionColumn: 0, rowGroupRows } as const
+    return await parquet.mergeByOffset({ files: sources.map(file => Buffer.concat(file.parquet!)), ...layout })
+  }
+  const [first, ...later] = kept.map(({ written }) => written)
+  const merged = [await merge([await merge(later, 4), first], 4), await merge([large.written], 2 * largeRows)]
+  assert.equal(footerOf(Buffer.concat(merged[0].parquet!)).rowGroups.length, 8)
+  files.push(...merged)
   const adds = []
   for (const file of files) {
     const path = sharedLayout.dataFilePath(0, file.minOffset, env.uuid())
@@ -62,5 +77,10 @@ test('generated filters find the same rows with and without skipping', { skip: n
 
   const args = [fileURLToPath(new URL('skipping.py', import.meta.url)), join(folder, location), url, String(seed), String(filters)]
   const { stdout } = await promisify(execFile)(process.env['BAYOU_PYTHON']!, args)
-  assert.deepEqual(JSON.parse(stdout), { differences: [], files: { 'delta-rs': 1, PyIceberg: 1 } })
+  const { counts, ...found } = JSON.parse(stdout)
+  assert.deepEqual(found, { differences: [], files: { 'delta-rs': 1, PyIceberg: 1 } })
+  for (const [at, [path]] of edgeColumns.entries()) {
+    const values = [...small, ...kept, large].flatMap(file => file.values[at])
+    assert.equal(counts[path.join('.')], values.filter(value => value !== null).length, path.join('.'))
+  }
 })

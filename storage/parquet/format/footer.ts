@@ -154,6 +154,10 @@ export function isOwnFooter({ metadata }: Pick<ParquetFooter, 'metadata'>): bool
   return text.decode(bytesField(metadata, fileMetaData.createdBy)) === createdBy
 }
 
+export function footerHasFieldIds({ metadata }: ParquetFooter): boolean {
+  return hasFieldIds(structList(metadata, fileMetaData.schema))
+}
+
 function thriftOf(bytes: Uint8Array, read = readThriftStruct): ThriftStruct {
   try {
     return read(bytes)
@@ -322,7 +326,7 @@ export function sideBySide(file: Uint8Array, added: readonly Uint8Array[]): Uint
   const leaves = leavesOf(left.metadata)
   const orders = structList(left.metadata, fileMetaData.columnOrders).filter((_, leaf) => kept.has(leaves[leaf]!))
   const metadata = patched(left.metadata, {
-    [fileMetaData.schema]: listOf(thriftType.struct, withFieldIds(schema, hasFieldIds(structList(left.metadata, fileMetaData.schema)))),
+    [fileMetaData.schema]: listOf(thriftType.struct, withFieldIds(schema, footerHasFieldIds(left))),
     [fileMetaData.rowGroups]: listOf(thriftType.struct, groups),
     [fileMetaData.columnOrders]: listOf(thriftType.struct, [...orders, ...structList(right.metadata, fileMetaData.columnOrders)]),
   })

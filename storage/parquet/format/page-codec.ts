@@ -8,6 +8,7 @@ import { gunzipSync, zstdDecompressSync } from 'node:zlib'
 import { CODEC_SNAPPY } from '../../../protocol/records/batch.ts'
 import { compressSnappyBlock, decompress, isOneZstdFrame } from '../../../protocol/records/compression.ts'
 import { checkedZstdFrame, sizedZstdContent, writeZstdContent } from '../../../protocol/records/zstd-contexts.ts'
+import { release } from '../release.ts'
 import { numberField, patched, readThriftPrefix, structField, thriftType, i32Field, writeThriftStruct } from './thrift-compact.ts'
 import type { ThriftStruct } from './thrift-compact.ts'
 
@@ -53,6 +54,17 @@ export function compressPages(chunk: Uint8Array, level: number): Page[] {
   return pagesOf(chunk).map(({ struct, body, originalBytes }) =>
     page(struct, compressBody(body, 'zstd', level), body.length, originalBytes),
   )
+}
+
+/** The pages of a column chunk in zstd, compressed at `level` where that makes them smaller. Throws as `decompressPages`. */
+export function compressPagesAgain(chunk: Uint8Array, level: number): Page[] {
+  return pagesOf(chunk).map(({ struct, body, originalBytes }) => {
+    const plain = plainBody(struct, body, codecZstd)
+    const again = compressBody(plain, 'zstd', level)
+    const smaller = page(struct, again.length < body.length ? again : body, plain.length, originalBytes)
+    release(plain)
+    return smaller
+  })
 }
 
 /** Compresses the body of a page into memory of its own. `level` is that of zstd. */

@@ -45,10 +45,10 @@ const field = (name: string, type: DeltaField['type']): DeltaField => ({ name, t
 const fieldsAt = (depth: number) => edgeColumns.flatMap(([path, type]) => (path.length === depth ? [field(path.at(-1)!, type)] : []))
 export const edgeFields = [field('id', 'long'), ...fieldsAt(1), field('inner', { type: 'struct', fields: fieldsAt(2) })]
 
-/** Row groups have two rows, and `id` is the offset. `values` has those of each of `edgeColumns`. */
-export function edgeFile(random: () => number, firstOffset: number, rows: number) {
+/** By default, row groups have two rows. `id` is the offset. `values` has those of each of `edgeColumns`. */
+export function edgeFile(random: () => number, firstOffset: number, rows: number, rowGroupRows = 2) {
   const [columns, typed] = [new RowColumns(), new TypedColumns(false)]
-  const writer = new TopicFileWriter(columns, { compression: 'zstd', partitionColumn: 0, rowGroupRows: 2, fieldIds: true }, typed)
+  const writer = new TopicFileWriter(columns, { compression: 'zstd', partitionColumn: 0, rowGroupRows, fieldIds: true }, typed)
   const id = typed.leaf('long', ['id'])
   const leaves = edgeColumns.map(([path, type]) => typed.leaf(type, path))
   const values = edgeColumns.map((): (Bound | null)[] => [])
