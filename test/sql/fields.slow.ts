@@ -461,3 +461,15 @@ test('a field beyond the limit of columns is told of the limit, with an expressi
     assert.deepEqual((await api.call('POST /sql', { sql: `SELECT max(${expression}) FROM crowded` })).rows, [[value]])
   }
 })
+
+test('the check of rows in `value` has an answer if their columns need a second attempt', async () => {
+  await create('retried', 'auto', { 'bayou.value.columns.max': '4', 'bayou.table.retype.bytes.max': '0' })
+  await flushed('retried', '{"id":1}')
+  await setFormat('retried', 'bytes')
+  await flushed('retried', '{"id":2,"big":{"a":1,"b":2,"c":3,"d":4}}')
+  await setFormat('retried', 'auto')
+  const sql = 'WITH t AS (SELECT *, row_number() OVER (ORDER BY "offset") AS n FROM retried) SELECT * FROM t'
+  const { rows, warnings } = await api.call('POST /sql', { sql })
+  assert.equal(rows.length, 2)
+  assert.match(warnings.join('\n'), /only in value, and NULL in its column \("id": 1 row, "big": 1 row\)/)
+})

@@ -2,6 +2,7 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { deserialize } from 'node:v8'
 import type { DuckDBBlobValue, DuckDBConnection } from '@duckdb/node-api'
+import { recordCount } from '../../../protocol/records/batch.ts'
 import { BatchBuilder } from '../../../protocol/records/encoder.ts'
 import { BatchEncoder } from '../../../storage/parquet/encode.ts'
 import type { EncodedFile } from '../../../storage/parquet/encode.ts'
@@ -27,7 +28,7 @@ export async function encodeRows(connection: DuckDBConnection, { sql, folder, op
   let values = deserialize(Buffer.from(options, 'base64')) as ValueOptions
   const files: EncodedFile[] = []
   let encoder: BatchEncoder | null = null
-  let [bytes, isCut] = [0, false]
+  let [bytes, rowCount, isCut] = [0, 0, false]
   const finish = async (): Promise<TypedValues> => {
     const file = encoder!.finish()
     await writeFile(`${folder}/${files.length}.parquet`, file.parquet ?? [])
@@ -38,13 +39,14 @@ export async function encodeRows(connection: DuckDBConnection, { sql, folder, op
   }
   for await (const batch of batchesOf(connection, sql)) {
     ;(encoder ??= new BatchEncoder({ compression: 'snappy', packed: true, values }, columns)).append(batch)
+    // Not counted by the files: one that has to be encoded again may be without its rows.
+    rowCount += recordCount(batch, 0)
     const isProbe = isFirst && files.length === 0
     if ((bytes += batch.length) < (isProbe ? FIRST_FILE_BYTES : FILE_BYTES)) continue
     isCut = (await finish()).wanted.length > 0 && isProbe
     if (isCut) break
   }
   if (encoder !== null) await finish()
-  const rowCount = files.reduce((sum, { rows }) => sum + rows, 0)
   const selected = { columns: [], rowCount, cutAt: isCut ? ('bytes' as const) : null }
   if (rowCount === 0) return { ...selected, values: '{}' }
 
