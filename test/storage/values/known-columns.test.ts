@@ -40,9 +40,9 @@ test('the templates of small messages, and of those with few fields, have only t
 })
 
 test('messages stay in columns if a template with all columns of the table would be too long', async () => {
-  const documents = json(
-    range(130, n => ({ ...common, ...Object.fromEntries(range(15, at => [`c${at}`, 1])), text, [`${n}`.padStart(250, 'k')]: 1 })),
-  )
+  const names = range(130, n => `${'k'.repeat(n)}_`.padEnd(250, 'k'))
+  const more = Object.fromEntries(range(15, n => [`more${n}`, n]))
+  const documents = json(names.map(name => ({ ...common, ...more, text, [name]: 1 })))
   assert.equal((await nextFile(documents, documents.slice(0, 5))).valuesAsBytes, 0)
 })
 
