@@ -1,7 +1,7 @@
 /** Avro as a wire format: records, unions, arrays and maps (Avro specification, "Binary Encoding"). */
 import { withSpellings } from '../declared/conversions.ts'
 import { avroBaseOf } from '../layout/avro-base.ts'
-import { guideOf, setNulls, skipEntries, withEntries } from '../layout/codec.ts'
+import { guideOf, setNulls, skipEntries } from '../layout/codec.ts'
 import type { Codec, Part, Site, WireFormat } from '../layout/codec.ts'
 import type { ColumnField, ColumnType } from '../layout/column-layout.ts'
 import { resolved } from '../layout/layout.ts'
@@ -135,7 +135,6 @@ class AvroCodec implements Codec {
     const { input } = site
     const { leaves } = item
     const guide = guideOf(leaves)
-    const moved = withEntries(leaves)
     const depth = path.length
     const own = repetitionOf(path) + 1
     return {
@@ -153,7 +152,7 @@ class AvroCodec implements Codec {
         const { out } = site
         const { items, hasSize } = this.#blocks
         let hasMore = guide.level() > depth
-        if (!hasMore) skipEntries(moved)
+        if (!hasMore) skipEntries(leaves)
         while (hasMore) {
           const afterCount = openHead(out)
           const afterSize = hasSize ? openHead(out) : 0
@@ -190,14 +189,13 @@ function sequence(parts: readonly Part[]): Part {
 function nullable(site: Site, nullBranch: number, { leaves, read, print }: Part, depth: number): Part {
   const { input } = site
   const guide = guideOf(leaves)
-  const moved = withEntries(leaves)
   return {
     leaves,
     read: (row, repetition) => (readIndex(input, 2) === nullBranch ? setNulls(leaves, row, repetition, depth - 1) : read(row, repetition)),
     print: () => {
       const isNull = guide.level() < depth
       putInt(site, isNull ? nullBranch : 1 - nullBranch)
-      if (isNull) skipEntries(moved)
+      if (isNull) skipEntries(leaves)
       else print()
     },
   }
