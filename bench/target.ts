@@ -43,6 +43,8 @@ export interface TargetOptions {
   readonly preload?: URL
   /** A place in the store that already has data, instead of an empty one. */
   readonly url?: string
+  /** The command of another release. */
+  readonly program?: string
 }
 
 /** The name that a topic of a case has on this broker. */
@@ -67,6 +69,7 @@ export async function startBayou(store: BenchStore, options: TargetOptions = {})
     args: ['--log-level', 'info', ...(options.args ?? [])],
     env: { ...store.env, ...(nodeFlags.length > 0 && { NODE_OPTIONS: nodeFlags.join(' ') }) },
     readyMs,
+    ...(options.program !== undefined && { program: options.program }),
   })
   const warnings = (): string[] =>
     broker.log.filter(({ level }) => level === 'warn' || level === 'error' || level === 'fatal').map(line => JSON.stringify(line))

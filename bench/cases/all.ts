@@ -22,6 +22,7 @@ import { icebergCases } from './iceberg.ts'
 import { jsonCases } from './json.ts'
 import { kindCases } from './kinds.ts'
 import { latencyCases } from './latency.ts'
+import { lifeCases } from './life.ts'
 import { optimizeCases } from './optimize.ts'
 import { otherWriterCases } from './other-writers.ts'
 import { produceCases } from './produce.ts'
@@ -53,6 +54,7 @@ export const cases: readonly Case[] = [
   ...optimizeCases,
   ...eventCases,
   ...kindCases,
+  ...lifeCases,
   ...jsonCases,
   ...backfillCases,
   ...schemaCases,

@@ -32,7 +32,7 @@ export const schemaKindCases: readonly Case[] = schemaKinds.map(kind => ({
     { key: 'replayMicros', title: 'replay', unit: 'µs/message', better: 'lower' },
   ],
   async run(context) {
-    const [turns, copies] = context.quick ? [1, 1] : [6, 3]
+    const [turns, copies] = context.quick ? [1, 1] : [2, 3]
     const messages = messagesOf(kind, DISTINCT_BYTES)
     const count = messages.json.length * copies
     /** Returns the median CPU time of the broker for a message with the schema, and its ratio to JSON. The first turn warms up. */

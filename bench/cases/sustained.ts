@@ -17,7 +17,7 @@ import type { Case, CaseContext } from './case.ts'
 import { bandwidth, bayouAlone, clientPerGb, cpuPerGb, storePerGb, withKafka } from './case.ts'
 import { MB, Meter, flushed, load, secondsOf, sleep } from './parts.ts'
 
-const topic = 'sustained'
+export const topic = 'sustained'
 const shape = { topic, partitions: 4, size: 1024 }
 /** A little more than one bulk merge of this shape takes. The sink compacts as often. */
 const ROUND_RECORDS = 1_331_200
@@ -156,7 +156,7 @@ function figuresOf({ snapshot }: DeltaTable, writtenBytes: number): Numbers {
   return { writes: writtenBytes / snapshot.bytes, largeFiles: large.length, fileSize: sum(large) / large.length, commits: snapshot.version }
 }
 
-async function tableOf(context: CaseContext, target: Target) {
+export async function tableOf(context: CaseContext, target: Target) {
   const store = await context.store.open(target.store)
   const table = new DeltaTable(store, realEnv, `topics/${topic}`, { checkpoints: new InlineCheckpointEngine(), isReadOnly: true })
   await eventually('the table', async () => (await store.list(`${table.location}/`, { limit: 1 })).length > 0)
@@ -168,7 +168,7 @@ function kafkaOf({ address }: Target): kafkajs.Kafka {
   return new kafkajs.Kafka({ brokers: [address], logLevel: kafkajs.logLevel.NOTHING, connectionTimeout: 30_000 })
 }
 
-function isLarge({ objectBytes }: TableFile): boolean {
+export function isLarge({ objectBytes }: TableFile): boolean {
   return objectBytes > mergedBytesMax
 }
 
