@@ -207,6 +207,9 @@ test('documents of messages with a schema', async t => {
       ["to_base64(child) AS bytes, id ->> '$' AS id", '{"bytes":"CAI=","id":"1"}'],
       ["concat('x', to_base64(child)) AS bytes", '{"bytes":"xCAI="}'],
       ["child::BLOB AS bytes, ping = '' AS empty", '{"bytes":"CAI=","empty":true}'],
+      ['hex(child) AS bytes, "offset"::VARCHAR AS at', '{"bytes":"0802","at":"0"}'],
+      ["concat('x', hex(child)) AS bytes", '{"bytes":"x0802"}'],
+      ["json_object('c', to_base64(child)) AS value", '{"c":"CAI="}'],
       ['child::VARCHAR AS value', '{"id":2,"child":null,"ping":null}'],
       ['coalesce(child, NULL) AS child', '{"child":{"id":2,"child":null,"ping":null}}'],
     ])
@@ -214,6 +217,17 @@ test('documents of messages with a schema', async t => {
     const { rows } = await (await compiled(job, 'SELECT id, child AS key FROM t', { t: [nested] })).run()
     assert.equal(rows[0].key, '\b\u0002')
     await assert.rejects(resultOf("SELECT to_base64(child) AS bytes, child ->> 'id' AS id FROM t", [nested]), /to_base64\(JSON\)/)
+  })
+
+  await t.test('a part is told from the plain fields beside it, and from one of its name', async () => {
+    const proto = writerOf(`syntax = "proto3"; message M { string name = 1; W w = 2; }
+      message W { string info = 1; W name = 2; }`)
+    const value = proto(field(2, Buffer.concat([field(1, Buffer.from('{"a":1}')), field(2, field(1, Buffer.from('x')))])))
+    for (const [list, row] of [
+      ["w.name ->> 'info' AS value", 'x'],
+      ["hex(w.name) AS bytes, w.info ->> 'a' AS a", '{"bytes":"0A0178","a":"1"}'],
+    ])
+      assert.deepEqual((await resultOf(`SELECT ${list} FROM t`, [value])).rows, [row], list)
   })
 
   await t.test('alter warns if an expression or a copy gets JSON in place of bytes', async () => {

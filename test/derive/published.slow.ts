@@ -76,6 +76,14 @@ test('recursive parts in a broker', async t => {
     assert.deepEqual((await derived('further', "SELECT expr.l ->> '$.r.op' AS op FROM copies"))[0], { op: '+' })
   })
 
+  await t.test('a copied list of parts stays a list', async () => {
+    const value = (await writerOf('lists', 'repeated R kids = 2;'))({ id: 1, kids: [{ id: 2 }, { id: 3 }] })
+    await create(api, 'lists', [value], { 'bayou.value.format': 'auto' })
+    await derived('kids', 'SELECT id, kids FROM lists')
+    const { rows } = await api.call('POST /sql', { sql: 'SELECT len(kids)::INT, kids[2].id::INT FROM kids' })
+    assert.deepEqual(rows, [[2, 3]])
+  })
+
   await t.test('a star keeps a part whose schema only older records have', async () => {
     const later = (await writerOf('clicks', ''))({ id: 2 })
     await create(api, 'events', [write({ id: 1, expr: treeOf(1) }), later], { 'bayou.value.format': 'auto' })

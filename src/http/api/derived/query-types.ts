@@ -42,8 +42,10 @@ function needsOf(definition: Definition): Need[] {
   const { plan, findings } = definition
   if (passesMessages(plan)) return needsOfMessages(definition)
   const inherited = plan.sources.map(({ configs, schemaIds }) => (schemaIds.length > 0 ? null : typesByPath(configs[HINTS])))
-  // A recursive part stays in one column. Otherwise its paths would use up all columns.
-  const parts = definition.fields.map(fields => new Set(hintPathsIn(fields, '', one => hasDecodedFields([one]))))
+  // A recursive part stays in one column. Otherwise the paths of a tree would use up all columns. The hint would make one text of a list.
+  const isListOfParts = ({ type }: ValueField): boolean =>
+    typeof type === 'object' && groupKind(type) === 'list' && (type[0]!.type as readonly UsedField[])[0]!.isDecoded === true
+  const parts = definition.fields.map(fields => new Set(hintPathsIn(fields, '', one => hasDecodedFields([one]) && !isListOfParts(one))))
   const needOf = ({ path, copied, hint }: Leaf): Need => [
     path.join('.'),
     inherited.map((typeOf, at) => {

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { withDoubles } from '../../../../../storage/values/value-fields.ts'
+import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import type { DeriveCalls, QuerySource, Review } from '../../../derive/calls.ts'
 import { hasDecodedFields } from '../../../derive/decoded-fields.ts'
 import { lostPartCure, unprovedOf } from '../../../derive/forms.ts'
@@ -35,7 +36,7 @@ import { faithfulPrintOf, printed } from '../print.ts'
 import { probesOf } from './probes.ts'
 import { relationWith } from '../readings.ts'
 import { impliedParts } from './record-names.ts'
-import { columnsOf, over } from '../relations.ts'
+import { columnsOf, over, ownColumns } from '../relations.ts'
 import { Rewriter, fillsAfter } from './rewrite.ts'
 import { typesOfTexts, withSourceTypes } from './source-types.ts'
 import { isFurther } from '../typed-fields.ts'
@@ -62,11 +63,15 @@ export async function compile(connection: DuckDBConnection, sql: string, given: 
   return isPrinted && !json.columns.some(({ name, type }) => isPart(name) && type === 'JSON') ? json : bytes
 }
 
-/** Lists the functions and casts of a query, except those that take only fields without a recursive part. */
+/** Lists the functions and casts of a query that may get a recursive part. Any name may stand for one, unless only plain fields have it. */
 function callsOnParts(query: Node, given: readonly QuerySource[]): string {
-  const plain = new Set(given.flatMap(({ fields }) => fields.flatMap(one => (hasDecodedFields([one]) ? [] : folded(one.name)))))
+  const allOf = (field: ValueField): ValueField[] => [field, ...(typeof field.type === 'string' ? [] : field.type.flatMap(allOf))]
+  const all = given.flatMap(({ fields }) => fields.flatMap(allOf))
+  const plain = new Set([...ownColumns, ...all].map(({ name }) => folded(name)))
+  for (const field of all) if (hasDecodedFields([field])) plain.delete(folded(field.name))
   const nameOf = (node: Node): unknown => (jsonOperandOf(node) ? '->' : (node.function_name ?? (node['type_expr'] as Node)?.['type_name']))
-  const mayTakePart = (node: Node): boolean => namesIn([...nodesOf(node)]).some(path => !plain.has(folded(path.at(-1)!)))
+  const isOpen = (node: Node): boolean => !/^(md5|sha\d+|hash|(to_)?(hex|base64)|octet_length|blob)$/i.test(String(nameOf(node)))
+  const mayTakePart = (node: Node): boolean => namesIn([...nodesOf(node, isOpen)]).some(path => !plain.has(folded(path.at(-1)!)))
   return [...nodesOf(query)].flatMap(node => (nameOf(node) !== undefined && mayTakePart(node) ? nameOf(node) : [])).join()
 }
 
