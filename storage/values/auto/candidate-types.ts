@@ -44,8 +44,6 @@ const unusualTimesMax = 1000
 const dash = 0x2d
 
 export class CandidateTypes {
-  /** The columns that JSON was expected to fill before it had their field. If a schema fills one, its texts are not searched for times. */
-  readonly presumed = new Set<FieldNode>()
   /** The timestamp of the current record. */
   #timestampMs = -1
   #record = 0
@@ -111,7 +109,7 @@ export class CandidateTypes {
     if (!this.#isOpen) return
     this.#isOpen = false
     for (const [column, leaf] of this.#texts) {
-      const times = column.isStated && this.presumed.has(column) ? 0 : this.#timesIn(leaf)
+      const times = this.#timesIn(leaf)
       // Timestamps count as DATE too: the first value with a time of day widens the column to TIMESTAMP.
       if (times > 0) this.#tallyOf(column, 'date').rows += times
     }

@@ -12,7 +12,6 @@ import { isMapKey } from '../repeats.ts'
 import { pathLengthMax } from '../schema-growth.ts'
 import type { ValueSchema } from '../schema-growth.ts'
 import type { TypedColumns } from '../typed-columns.ts'
-import { keyOwner, schemaOwner } from '../value-fields.ts'
 import { isChangeEvent } from './change-event.ts'
 import { byPriority, shapeOf } from './connect-schema.ts'
 import type { Declaration } from './connect-schema.ts'
@@ -28,11 +27,6 @@ import { TraceTexts } from './trace-texts.ts'
 
 /** Maximum number of members without a column that are remembered per object. */
 const strangersMax = 2000
-/** The slots of all columns are added once documents of so many bytes have added some, and use this share of the table's columns. */
-const knownAfter = { bytes: 24 * 1024, share: 1 / 4 }
-/** A template has a member for each slot. So they are added only if that needs at most `max` bytes, at `member` besides the names. */
-const knownBytes = { max: 24 * 1024, member: 64 }
-const noValue: JsonValue = { kind: kind.null, start: 0, end: 0, hasScalar: false, items: [] }
 
 /** The field name used for a payload that is not a struct. */
 export const onlyField = 'value'
@@ -76,8 +70,6 @@ export class Slots {
   readonly #scan = newScan()
   #bytes: Buffer = Buffer.alloc(0)
   #hasGrown = false
-  /** The bytes of the documents that have added slots. Negative once the table's columns have been considered. */
-  #grownBytes = 0
 
   constructor(schema: ValueSchema, columns: TypedColumns, { hints, isAuto = false, parent = schema.root, payload }: SlotOptions) {
     this.#schema = schema
@@ -107,32 +99,8 @@ export class Slots {
     if (this.documents !== 'bare' && isChangeEvent(bytes, skipPrelude(bytes, start, end), end)) this.#schema.asDeclared(visit)
     else visit()
     if (!this.#hasGrown) return
-    this.#grownBytes += end - start
-    if (this.#grownBytes >= knownAfter.bytes && this.#taken.size >= this.#schema.leaves.length * knownAfter.share) {
-      this.#grownBytes = -Infinity
-      const needed = nodesBelow(this.root.node).reduce((sum, { name }) => sum + 2 * Buffer.byteLength(name) + knownBytes.member, 0)
-      if (this.documents === 'object' && needed <= knownBytes.max) this.#addKnown(this.root)
-    }
     this.#collect(this.root)
     this.version++
-  }
-
-  /**
-   * Adds the slots of the table's columns at once, since each document that adds one discards the kernel's plan and the parts of forms.
-   * It leaves out the fields whose slot could add a column or take that of another field, and lists, whose leaves count for each element.
-   */
-  #addKnown(object: Slot): void {
-    const { byField } = object.node
-    for (const [field, { type, isNew, isStated }] of byField) {
-      if (isNew || isStated || type === 'list' || type === 'map' || field === keyOwner || field === schemaOwner) continue
-      if (field.includes(':') || byField.has(`${field}:nanos`) || hintFor(this.#hints, object.nameOf(field)) !== undefined) continue
-      const isUnseen = !object.members.has(field)
-      const slot = this.#member(object, field, noValue)
-      if (slot === null) continue
-      if (isUnseen) this.texts.keyOf(object.members.get(field)!, `${JSON.stringify(field)}:`)
-      if (isUnseen) this.#schema.candidates.presumed.add(slot.node)
-      if (type === 'struct') this.#addKnown(slot)
-    }
   }
 
   /** Whether a value that a slot cannot hold may go to a sibling. Otherwise it waits for the wider type `wanted`, or gets no column. */
