@@ -22,6 +22,8 @@ import type { FileLayout, GroupFacts, TopicFileWriter } from './topic-file-write
 
 /** Each chunk takes memory until its file ends, and a hundred bytes of the footer, whose size readers limit. */
 const extraChunksMax = 30_000
+/** NULLs count as payload. A row group that is far smaller than its payload is mostly headers and dictionaries, which joining saves. */
+const payloadRatioMax = 24
 /** Smaller chunks gain too little to be compressed again. */
 const chunkBytesMin = 4096
 /**
@@ -68,6 +70,7 @@ export class KeptGroups {
     if (note === null || partitionRange(footer, meta)?.min !== partition) return false
     const facts = factsOf(described, note, partition)
     if (facts === null || !isWorthKeeping(group.rows, note.payloadBytes, this.#layout)) return false
+    if (!isWorthKeeping(group.rows, Math.min(note.payloadBytes, payloadRatioMax * (group.end - group.start)), this.#layout)) return false
 
     const bytes = await readExactly(reader, group.start, group.end)
     const stored = group.chunks.map(({ start, end }) => bytes.subarray(start - group.start, end - group.start))

@@ -320,3 +320,18 @@ test('a merge pauses after each row group that it keeps, and reads it once', asy
   assert.deepEqual([pauses, reads], [[1, 1, 1], 6])
   assert.deepEqual(await recordsIn(bytesOf(merged), 0), await recordsIn(files, 0))
 })
+
+test('narrow messages in a wide table make no large row group, although their NULLs take much memory', async t => {
+  const kept = countKept(t)
+  const encoding = { config: { format: 'auto', columnsMax: 200 }, columns: new GrowingColumns(() => [], 0), lookups: null }
+  const wide = JSON.stringify(Object.fromEntries(range(190).map(n => [`field${n}`, n])))
+  const options = { compression: 'zstd', fieldIds: true }
+  const files = []
+  for (const from of [0, 4600]) {
+    const values = range(4600, from).map(n => (n === from ? wide : `{"field0":${n},"field1":${n % 7}}`))
+    const request = { ...options, batches: [batchOf(from, values)], runs: [{ partition: 0, batches: 1 }] }
+    files.push(bytesOf(await encodeGrowing(encoding, known => parquet.encode({ ...request, values: known }))))
+  }
+  const merged = await parquet.mergeByOffset({ ...options, files, partitionColumn: 0 })
+  assert.deepEqual([merged.rows, kept()], [9200, 0])
+})
