@@ -22,12 +22,13 @@ export async function rowsOf(api: Api, sql: string): Promise<unknown[][]> {
 
 const local = { threads: '1', autoinstall_known_extensions: 'false', autoload_known_extensions: 'false' }
 export const connection = await (await DuckDBInstance.create(':memory:', local)).connect()
-const files = tempFolder()
 
 export async function parquetOf(select: string, options = ''): Promise<Buffer> {
-  const path = join(files, `${crypto.randomUUID()}.parquet`)
+  const path = join(tmpdir(), `bayou-test-${crypto.randomUUID()}.parquet`)
   await connection.run(`COPY (${select}) TO '${path}' (FORMAT parquet${options})`)
-  return readFileSync(path)
+  const bytes = readFileSync(path)
+  rmSync(path)
+  return bytes
 }
 
 export function commitOf(...actions: readonly object[]): Buffer[] {
