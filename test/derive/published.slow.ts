@@ -84,6 +84,22 @@ test('recursive parts in a broker', async t => {
     assert.deepEqual(rows, [[2, 3]])
   })
 
+  await t.test('a tree in a list or a computed object takes no columns from the other fields', async () => {
+    const writeForest = await writerOf('forests', 'repeated R kids = 2; X one = 3; optional string note = 4;')
+    const values = [writeForest({ id: 1, kids: [{ one: treeOf(8) }], one: treeOf(8) }), writeForest({ id: 2, note: 'late' })]
+    await create(api, 'forests', values, { 'bayou.value.format': 'auto' })
+    for (const [at, [item, op]] of [
+      ['kids AS x', "x[1].one ->> '$.op'"],
+      ['[kids[1:2]] AS x', "x[1][1].one ->> '$.op'"],
+      ["{'n': id, 'tree': one.l} AS x", "CASE WHEN typeof(x) LIKE 'STRUCT(n BIGINT%' THEN x.tree ->> '$.l.op' END"],
+      ['one.l AS x, one.l.op AS op', "x ->> '$.l.op'"],
+    ].entries()) {
+      await derived(`forest_${at}`, `SELECT id, ${item}, note FROM forests`)
+      const { rows, warnings } = await api.call('POST /sql', { sql: `SELECT ${op}, note FROM forest_${at} ORDER BY id` })
+      assert.deepEqual([rows.flat(), warnings], [['+', null, null, 'late'], []], item)
+    }
+  })
+
   await t.test('a star keeps a part whose schema only older records have', async () => {
     const later = (await writerOf('clicks', ''))({ id: 2 })
     await create(api, 'events', [write({ id: 1, expr: treeOf(1) }), later], { 'bayou.value.format': 'auto' })

@@ -4,7 +4,6 @@ import type { TopicRecord } from '../../../../storage/journal/entries.ts'
 import { fieldName, groupKind } from '../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../storage/values/value-fields.ts'
 import type { Leaf } from '../../../sql/derive/calls.ts'
-import { hasDecodedFields } from '../../../sql/derive/decoded-fields.ts'
 import { planOf } from '../../../sql/derive/plan.ts'
 import type { Plan, SourceShape, UsedField } from '../../../sql/derive/plan.ts'
 import { folded } from '../../../sql/sql-text.ts'
@@ -42,16 +41,11 @@ function needsOf(definition: Definition): Need[] {
   const { plan, findings } = definition
   if (passesMessages(plan)) return needsOfMessages(definition)
   const inherited = plan.sources.map(({ configs, schemaIds }) => (schemaIds.length > 0 ? null : typesByPath(configs[HINTS])))
-  // A recursive part stays in one column. Otherwise the paths of a tree would use up all columns. The hint would make one text of a list.
-  const isListOfParts = ({ type }: ValueField): boolean =>
-    typeof type === 'object' && groupKind(type) === 'list' && (type[0]!.type as readonly UsedField[])[0]!.isDecoded === true
-  const parts = definition.fields.map(fields => new Set(hintPathsIn(fields, '', one => hasDecodedFields([one]) && !isListOfParts(one))))
   const needOf = ({ path, copied, hint }: Leaf): Need => [
     path.join('.'),
-    inherited.map((typeOf, at) => {
-      if (hint !== 'map' && parts[at]!.has(copied[at]?.join('.') ?? '')) return 'text'
-      return typeOf === null || copied[at] === null ? hint : (typeOf(copied[at]!.join('.')) ?? (hint === 'text' ? null : hint))
-    }),
+    inherited.map((typeOf, at) =>
+      typeOf === null || copied[at] === null ? hint : (typeOf(copied[at]!.join('.')) ?? (hint === 'text' ? null : hint)),
+    ),
   ]
   const isDecimal = ([, hints]: Need): number => Number(hints.join().includes('decimal'))
   return findings.leaves
@@ -99,13 +93,13 @@ function laterHints({ plan, findings }: Definition): HintPair[] {
 }
 
 /** Returns the paths by which hints would name these fields. */
-function hintPathsIn(type: ValueField['type'], parent = '', isWanted: (field: ValueField) => boolean = () => true): string[] {
+function hintPathsIn(type: ValueField['type'], parent = ''): string[] {
   if (typeof type === 'string') return []
-  const below = (name: string, inner: ValueField['type']): string[] => [parent + name, ...hintPathsIn(inner, `${parent}${name}.`, isWanted)]
+  const below = (name: string, inner: ValueField['type']): string[] => [parent + name, ...hintPathsIn(inner, `${parent}${name}.`)]
   if (groupKind(type) === 'struct')
-    return type.filter(isWanted).flatMap(one => below(one.field ?? (parent === '' ? fieldName(one.name) : one.name), one.type))
+    return type.flatMap(one => below(one.field ?? (parent === '' ? fieldName(one.name) : one.name), one.type))
   const item = (type[0]!.type as readonly ValueField[]).at(-1)!.type
-  return groupKind(type) === 'list' ? hintPathsIn(item, parent, isWanted) : below('*', item)
+  return groupKind(type) === 'list' ? hintPathsIn(item, parent) : below('*', item)
 }
 
 function pairsIn(configs: Readonly<Record<string, string>>): HintPair[] {

@@ -121,3 +121,11 @@ function uncast(node: PlanNode): PlanNode {
 export function castsBytes(applications: readonly Application[]): boolean {
   return applications.some(applied => isCast(applied) && typeOf(applied.operands[0]!).id === 'BLOB' && applied.result!.id === 'VARCHAR')
 }
+
+/** Counts the BLOBs that casts and functions parse or print, also as members of an operand. */
+export function printsOfBytes(applications: readonly Application[]): number {
+  const blobsIn = (types?: object): number => [...nodesOf(types)].filter(({ id }) => id === 'BLOB').length
+  return applications
+    .filter(({ name, result }) => /cast|json|->|concat|format|printf/.test(name) && blobsIn(result) === 0)
+    .reduce((sum, { operands }) => sum + blobsIn(operands.map(typeOf)), 0)
+}

@@ -2,7 +2,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { DuckDBConnection } from '@duckdb/node-api'
 import { withDoubles } from '../../../../../storage/values/value-fields.ts'
-import type { ValueField } from '../../../../../storage/values/value-fields.ts'
 import type { DeriveCalls, QuerySource, Review } from '../../../derive/calls.ts'
 import { hasDecodedFields } from '../../../derive/decoded-fields.ts'
 import { lostPartCure, unprovedOf } from '../../../derive/forms.ts'
@@ -19,8 +18,7 @@ import {
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
 import { SqlError } from '../../../errors.ts'
 import { folded, literal } from '../../../sql-text.ts'
-import { jsonOperandOf } from '../../inspect.ts'
-import { applicationsOf, castsBytes, takesElementByName } from '../bound-plan.ts'
+import { applicationsOf, castsBytes, printsOfBytes, takesElementByName } from '../bound-plan.ts'
 import { constructsIn } from './constructs.ts'
 import { Declarations } from './declarations.ts'
 import { filtersOf } from '../filters.ts'
@@ -36,7 +34,8 @@ import { faithfulPrintOf, printed } from '../print.ts'
 import { probesOf } from './probes.ts'
 import { relationWith } from '../readings.ts'
 import { impliedParts } from './record-names.ts'
-import { columnsOf, over, ownColumns } from '../relations.ts'
+import { mayParsePart, withPartHints } from './recursive-parts.ts'
+import { columnsOf, over } from '../relations.ts'
 import { Rewriter, fillsAfter } from './rewrite.ts'
 import { typesOfTexts, withSourceTypes } from './source-types.ts'
 import { isFurther } from '../typed-fields.ts'
@@ -53,26 +52,18 @@ const DECLARED_MAX = 200
 /** Expressions get recursive parts as JSON if the query parses or prints them, and otherwise as the bytes that the table has. */
 export async function compile(connection: DuckDBConnection, sql: string, given: readonly QuerySource[]): Promise<Result> {
   const decoded = (): Promise<Result> => compileTyped(connection, sql, given)
-  const calls = given.some(({ fields }) => hasDecodedFields(fields)) ? callsOnParts(await parsed(connection, sql), given) : null
-  if (calls === null || /json|->/i.test(calls)) return await decoded()
+  if (!given.some(({ fields }) => hasDecodedFields(fields))) return await decoded()
   const asBytes = JSON.parse(JSON.stringify(given), (key, value: unknown) => (key === 'isDecoded' ? false : value)) as QuerySource[]
   const bytes = await compileTyped(connection, sql, asBytes).catch(undefinedIfInvalid)
+  if (bytes === undefined) return withPartHints(await decoded(), ({ copied }) => copied.some(path => path !== null))
   const json = await decoded().catch(undefinedIfInvalid)
-  if (bytes === undefined || json === undefined) return bytes ?? json ?? (await decoded())
-  const isPrinted = /char|text|string|concat|format|printf/i.test(calls) || !isDeepStrictEqual(bytes.columns, json.columns)
-  return isPrinted && !json.columns.some(({ name, type }) => isPart(name) && type === 'JSON') ? json : bytes
-}
-
-/** Lists the functions and casts of a query that may get a recursive part. Any name may stand for one, unless only plain fields have it. */
-function callsOnParts(query: Node, given: readonly QuerySource[]): string {
-  const allOf = (field: ValueField): ValueField[] => [field, ...(typeof field.type === 'string' ? [] : field.type.flatMap(allOf))]
-  const all = given.flatMap(({ fields }) => fields.flatMap(allOf))
-  const plain = new Set([...ownColumns, ...all].map(({ name }) => folded(name)))
-  for (const field of all) if (hasDecodedFields([field])) plain.delete(folded(field.name))
-  const nameOf = (node: Node): unknown => (jsonOperandOf(node) ? '->' : (node.function_name ?? (node['type_expr'] as Node)?.['type_name']))
-  const isOpen = (node: Node): boolean => !/^(md5|sha\d+|hash|(to_)?(hex|base64)|octet_length|blob)$/i.test(String(nameOf(node)))
-  const mayTakePart = (node: Node): boolean => namesIn([...nodesOf(node, isOpen)]).some(path => !plain.has(folded(path.at(-1)!)))
-  return [...nodesOf(query)].flatMap(node => (nameOf(node) !== undefined && mayTakePart(node) ? nameOf(node) : [])).join()
+  const isPrinted = bytes.findings.printsOfBytes > (json?.findings.printsOfBytes ?? 0)
+  // A JSON path finds nothing in the bytes of a part, so the error is the better answer.
+  if (json === undefined) return isPrinted && mayParsePart(await parsed(connection, sql), given) ? await decoded() : bytes
+  const isPassed =
+    !isDeepStrictEqual(bytes.columns, json.columns) && !json.columns.some(({ name, type }) => isPart(name) && type === 'JSON')
+  const binary = new Set(bytes.findings.leaves.flatMap(({ path, hint }) => (hint === 'base64' ? path.join('.') : [])))
+  return isPrinted || isPassed ? withPartHints(json, ({ path }) => binary.has(path.join('.'))) : bytes
 }
 
 /** A text column gets the SQL type that its source knows if the query only passes it on or compares it as a time, or does not bind with a text. */
@@ -130,7 +121,8 @@ async function withTexts(
   const alike = async (rewriter: Rewriter): Promise<Result | undefined> => {
     try {
       const { printing: _, ...result } = await compileBy(rewriter)
-      return isDeepStrictEqual(result.columns, typed.columns) ? result : undefined
+      const findings = { ...result.findings, printsOfBytes: typed.findings.printsOfBytes }
+      return isDeepStrictEqual(result.columns, typed.columns) ? { ...result, findings } : undefined
     } catch (error) {
       if (error instanceof SqlError) return undefined
       throw error
@@ -163,7 +155,11 @@ async function compileTree(
       `a column ${part} that does not reach its result, because readers would get the ${part} of the source`,
       lostPartCure(part),
     )
-  const findings = { ...(await findingsOf(bound, sources, declared)), lostParts }
+  const findings = {
+    ...(await findingsOf(bound, sources, declared)),
+    lostParts,
+    printsOfBytes: printsOfBytes(statement.applications ?? []),
+  }
   const unproved = {
     ...unprovedOf(findings.constructs, [...new Set([...rewriter.passed.converted, ...members.whole])]),
     ...(castsBytes(statement.applications ?? []) && { castsBytes: true as const }),

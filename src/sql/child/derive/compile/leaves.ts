@@ -26,12 +26,13 @@ export function leavesIn(
   return roots.flatMap(({ name, type, root }, member) => {
     const others = leavesOf(widened.find(other => other.name === name)?.type ?? type, [])
     const copies = sources.map(source => source.copies.find(copy => copy.member === member))
-    return leavesOf(type, []).map(({ path, hint }, at) => {
+    return leavesOf(type, []).map(({ path, hint, json }, at) => {
       const written = copies.map((copy, source) => copy && writtenBelow(sources[source]!.fields, copy.path, path))
       return {
         path: [...root, ...(written.find(names => names !== undefined) ?? path)],
         copied: copies.map((copy, source) => (copy === undefined ? null : [...copy.path, ...written[source]!])),
         hint,
+        ...(json && { json }),
         mayWiden: hint !== others[at]?.hint,
       }
     })
