@@ -3,7 +3,7 @@ import type { LostPart } from '../../../derive/calls.ts'
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
 import { recordAlias } from '../../../fields/columns.ts'
 import { folded } from '../../../sql-text.ts'
-import { argumentsOf, namesIn, nodesOf } from '../tree.ts'
+import { argumentsOf, castTypeOf, namesIn, nodesOf } from '../tree.ts'
 import type { Node } from '../tree.ts'
 
 /** `query` is the tree as it was written. */
@@ -18,6 +18,9 @@ export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: 
     })
   const lists = nodes.flatMap(({ select_list: items, from_table: from }) => (items !== undefined && readsTopic(from) ? [items] : []))
   const items = lists.flat()
+  // A list of names, or the first branch of a union, renames columns by their place. So they may well reach the result.
+  const namesOf = (node: Node): string[] | undefined => node.column_name_alias ?? (node['aliases'] as string[] | undefined)
+  const placed = new Set(nodesOf(nodes.map(node => (node.type === 'SET_OPERATION_NODE' ? node.children!.slice(1) : namesOf(node) && node))))
   const has = (name: string): boolean => columns.some(column => folded(column.name) === name)
   return ['key', 'headers', 'timestamp'].flatMap((part): LostPart | [] => {
     const isPart = (name = ''): boolean => [part, `${recordAlias}.${part}`].includes(folded(name))
@@ -32,25 +35,25 @@ export function lostPartsIn(query: Node, columns: Compiled['columns'], sources: 
     const replaced = items.flatMap(({ replace_list: list = [] }) => list.filter(({ key }) => isPart(key)).map(({ value }) => value))
     const values = [...items.filter(sets), ...replaced]
     const renames = items.flatMap(({ rename_list: list = [] }) => list)
-    const isGiven =
-      renames.some(({ value }) => isPart(value)) ||
-      nodes.some(node => (node.column_name_alias ?? (node['aliases'] as string[] | undefined))?.some(isPart) === true && readsTopic(node))
+    const isGiven = renames.some(({ value }) => isPart(value)) || nodes.some(node => namesOf(node)?.some(isPart) && readsTopic(node))
     const others = [...nodesOf(query, node => !values.includes(node))].filter(
       node => !values.includes(node) && !(items.includes(node) && passes(node)),
     )
     const isRead = namesIn(others).flat().some(isPart) || renames.some(({ key }) => isPart(key.column))
     // A branch of a union may pad a column that the query reads.
     const isPadded = isRead && nodes.some(({ type }) => type === 'SET_OPERATION_NODE')
-    if ((values.some(isNull) && !isPadded) || ((values.length > 0 || isGiven) && !isRead)) return { part, isMask: part !== 'timestamp' }
+    const isMask = part !== 'timestamp' && (isGiven || values.some(value => isNull(value) || !placed.has(value)))
+    if ((values.some(isNull) && !isPadded) || ((values.length > 0 || isGiven) && !isRead)) return { part, isMask }
     const isExcluded = items.some(star => star.relation_name === undefined && star.exclude_list?.some(isPart) === true)
     return isExcluded || (part !== 'timestamp' && values.some(value => ownNameOf(value) === undefined)) ? { part, isMask: false } : []
   })
 }
 
-/** The name of the column or member that an expression only takes or decodes. */
+/** The name of the column or member that an expression only takes, decodes or prints. */
 function ownNameOf(node: Node): string | undefined {
   const last = (node['expr'] as Node | undefined) ?? (node.children ?? argumentsOf(node)).at(-1)
-  if (folded(node.function_name ?? '') === 'decode') return ownNameOf(argumentsOf(node)[0] ?? {})
+  if (folded(node.function_name ?? '') === 'decode') return namesIn([node])[0]?.at(-1) ?? ownNameOf(argumentsOf(node)[0] ?? {})
+  if (node.class === 'CAST' && castTypeOf(node) === 'VARCHAR') return ownNameOf(node['child'] as Node)
   // The parser takes `->` for a lambda.
   const takesMember = /^(LAMBDA|(STRUCT|ARRAY|JSON)_EXTRACT\w*|->>)$/i.test(node.function_name ?? node.type ?? '')
   return takesMember ? (last?.['literal'] as { text?: string } | undefined)?.text : node.column_names?.at(-1)
