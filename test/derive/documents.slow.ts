@@ -216,6 +216,12 @@ test('documents of messages with a schema', async t => {
       ['concat(child.hex(), (child IS NULL)::VARCHAR) AS value', '0802false'],
       ["hex(child) AS bytes, value::VARCHAR = '' AS empty", '{"bytes":"0802","empty":false}'],
       ["to_base64(child) AS bytes, key ->> 'id' AS id", '{"bytes":"CAI=","id":null}'],
+      ["hex(child) AS bytes, {'n': id, 'c': child}::STRUCT(n BIGINT) AS x", '{"bytes":"0802","x":{"n":1}}'],
+      [
+        "base64(child) AS bytes, id::JSON AS doc, doc ->> '$' AS id, concat(key, id) AS name",
+        '{"bytes":"CAI=","doc":1,"id":"1","name":"1"}',
+      ],
+      ["contains(child::VARIANT::VARCHAR, 'ping') AS has", '{"has":true}'],
       ["concat('x', child) AS value", 'x{"id":2,"child":null,"ping":null}'],
       ["format('{}', child) AS value", '{"id":2,"child":null,"ping":null}'],
       ["list_transform([child], lambda x: x ->> 'id') AS value", '["2"]'],
@@ -226,7 +232,8 @@ test('documents of messages with a schema', async t => {
       assert.deepEqual((await resultOf(`SELECT ${list} FROM t`, [nested])).rows, [row], list)
     const { rows } = await (await compiled(job, 'SELECT id, child AS key FROM t', { t: [nested] })).run()
     assert.equal(rows[0].key, '\b\u0002')
-    await assert.rejects(resultOf("SELECT to_base64(child) AS bytes, child ->> 'id' AS id FROM t", [nested]), /to_base64\(JSON\)/)
+    const { rows: members } = await resultOf('SELECT j.key AS value FROM t, json_each(child) j', [nested])
+    assert.deepEqual(members, ['id', 'child', 'ping'])
   })
 
   await t.test('a part is told from the plain fields beside it, and from one of its name', async () => {

@@ -100,6 +100,15 @@ test('recursive parts in a broker', async t => {
     }
   })
 
+  await t.test('a query that needs the bytes of a part is warned if it also parses or prints one', async () => {
+    const warns = async (item: string) => {
+      const { warnings } = await api.call('POST /derived-topic-trials', { sql: `SELECT to_base64(expr.l) AS l, ${item} AS x FROM trees` })
+      return /needs the bytes of a recursive part/.test(warnings.join())
+    }
+    for (const item of ["expr.r ->> 'op'", 'to_json(expr.r)']) assert.equal(await warns(item), true, item)
+    for (const item of ['decode(key)', "note ->> 'a'", 'md5(expr.r)']) assert.equal(await warns(item), false, item)
+  })
+
   await t.test('a star keeps a part whose schema only older records have', async () => {
     const later = (await writerOf('clicks', ''))({ id: 2 })
     await create(api, 'events', [write({ id: 1, expr: treeOf(1) }), later], { 'bayou.value.format': 'auto' })

@@ -148,6 +148,8 @@ export interface Findings {
   readonly leaves: readonly Leaf[]
   /** How many BLOBs its casts and functions parse or print. */
   readonly printsOfBytes: number
+  /** Set if it prints BLOBs, and binds only with the bytes of its recursive parts. */
+  readonly mayPrintParts?: boolean
   /** For each source, the outline of its rows; null if it is not known. */
   readonly outlines: readonly (Outline | null)[]
   /** Whether a record can yield no row. */

@@ -130,6 +130,8 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
       `A nested field named ${part} sets the ${part} of the record, and is no field of the rows. To keep it as a field, select it AS value_${part}, and EXCLUDE it from a star. If it is meant for the record, select it AS "record.${part}".`,
     )
   if (declared.length > 0) warnings.push(`No record has had ${declared.join(', ')} yet. Expressions get the text of such a field.`)
+  if (findings.mayPrintParts === true)
+    warnings.push('The query needs the bytes of a recursive part, as for to_base64. So it cannot also parse or print such parts as JSON.')
   warnings.push(...formWarnings(plan.unproved!, true))
   if (inMicroseconds.length > 0)
     warnings.push(

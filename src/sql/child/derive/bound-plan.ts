@@ -39,6 +39,8 @@ export interface Application {
   readonly name: string
   readonly operands: readonly PlanNode[]
   readonly result?: BoundType | undefined
+  /** The inputs of a table function for JSON. */
+  readonly parsed?: readonly BoundType[] | undefined
 }
 
 /** These carry any value, and the next ones a list. Of a text, the latter would read the characters. */
@@ -76,7 +78,9 @@ function applicationsIn(plans: readonly PlanNode[], addsJoins: boolean): Applica
     const own = expressions.flatMap(({ children: operands, qname, type, return_type: result }) =>
       operands === undefined ? [] : { name: qname?.path.at(-1) ?? type!, operands, result },
     )
-    return [...own, { name: operator.type!, operands: compared }, ...applicationsIn(children, addsJoins)]
+    const inputs = operator.qname?.path.at(-1)?.startsWith('json') === true ? (operator.input_table_types?.length ?? 0) : 0
+    const parsed = children[0]?.expressions?.slice(0, inputs).map(typeOf)
+    return [...own, { name: operator.type!, operands: compared, parsed }, ...applicationsIn(children, addsJoins)]
   })
 }
 
@@ -128,8 +132,8 @@ export function castsBytes(applications: readonly Application[]): boolean {
 
 /** Counts the BLOBs that casts and functions parse or print, also as members of an operand. */
 export function printsOfBytes(applications: readonly Application[]): number {
-  const blobsIn = (types?: object): number => [...nodesOf(types)].filter(({ id }) => id === 'BLOB').length
-  return applications
-    .filter(({ name, result }) => /cast|json|->|concat|format|printf/.test(name) && blobsIn(result) === 0)
-    .reduce((sum, { operands }) => sum + blobsIn(operands.map(typeOf)), 0)
+  const isText = (type?: BoundType): boolean => /VARCHAR|VARIANT/.test((type?.type_info?.child_type ?? type)?.id ?? '')
+  const printedBy = ({ name, operands, result, parsed }: Application): object | undefined =>
+    /cast|json|->|concat|format|printf/.test(name) && isText(result) ? operands.map(typeOf) : parsed
+  return [...nodesOf(applications.map(printedBy))].filter(({ id }) => id === 'BLOB').length
 }

@@ -23,7 +23,7 @@ import { constructsIn } from './constructs.ts'
 import { Declarations } from './declarations.ts'
 import { filtersOf } from '../filters.ts'
 import { functionsOf, readsTodaysOffset } from './functions.ts'
-import { leavesIn } from './leaves.ts'
+import { leavesIn, withPartHints } from './leaves.ts'
 import { lostPartsIn } from './lost-parts.ts'
 import { mentionsIn } from './mentions.ts'
 import { outlineOf } from './outlines.ts'
@@ -34,7 +34,6 @@ import { faithfulPrintOf, printed } from '../print.ts'
 import { probesOf } from './probes.ts'
 import { relationWith } from '../readings.ts'
 import { impliedParts } from './record-names.ts'
-import { mayParsePart, withPartHints } from './recursive-parts.ts'
 import { columnsOf, over } from '../relations.ts'
 import { Rewriter, fillsAfter } from './rewrite.ts'
 import { typesOfTexts, withSourceTypes } from './source-types.ts'
@@ -58,8 +57,7 @@ export async function compile(connection: DuckDBConnection, sql: string, given: 
   if (bytes === undefined) return withPartHints(await decoded(), ({ copied }) => copied.some(path => path !== null))
   const json = await decoded().catch(undefinedIfInvalid)
   const isPrinted = bytes.findings.printsOfBytes > (json?.findings.printsOfBytes ?? 0)
-  // A JSON path finds nothing in the bytes of a part, so the error is the better answer.
-  if (json === undefined) return isPrinted && mayParsePart(await parsed(connection, sql), given) ? await decoded() : bytes
+  if (json === undefined) return { ...bytes, findings: { ...bytes.findings, mayPrintParts: isPrinted } }
   const isPassed =
     !isDeepStrictEqual(bytes.columns, json.columns) && !json.columns.some(({ name, type }) => isPart(name) && type === 'JSON')
   const binary = new Set(bytes.findings.leaves.flatMap(({ path, hint }) => (hint === 'base64' ? path.join('.') : [])))

@@ -1,7 +1,7 @@
 /** Lists the values in the messages of a derived topic, so that its table can get the types of its query. */
 import { groupKind } from '../../../../../storage/values/value-fields.ts'
 import type { ValueField } from '../../../../../storage/values/value-fields.ts'
-import type { Leaf } from '../../../derive/calls.ts'
+import type { Findings, Leaf } from '../../../derive/calls.ts'
 import type { Copy } from '../../../derive/plan.ts'
 import { folded } from '../../../sql-text.ts'
 import { duckdb } from '../../duckdb.ts'
@@ -58,4 +58,19 @@ function membersOf(field: ValueField | undefined): readonly ValueField[] {
   if (groupKind(field.type) === 'struct') return field.type
   const inner = (field.type[0]!.type as readonly ValueField[]).at(-1)!
   return groupKind(field.type) === 'list' ? membersOf(inner) : [{ name: '*', type: inner.type }]
+}
+
+/** A recursive part becomes a text, since the paths of a tree would use up all columns. In a list, it is a map of texts. */
+export function withPartHints<Result extends { findings: Findings }>(result: Result, isPart: (leaf: Leaf) => boolean): Result {
+  const leaves = result.findings.leaves.flatMap(leaf => {
+    if (leaf.json === undefined || !isPart(leaf)) return leaf
+    const text = { ...leaf, hint: 'text' }
+    return leaf.json === 'value'
+      ? text
+      : [
+          { ...leaf, hint: 'map' },
+          { ...text, path: [...leaf.path, '*'] },
+        ]
+  })
+  return { ...result, findings: { ...result.findings, leaves } }
 }
