@@ -156,6 +156,8 @@ describe('fields of messages', { concurrency: 2 }, () => {
       'SELECT value::VARCHAR FROM (SELECT list(value) AS value FROM namesakes)': [asText],
       "SELECT value ->> '$[0].a' FROM (SELECT list(value) AS value FROM namesakes)": [asJson],
       "SELECT t.key AS value FROM (SELECT key FROM namesakes) t WHERE (value ->> 'a') = '1'": [asJson],
+      "SELECT value::VARCHAR FROM (SELECT {'v': value} AS value FROM namesakes)": [asText],
+      "SELECT value ->> '$.1.a' FROM (SELECT map([1], [value]) AS value FROM namesakes)": [asJson],
       'SELECT json_array(value) FROM namesakes': [asJson],
       'SELECT e.key FROM namesakes t, json_each(t.value) AS e': [asJson],
       'SELECT json_group_array(value) FROM namesakes': [asJson],

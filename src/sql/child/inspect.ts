@@ -116,7 +116,7 @@ export async function bytesAsText(connection: DuckDBConnection, sql: string): Pr
   const operands = conversions.flatMap(({ children = [], input_table_types: types }) =>
     children.flatMap(child => child.expressions?.slice(0, types?.length ?? 0) ?? child),
   )
-  const bytes = operands.filter(({ return_type: type }) => (type?.type_info?.child_type ?? type)?.id === 'BLOB')
+  const bytes = operands.filter(({ return_type: type }) => nodesOf(type).some(({ id }) => id === 'BLOB'))
   const names = bytes.map(({ alias = '' }) => folded(alias))
   // The plan has the name that a column had before an alias.
   return names.every(name => BYTES.includes(name) && !/\bAS\s+"?(key|value)\b/i.test(sql)) ? names : BYTES
