@@ -26,10 +26,10 @@ export function sizingReport(load: Load): { readonly json: object; readonly text
   const { fits, brokers, cores, memoryBytes, shardsPerTable, utilization, limits } = sizing
   const bills = storePrices.map(prices => monthlyBill(sizedUsage(load, sizing, prices), prices))
   const assumes = [
-    'CPU time as measured for one broker on MinIO (AMD EPYC, large batches of 1 KiB records), growing linearly',
-    load.values === 'json'
-      ? 'flat JSON events in the columns of the format auto; nested or wide JSON can need five times the CPU'
-      : 'values that stay bytes (--values)',
+    'CPU time as measured for one broker on MinIO, with large batches, growing linearly',
+    load.values === 'bytes'
+      ? 'values that stay bytes (--values)'
+      : `${load.values === 'json' ? 'flat' : 'nested'} JSON events with the format auto, and their merges; wide JSON can need five times the CPU`,
     `an even load on tables and shards, and threads at up to ${percent(TARGET_UTILIZATION)} while shards can be added`,
     'the profile balanced, cache.bytes of 256 MiB, producers that never pause, and consumers that read from memory',
     `tables that keep ${counted(load.retentionHours, 'hour')} (--retention-hours), at ${percent(PARQUET_RATIO)} of the produced size, and files for streams that pause`,

@@ -30,8 +30,8 @@ export interface Sizing {
   readonly limits: readonly Limit[]
 }
 
-/** Measured on MinIO; see bench/README.md, "The sizing model". */
-export const cpuSecondsPerGB = { mainIn: 2.1, mainOut: 1.3, othersOut: 0.1, flush: { bytes: 2.1, json: 1000 / 63.3 } } as const
+/** Measured on MinIO; see bench/README.md, "The sizing model". The flush of JSON includes its merges. */
+export const cpuSecondsPerGB = { mainIn: 2.1, mainOut: 1.3, othersOut: 0.1, flush: { bytes: 2.1, json: 22.6, nested: 27.7 } } as const
 /** The broker that was measured: a main thread and one Parquet thread, in the container of docs/PRODUCTION.md. */
 export const brokerSize = { cores: 2, memoryBytes: 1024 ** 3 } as const
 /**

@@ -20,9 +20,15 @@ const sized = async (line: string) => JSON.parse((await cost(`${line} --json`)).
 test('a load gets brokers, a bill, its first limit and the assumptions', async () => {
   const { code, out } = await cost('--in 200MB/s --out 600MB/s --tables 2 --values json')
   assert.equal(code, 0)
-  assert.match(out, /It needs 6 brokers, with 12 cores and 6 GiB of memory in all, and 3 shards/)
+  assert.match(out, /It needs 8 brokers, with 16 cores and 8 GiB of memory in all, and 4 shards/)
   assert.match(out, /^First limit, at [\d.]+ GB\/s in: [^]*^total +\d+\.[^]*assumes:[^]*lacks:/m)
   assert.match(out, /^- flat JSON events .* five times the CPU$/m)
+})
+
+test('nested JSON needs more brokers than flat JSON', async () => {
+  const brokersOf = async (values: string) => (await sized(`--in 1GB/s --out 0 --values ${values}`)).brokers
+  assert.deepEqual([await brokersOf('json'), await brokersOf('nested')], [33, 40])
+  assert.match((await cost('--in 1MB/s --values nested')).out, /^- nested JSON events /m)
 })
 
 test('10 GB/s into one table meet the limits that the page names', async () => {
@@ -81,7 +87,7 @@ test('no load overloads a thread, or needs fewer brokers than half of it', () =>
     inBytesPerSecond: rates,
     outBytesPerSecond: rates,
     tables: counts,
-    values: fc.constantFrom('bytes', 'json'),
+    values: fc.constantFrom('bytes', 'json', 'nested'),
     retentionHours: counts,
   })
   const holds = fc.property(loads, load => {
