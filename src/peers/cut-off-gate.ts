@@ -1,7 +1,7 @@
 /**
  * Lets a broker that is cut off from the store keep serving as long as no other broker has replaced it, for example when the store is down
  * for all. It checks that by sending a request to each peer: brokers answer only peers that are live in their journal, so any response is a
- * confirmation. A broker that has started since the cut is not asked, and neither is one that has ended, if another is left.
+ * confirmation. A broker that has started since the cut is not asked.
  */
 import { ApiVersions } from '../../protocol/messages/18-api-versions.ts'
 import { peersOf } from '../../storage/cluster/context.ts'
@@ -12,7 +12,7 @@ import type { Incarnation } from '../../storage/types.ts'
 import type { Peers } from './peers.ts'
 
 export interface CutOffGateConfig {
-  readonly member: Pick<ClusterMember, 'isCutOff' | 'admit' | 'hasEnded'>
+  readonly member: Pick<ClusterMember, 'isCutOff' | 'admit'>
   readonly journal: Pick<Journal, 'state'>
   readonly peers: Pick<Peers, 'send'>
   readonly incarnation: Incarnation
@@ -45,11 +45,8 @@ export class CutOffGate {
 
   async #ask(nowMs: number): Promise<boolean> {
     const { member, journal, peers, incarnation } = this.#deps
-    const known = peersOf(journal.state, incarnation)
-    const ended = await Promise.all(known.map(peer => member.hasEnded(peer)))
-    const asked = ended.includes(false) ? known.filter((_, at) => !ended[at]) : known
     try {
-      await Promise.all(asked.map(peer => peers.send(peer.incarnation, ApiVersions, 0, {}, RESPONSE_MS)))
+      await Promise.all(peersOf(journal.state, incarnation).map(peer => peers.send(peer.incarnation, ApiVersions, 0, {}, RESPONSE_MS)))
     } catch {
       return (await member.admit(nowMs)) ?? true
     }

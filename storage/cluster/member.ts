@@ -175,11 +175,6 @@ export class ClusterMember {
     return this.#parts?.crashes.lifelines.intactCount ?? 0
   }
 
-  /** Whether a peer's process has ended, as far as that shows without the store: it has closed its lifelines, and no longer listens. */
-  async hasEnded(peer: IncarnationRecord): Promise<boolean> {
-    return this.#parts!.crashes.lifelines.isGone(peer.incarnation) && (await this.#deps.network!.refuses(peer))
-  }
-
   /** The peers that seem to have crashed just now. Each promise resolves when its peer is fenced, or when that is no longer expected. */
   get expectedFences(): ReadonlyMap<Incarnation, Promise<void>> {
     return this.#parts?.crashes.expected ?? new Map()

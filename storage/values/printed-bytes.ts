@@ -51,6 +51,7 @@ export class PrintedBytes {
     this.append(source, 0, source.length)
   }
 
+  /** Throws RangeError if `source` lacks some of the bytes. */
   append(source: Uint8Array, start: number, end: number): void {
     if (end > source.length) throw new RangeError(`${source.length} bytes have no range that ends at ${end}`)
     const length = end - start
