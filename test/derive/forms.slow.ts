@@ -40,18 +40,22 @@ test('the forms of queries', async t => {
             asJson([isFailed.flatMap((is, at) => (is ? `${at} expression` : [])), wanted.filter((_, at) => !isFailed[at]).flat()]),
           )
           if (rows.length > 0) for (const construct of plan.constructs) proved.add(construct)
+          return rows.length > 0
         }
         const named: typeof check = (sql, rowsOf) =>
           check(sql, rowsOf).catch((cause: unknown) => assert.fail(`seed ${seed}: ${sql}\n${String(cause)}`))
         // Each expression is dealt to one query.
         const hands = Map.groupBy(Object.keys(expressions), () => dice.pick(Object.keys(tails)))
         for (const [at, [tail, rowsOf]] of Object.entries(tails).entries()) {
-          const [items, where] = [hands.get(tail) ?? [], dice.some([dice.pick(Object.keys(conditions))], 0.6)]
+          const [items, drawn] = [hands.get(tail) ?? [], dice.some([dice.pick(Object.keys(conditions))], 0.6)]
           const select = `SELECT ${[...items.map((item, place) => `${item} AS c${place}`), tail].join(', ')}`
-          await named(wrappers[(at + seed + number) % wrappers.length]!([select, ...where].join(' WHERE ')), order => {
-            const columns = Object.fromEntries(items.map((item, place) => [`c${place}`, expressions[item]!(order)]))
-            return where.every(one => conditions[one]!(order) === true) ? rowsOf(order).map(row => ['k', { ...columns, ...row }]) : []
-          })
+          const hasRows = (where: string[]) =>
+            named(wrappers[(at + seed + number) % wrappers.length]!([select, ...where].join(' WHERE ')), order => {
+              const columns = Object.fromEntries(items.map((item, place) => [`c${place}`, expressions[item]!(order)]))
+              return where.every(one => conditions[one]!(order) === true) ? rowsOf(order).map(row => ['k', { ...columns, ...row }]) : []
+            })
+          // A condition that no order meets proves nothing about the expressions.
+          if (!(await hasRows(drawn))) await hasRows([])
         }
         for (const [sql, rowsOf] of Object.entries(records)) await named(sql, rowsOf)
       }
