@@ -1,8 +1,10 @@
 /** A release of the chart: its pods, volumes, Service and DNS names, as `helm template` renders them. */
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
+import { errorName } from '../../protocol/errors.ts'
 import { Metadata } from '../../protocol/messages/03-metadata.ts'
 import { CreateTopics } from '../../protocol/messages/19-create-topics.ts'
+import { IncrementalAlterConfigs } from '../../protocol/messages/44-incremental-alter-configs.ts'
 import { until } from '../failover/until.ts'
 import { renderChart } from '../helm/rendered.ts'
 import type { Rendered, SecretKey } from '../helm/rendered.ts'
@@ -16,6 +18,9 @@ import type { Store } from './store.ts'
 /** The one for which `renderChart` renders. */
 export const NAMESPACE = 'events'
 const PARTITIONS = 3
+const TOPIC_RESOURCE = 2
+const SET = 0
+const YEAR_MS = 365 * 86_400_000
 
 type Files = Readonly<Record<string, string>>
 
@@ -129,6 +134,17 @@ export class Brokers {
     const topics = names.map(name => ({ name, numPartitions: PARTITIONS, replicationFactor: -1 }))
     const response = await this.#ask(client => client.send(CreateTopics, 5, { topics, timeoutMs: 60_000 }))
     for (const { name, errorCode, errorMessage } of response.topics) assert.equal(errorCode, 0, `${name}: ${errorMessage}`)
+  }
+
+  /** Writes an entry to the journal, by a change that no client notices. Returns false if the store has not answered in time. */
+  async writeJournal(topic: string): Promise<boolean> {
+    const configs = [{ name: 'retention.ms', configOperation: SET, value: String(YEAR_MS) }]
+    const resources = [{ resourceType: TOPIC_RESOURCE, resourceName: topic, configs }]
+    const { responses } = await this.#ask(client => client.send(IncrementalAlterConfigs, 1, { resources }))
+    const { errorCode, errorMessage } = responses[0]!
+    if (errorName(errorCode) === 'REQUEST_TIMED_OUT') return false
+    assert.equal(errorCode, 0, `${topic}: ${errorMessage}`)
+    return true
   }
 
   /** The pods that lead any of the topics. The one with the most partitions is first. */

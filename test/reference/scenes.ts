@@ -1,5 +1,6 @@
 /** The faults. Each scene gets a new deployment, in which all clients are at work. */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { until } from '../failover/until.ts'
 import { packingSettings } from '../support/packing.ts'
 import type { Deployment } from './deployment.ts'
 import { lagScene } from './lag-scene.ts'
@@ -115,7 +116,12 @@ function storeFault(name: string, about: string, fault: (deployment: Deployment)
       const writer = new PlainWriter(deployment.store)
       await fault(deployment)
       await deployment.store.whole()
-      return { storePauseSeconds: writer.stop() }
+      const storePauseSeconds = writer.stop()
+      await deployment.brokers.whole()
+      // MinIO can keep the journal locked for two minutes (docs/MINIO.md), also if all clients go on. `readTables` changes settings.
+      await until('MinIO has unlocked the journal', () => deployment.brokers.writeJournal(LEDGERS[0]!))
+      note('the journal takes changes')
+      return { storePauseSeconds }
     },
   }
 }
