@@ -49,10 +49,7 @@ async function playWeek(world: FaultyWorld, seed: number): Promise<Week> {
     routine.isNight = true
     await routine.sleep(1.5 * MINUTE_MS)
     // A service that is still behind when the clocks jump would look stuck.
-    for (let minutes = 0; routine.services.values().some(({ reader }) => !reader.hasCaughtUp); minutes++) {
-      assert.ok(minutes < 30, 'a service does not reach the end')
-      await routine.sleep(MINUTE_MS)
-    }
+    await Promise.all([...routine.services].map(([group, { reader }]) => routine.catchUp(group, reader)))
     // After the first jump, lags have their causes, and groups that have ended are no longer active.
     for (const toMs of [world.clock.now() + 10 * MINUTE_MS, startMs + day * DAY_MS]) {
       await world.passDays((toMs - world.clock.now()) / DAY_MS)

@@ -143,11 +143,16 @@ export class Routine {
   /** Runs a consumer of `orders` until it has read everything. */
   async runJob(group: string): Promise<void> {
     const reader = await this.clients.read(group, 'orders')
+    await this.catchUp(group, reader)
+    await reader.stop()
+  }
+
+  /** Resolves when the reader has been at the end of each partition. */
+  async catchUp(group: string, reader: Reader): Promise<void> {
     for (let seconds = 0; !reader.hasCaughtUp; seconds++) {
       assert.ok(seconds < 1800, `${group} does not reach the end`)
       await this.sleep(1000)
     }
-    await reader.stop()
   }
 
   sleep(ms: number): Promise<void> {
