@@ -116,6 +116,13 @@ const upgrades: readonly Upgrade[] = [
     reusesValues: true,
     events: 'stop 1 3b774a54, start 1 now, stop 0 3b774a54, start 0 now',
   },
+  {
+    from: '139af8cf',
+    installed: { replicas: 2 },
+    changed: { replicas: 2 },
+    reusesValues: true,
+    events: 'stop 1 139af8cf, start 1 now, stop 0 139af8cf, start 0 now',
+  },
   { from: 'now', installed: {}, changed: { replicas: 2 }, reusesValues: true, events: 'start 1 now' },
 ]
 
