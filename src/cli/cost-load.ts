@@ -21,7 +21,7 @@ export function addLoadOptions(command: Command): Command {
     new Option('--in <rate>', 'what producers send, such as 100MB/s').argParser(byteRate),
     new Option('--out <rate>', 'what all consumers read. Default: the same').argParser(byteRate),
     new Option('--tables <number>', 'topics that share the load evenly. Default: 1').argParser(count),
-    withChoices(new Option('--values <format>', 'what the tables hold. Default: bytes'), Object.keys(cpuSecondsPerGB.flush)),
+    withChoices(new Option('--values <format>', 'what the tables hold. Default: bytes'), Object.keys(cpuSecondsPerGB.tables)),
     new Option('--retention-hours <number>', 'how long the tables keep records. Default: 24').argParser(count),
   ])
     command.addOption(option.conflicts(['metrics', 'store', 'seconds', 'url', 'broker']))

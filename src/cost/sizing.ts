@@ -7,7 +7,7 @@ export interface Load {
   readonly outBytesPerSecond: number
   /** Topics that share the rates evenly. */
   readonly tables: number
-  readonly values: keyof typeof cpuSecondsPerGB.flush
+  readonly values: keyof typeof cpuSecondsPerGB.tables
   readonly retentionHours: number
 }
 
@@ -30,8 +30,8 @@ export interface Sizing {
   readonly limits: readonly Limit[]
 }
 
-/** Measured on MinIO; see bench/README.md, "The sizing model". The flush of JSON includes its merges. */
-export const cpuSecondsPerGB = { mainIn: 2.1, mainOut: 1.3, othersOut: 0.1, flush: { bytes: 2.1, json: 22.6, nested: 27.7 } } as const
+/** Measured on MinIO; see bench/README.md, "The sizing model". `tables` is the cost of writing a table: its flushes and, for JSON, its merges. */
+export const cpuSecondsPerGB = { mainIn: 2.1, mainOut: 1.3, othersOut: 0.1, tables: { bytes: 2.1, json: 22.6, nested: 27.7 } } as const
 /** The broker that was measured: a main thread and one Parquet thread, in the container of docs/PRODUCTION.md. */
 export const brokerSize = { cores: 2, memoryBytes: 1024 ** 3 } as const
 /**
@@ -50,7 +50,7 @@ export function sizeCluster({ inBytesPerSecond, outBytesPerSecond, tables, value
   const coresPerTable = (secondsIn: number, secondsOut: number): number =>
     (inBytesPerSecond * secondsIn + outBytesPerSecond * secondsOut) / 1e9 / tables
   const main = coresPerTable(cpuSecondsPerGB.mainIn, cpuSecondsPerGB.mainOut)
-  const parquet = coresPerTable(cpuSecondsPerGB.flush[values], cpuSecondsPerGB.othersOut)
+  const parquet = coresPerTable(cpuSecondsPerGB.tables[values], cpuSecondsPerGB.othersOut)
   const commitsAs = ({ perSecond, bytes }: Flush): number => inBytesPerSecond / tables / perSecond / bytes
   const limits: Limit[] = [
     { name: 'commits', inBytesPerSecond: (inBytesPerSecond * SHARDS_MAX) / commitsAs(flushOf.shard) },
