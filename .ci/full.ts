@@ -1,10 +1,11 @@
 /** What `.ci/run --all` adds before a release. test/ci/lists.test.ts checks that no test is forgotten. */
 import { releases } from '../test/releases/releases.ts'
 import { dataFolder } from '../test/support/outside-data.ts'
+import { only } from './choice.ts'
 import { search } from './search.ts'
 import { failover, matching, reference, stage, tests } from './stage.ts'
 import type { Stage, Suite } from './stage.ts'
-import { postponed, suitesOfFiles } from './usual.ts'
+import { postponed, suitesOfFiles, usual } from './usual.ts'
 
 const withData = (name: 'suites' | 'tables', one: Stage): Stage => ({ ...one, data: dataFolder(name) })
 const robustness = (...parts: string[]): string => `node test/robustness/slow/main.ts '${parts.join("' '")}'`
@@ -192,7 +193,10 @@ export const full: readonly Suite[] = [
 ]
 
 /** Stages of the usual list that `--all` leaves out, each with the stage that does the same and more. */
-export const coveredBy: Readonly<Record<string, string>> = { 'rolling-upgrade': 'upgrade-splits', 'reference-scene': 'reference-outages' }
+const coveredBy: Readonly<Record<string, string>> = { 'rolling-upgrade': 'upgrade-splits', 'reference-scene': 'reference-outages' }
+
+/** What `--all` runs, and a release needs. */
+export const beforeRelease: readonly Suite[] = only([...usual, ...full], ({ name }) => !(name in coveredBy))
 
 /** What no stage runs, and why: files, suites of clients, and modes of a program. */
 export const notInCi: Readonly<Record<string, string>> = {

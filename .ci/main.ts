@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { lastRelease } from '../test/releases/releases.ts'
 import { called, only } from './choice.ts'
-import { coveredBy, full } from './full.ts'
+import { beforeRelease, full } from './full.ts'
 import { Tree } from './keys.ts'
 import { changedSince, quickSuites } from './quick.ts'
 import { RunRecord } from './record.ts'
@@ -15,8 +15,8 @@ import { runSuites } from './runner.ts'
 import type { Outcome } from './runner.ts'
 import { root } from './stage.ts'
 import type { Stage, Suite } from './stage.ts'
-import { lacking, unsteady } from './status.ts'
-import { install, usual } from './usual.ts'
+import { flaky, hasPassed, statusOf } from './status.ts'
+import { install, recordedStages, usual } from './usual.ts'
 
 const { values: options, positionals: names } = parseArgs({
   allowPositionals: true,
@@ -35,13 +35,12 @@ const { values: options, positionals: names } = parseArgs({
 })
 if (!/^\d{1,6}$/.test(options.seed)) refuse(`--seed needs a whole number below 1,000,000: ${options.seed}`)
 if (!(Number(options.minutes ?? 1) > 0)) refuse(`--minutes needs a positive number: ${options.minutes}`)
-if (options.quick && (options.all || names.length > 0)) refuse('--quick takes neither --all nor names')
+if (options.quick && (options.all || options.resume || names.length > 0)) refuse('--quick cannot be combined with --all, --resume or names')
 
 const seed = Number(options.seed)
 const suites = chosenSuites()
-/** `install` is about the machine, not the code, so no record stands in for it. */
-const recorded = suites.flatMap(({ stages }) => stages).filter(stage => stage !== install)
-const record = new RunRecord(join(process.env['BAYOU_CACHE']!, 'record.jsonl'))
+const recorded = recordedStages(suites)
+const record = new RunRecord(root)
 const tree = new Tree(root)
 
 if (options.list) for (const { name, stages } of suites) for (const stage of stages) console.log(`${name.padEnd(13)}${stage.name}`)
@@ -56,7 +55,7 @@ function chosenSuites(): readonly Suite[] {
     return quickSuites(changedSince(root, options.since))
   }
   const both = [...usual, ...full]
-  if (names.length === 0) return options.all ? only(both, ({ name }) => !(name in coveredBy)) : usual
+  if (names.length === 0) return options.all ? beforeRelease : usual
   const unknown = names.filter(name => called(both, [name]).length === 0)
   if (unknown.length > 0) refuse(`no stage or suite is called ${unknown.join(' or ')}; --all --list prints their names`)
   return called(both, [install.name, ...names])
@@ -70,25 +69,30 @@ function refuse(message: string): never {
 function nameCause(cause: string): void {
   const [stage, ...others] = recorded
   if (stage === undefined || others.length > 0 || cause.trim() === '') refuse('--cause needs a text, and the name of one stage')
-  if (record.unsteady(stage.name) === undefined) refuse(`${stage.name} is not unsteady`)
-  record.add({ stage: stage.name, cause })
+  if (record.entries().get(stage.name)?.flakyOn === undefined) refuse(`${stage.name} is not recorded as flaky`)
+  record.nameCause(stage.name, cause)
 }
 
 function printStatus(): void {
-  const lines = [...lacking(record, recorded, stage => tree.keyOf(stage, seed)), ...unsteady(record, recorded)]
+  const lines = statusOf(record.entries(), recorded, stage => tree.keyOf(stage, seed))
   console.log(lines.length > 0 ? lines.join('\n') : `All ${recorded.length} stages have passed on the code of ${tree.commit}.`)
   process.exitCode = lines.length > 0 ? 1 : 0
 }
 
 async function run(): Promise<void> {
   const logs = mkdtempSync(join(tmpdir(), 'bayou-ci-'))
-  const keys = new Map(recorded.map(stage => [stage, tree.keyOf(stage, seed)]))
-  const isProved = (stage: Stage): boolean => keys.has(stage) && record.last(stage.name, keys.get(stage))?.result === 'passed'
+  const isRecording = options.all === true || options.resume === true
+  if (isRecording) record.keepOnly(new Set(recordedStages([...usual, ...full]).map(({ name }) => name)))
+  const keys = new Map(isRecording ? recorded.map(stage => [stage, tree.keyOf(stage, seed)]) : [])
+  const earlier = options.resume ? record.entries() : undefined
+  const isProved = (stage: Stage): boolean => hasPassed(earlier?.get(stage.name), keys.get(stage))
   const onEnd = ({ stage, result, seconds, cpuSeconds, log }: Outcome): void => {
     const key = keys.get(stage)
     if (key === undefined || log === undefined || (result !== 'passed' && result !== 'failed')) return
     if (new Tree(root).keyOf(stage, seed) !== key) return console.log(`${stage.name} is not recorded: files have changed during the run`)
-    record.add({ stage: stage.name, key, commit: tree.commit, seed, result, seconds, cpuSeconds, load: loadavg()[0]!, log })
+    const at = new Date().toISOString().replace(/\.\d+/, '')
+    const costs = { seconds: Math.round(seconds), cpuSeconds: Math.round(cpuSeconds), load: Number(loadavg()[0]!.toFixed(1)) }
+    record.add({ stage: stage.name, result, key, commit: tree.commit, seed, at, ...costs })
   }
   if (options.resume) console.log(`${recorded.filter(isProved).length} of ${recorded.length} stages have already passed on this code.`)
   console.log(`The output of each stage is in ${logs}.`)
@@ -100,7 +104,7 @@ async function run(): Promise<void> {
     print: console.log,
     onEnd,
   })
-  console.log([reportOf(outcomes), ...unsteady(record, recorded)].join('\n'))
+  console.log([reportOf(outcomes), ...(isRecording ? flaky(record.entries(), recorded) : [])].join('\n'))
   console.log(`\nThe run took ${Math.round(process.uptime() / 60)} min, with the seed ${seed}.\n${countsOf(outcomes)}`)
   process.exitCode = outcomes.some(({ result }) => result === 'failed' || result === 'left') ? 1 : 0
 }

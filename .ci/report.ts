@@ -17,10 +17,10 @@ export function reportOf(outcomes: readonly Outcome[]): string {
       .sort((a, b) => a.cpuSeconds - b.cpuSeconds)
       .map(rowOf),
     ...having(outcomes, 'failed').map(({ stage, output }) => `\n=== why ${stage.name} failed\n${excerptOf(output)}`),
-    ...outcomes.flatMap(({ output }) => output.match(/^\S+: unsteady: .*/gm) ?? []),
+    ...outcomes.flatMap(({ output }) => output.match(/^\S+: flaky: .*/gm) ?? []),
     ...having(outcomes, 'skipped').map(({ stage }) => `not run: ${stage.name} needs the data in ${stage.data}`),
     ...having(outcomes, 'failed').map(({ stage }) => `failed: ${stage.name}`),
-    ...(left > 0 ? [`${left} stages were not started. --resume goes on with them.`] : []),
+    ...(left > 0 ? [`${left} stages were not started. A run with --resume continues where a recorded run has stopped.`] : []),
   ].join('\n')
 }
 

@@ -1,20 +1,28 @@
 /** What the record says about the code of a work tree. */
-import type { RunRecord } from './record.ts'
+import type { Entry } from './record.ts'
 import type { Stage } from './stage.ts'
 
-/** Returns a line for each stage that has not passed with its key. */
-export function lacking(record: RunRecord, stages: readonly Stage[], keyOf: (stage: Stage) => string): string[] {
-  return stages.flatMap(stage => {
-    const [now, earlier] = [record.last(stage.name, keyOf(stage)), record.last(stage.name)]
-    if (now !== undefined) return now.result === 'passed' ? [] : `failed: ${stage.name} (${now.log})`
-    return `not run: ${stage.name}${earlier === undefined ? '' : ` (${earlier.result} on ${earlier.commit}, with the seed ${earlier.seed})`}`
-  })
+type Entries = ReadonlyMap<string, Entry>
+
+export function hasPassed(entry: Entry | undefined, key: string | undefined): boolean {
+  return entry?.result === 'passed' && entry.key === key
 }
 
-export function unsteady(record: RunRecord, stages: readonly Stage[]): string[] {
+/** Returns a line for each stage that has not passed with its key, and for each that is flaky without a named cause. */
+export function statusOf(entries: Entries, stages: readonly Stage[], keyOf: (stage: Stage) => string): string[] {
+  const lacking = stages.flatMap(stage => {
+    const entry = entries.get(stage.name)
+    if (entry === undefined) return `not run: ${stage.name}`
+    if (entry.key !== keyOf(stage)) return `not run: ${stage.name} (${entry.result} on ${entry.commit}, with the seed ${entry.seed})`
+    return entry.result === 'passed' ? [] : `failed: ${stage.name} (on ${entry.commit})`
+  })
+  return [...lacking, ...flaky(entries, stages)]
+}
+
+export function flaky(entries: Entries, stages: readonly Stage[]): string[] {
   return stages.flatMap(({ name }) => {
-    const failure = record.unsteady(name)
-    if (failure === undefined) return []
-    return `unsteady: ${name} both failed and passed on ${failure.commit} (${failure.log}). Say why: .ci/run ${name} --cause '…'`
+    const { flakyOn, cause } = entries.get(name) ?? {}
+    if (flakyOn === undefined || cause !== undefined) return []
+    return `flaky: ${name} both failed and passed on ${flakyOn}. Record the cause: .ci/run ${name} --cause '…'`
   })
 }

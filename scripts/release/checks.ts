@@ -2,8 +2,13 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { beforeRelease } from '../../.ci/full.ts'
+import { Tree } from '../../.ci/keys.ts'
+import { RunRecord } from '../../.ci/record.ts'
+import { statusOf } from '../../.ci/status.ts'
+import { recordedStages } from '../../.ci/usual.ts'
 
-const CHANGES_SHOWN = 10
+const LINES_SHOWN = 10
 
 export function versionOf(root: string): string {
   return jsonVersion(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -12,7 +17,15 @@ export function versionOf(root: string): string {
 /** Returns a sentence for each reason to refuse the release. */
 export function problemsOf(root: string): string[] {
   const version = versionOf(root)
-  return [...gitProblems(root, version), ...versionProblems(root, version)]
+  return [...gitProblems(root, version), ...versionProblems(root, version), ...testProblems(root)]
+}
+
+function testProblems(root: string): string[] {
+  const tree = new Tree(root)
+  const status = statusOf(new RunRecord(root).entries(), recordedStages(beforeRelease), stage => tree.keyOf(stage, 0))
+  if (status.length === 0) return []
+  const shown = [...status.slice(0, LINES_SHOWN), ...(status.length > LINES_SHOWN ? [`and ${status.length - LINES_SHOWN} more`] : [])]
+  return [`Not all stages of CI have passed on this code. Run .ci/run --all --resume, and commit its results:\n${shown.join('\n')}`]
 }
 
 function gitProblems(root: string, version: string): string[] {
@@ -20,7 +33,7 @@ function gitProblems(root: string, version: string): string[] {
     execFileSync('git', args, { cwd: root, encoding: 'utf8', stdio: 'pipe' }).split('\n').filter(Boolean)
   const problems: string[] = []
   const changes = git('status', '--porcelain', '--untracked-files=normal')
-  if (changes.length > 0) problems.push(`The work tree has changes that are not committed:\n${changes.slice(0, CHANGES_SHOWN).join('\n')}`)
+  if (changes.length > 0) problems.push(`The work tree has changes that are not committed:\n${changes.slice(0, LINES_SHOWN).join('\n')}`)
 
   const tag = `v${version}`
   const tags = git('tag', '--points-at', 'HEAD')

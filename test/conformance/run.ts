@@ -87,7 +87,7 @@ for (const suite of positionals) {
 console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`)
 process.exitCode = failed === 0 ? 0 : 1
 
-/** What must pass and does not at first runs once more, against a broker of its own, and is named as unsteady if it passes then. */
+/** What must pass and does not at first runs once more, against a broker of its own, and is named as flaky if it passes then. */
 async function runSuite(suite: string, command: string): Promise<void> {
   const allowed = allowList(suite, values.all || values['with-slow'])
   if (allowed.length === 0) return
@@ -101,13 +101,13 @@ async function runSuite(suite: string, command: string): Promise<void> {
       lost.map(({ name }) => name),
       false,
     )
-    const unsteady = lost.length
+    const flaky = lost.length
     lost = missing(
       lost.map(({ name }) => name),
       second,
     )
-    passed += unsteady - lost.length
-    for (const { status, name } of second) if (status === 'PASS') console.log(`${suite}: unsteady: ${name} failed, then passed`)
+    passed += flaky - lost.length
+    for (const { status, name } of second) if (status === 'PASS') console.log(`${suite}: flaky: ${name} failed, then passed`)
   }
   failed += lost.length
   for (const { name, why } of lost) console.log(`${suite}: ${name} must pass: ${why}`)

@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFil
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import duckdb from '@duckdb/node-api'
+import { RunRecord } from '../../.ci/record.ts'
 import { nodePackages } from '../../lib/own-node.js'
 import { problemsOf } from '../../scripts/release/checks.ts'
 import { withRuntimes } from '../../scripts/release/materials.ts'
@@ -12,11 +13,12 @@ import { withRepository } from '../../scripts/release/repository.ts'
 import { manual } from '../guides/pages.ts'
 import { root } from '../support/source-scan.ts'
 import { unless } from '../support/tools.ts'
-import { git, run, scratch, taggedClone, version } from './support.ts'
+import { commitAsTested, git, run, scratch, taggedClone, version } from './support.ts'
 
 const folder = scratch(after)
 const tag = `v${version}`
-const needed = /^(package(-lock)?\.json|CHANGELOG\.md|\.gitignore|helm\/bayou\/(Chart|values)\.yaml|scripts\/release\/.*)$/
+const untested = /^Not all stages of CI have passed/
+const needed = /^(package(-lock)?\.json|CHANGELOG\.md|\.gitignore|helm\/bayou\/(Chart|values)\.yaml)$/
 
 async function clone(name: string): Promise<string> {
   await taggedClone(join(folder, name), path => needed.test(path))
@@ -27,10 +29,10 @@ function edit(path: string, from: string | RegExp, to: string): void {
   writeFileSync(path, readFileSync(path, 'utf8').replace(from, to))
 }
 
-function assertRefused(cwd: string, reason: RegExp): void {
+function assertRefused(cwd: string, ...reasons: RegExp[]): void {
   const problems = problemsOf(cwd)
-  assert.equal(problems.length, 1, problems.join('\n'))
-  assert.match(problems[0]!, reason)
+  assert.equal(problems.length, reasons.length, problems.join('\n'))
+  reasons.forEach((reason, at) => assert.match(problems[at]!, reason))
 }
 
 test('a new, changed or staged file is refused, and an ignored one is not', async () => {
@@ -39,10 +41,10 @@ test('a new, changed or staged file is refused, and an ignored one is not', asyn
   assert.deepEqual(problemsOf(cwd), [])
   await git(cwd, 'config', 'status.showUntrackedFiles', 'no')
   writeFileSync(join(cwd, 'notes.txt'), '')
-  assertRefused(cwd, /not committed:\n\?\? notes\.txt$/)
+  assertRefused(cwd, /not committed:\n\?\? notes\.txt$/, untested)
   await git(cwd, 'add', '.')
   edit(join(cwd, 'CHANGELOG.md'), /$/, 'More.\n')
-  assertRefused(cwd, /not committed:\n M CHANGELOG\.md\nA +notes\.txt$/)
+  assertRefused(cwd, /not committed:\n M CHANGELOG\.md\nA +notes\.txt$/, untested)
 })
 
 test('a tag that is elsewhere, missing or wrong is refused', async () => {
@@ -69,15 +71,36 @@ test('versions that differ are refused, and so is a changelog without a date', a
   ] as const
   for (const [file, from, to, reason] of changes) {
     edit(join(cwd, file), from, to)
-    await git(cwd, 'commit', '--all', '--message=change')
+    await commitAsTested(cwd)
     await git(cwd, 'tag', '--force', tag)
     assertRefused(cwd, reason)
     await git(cwd, 'reset', '--hard', 'HEAD~')
   }
 })
 
+test('a stage that has failed, is flaky or has not run on this code is refused', async () => {
+  const cwd = await clone('stages')
+  const record = new RunRecord(cwd)
+  const commit = async () => (await git(cwd, 'commit', '--all', '--message=change'), git(cwd, 'tag', '--force', tag))
+  const passed = { ...record.entries().get('chaos')!, commit: 'abc' }
+  record.add({ ...passed, result: 'failed' })
+  await commit()
+  assertRefused(cwd, /--all --resume, and commit its results:\nfailed: chaos .*\nflaky: chaos [^\n]*$/)
+  record.add(passed)
+  await commit()
+  assertRefused(cwd, /results:\nflaky: chaos [^\n]*$/)
+  record.nameCause('chaos', 'the disk was full')
+  await commit()
+  assert.deepEqual(problemsOf(cwd), [])
+  edit(join(cwd, 'helm/bayou/values.yaml'), /$/, '# More.\n')
+  await commit()
+  assertRefused(cwd, /results:\n(not run: .*\n){10}and \d{3} more$/)
+})
+
 test('the command names all problems at once, and a step that fails leaves the last release as it was', async () => {
-  const cwd = await clone('command')
+  const cwd = join(folder, 'command')
+  // The command loads the lists of CI, which look at the tests.
+  await taggedClone(cwd)
   const bin = join(folder, 'bin')
   mkdirSync(bin)
   const provide = async (name: string, program = name) => symlinkSync((await run('which', [program])).stdout.trim(), join(bin, name))

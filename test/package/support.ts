@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { execFile, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { devNull, tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -10,6 +10,10 @@ import { promisify } from 'node:util'
 import { tableFromIPC } from 'apache-arrow'
 import { Kafka, Partitioners, logLevel } from 'kafkajs'
 import { readParquet } from 'parquet-wasm/node'
+import { beforeRelease } from '../../.ci/full.ts'
+import { Tree } from '../../.ci/keys.ts'
+import { recordFile } from '../../.ci/record.ts'
+import { recordedStages } from '../../.ci/usual.ts'
 import { root } from '../support/source-scan.ts'
 
 export const run = promisify(execFile)
@@ -49,12 +53,23 @@ export async function commitAll(cwd: string): Promise<void> {
   await git(cwd, 'commit', '--quiet', '--message=sources')
 }
 
-/** Makes a repository of the sources, as it is for a release: the changelog has a date, and the commit has its tag. */
+/** Commits a record in which all stages have passed. The real one cannot serve, since the stage that builds a release is among them. */
+export async function commitAsTested(cwd: string): Promise<void> {
+  const tree = new Tree(cwd)
+  const results = recordedStages(beforeRelease).map(stage => ({ stage: stage.name, result: 'passed', key: tree.keyOf(stage, 0) }))
+  mkdirSync(join(cwd, '.ci'), { recursive: true })
+  writeFileSync(join(cwd, recordFile), results.map(result => `${JSON.stringify(result)}\n`).join(''))
+  await git(cwd, 'add', '.')
+  await git(cwd, 'commit', '--quiet', '--allow-empty', '--message=tested')
+}
+
+/** Makes a repository of the sources, as it is for a release: the changelog has a date, all stages have passed, and the commit has its tag. */
 export async function taggedClone(folder: string, isWanted?: (path: string) => boolean): Promise<void> {
   copySources(folder, isWanted)
   const changelog = join(folder, 'CHANGELOG.md')
   writeFileSync(changelog, readFileSync(changelog, 'utf8').replace(/^## .* \(unreleased\)$/m, `## ${version} (2027-01-01)`))
   await commitAll(folder)
+  await commitAsTested(folder)
   await git(folder, 'tag', '--annotate', `v${version}`, '--message=release')
 }
 

@@ -105,7 +105,7 @@ async function playRounds(scene: Scene): Promise<void> {
     const regressions = differences.get(scene)!.filter(isRegression)
     // A violation gets no second try.
     if (regressions.length === 0 || round === ROUNDS || ours.at(-1)!.violations.length > 0) return
-    for (const { text } of regressions) console.log(`${scene.name}: unsteady: played again (${text})`)
+    for (const { text } of regressions) console.log(`${scene.name}: flaky: played again (${text})`)
   }
 }
 
