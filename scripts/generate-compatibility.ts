@@ -94,7 +94,7 @@ const differences = [
     '([reassignments](CLUSTERS.md#reassignments)). A broker that does not lead a partition answers WriteTxnMarkers, ShareFetch and ShareAcknowledge ' +
     'with NOT_LEADER_OR_FOLLOWER, and only the coordinator describes the offsets of share groups.',
   'For a consumer that is far behind, Bayou rebuilds batches from the files of the table. If producers used different codecs for the records of one file, these batches are sent uncompressed, unless the topic has a `compression.type`. Snappy has the framing of Java if all records of the file had it, and is otherwise one raw block.',
-  'From EndTxn v5 on, an attempt to commit a transaction that the coordinator has already aborted gets `PRODUCER_FENCED` instead of `INVALID_TXN_STATE`, so that Kafka Streams goes on after a timeout.',
+  'From EndTxn v5 on, an attempt to commit a transaction that the coordinator has already aborted gets `PRODUCER_FENCED` instead of `INVALID_TXN_STATE`, so that Kafka Streams recovers after a timeout.',
   'A fetch that leaves records behind is answered at once, even with fewer bytes than `fetch.min.bytes`. Kafka waits if that minimum is more than the limits of the partitions allow.',
   'ListOffsets by timestamp finds records only. Kafka can also return the offset of a transaction marker, which has the time of the broker.',
   'If a batch of an idempotent producer is refused with a retriable error, its later batches for that partition get NOT_LEADER_OR_FOLLOWER until the refused one is sent again, for up to 30 s. This keeps the batches in order. It also avoids OUT_OF_ORDER_SEQUENCE_NUMBER, after which librdkafka may write batches twice.',

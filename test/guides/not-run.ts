@@ -44,6 +44,7 @@ export const notRun: readonly Entry[] = [
   { page: 'docs/CDC.md', with: '/offsets', reason: 'needs Kafka Connect; test/debezium/equality.py takes these steps' },
   { page: 'docs/CONCEPTS.md', with: 'topic.defaults', runBy: 'test/topics/topic-defaults.test.ts' },
   { page: 'docs/CONSOLE.md', with: 'background-work', reason: 'test/admin/background-work.slow.ts asks this route' },
+  { page: 'README.md', with: 'npm test', reason: 'runs other tests' },
   { page: 'docs/internals/TESTING.md', language: 'sh', reason: 'runs other tests' },
   { page: 'docs/PERFORMANCE.md', with: 'npm run bench', runBy: '.ci/full.ts' },
   { page: 'bench/README.md', with: 'npm run bench', reason: 'need a quiet machine' },
