@@ -19,6 +19,9 @@ export function GroupsView(): ReactNode {
   )
 }
 
+/** The groups in which derived topics keep their offsets. */
+export const isInternal = ({ id }: GroupSummary): boolean => topicOfDerivedId(id) !== null
+
 export const groupTitle = (id: string): string => (id.trim() === '' ? JSON.stringify(id) : id)
 
 /** The lag of a full bar. A few records are no reason for one. */
@@ -47,7 +50,6 @@ export function GroupList({ topic }: { topic?: string }): ReactNode {
 function GroupTable({ groups, topic }: { groups: readonly GroupSummary[]; topic: string | undefined }): ReactNode {
   const { params } = useRoute()
   const matches = useFilter()
-  const isInternal = ({ id }: GroupSummary): boolean => topicOfDerivedId(id) !== null
   const listed = groups.filter(group => !isInternal(group) || params.has('internal'))
   const none = (
     <Empty icon={Waypoints} title={topic ? 'No group reads this topic' : 'No groups yet'}>

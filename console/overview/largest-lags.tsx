@@ -1,10 +1,9 @@
 /** The groups that are furthest behind. A cluster can be healthy while its consumers fall back. */
 import type { ReactNode } from 'react'
 import type { GroupSummary } from '../../src/http/api/contract/groups.ts'
-import { topicOfDerivedId } from '../../src/security/derived-clients.ts'
-import { groupColumns, lagScale } from '../groups/groups-view.tsx'
+import { groupColumns, isInternal, lagScale } from '../groups/groups-view.tsx'
 import { useApi } from '../lib/api.ts'
-import { duration } from '../lib/format.ts'
+import { count, duration } from '../lib/format.ts'
 import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
 import { Card } from '../ui/layout.tsx'
@@ -16,9 +15,15 @@ const EVERY_MS = 15_000
 
 const behind: Column<GroupSummary> = { title: 'Behind by', kind: 'number', cell: group => <Age group={group} /> }
 
+/** Counts the groups that the page of groups lists. `all` also counts the internal ones, and those that the user may not see. */
+export function GroupCount({ all }: { all: number }): ReactNode {
+  const { data } = useApi('GET /groups', {}, { everyMs: EVERY_MS, enabled: all > 0 })
+  return count(all === 0 ? 0 : (data?.groups.filter(group => !isInternal(group)).length ?? null))
+}
+
 export function LargestLags(): ReactNode {
   const query = useApi('GET /groups', {}, { everyMs: EVERY_MS })
-  const groups = query.data?.groups.filter(({ id, lag }) => lag !== null && topicOfDerivedId(id) === null)
+  const groups = query.data?.groups.filter(group => group.lag !== null && !isInternal(group))
   if (groups?.length === 0) return null
   // Abandoned groups have the largest lags, and must not hide one that is falling back.
   const rank = ({ members, lag }: GroupSummary): number => Number(members > 0 && lag! > 0)

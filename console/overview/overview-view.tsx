@@ -10,7 +10,7 @@ import { Bill } from './bill.tsx'
 import { Charts } from './charts.tsx'
 import { Findings } from './findings.tsx'
 import { FirstRecord } from './first-record.tsx'
-import { LargestLags } from './largest-lags.tsx'
+import { GroupCount, LargestLags } from './largest-lags.tsx'
 
 const healths = {
   ok: ['good', 'Healthy'],
@@ -87,7 +87,9 @@ function Figures({ overview }: { overview: Overview }): ReactNode {
           'client connection',
         )}
       >
-        <a href="#/groups">{count(overview.groups)}</a>
+        <a href="#/groups">
+          <GroupCount all={overview.groups} />
+        </a>
       </Stat>
       <Stat label="In tables" note="Parquet files on the store">
         {bytes(sum(statuses, status => status.tableBytes))}

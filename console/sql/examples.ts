@@ -4,6 +4,8 @@ import { quoteName } from './tokens.ts'
 /** The columns that the table of every topic has, and the one that reproduces the bytes of typed messages. */
 const recordColumns = new Set(['partition', 'offset', 'timestamp', 'timestampType', 'key', 'value', 'headers', 'valueTemplate'])
 const FIELDS_MAX = 50
+/** The last line of the statements that the console suggests. */
+const sampleLimit = '\nLIMIT 100'
 
 export const topLevelNames = (fields: readonly Field[]): string[] => fields.flatMap(({ path }) => (path.length === 1 ? path : []))
 
@@ -20,7 +22,12 @@ function selectionOf(columns: readonly string[]): string {
 
 /** `columns` is empty if they are not known. */
 export function firstQuery(topic: string, columns: readonly string[]): string {
-  return `${selectionOf(columns)}\nFROM ${quoteName(topic)}\nLIMIT 100`
+  return `${selectionOf(columns)}\nFROM ${quoteName(topic)}${sampleLimit}`
+}
+
+/** A derived topic gets all rows, so it is saved without the limit that the console has added. */
+export function withoutSampleLimit(sql: string): string {
+  return sql.trimEnd().endsWith(sampleLimit) ? sql.trimEnd().slice(0, -sampleLimit.length) : sql
 }
 
 /** Statements by their titles. `columns` is empty while they are not known. */
@@ -29,8 +36,8 @@ export function examplesFor(topic: string, columns: readonly string[], hasCurren
   if (columns.length > 0 && !hasRecords(columns))
     return { 'Number of rows': `SELECT count(*) AS records\nFROM ${table}`, 'Summary of each column': `SUMMARIZE ${table}` }
   return {
-    'Newest records': `${selectionOf(columns)}\nFROM ${table}\nORDER BY timestamp DESC\nLIMIT 100`,
+    'Newest records': `${selectionOf(columns)}\nFROM ${table}\nORDER BY timestamp DESC${sampleLimit}`,
     'Records by minute': `SELECT date_trunc('minute', timestamp) AS minute, count(*) AS records\nFROM ${table}\nGROUP BY minute\nORDER BY minute DESC`,
-    ...(hasCurrent && { 'One row for each key': `SELECT *\nFROM current.${table}\nLIMIT 100` }),
+    ...(hasCurrent && { 'One row for each key': `SELECT *\nFROM current.${table}${sampleLimit}` }),
   }
 }

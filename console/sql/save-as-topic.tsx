@@ -5,6 +5,7 @@ import { TopicNameField } from '../topics/create-topic.tsx'
 import { FormDialog } from '../ui/dialogs.tsx'
 import { Checkbox, SelectField } from '../ui/fields.tsx'
 import type { Options, Values } from '../ui/fields.tsx'
+import { withoutSampleLimit } from './examples.ts'
 
 const starts: Options = [
   ['earliest', 'All records'],
@@ -15,7 +16,8 @@ const policies: Options = [
   ['stop', 'Stops the topic'],
 ]
 
-export function SaveAsTopic({ sql }: { sql: string }): ReactNode {
+export function SaveAsTopic({ statement }: { statement: string }): ReactNode {
+  const sql = withoutSampleLimit(statement)
   const save = async (values: Values): Promise<string> => {
     const [from, onError] = [values.text('from') as 'earliest' | 'latest', values.text('onError') as 'list' | 'stop']
     const configs = values.optional('compact') === undefined ? {} : { 'cleanup.policy': 'compact' }
@@ -34,6 +36,7 @@ export function SaveAsTopic({ sql }: { sql: string }): ReactNode {
   const description = 'The topic gets the rows of this query, each once, and follows its sources. The query may filter, select and unnest.'
   return (
     <FormDialog title="Save as topic" description={description} action="Create" onSubmit={save}>
+      {sql !== statement && <p className="muted">The topic is saved without the query’s LIMIT, so it receives all matching rows.</p>}
       <TopicNameField label="Name" />
       <div className="fields">
         <SelectField label="Records" name="from" options={starts} />

@@ -123,7 +123,7 @@ function Workbench({ topics, first }: { topics: readonly string[]; first: string
               onChange={({ target }) => setParams({ limit: target.value })}
             />
             <DialogButton label="Save as topic" icon={Save}>
-              <SaveAsTopic sql={sql} />
+              <SaveAsTopic statement={sql} />
             </DialogButton>
             {query.isPending && (
               <button type="button" className="button" onClick={() => (cancel(), area.current?.focus())}>

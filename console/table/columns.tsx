@@ -6,14 +6,16 @@ import { DataTable } from '../ui/data-table.tsx'
 import type { Column } from '../ui/data-table.tsx'
 import { Card } from '../ui/layout.tsx'
 import { TypeTree } from './type-tree.tsx'
+import { nestedColumns } from './types.ts'
+import type { NamedType } from './types.ts'
 
 type Field = Table['fieldsWithoutColumn'][number]
 
 const fixed = new Set(['partition', 'offset', 'timestamp', 'timestampType', 'key', 'value', 'headers', 'valueTemplate'])
 
-const columns: readonly Column<Table['columns'][number]>[] = [
+const columns: readonly Column<NamedType>[] = [
   { title: 'Name', sortBy: ({ name }) => name, cell: ({ name }) => <Path name={name} /> },
-  { title: 'Type', sortBy: ({ type }) => type, cell: ({ type }) => <TypeTree text={type} /> },
+  { title: 'Type', sortBy: ({ type }) => type.title, cell: ({ type }) => <TypeTree type={type} /> },
 ]
 
 /** A line may break only after a dot. */
@@ -41,7 +43,7 @@ export function Columns({ table }: { table: Table }): ReactNode {
 }
 
 export function ColumnList({ label, rows }: { label: string; rows: Table['columns'] }): ReactNode {
-  return <DataTable label={label} rows={rows} columns={columns} keyOf={({ name, type }) => `${name} ${type}`} pageSize={10} />
+  return <DataTable label={label} rows={nestedColumns(rows)} columns={columns} keyOf={({ name }) => name} pageSize={20} />
 }
 
 const reasons: Readonly<Record<Field['reason'], string>> = {

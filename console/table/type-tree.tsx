@@ -3,13 +3,12 @@ import { ChevronRight } from 'lucide-react'
 import { useState } from 'react'
 import type { ReactNode } from 'react'
 import { plural } from '../lib/format.ts'
-import { parseType } from './types.ts'
 import type { Type } from './types.ts'
 
-export function TypeTree({ text }: { text: string }): ReactNode {
+export function TypeTree({ type }: { type: Type }): ReactNode {
   return (
     <div className="mono type-tree">
-      <Branch type={parseType(text)} />
+      <Branch type={type} />
     </div>
   )
 }

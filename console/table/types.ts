@@ -1,9 +1,15 @@
 /** Parses the types of columns as the API spells them, such as `array<struct<id:long,price:decimal(9,2)>>`. */
+import type { Table } from '../../src/http/api/contract/tables.ts'
 
 export interface Type {
   /** With `struct` in place of its fields. */
   readonly title: string
-  readonly fields: readonly { readonly name: string; readonly type: Type }[]
+  readonly fields: readonly NamedType[]
+}
+
+export interface NamedType {
+  readonly name: string
+  readonly type: Type
 }
 
 const opening = /(?:array|map|struct)</y
@@ -28,7 +34,7 @@ export function parseType(text: string): Type {
   const type = (): Type => {
     const start = match(opening)?.[0]
     if (start === undefined) return { title: needed(primitive)[0]!, fields: [] }
-    const parts: Type['fields'][number][] = []
+    const parts: NamedType[] = []
     do parts.push({ name: start === 'struct<' ? needed(fieldName)[1]! : '', type: type() })
     while (isValid && match(/,/y) !== null)
     needed(/>/y)
@@ -41,4 +47,18 @@ export function parseType(text: string): Type {
   }
   const parsed = type()
   return isValid && at === text.length ? parsed : { title: text, fields: [] }
+}
+
+/** The API lists the fields of structs by their paths. Returns the top-level columns, with these fields inside their structs. */
+export function nestedColumns(columns: Table['columns']): NamedType[] {
+  const leaves = columns.map(({ name, path = name.split('.'), type }) => ({ path, type }))
+  const fieldsAt = (depth: number, within: typeof leaves): NamedType[] =>
+    Array.from(
+      Map.groupBy(within, ({ path }) => path[depth]!),
+      ([name, inner]) => ({
+        name,
+        type: inner[0]!.path.length === depth + 1 ? parseType(inner[0]!.type) : { title: 'struct', fields: fieldsAt(depth + 1, inner) },
+      }),
+    )
+  return fieldsAt(0, leaves)
 }

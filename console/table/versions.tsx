@@ -26,7 +26,7 @@ export function Versions({ topic }: { topic: TopicDetail }): ReactNode {
   }, [version, offset])
   const last = topic.partitions.length - 1
   return (
-    <Card title="Versions and offsets" note="Query a version, then consume exactly what came after it.">
+    <Card title="Versions and offsets" note="Query a version, then consume from its end offsets. Some records can be in both.">
       <div className="card-body lookups" ref={forms}>
         <form onSubmit={ask}>
           <TextField key={version} label="Version" name="version" type="number" min={0} placeholder="Newest" defaultValue={version} />

@@ -15,7 +15,7 @@ export interface Line {
 export interface PlotStyle extends Pick<UPlot.Options, 'height' | 'scales' | 'tzDate'> {
   readonly x: UPlot.Axis
   readonly y: UPlot.Axis
-  /** Whether values are marked where there is room, instead of filling the area below them. */
+  /** Whether values are marked where there is room, and joined across gaps. Otherwise the area below them is filled, and a gap stays empty. */
   readonly hasPoints?: boolean
 }
 
@@ -34,7 +34,10 @@ export function usePlot(
     const element = frame.current!
     const { x, y, hasPoints, ...given } = style
     const axis = { stroke: () => getComputedStyle(element).color, font: '11px Figtree, sans-serif', ticks: { show: false } }
-    const marks = (stroke: string) => (hasPoints ? { points: { fill: stroke } } : { fill: `${stroke}18`, points: { show: false } })
+    const marks = (stroke: string): UPlot.Series =>
+      hasPoints
+        ? { spanGaps: true, points: { fill: stroke } }
+        : { fill: `${stroke}18`, points: { show: false, filter: isolatedValues, size: 4, fill: stroke } }
     const options: UPlot.Options = {
       ...given,
       width: element.clientWidth,
@@ -45,7 +48,7 @@ export function usePlot(
         { ...axis, grid: { show: false }, size: 24, space: 90, ...x },
         { ...axis, grid, size: 66, space: 26, ...y },
       ],
-      series: [{}, ...colors.slice(0, lineCount).map(stroke => ({ stroke, width: 1.75, spanGaps: true, ...marks(stroke) }))],
+      series: [{}, ...colors.slice(0, lineCount).map(stroke => ({ stroke, width: 1.75, ...marks(stroke) }))],
       hooks: { setCursor: [({ cursor }) => setPointed(cursor.idx ?? null)] },
     }
     const chart = new UPlot(options, [[], ...Array.from({ length: lineCount }, () => [])], element)
@@ -61,6 +64,12 @@ export function usePlot(
   useEffect(() => plot.current?.setData([[...xs], ...lines.map(({ values }) => [...values])]), [style, xs, lines])
 
   return { frame, pointed }
+}
+
+/** Returns the indexes of the values between two gaps, which no line would show. */
+function isolatedValues({ data }: UPlot, series: number): number[] {
+  const has = (at: number): boolean => typeof data[series]![at] === 'number'
+  return Array.from(data[0], (_, at) => at).filter(at => has(at) && !has(at - 1) && !has(at + 1))
 }
 
 type Format = (value: number | null) => string

@@ -4,6 +4,7 @@ import type { TopicRecord } from '../../storage/journal/entries.ts'
 import { failure } from '../calls/calls.ts'
 import type { Asking } from '../calls/calls.ts'
 import type { LocalParts } from '../calls/local-connection.ts'
+import { causeText, recordText } from '../http/api/contract/failed-record.ts'
 import { logConfigOf } from '../topics/topic-log-config.ts'
 import { ApiError } from '../http/api/contract/api-error.ts'
 import { changeDerivation } from '../http/api/derived/changes.ts'
@@ -112,7 +113,7 @@ export class Follower implements Supervised {
       const isLasting = (error instanceof ApiError && LASTING.test(error.code)) || (error instanceof SqlError && error.kind === 'invalid')
       if (!isLasting) throw error
       const who = error instanceof ApiError && error.status === 403 ? `its owner User:${this.#derivation.owner} is refused: ` : ''
-      throw new StopError(`${who}${error.message.replace(/\.$/, '')}. When that is mended: bayou derive resume ${name}`)
+      throw new StopError(`${who}${error.message.replace(/\.$/, '')}. After fixing that, run: bayou derive resume ${name}`)
     } finally {
       reading.end()
       writing.end()
@@ -245,12 +246,11 @@ export class Follower implements Supervised {
     source.failuresInARow = result?.failuresInARow ?? source.failuresInARow
     if (stoppedBy === null) return []
     const { name } = this.#topic
-    const record = `the record at offset ${stoppedBy.offset} of partition ${stoppedBy.partition} of ${source.topic.name}`
-    const kind = stoppedBy.field === undefined ? stoppedBy.kind : `${stoppedBy.kind} of ${stoppedBy.field}`
+    const failed = `the ${recordText({ ...stoppedBy, source: source.topic.name })} failed: ${causeText(stoppedBy)}`
     step.stop = new StopError(
       this.#derivation.onError === 'stop'
-        ? `${record} has failed (${kind}). Set another query, or list such records: bayou derive alter ${name} --on-error list`
-        : `${FAILURES_IN_A_ROW_MAX} records in a row have failed, and so has ${record} (${kind}). See bayou derive errors ${name}, then alter or resume it`,
+        ? `${failed}. Change the query, or skip and log such records with: bayou derive alter ${name} --on-error list`
+        : `after ${FAILURES_IN_A_ROW_MAX} consecutive failures, ${failed}. Run bayou derive errors ${name}, then alter or resume the topic`,
     )
     return []
   }

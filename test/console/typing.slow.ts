@@ -36,7 +36,8 @@ describe('the format auto in the console', needsBrowser, () => {
     await assertAccessible(page)
 
     await api.call('PATCH /topics/:topic/configs', { topic: 'orders', configs: { 'bayou.table.retype.bytes.max': null } })
-    await sees(rowsOf(page, 'Columns'), 'keyFields.id')
+    await button(rowsOf(page, 'Columns').filter({ hasText: 'keyFields' }), 'struct 1 field').click()
+    await sees(rowsOf(page, 'Columns'), 'id: long')
     await page.getByText('Older rows are being typed').waitFor({ state: 'detached' })
     const { rows, warnings } = await api.call('POST /sql', { sql: 'SELECT sum(amount), sum(keyFields.id) FROM orders' })
     assert.deepEqual([rows, warnings], [[[3, 3]], []])

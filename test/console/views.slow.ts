@@ -106,6 +106,28 @@ describe('the console', needsBrowser, () => {
     await assertAccessible(page)
   })
 
+  test('a latency chart is empty while nothing is produced, and shows a single value as a point', async t => {
+    const page = await open(t, at('topics'))
+    const now = Date.now()
+    const latencies = Array.from({ length: 360 }, (_, step) => (step < 20 ? 2 : step === 240 ? 9 : null))
+    const rates = latencies.map((ms, step) => ({ time: now - (360 - step) * 10_000, produceP50: ms, produceP99: ms }))
+    await page.route('**/history', route => route.fulfill({ json: { rates } }))
+    await page.goto(at(''))
+    const canvas = page.locator('.chart', { hasText: 'Produce latency' }).locator('canvas')
+    // The grid and the labels are gray.
+    const isDrawn = (from, to) =>
+      canvas.evaluate(
+        (element, [from, to]) =>
+          element
+            .getContext('2d')
+            .getImageData(from * element.width, 0, (to - from) * element.width, element.height)
+            .data.some((red, at, data) => at % 4 === 0 && data[at + 3] > 200 && red - data[at + 2] > 80),
+        [from, to],
+      )
+    await eventually('the point', () => isDrawn(0.6, 0.8))
+    assert.deepEqual([await isDrawn(0, 0.25), await isDrawn(0.25, 0.6)], [true, false])
+  })
+
   test('the overview shows the groups with the largest lag, and how old their next record is', async t => {
     const own = await startTestBroker({ store: 'memory:' })
     const client = httpClient({ url: own.http })

@@ -70,7 +70,7 @@ test('derived topics in one broker', async t => {
     await create(api, 'source', ids(1))
     await derive('strict', 'SELECT 2 // id AS id FROM source', { onError: 'stop' })
     await send(api, 'source', ids(2, 0, 1))
-    await stopped(api, 'strict', /offset 2 of partition 0 of source has failed \(expression\)/)
+    await stopped(api, 'strict', /offset 2 of partition 0 of source failed: the query raised an error/)
     assert.deepEqual(await consumed(broker, 'strict'), texts(2, 1))
     assert.match((await api.call('POST /sql', { sql: 'FROM strict' })).warnings.join(), /derived topic strict is stopped/)
     assert.match(JSON.stringify(await api.call('GET /doctor', {})), /"derived.topic","severity":"error","subject":"topic strict"/)

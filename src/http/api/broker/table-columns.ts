@@ -2,12 +2,12 @@
 import type { DeltaField, DeltaType } from '../../../../storage/delta/schema.ts'
 import type { Table } from '../contract/tables.ts'
 
-export function columnsOf(fields: readonly DeltaField[], prefix = ''): Table['columns'] {
-  return fields.flatMap(({ name, type }) =>
-    typeof type === 'object' && type.type === 'struct'
-      ? columnsOf(type.fields, `${prefix}${name}.`)
-      : [{ name: prefix + name, type: typeText(type) }],
-  )
+export function columnsOf(fields: readonly DeltaField[], parents: readonly string[] = []): Table['columns'] {
+  return fields.flatMap(({ name, type }) => {
+    const path = [...parents, name]
+    if (typeof type === 'object' && type.type === 'struct') return columnsOf(type.fields, path)
+    return { name: path.join('.'), ...(path.some(part => part.includes('.')) && { path }), type: typeText(type) }
+  })
 }
 
 /** Formats a type as Spark does. */

@@ -5,7 +5,13 @@ import type { Routes } from './route.ts'
 
 const version = z.int().min(0)
 
-const columns = z.array(z.object({ name: z.string().describe('With dots for fields of structs.'), type: z.string() }))
+const columns = z.array(
+  z.object({
+    name: z.string().describe('The column name. A field of a struct has its dotted path.'),
+    path: z.array(z.string()).optional().describe('The parts of the name. Present only if one of them contains a dot.'),
+    type: z.string(),
+  }),
+)
 
 const table = z.object({
   location: z.string().describe('Where a Delta reader finds the table: a path or a URL.'),

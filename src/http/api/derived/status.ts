@@ -86,7 +86,7 @@ function unprovedWarnings({ name, derivation }: TopicRecord, seesQuery: boolean)
   if (unproved !== undefined) return formWarnings(unproved, seesQuery)
   if (sources.every(({ fields }) => fields.length === 0)) return []
   return [
-    `Its query was set before release 0.6.0, and is not checked against the proved forms. If it has JSON paths or unnest, they miss the members that producers have added since. Set the query again with bayou derive alter ${name}`,
+    `Its query was set before release 0.6.0, and is not checked against the tested SQL. If it has JSON paths or unnest, they miss the members that producers have added since. Set the query again with bayou derive alter ${name}`,
   ]
 }
 
