@@ -31,8 +31,8 @@ const RESTORABLE_MS = 10 * 60_000
 const PARQUET_MAGIC = Buffer.from('PAR1')
 
 const costs: Readonly<Record<string, string>> = {
-  [SHARE_STATE_TOPIC]: ' A share group whose last state was among them delivers records again.',
-  [TRANSACTIONS_TOPIC]: ' A producer whose last state was among them has to start again.',
+  [SHARE_STATE_TOPIC]: ' If they held the latest state of a share group, that group redelivers records.',
+  [TRANSACTIONS_TOPIC]: ' If they held the latest state of a transactional producer, that producer must be restarted.',
 }
 
 export interface FileCheck {
@@ -74,7 +74,7 @@ export async function findLostFiles(
   await atOnce(FILES_AT_ONCE, [...first.allFiles()], async file => {
     const verdict = await verdictOf(check, table, file)
     if (typeof verdict === 'object') defects.push({ file, ...verdict })
-    const message = `${file.path} was not read to its end, for its place, its codec or the size of a row group.`
+    const message = `${file.path} could not be fully verified, because it has an absolute path, an unsupported compression codec or a row group that is too large.`
     if (verdict === 'unchecked') unchecked.push({ id: 'table.unchecked', severity: 'warning', subject, message, advice: null })
   })
   // Reloads the table, because a file that seems lost may just have been removed and deleted while the others were read.
@@ -98,16 +98,34 @@ export async function checkDataFiles(check: FileCheck, topic: TopicRecord, first
   const { lost, unchecked, snapshot } = await findLostFiles(check, { subject, location: topic.location, hasOwnFiles: true }, first)
   const messages: string[] = []
   for (const { file, how } of lost)
-    messages.push(`${keyOf(topic, file)} ${how}. It had ${rowsOf(file, snapshot)}.${await costOf(check, topic, snapshot, file, lost)}`)
+    messages.push(
+      `${keyOf(topic, file)} ${how}. The file contained ${rowsOf(file, snapshot)}.${await costOf(check, topic, snapshot, file, lost)}`,
+    )
   const beyondHope = lost.filter(({ file }) => !mayBeRestored(check, topic, file))
   const isRemoved = check.withRepair && beyondHope.length > 0 && (await repair(check, topic, beyondHope))
   const findingOf = (one: LostFile, at: number): Finding => {
     const finding = { id: 'table.file', severity: 'error', subject, message: messages[at]! } as const
     if (!beyondHope.includes(one))
-      return { ...finding, advice: 'A broker may still write it again. Let one run for ten minutes, and verify again.' }
-    if (isRemoved) return { ...finding, severity: 'warning', advice: 'The table has given up these records, and consumers pass them.' }
-    if (check.withRepair) return { ...finding, advice: 'Other commits kept overtaking the repair, which did nothing. Run it again.' }
-    return { ...finding, advice: 'Restore it from a copy, or give up these records with --repair.' }
+      return {
+        ...finding,
+        advice: 'A broker may still be able to rewrite the file. Keep a broker running for ten minutes, then run --verify again.',
+      }
+    if (isRemoved)
+      return {
+        ...finding,
+        severity: 'warning',
+        advice: 'The file was removed from the table. Its records are lost, and consumers skip their offsets.',
+      }
+    if (check.withRepair)
+      return {
+        ...finding,
+        advice: 'The repair changed nothing, because it kept conflicting with other commits to the table. Run it again.',
+      }
+    return {
+      ...finding,
+      advice:
+        'Restore the file from a backup or an older object version. Otherwise add --repair to remove it from the table, which loses its records permanently.',
+    }
   }
   return [...unchecked, ...lost.map(findingOf)]
 }
@@ -148,7 +166,7 @@ async function verdictOf(check: FileCheck, table: CheckedTable, file: TableFile)
 async function verdictOfObject({ store, parquet }: FileCheck, key: string, bytes: number, isOwn: boolean): Promise<Verdict> {
   const end = await provingAbsence(store).getRange(key, Math.max(0, bytes - PARQUET_MAGIC.length), bytes + 1)
   if (end === null) return { how: 'is missing' }
-  if (!PARQUET_MAGIC.equals(end)) return { how: `is no Parquet file of ${bytes} bytes` }
+  if (!PARQUET_MAGIC.equals(end)) return { how: `is not a Parquet file of the expected size (${bytes} bytes)` }
   try {
     return (await parquet.verify({ file: readerOf(store, key, bytes), isOwn })) ? 'intact' : 'unchecked'
   } catch (error) {
@@ -168,8 +186,10 @@ async function costOf(
   const lost = new Set(all.map(one => one.file.path))
   const groups = await groupsOf(offsetsTableOf(check, topic, snapshot, lost), slicesOf(file, snapshot))
   const named =
-    groups.length === 0 ? 'Every known group has later commits.' : `These groups may go back to an earlier commit: ${groups.join(', ')}.`
-  return ` ${named} A group that committed only there may be unknown, and then has no offsets.`
+    groups.length === 0
+      ? 'Every known consumer group has committed newer offsets since.'
+      : `These consumer groups may fall back to an earlier committed offset: ${groups.join(', ')}.`
+  return ` ${named} A group whose only commits were in this file may not be detected, and then has no committed offsets.`
 }
 
 export function offsetsTableOf(
@@ -198,8 +218,8 @@ function rowsOf(file: TableFile, snapshot: SnapshotView): string {
   const ranges = slices
     .slice(0, RANGES_NAMED_MAX)
     .map(({ partition, first, last }) => `offsets ${first} to ${last} of partition ${partition}`)
-  if (slices.length > ranges.length) ranges.push(`and some of ${slices.length - ranges.length} more partitions`)
-  return `${file.records ?? 'an unknown number of'} records${ranges.length === 0 ? '' : `: ${ranges.join(', ')}`}`
+  if (slices.length > ranges.length) ranges.push(`and offsets of ${slices.length - ranges.length} more partitions`)
+  return `${file.records ?? 'an unknown number of'} record${file.records === 1 ? '' : 's'}${ranges.length === 0 ? '' : `: ${ranges.join(', ')}`}`
 }
 
 /** Removes the lost files from the table, retrying on conflicts. Returns whether they are gone from it. */

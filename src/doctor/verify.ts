@@ -80,7 +80,10 @@ export async function verifyStore({ store, env, journal, withRepair, areSchemasR
     const ofStore = { subject: 'store', format: 'json' } as const
     const floor = (): Promise<number> => new JournalFloor(store, clock).read()
     return [
-      ...orFine(ofTopics.flat(), ok('table.file', 'tables', 'All data files and deletion vectors that these logs name are intact.')),
+      ...orFine(
+        ofTopics.flat(),
+        ok('table.file', 'tables', 'All data files and deletion vectors that the Delta logs reference are intact.'),
+      ),
       ...ofLanes,
       ...groupsAhead(check, commits, ends),
       ...(await checkEntries(store, { ...ofStore, id: 'store.journal', prefix: journalPrefix, floor })),
@@ -124,7 +127,7 @@ async function checkCurrentTable(check: TableCheck, topic: TopicRecord): Promise
   const advice = rebuildAdvice(location)
   const { snapshot, findings, failure } = await checkLog(check, subject, location, advice)
   if (failure !== null && failure.kind !== 'missing')
-    return [{ id: 'table.log', severity: 'error', subject, message: sentence(`Its Delta log cannot be read: ${failure.message}`), advice }]
+    return [{ id: 'table.log', severity: 'error', subject, message: sentence(`The Delta log cannot be read: ${failure.message}`), advice }]
   if (snapshot === null) return findings
   return [...findings, ...(await checkCurrentFiles(check, subject, location, snapshot)), ...(await checkIceberg(check, subject, location))]
 }
@@ -143,17 +146,17 @@ async function checkLog(
   const table = await read(location)
   if (table instanceof DeltaError) {
     if (table.kind !== 'missing' || !hasFiles) return { snapshot: null, findings: [], failure: table.kind === 'missing' ? null : table }
-    const finding = { ...about, severity: 'error', message: 'It has data files, but no Delta log.', advice } as const
+    const finding = { ...about, severity: 'error', message: 'The table has data files, but its Delta log is missing.', advice } as const
     return { snapshot: null, findings: [finding], failure: table }
   }
   const { snapshot, checkpointVersion } = table
   const findings = await checkEntries(store, { ...about, prefix: deltaLogPrefix(location), format: 'delta' })
   const warn = (problem: string): void => {
-    const message = `${problem}. This costs no records, but other readers may fail until the next checkpoint.`
+    const message = `${problem}. No records are lost, but other Delta readers may fail until the next checkpoint is written.`
     findings.push({ ...about, severity: 'warning', message, advice: null })
   }
   if (hint !== null && hint.version > snapshot.version) {
-    const message = `${deltaCommitKey(location, snapshot.version + 1)} and all after it are missing: the log had a version ${hint.version}.`
+    const message = `${deltaCommitKey(location, snapshot.version + 1)} and all later commits are missing: _last_checkpoint shows that the Delta log had reached version ${hint.version}.`
     findings.push({ ...about, severity: 'error', message, advice })
   } else if (newest !== undefined && newest.version > checkpointVersion) warn(`${newest.keys[0]} cannot be read`)
   else if (hint !== null && hint.version > checkpointVersion) warn(`${checkpointKey(location, hint.version)} is missing`)

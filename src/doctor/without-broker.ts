@@ -124,7 +124,7 @@ async function checkLogs(
         if (!(error instanceof DeltaError || error instanceof StoreError)) throw error
         // A table may be created as late as the first flush.
         if (error.kind === 'missing') return
-        const message = sentence(`Its Delta log cannot be read: ${error.message}`)
+        const message = sentence(`The Delta log cannot be read: ${error.message}`)
         const advice = error.kind === 'corrupt' || error.kind === 'truncated' ? remakeAdvice(location) : 'See docs/DISASTER-RECOVERY.md.'
         findings.push({ id: 'table.log', severity: 'error', subject: `topic ${name}`, message, advice })
       }

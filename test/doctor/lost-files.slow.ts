@@ -39,8 +39,11 @@ test('the doctor names what is lost, and a repair gives up only that', async t =
   await truncate(third!, 10)
   const { code, out } = await bayou({}, verify)
   assert.equal(code, 1)
-  assert.match(out, /is missing\. It had 1 records: offsets 1 to 1 of partition 0\.\n +A broker may still write it again/)
-  assert.match(out, /is no Parquet file of \d+ bytes\. It had 1 records: offsets 2 to 2 /)
+  assert.match(
+    out,
+    /is missing\. The file contained 1 record: offsets 1 to 1 of partition 0\.\n +A broker may still be able to rewrite the file/,
+  )
+  assert.match(out, /is not a Parquet file of the expected size \(\d+ bytes\)\. The file contained 1 record: offsets 2 to 2 /)
   await fails(bayou({}, 'doctor --verify'), 2, /needs --store/)
 
   const later = { ...realEnv, clock: { ...realEnv.clock, now: () => Date.now() + 3_600_000 } }

@@ -93,7 +93,7 @@ test('a deletion vector that is damaged or missing costs its file', async t => {
   await deleteByVector(await openExistingStore(path, realEnv, {}), 'topics/orders')
   assert.deepEqual(await problemsOf(path), [])
   const [vector] = await Array.fromAsync(glob(`${path}/topics/orders/deletion_vector_*`))
-  const lost = /^error topic orders: .* has lost its deletion vector.* It had 1 records[^\n]*$/
+  const lost = /^error topic orders: .* has lost its deletion vector.* The file contained 1 record[^\n]*$/
   await flip(vector, () => 10)
   assert.match((await problemsOf(path)).join('\n'), lost)
   await rm(vector)
@@ -104,9 +104,9 @@ test('a lost file of committed offsets names the groups without a later commit',
   const path = await copy(t)
   const files = await filesOf(path, '__consumer_offsets')
   await rm(files[1]!)
-  assert.match((await problemsOf(path)).join('\n'), /Every known group has later commits/)
+  assert.match((await problemsOf(path)).join('\n'), /Every known consumer group has committed newer offsets/)
   await rm(files[2]!)
-  assert.match((await problemsOf(path))[1]!, /may go back to an earlier commit: Aa\./)
+  assert.match((await problemsOf(path))[1]!, /may fall back to an earlier committed offset: Aa\./)
 })
 
 test('damaged and missing segments cost the records that are not in a table', async t => {
@@ -123,7 +123,7 @@ test('damaged and missing segments cost the records that are not in a table', as
 test('a Delta log that has lost a commit, or all', async t => {
   const path = await copy(t)
   await rm(join(path, deltaCommitKey('topics/orders', 1)))
-  assert.match((await problemsOf(path)).join('\n'), /^error topic orders: Its Delta log cannot be read: .*version 1 is missing/)
+  assert.match((await problemsOf(path)).join('\n'), /^error topic orders: The Delta log cannot be read: .*version 1 is missing/)
   await rm(join(path, 'topics/orders/_delta_log'), { recursive: true })
-  assert.deepEqual(await problemsOf(path), ['error topic orders: It has data files, but no Delta log.'])
+  assert.deepEqual(await problemsOf(path), ['error topic orders: The table has data files, but its Delta log is missing.'])
 })
