@@ -18,7 +18,7 @@ import type { Notes } from '../sql/derive/calls.ts'
 import { assertFaithful } from '../sql/derive/earlier-plans.ts'
 import { Evaluator, targetOf } from '../sql/derive/evaluator.ts'
 import type { Evaluated, FetchedPart, RunJob } from '../sql/derive/evaluator.ts'
-import { keepsPartitions, planOf, planText, decodingFormat } from '../sql/derive/plan.ts'
+import { keepsPartitions, planFormat, planOf, planText } from '../sql/derive/plan.ts'
 import type { Plan, SourceShape } from '../sql/derive/plan.ts'
 import { SqlError } from '../sql/errors.ts'
 import { StopError, Supervisor } from '../../storage/tasks/supervisor.ts'
@@ -205,7 +205,7 @@ export class Follower implements Supervised {
         `its source ${gone.name} was deleted. Undelete it and run bayou derive resume ${name}, or set the query again with bayou derive alter ${name} 'QUERY'`,
       )
     const plan = planOf(this.#derivation)
-    if (plan.v > decodingFormat) throw new Error('a newer release has compiled its query')
+    if (plan.v > planFormat) throw new Error('a newer release has compiled its query')
     if (config['sql.queries.max'] === 0) throw new Error('SQL is turned off on its leader (sql.queries.max=0)')
     const sources = this.#sources as readonly TopicRecord[]
     const conflict = keyConflict(plan, this.#topic, sources, config)

@@ -206,7 +206,7 @@ scene('a key takes no row of another record from a topic whose query 0.4.0 has c
   const id = await site.idOf('keyed')
   await site.services().journal.append(({ topics }) => {
     const { derivation } = topics.get(id)
-    const { later: _, hadOtherKeys: __, ...plan } = JSON.parse(derivation.plan)
+    const plan = { ...JSON.parse(derivation.plan), v: 1, hadOtherKeys: undefined }
     return [{ type: 'derivation-set', id, derivation: { ...derivation, revision: derivation.revision + 1, plan: JSON.stringify(plan) } }]
   })
   await site.erase('users', { keys: ['ann'] })

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { hash } from 'node:crypto'
 import { test } from 'node:test'
+import { deserialize } from 'node:v8'
 import { examplesOf } from '../../src/http/api/derived/examples.ts'
 import { retypedWarnings } from '../../src/http/api/derived/query-types.ts'
 import { planOf, planText } from '../../src/sql/derive/plan.ts'
@@ -125,6 +126,19 @@ test('documents of messages with a schema', async t => {
     const avro = [writerOf(linkOf({}))('02 00'), writerOf(linkOf({ email: 'string' }))('02 0278 04 04 0278 02 06')]
     const linked = await resultOf('SELECT * EXCLUDE (id) FROM t', avro)
     assert.equal(linked.rows[1], '{"meta":{},"next":{"int":null,"Chain":{"id":2,"meta":{},"next":{"int":3,"Chain":null}}}}')
+  })
+
+  await t.test('a step of a star gets the members of its own fields, and not the schemas of the query', async t => {
+    const others = Array.from({ length: 300 }, (_, at) => `message Other${at} { string part = 1; }`).join(' ')
+    const versions = ['', 'int32 n = 2;'].map(more =>
+      writerOf(`syntax = "proto3"; message M { int32 id = 1; Node node = 2; } message Node { Node next = 1; ${more} } ${others}`),
+    )
+    const { run } = await compiled(job, 'SELECT * EXCLUDE (id) FROM t', { t: versions.map(write => write('1200')) })
+    const calls = t.mock.method(job, 'derive')
+    assert.deepEqual((await run([versions[1]('1204 0a02 1007')])).values, ['{"node":{"next":{"next":null,"n":7},"n":0}}'])
+    const { known } = deserialize(Buffer.from(calls.mock.calls.at(-1).arguments[1].options, 'base64'))
+    assert.deepEqual([[...known.keys()], [...known.get('node').keys()]], [['node'], ['next', 'n']])
+    assert.equal(known.get('node').get('next'), known.get('node'))
   })
 
   await t.test('Protobuf that is not valid for its schema fails, whichever fields the query takes', async () => {

@@ -92,19 +92,17 @@ test('the forms of queries', async t => {
     }
   })
 
-  await t.test('columns keep their names over texts, and the stored plan has a statement without texts for earlier releases', async () => {
-    const earlier = ({ plan }) => planOf({ plan: JSON.stringify({ ...JSON.parse(plan), withTexts: undefined, withPositions: undefined }) })
-    for (const sql of [
-      "SELECT id, props ->> 'page', props -> 'page' FROM orders",
-      'SELECT unnest(tags) FROM orders',
-      'SELECT item.n, tag FROM orders, unnest(items) u(item), unnest(tags) v(tag)',
-      'SELECT id, item.sku, item.n + 1 AS n FROM orders, unnest(items) AS item',
-      'SELECT u.* FROM orders, unnest(tags) WITH ORDINALITY u(tag)',
-    ]) {
-      const [now, before] = [await query(sql), await query(sql, undefined, earlier)]
-      assert.deepEqual([now.plan.unproved, before.plan.sources[0].texts], [nothing, undefined], sql)
-      assert.deepEqual((await now.run()).rows, (await before.run()).rows, sql)
-      assert.deepEqual(planOf({ plan: planText(now.plan) }), now.plan)
+  await t.test('columns keep their names over texts, and the plan is stored in one form', async () => {
+    for (const [sql, names] of Object.entries({
+      "SELECT id, props ->> 'page', props -> 'page' FROM orders": ['id', "(props ->> 'page')", "(props -> 'page')"],
+      'SELECT unnest(tags) FROM orders': ['unnest(tags)'],
+      'SELECT item.n, tag FROM orders, unnest(items) u(item), unnest(tags) v(tag)': ['n', 'tag'],
+      'SELECT id, item.sku, item.n + 1 AS n FROM orders, unnest(items) AS item': ['id', 'sku', 'n'],
+      'SELECT u.* FROM orders, unnest(tags) WITH ORDINALITY u(tag)': ['tag', 'ordinality'],
+    })) {
+      const { plan, run } = await query(sql)
+      assert.deepEqual([plan.unproved, Object.keys(JSON.parse((await run()).values[0]))], [nothing, names], sql)
+      assert.deepEqual([planOf({ plan: planText(plan) }), planText(plan).split('"statement":').length - 1], [plan, 1])
     }
   })
 

@@ -143,11 +143,7 @@ test('what derived topics lack', async t => {
     await drive()
     assert.deepEqual([await inStatus('deleting'), await derivedValues(broker, 'deleting')], ['', [row, null, row, null]])
     assert.deepEqual([await inStatus('skipping'), await derivedValues(broker, 'skipping')], ['', [row, row]])
-    // Release 0.5.0 runs formats up to 2.
-    assert.deepEqual(
-      ['deleting', 'skipping'].map(name => JSON.parse(stored(name).derivation.plan).later.v),
-      [2, 3],
-    )
+    assert.equal(JSON.parse(stored('skipping').derivation.plan).skipsFiltered, true)
     assert.match(
       (await tried('SELECT lat FROM deleting WHERE lat > 0', { skipFiltered: true })).warnings.join(),
       /deletes of deleting do not/,

@@ -4,7 +4,6 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import protobuf from 'protobufjs'
-import { planOf } from '../../src/sql/derive/plan.ts'
 import { urlOf } from '../admin/support.ts'
 import { apiOf, caughtUp, clusterOf, consumed, create, send } from './support.ts'
 
@@ -38,13 +37,6 @@ test('queries over published schemas', async t => {
       assert.equal((await caughtUp(api, `rows_${at}`)).failed, 0)
       assert.deepEqual((await consumed(broker, `rows_${at}`)).map(parsed), rows.map(parsed))
     })
-
-  await t.test('only a plan that may decode a recursive part has the format that release 0.8.0 does not run', () => {
-    const formatOf = (start: string) =>
-      planOf(broker.services.topics.byName(`rows_${queries.findIndex(({ sql }) => sql.startsWith(start))}`).derivation).v
-    assert.deepEqual(['SELECT s.*', 'SELECT list_filter', 'SELECT intField', 'SELECT recordField.children[-1]'].map(formatOf), [4, 4, 4, 4])
-    assert.ok(queries.some((_, at) => planOf(broker.services.topics.byName(`rows_${at}`).derivation).v === 2))
-  })
 })
 
 test('recursive parts in a broker', async t => {
@@ -115,14 +107,5 @@ test('recursive parts in a broker', async t => {
     await send(api, 'events', Array(10_000).fill(later))
     const [{ expr }] = await derived('old', 'SELECT * EXCLUDE (note) FROM events WHERE id = 1')
     assert.deepEqual(expr.l, { op: '+', l: null, r: null })
-  })
-
-  await t.test('release 0.8.0 runs only the plans that give it the same rows', async () => {
-    const lists = ['id', 'to_base64(expr.l) AS l', 'expr', "expr ->> '$.l.op' AS op"]
-    for (const [at, list] of lists.entries()) await api.call('POST /derived-topics', { name: `v${at}`, sql: `SELECT ${list} FROM trees` })
-    assert.deepEqual(
-      lists.map((_, at) => planOf(broker.services.topics.byName(`v${at}`).derivation).v),
-      [2, 2, 4, 4],
-    )
   })
 })

@@ -188,9 +188,9 @@ test('the shapes of derived topics', async t => {
     // A plan of 0.4.0 states nothing about deletes, and makes no tombstones.
     await broker.journal.append(({ topics }) => {
       const { id, derivation } = [...topics.values()].find(({ name }) => name === 'german')
-      const { later, mayDrop, readsStates, passesDeletes, ...plan } = JSON.parse(derivation.plan)
-      assert.deepEqual([later.v, mayDrop, readsStates, passesDeletes], [2, true, true, true])
-      return [{ type: 'derivation-set', id, derivation: { ...derivation, revision: 1, plan: JSON.stringify(plan) } }]
+      const { mayDrop, readsStates, passesDeletes, ...plan } = JSON.parse(derivation.plan)
+      assert.deepEqual([mayDrop, readsStates, passesDeletes], [true, true, true])
+      return [{ type: 'derivation-set', id, derivation: { ...derivation, revision: 1, plan: JSON.stringify({ ...plan, v: 1 }) } }]
     })
     assert.deepEqual(await inSql('current.german'), ['german'])
 
@@ -265,8 +265,8 @@ test('the shapes of derived topics', async t => {
       await derive(name, sql)
       await broker.journal.append(({ topics }) => {
         const { id, derivation } = [...topics.values()].find(topic => topic.name === name)
-        const { later: _later, mayDrop: _may, readsStates: _reads, droppedDeletes: _dropped, ...plan } = JSON.parse(derivation.plan)
-        return [{ type: 'derivation-set', id, derivation: { ...derivation, revision: 1, plan: JSON.stringify(plan) } }]
+        const { mayDrop: _may, readsStates: _reads, droppedDeletes: _dropped, ...plan } = JSON.parse(derivation.plan)
+        return [{ type: 'derivation-set', id, derivation: { ...derivation, revision: 1, plan: JSON.stringify({ ...plan, v: 1 }) } }]
       })
       assert.deepEqual(await inSql(`current.${name}`), warned)
     }

@@ -13,12 +13,13 @@ import { realEnv } from '../../src/runtime/real-env.ts'
 import { openStore } from '../../storage/objects/open-store.ts'
 import { withTimeout } from '../../storage/tasks/timeout.ts'
 import { bayou, output } from '../cli/support.ts'
+import { awaitsNewerRelease } from '../derive/support.ts'
 import { objectsWith } from '../erase/search.ts'
 import { startBayou } from '../link/start-bayou.ts'
 import { Target } from '../link/support.ts'
 import { eventually, freshStore, removeStore, startTestBroker } from '../support/broker.ts'
 import { DeltaReader, engines, noDeltaReaders } from '../support/delta-reader.ts'
-import { programOf, testedReleases } from './releases.ts'
+import { lastRelease, programOf, testedReleases } from './releases.ts'
 import type { Release } from './releases.ts'
 
 /** For all waits of a test together. The runner ends a test after 20 minutes, and does not say what it waited for. */
@@ -225,6 +226,11 @@ for (const release of testedReleases.filter(({ format }) => format >= 4)) {
         rows.push([`large-${turn}`, 10 + turn])
         await expectTable(`${store}/topics/large`, rows)
         for (const topic of names) {
+          // Only the previous release runs the plans of this one. Earlier ones wait, and the rows follow after the next upgrade.
+          if (topic === 'later' && age === 'old' && release !== lastRelease) {
+            await awaitsNewerRelease(api, topic)
+            continue
+          }
           const values = await slowly('the records', () => side.values(topic).then(all => all.length >= rows.length && all))
           assert.deepEqual(
             values,

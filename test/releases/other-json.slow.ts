@@ -1,8 +1,8 @@
-/** Release 0.7.0 typed the first value of a repeated field, and runs the queries of derived topics with less of their plans. */
+/** Release 0.7.0 typed the first value of a repeated field, and stored each plan of a derived topic in three forms. */
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { apiAt } from '../admin/support.ts'
-import { caughtUp, consumed, create, send } from '../derive/support.ts'
+import { awaitsNewerRelease, caughtUp, consumed, create, send } from '../derive/support.ts'
 import { freshStore, removeStore, startTestBroker } from '../support/broker.ts'
 import { onlyFor, programOf, releases } from './releases.ts'
 
@@ -52,8 +52,9 @@ test('its tables and derived topics, through an upgrade and a rollback', onlyFor
         topics.set(`derived_${turn}_${at}`, row)
       }
       for (const [name, row] of topics) {
-        await caughtUp(api, name)
-        assert.deepEqual(await consumed(broker, name), Array(turn + 1).fill(JSON.stringify(row)), `${name} in turn ${turn}`)
+        const waits = isOld && name.startsWith('derived_1')
+        await (waits ? awaitsNewerRelease(api, name) : caughtUp(api, name))
+        assert.deepEqual(await consumed(broker, name), Array(waits ? turn : turn + 1).fill(JSON.stringify(row)), `${name} in turn ${turn}`)
       }
       for (const format of turn === 2 ? [] : ['auto', 'json']) {
         if (isOld) await create(api, format, lines, { 'bayou.value.format': format })

@@ -13,6 +13,8 @@ import type { Job } from '../job.ts'
 import type { Config } from '../../config/settings.ts'
 import type { DerivationStep, StepPart, StepResult, Target } from './calls.ts'
 import type { Plan } from './plan.ts'
+import { schemaMembersOf } from './schema-members.ts'
+import type { SchemaMembers } from './schema-members.ts'
 import { SourceSchemas } from './source-schemas.ts'
 
 /** Runs work in a process of DuckDB. */
@@ -28,12 +30,16 @@ export interface Evaluated extends Omit<StepResult, 'batches' | 'wanted'> {
 
 export type StepLimits = Pick<DerivationStep, 'target' | 'recordsMax' | 'failuresMax' | 'failuresBefore' | 'explains'>
 
+/** `DerivationStep.options`. `known` says what a star stands for. */
+export type StepOptions = Omit<SourceSchemas['options'], 'known'> & { readonly known: SchemaMembers }
+
 /** A margin for timestamps: one that is accepted during the evaluation must still be accepted when its row is produced. */
 const SLACK_MS = 60_000
 
 export class Evaluator {
   readonly schemas: SourceSchemas
   readonly #fixed: Pick<DerivationStep, 'plan' | 'source' | 'sourceId'>
+  #known: SchemaMembers | undefined
 
   constructor(plan: Plan, source: number, sourceId: string, layouts: Layouts, config: Config) {
     this.#fixed = { plan, source, sourceId }
@@ -46,7 +52,7 @@ export class Evaluator {
     const parts = fetched.map(({ batches, ...part }) => ({ ...part, bytes: batches.reduce((sum, { length }) => sum + length, 0) }))
     const files = { input: 'step input', output: 'step output' }
     for (await this.schemas.begin(); ;) {
-      const options = serialize(this.schemas.options).toString('base64')
+      const options = serialize(this.#options()).toString('base64')
       const { wanted, output, ...result } = await run(async job => {
         await writePieces(join(job.folder, files.input), input)
         const answer = await job.derive('evaluate', { ...this.#fixed, ...limits, ...files, parts, options })
@@ -57,6 +63,12 @@ export class Evaluator {
         return { ...result, batches: result.batches.map(([partition, size]) => [partition, output!.subarray(at, (at += size))]) }
       await this.schemas.find(wanted)
     }
+  }
+
+  #options(): StepOptions {
+    const [{ known, ...options }, { copies = [] }] = [this.schemas.options, this.#fixed.plan.sources[this.#fixed.source]!]
+    this.#known ??= schemaMembersOf(new Set(copies.flatMap(({ members, path }) => (members === undefined ? [] : path[0]!))), known)
+    return { ...options, known: this.#known }
   }
 }
 

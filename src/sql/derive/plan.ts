@@ -1,15 +1,8 @@
 /** The compiled query of a derived topic, as it is stored in the journal (docs/internals/FORMATS.md, "Derived topics"). */
 import type { ValueField } from '../../../storage/values/value-fields.ts'
 
-/**
- * The version of the plan format. Plans of format 1 have no `copies` and still run unchanged. Release 0.4.0 runs only format 1, so
- * `planText` stores every plan in a form that it can run.
- */
-export const planFormat = 2
-/** The format of a plan that skips filtered records. Release 0.5.0 would delete their keys, and holds such a topic up instead. */
-export const skippingFormat = 3
-/** The format of a plan that may read decoded fields. Release 0.8.0 would give them bytes, and holds such a topic up instead. */
-export const decodingFormat = 4
+/** The version of the plan format. A broker does not run a plan of a higher version, and the derived topic waits (ADR 216). */
+export const planFormat = 4
 
 /** The members of an object, or of the objects in a list, each with its nested members. A null name stands for every key of a map. */
 export type Members = readonly (readonly [name: string | null, members?: Members])[]
@@ -115,8 +108,6 @@ export interface Compiled {
    * all. A second column is true if another condition rejects the record, which then does not count as failed.
    */
   readonly probe: string | null
-  /** The statement for release 0.4.0, whose value is the JSON of the whole row. Set only if it differs from `statement`. */
-  readonly printing?: string
   /**
    * The names of the fields of a row; set only if some fields are copied. The statement's value is then the JSON of the fields in
    * `computed`, joined by `separator`.
@@ -137,18 +128,7 @@ export interface Compiled {
   readonly isChecked?: true
   /** Absent in plans of releases before 0.6.0. */
   readonly unproved?: Unproved
-  /** Set if the statement reads `texts`: how releases before 0.6.0, which cannot provide them, evaluate the query. */
-  readonly withoutTexts?: Evaluation
-  /** Set if the statement returns `positionsName` or calls `lastValues`: how releases 0.6.0 and 0.7.0, which know neither, evaluate the query. */
-  readonly withoutPositions?: Alternative
 }
-
-/** The parts of a plan that say how its rows are computed. */
-export interface Evaluation extends Pick<Compiled, 'statement' | 'probe' | 'printing' | 'members' | 'computed'> {
-  readonly sources: readonly SourceShape[]
-}
-
-type Alternative = Evaluation & { readonly unproved: Unproved }
 
 export interface Plan extends Compiled {
   readonly v: number
@@ -174,62 +154,33 @@ export interface Plan extends Compiled {
   readonly formerFields?: readonly string[]
 }
 
-/** A plan as it is stored: a plan of format 1, with the parts that differ in a later format under `later`. */
+/** The parts of a plan that say how its rows are computed. */
+type Evaluation = Pick<Compiled, 'statement' | 'probe' | 'members' | 'computed' | 'unproved'> & { readonly sources: readonly SourceShape[] }
+
+/** Releases 0.5.0 to 0.9.0 stored a plan of format 1, with up to three later forms that each replace parts of it. */
 interface StoredPlan extends Plan {
-  readonly withTexts?: Evaluation
-  readonly withPositions?: Alternative
   readonly later?: Pick<Plan, 'v' | 'probe'> & { readonly statement?: string; readonly fields: readonly (readonly ValueField[] | null)[] }
+  readonly withTexts?: Evaluation
+  readonly withPositions?: Evaluation
 }
 
-/**
- * Serializes a plan so that release 0.4.0 can run it as one of format 1, which types all named fields and prints them as JSON. That release
- * gets no probe, because it would mistake rejected records for failed ones.
- */
-export function planText({ withoutTexts, withoutPositions, ...newest }: Plan): string {
-  const plan = withoutPositions === undefined ? newest : evaluatedBy(withoutPositions, newest)
-  const { v, statement, printing, probe, sources, ...same } = withoutTexts === undefined ? plan : evaluatedBy(withoutTexts, plan)
-  const stored: StoredPlan = {
-    ...same,
-    ...(withoutTexts !== undefined && { withTexts: evaluationOf(plan) }),
-    ...(withoutPositions !== undefined && { withPositions: alternativeOf(newest) }),
-    v: 1,
-    statement: printing ?? statement,
-    probe: null,
-    sources: sources.map(({ named, ...source }) => ({ ...source, fields: named ?? source.fields })),
-    later: {
-      v,
-      probe,
-      ...(printing !== undefined && { statement }),
-      fields: sources.map(({ named, fields }) => (named === undefined ? null : fields)),
-    },
-  }
-  return JSON.stringify(stored)
+/** A plan of an earlier format that is stored again gets the current version, because it has lost the forms for earlier releases. */
+export function planText(plan: Plan): string {
+  return JSON.stringify({ ...plan, v: planFormat })
 }
 
 /** Parses the plan of a derivation. Its `v` is 1 only if release 0.4.0 has set the query. */
 export function planOf({ plan: text }: { readonly plan: string }): Plan {
-  const { later, withTexts, withPositions, ...plan } = JSON.parse(text) as StoredPlan
+  const { later, withTexts, withPositions: newest = withTexts, ...plan } = JSON.parse(text) as StoredPlan
   if (later === undefined) return plan
   const { fields, ...parts } = later
-  const sources = plan.sources.map((source, at) =>
-    fields[at] === null ? source : { ...source, named: source.fields, fields: fields[at]! },
-  )
-  const typed = { ...plan, ...parts, ...(parts.statement !== undefined && { printing: plan.statement }), sources }
-  const overTexts = withTexts === undefined ? typed : { ...evaluatedBy(withTexts, typed), withoutTexts: evaluationOf(typed) }
-  return withPositions === undefined ? overTexts : { ...evaluatedBy(withPositions, overTexts), withoutPositions: alternativeOf(overTexts) }
-}
-
-export function alternativeOf(plan: Evaluation & Pick<Compiled, 'unproved'>): Alternative {
-  return { ...evaluationOf(plan), unproved: plan.unproved! }
-}
-
-export function evaluationOf({ statement, probe, printing, members, computed, sources }: Evaluation): Evaluation {
-  return { statement, probe, sources, ...(printing !== undefined && { printing }), ...(members && computed && { members, computed }) }
-}
-
-function evaluatedBy(evaluation: Evaluation, { printing: _printing, members: _members, computed: _computed, ...plan }: Plan): Plan {
-  const sources = plan.sources.map(({ configs, schemaIds }, at) => ({ ...evaluation.sources[at]!, configs, schemaIds }))
-  return { ...plan, ...evaluation, sources }
+  if (newest === undefined) {
+    const sources = plan.sources.map((one, at) => (fields[at] === null ? one : { ...one, named: one.fields, fields: fields[at]! }))
+    return { ...plan, ...parts, sources }
+  }
+  const { members: _members, computed: _computed, ...same } = plan
+  const sources = plan.sources.map(({ configs, schemaIds }, at) => ({ ...newest.sources[at]!, configs, schemaIds }))
+  return { ...same, ...parts, ...newest, sources }
 }
 
 /** Characters that no JSON text contains. */

@@ -18,10 +18,10 @@ import { configsOf } from '../../../topics/topic-configs.ts'
 import { formatsOf } from '../../../topics/topic-log-config.ts'
 import { SCHEMA_COLUMNS_MAX } from '../../../sql/derive/calls.ts'
 import type { Findings, QuerySource } from '../../../sql/derive/calls.ts'
-import { hasDecodedFields, withDecodedFields } from '../../../sql/derive/decoded-fields.ts'
+import { withDecodedFields } from '../../../sql/derive/decoded-fields.ts'
 import { formWarnings } from '../../../sql/derive/forms.ts'
 import { withNamedFields } from '../../../sql/derive/named-fields.ts'
-import { decodingFormat, hasHadOtherKeys, planFormat, planText } from '../../../sql/derive/plan.ts'
+import { hasHadOtherKeys, planFormat, planText } from '../../../sql/derive/plan.ts'
 import type { Plan, SourcePlan } from '../../../sql/derive/plan.ts'
 import { valuesConfigOf } from '../../../sql/derive/source-schemas.ts'
 import { SqlError } from '../../../sql/errors.ts'
@@ -94,8 +94,7 @@ export async function define(job: Job, sql: string, context: BrokerContext, surv
   })
   const { starred, inMicroseconds, declared, outlines } = findings
   const sources = compiled.sources.map((shape, at) => ({ ...shape, configs: typed[at]!.configs, schemaIds: typed[at]!.schemaIds }))
-  const decodes = sources.some((one, at) => hasDecodedFields(one.texts === undefined ? (one.named ?? one.fields) : typed[at]!.found.fields))
-  const needed: Plan = { v: decodes ? decodingFormat : planFormat, ...compiled, sources }
+  const needed: Plan = { v: planFormat, ...compiled, sources }
   const left = PLAN_LENGTH_MAX - planText(needed).length
   if (left < 0 && surveys) return await define(job, sql, context, false)
   if (left < 0) throw new SqlError('invalid', 'the query names too many fields', 'Name fewer.')

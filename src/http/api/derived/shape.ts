@@ -9,7 +9,7 @@ import { withDefaults, topicRules } from '../../../topics/topic-defaults.ts'
 import { logConfigOf } from '../../../topics/topic-log-config.ts'
 import type { Config } from '../../../config/settings.ts'
 import { lostPartWarning } from '../../../sql/derive/forms.ts'
-import { keepsPartitions, passesBytes, planOf, skippingFormat } from '../../../sql/derive/plan.ts'
+import { keepsPartitions, passesBytes, planOf } from '../../../sql/derive/plan.ts'
 import type { Plan } from '../../../sql/derive/plan.ts'
 import { SqlError } from '../../../sql/errors.ts'
 import { HINTS, alteredHints } from './altered-hints.ts'
@@ -144,7 +144,6 @@ function completed(
     losesChanges: lost.length > 0,
     ...(passesDeletes && { passesDeletes }),
     ...(skipsFiltered !== undefined && { skipsFiltered }),
-    ...(skipsFiltered === true && { v: Math.max(plan.v, skippingFormat) }),
   }
   const droppedDeletes = dropsDeletes(shaped, topic, sources, config)
   const when = losesKeys(plan)

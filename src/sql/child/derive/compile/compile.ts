@@ -5,16 +5,7 @@ import { withDoubles } from '../../../../../storage/values/value-fields.ts'
 import type { DeriveCalls, QuerySource, Review } from '../../../derive/calls.ts'
 import { hasDecodedFields } from '../../../derive/decoded-fields.ts'
 import { lostPartCure, unprovedOf } from '../../../derive/forms.ts'
-import {
-  alternativeOf,
-  elementName,
-  evaluationOf,
-  hiddenPrefix,
-  rowName,
-  orderName,
-  positionsName,
-  separator,
-} from '../../../derive/plan.ts'
+import { elementName, hiddenPrefix, rowName, orderName, positionsName, separator } from '../../../derive/plan.ts'
 import type { Compiled, SourceShape } from '../../../derive/plan.ts'
 import { SqlError } from '../../../errors.ts'
 import { folded, literal } from '../../../sql-text.ts'
@@ -108,8 +99,8 @@ async function compileOver(connection: DuckDBConnection, sql: string, given: rea
 }
 
 /**
- * Compiles the query again for each further kind of `Access` that it needs. The plan keeps the earlier results for earlier releases. If the
- * query does not bind in the same way, it keeps its typed fields, which `unproved` then names.
+ * Compiles the query again with the most exact kind of `Access` that it needs. If the query does not bind in the same way, it keeps its
+ * typed fields, which `unproved` then names.
  */
 async function withTexts(
   typed: Result,
@@ -118,7 +109,7 @@ async function withTexts(
 ): Promise<Result> {
   const alike = async (rewriter: Rewriter): Promise<Result | undefined> => {
     try {
-      const { printing: _, ...result } = await compileBy(rewriter)
+      const result = await compileBy(rewriter)
       const findings = { ...result.findings, printsOfBytes: typed.findings.printsOfBytes }
       return isDeepStrictEqual(result.columns, typed.columns) ? { ...result, findings } : undefined
     } catch (error) {
@@ -127,12 +118,8 @@ async function withTexts(
     }
   }
   const [withText, withPositions] = [rewriterOf('texts'), rewriterOf('positions')]
-  const overTexts = withText.passed.hasTexts ? await alike(withText) : undefined
-  const earlier = overTexts === undefined ? typed : { ...overTexts, withoutTexts: evaluationOf(typed) }
   const newest = withPositions.passed.levels > 1 || withPositions.passed.parsesBytes ? await alike(withPositions) : undefined
-  return newest === undefined
-    ? earlier
-    : { ...newest, ...(overTexts && { withoutTexts: evaluationOf(typed) }), withoutPositions: alternativeOf(earlier) }
+  return newest ?? (withText.passed.hasTexts ? await alike(withText) : undefined) ?? typed
 }
 
 async function compileTree(
@@ -237,9 +224,8 @@ async function statementOf(connection: DuckDBConnection, bound: Bound) {
   const keyPlace = outputs.findIndex(({ name }) => folded(name) === 'key')
   const elements = passed.positions.size > 0 ? positionsName : elementName
   const others = [key, parts.timestamp, parts.headers, ...(copies.flat().some(copy => 'listDepth' in copy) ? [elements] : [])]
-  const statementWith = (message: string | null): string =>
-    `SELECT ${[rowName, message, ...others].map(part => part ?? 'NULL').join(', ')} FROM (${rewritten}) ORDER BY ${rowName}, ${orderName}`
-  const statement = statementWith(value)
+  const selected = [rowName, value, ...others].map(part => part ?? 'NULL')
+  const statement = `SELECT ${selected.join(', ')} FROM (${rewritten}) ORDER BY ${rowName}, ${orderName}`
   await outputsOf(connection, over(empty, statement))
   const applications = await applicationsOf(connection, over(empty, statement))
   if (readsTodaysOffset(applications ?? []))
@@ -260,7 +246,6 @@ async function statementOf(connection: DuckDBConnection, bound: Bound) {
     statement,
     probe: probes.length === 0 ? null : probes.join(' UNION ALL '),
     ...(hasMembers && { members: parts.members.map(({ field }) => field), computed }),
-    ...(value !== parts.value && { printing: statementWith(parts.value) }),
     ...(onlyCopies && { onlyCopies }),
     columns: outputs.map(({ name, type }) => ({ name, type: type.alias ?? type.toString() })),
     sets: { key: key !== null, timestamp: parts.timestamp !== null, headers: parts.headers !== null },

@@ -56,9 +56,9 @@ const LISTS =
   /^(list_(value|transform|filter|concat|sort|distinct)|(string|str)_split\w*|split|range|generate_series|map_(keys|values|entries)|json_keys)$/
 
 /**
- * How a plan gets at the producer's text. With `types`, it does not: JSON functions and `unnest` read typed fields, as releases before 0.6.0
- * need it. With `texts`, a row carries the text of one list element, as in 0.6.0 and 0.7.0. With `positions`, it also says which elements of
- * all its lists it stems from, and JSON functions over bytes take the last value of a repeated field.
+ * How a plan gets at the producer's text. With `types`, it does not: JSON functions and `unnest` read typed fields. With `texts`, a row
+ * carries the text of one list element. With `positions`, it also says which elements of all its lists it stems from, and JSON functions
+ * over bytes take the last value of a repeated field.
  */
 export type Access = 'types' | 'texts' | 'positions'
 

@@ -9,7 +9,7 @@ import { isFurther, itemOf, textColumnsIn, writtenName } from '../typed-fields.t
 
 type Types = NonNullable<QuerySource['types']>
 
-/** Returns a function that makes a SELECT read the sources with these types. The casts are in its text, so earlier releases have them too. */
+/** Returns a function that makes a SELECT read the sources with these types. */
 export function withSourceTypes(shapes: readonly SourceShape[], sources: readonly QuerySource[]): (select: string) => string {
   const relations = shapes.flatMap(({ fields, named = fields }, at) => {
     const { types = [], maps = [] } = sources[at]!

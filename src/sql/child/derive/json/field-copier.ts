@@ -5,15 +5,14 @@
 import { RangeCopier } from '../../../../../protocol/records/copy.ts'
 import { braceClose } from '../../../../../storage/values/json/json-syntax.ts'
 import { KnownText } from '../../../../../storage/values/known-text.ts'
-import type { Layout } from '../../../../../storage/values/layout/layout.ts'
 import type { PrintedBytes } from '../../../../../storage/values/printed-bytes.ts'
 import type { Notes } from '../../../derive/calls.ts'
 import { separator } from '../../../derive/plan.ts'
 import type { Compiled, Copy, FieldPath, SourceShape } from '../../../derive/plan.ts'
+import type { SchemaMembers } from '../../../derive/schema-members.ts'
 import { FieldLocator, NoteTaker, append } from './field-locator.ts'
 import { ListElements } from './list-elements.ts'
 import { Field } from './member-finder.ts'
-import { addSchemaMembers } from './schema-members.ts'
 import { unspelledIn } from '../typed-fields.ts'
 import type { StringColumn } from '../../string-column.ts'
 
@@ -47,8 +46,8 @@ export class FieldCopier {
   readonly #bounds: Int32Array
   readonly #fromComputed = new RangeCopier()
 
-  /** `known` are the schemas that the source had when the query was set. */
-  constructor({ members, computed = [] }: Compiled, source: SourceShape, known: readonly Layout[]) {
+  /** `known` has the members of the schemas that the source had when the query was set. */
+  constructor({ members, computed = [] }: Compiled, source: SourceShape, known: SchemaMembers) {
     const { fields, named = fields, copies = [], stars = [], bare = [] } = source
     const unspelled = unspelledIn(named)
     const readerAt = (path: readonly string[]): FieldLocator => new FieldLocator(new Field(path.join('.'), unspelled), this.#notes)
@@ -124,10 +123,25 @@ export class FieldCopier {
   }
 }
 
-function keptOf({ path, members = [], whole = [], empty = [] }: Copy, unspelled: ReadonlySet<string>, known: readonly Layout[]): Field {
+function keptOf({ path, members = [], whole = [], empty = [] }: Copy, unspelled: ReadonlySet<string>, known: SchemaMembers): Field {
   const kept = new Field(path.join('.'), unspelled).withMembers(members)
   for (const below of whole) kept.at(below).keeps = 'all'
   for (const below of empty) kept.at(below).keeps = 'empty'
-  addSchemaMembers(kept, path, known)
+  const inSchemas = path.reduce<SchemaMembers | undefined>((outer, name) => outer?.get(name) ?? outer?.get(null), known)
+  addLater(kept, inSchemas, new Map())
   return kept
+}
+
+/** Gives the leaves of a field the members of their schemas when a message first has an object there, since a schema may have thousands. */
+function addLater(field: Field, known: SchemaMembers | undefined, shared: Map<SchemaMembers, Field['members']>): void {
+  if (known === undefined || known.size === 0) return
+  field.complete = () => {
+    field.complete = undefined
+    if (field.members.size === 0) {
+      if (shared.has(known)) return void (field.members = shared.get(known)!)
+      for (const name of known.keys()) field.member(name)
+      shared.set(known, field.members)
+    }
+    for (const [name, member] of field.members) addLater(member, known.get(name), shared)
+  }
 }

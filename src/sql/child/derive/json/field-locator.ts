@@ -131,6 +131,7 @@ export class FieldLocator {
       this.#add(out, start, to)
       return to
     }
+    kept.complete?.()
     this.#add(out, start, start + 1)
     // `from` is the position after the previous item. The white space and the comma in front of an item are copied or dropped with it.
     for (let [from, place, count] = [start + 1, 0, 0]; ; place++) {

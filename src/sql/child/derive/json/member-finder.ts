@@ -34,6 +34,8 @@ export class Field {
   isStarred = false
   /** What a `*` keeps of its value: the members that are known, all of it, or only an empty one. */
   keeps: 'members' | 'all' | 'empty' = 'members'
+  /** Set while `members` may be incomplete. */
+  complete: (() => void) | undefined
   /** The number of the document in which the field was last found, whether under its own spelling, and a byte range of it. */
   document = -1
   isExact = true

@@ -5,7 +5,7 @@ import type { DuckDBConnection } from '@duckdb/node-api'
 import { ValueTooLongError } from '../../../../../storage/values/printed-bytes.ts'
 import { noNotes } from '../../../derive/calls.ts'
 import type { Failure, DerivationStep, StepResult } from '../../../derive/calls.ts'
-import type { SourceSchemas } from '../../../derive/source-schemas.ts'
+import type { StepOptions } from '../../../derive/evaluator.ts'
 import { SqlError } from '../../../errors.ts'
 import { Documents } from './documents.ts'
 import { FieldCopier } from '../json/field-copier.ts'
@@ -40,7 +40,7 @@ export async function evaluate(connection: DuckDBConnection, step: DerivationSte
 
 async function evaluateInto(output: number, connection: DuckDBConnection, step: DerivationStep, memory: StepMemory): Promise<StepResult> {
   const records = new StepRecords(memory.read(step.input), step.parts, step.recordsMax)
-  const { known, ...options } = deserialize(Buffer.from(step.options, 'base64')) as SourceSchemas['options']
+  const { known, ...options } = deserialize(Buffer.from(step.options, 'base64')) as StepOptions
   const shape = step.plan.sources[step.source]!
   const documents = new Documents(records, step.plan, shape, options, memory.documents)
   const variants = new Variants(connection, step, options, records, documents)
